@@ -12,6 +12,8 @@ pub mod identity;
 #[doc(hidden)]
 pub mod openid;
 #[doc(hidden)]
+pub mod replica;
+#[doc(hidden)]
 pub mod target;
 #[doc(hidden)]
 pub mod token;

@@ -18,7 +18,7 @@
 //! 3. **Versions count up.** The versions of a key are numbered 1, 2, 3 … in the order in which they were written. A
 //!    DELETE ([`State::Tombstone`]) gets a number too. A number is never used twice, even after its version was removed
 //!    for good. In a bucket that is created after another one was deleted, versions begin with higher numbers. Where
-//!    [`tombstones`] expire, numbers are skipped.
+//!    [`tombstones`] expire, numbers are skipped, and so they are up to the id of a version from another store.
 //! 4. **Conditions are checked inside the transaction.** Of any number of concurrent writers with `If-None-Match: *`,
 //!    exactly one wins.
 //! 5. **A blob belongs to one version.** Its id is never reused. If it is [shared](share), it moves to another one.
@@ -62,6 +62,8 @@ mod lifecycle;
 pub mod listing;
 pub mod lock;
 pub mod model;
+#[doc(hidden)]
+pub mod origins;
 #[doc(hidden)]
 pub mod outbox;
 #[doc(hidden)]

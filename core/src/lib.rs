@@ -31,6 +31,7 @@
 //! | [`catalog`] | which versions exist: requests, answers, and the rules that all databases share |
 //! | [`data_server`] | the machine that stores blobs; segments; the disks of one process |
 //! | [`s3`] | the protocol: calls, signatures, policies, documents |
+//! | `replication` | makes a bucket of one S3 store equal to one of another |
 //! | [`api_server`] | the machine that serves requests, and its background tasks |
 //! | [`routes`] | Lode's own HTTP routes, and who may use them |
 //! | [`s3_service`] | each S3 call from its request to its response |
@@ -130,6 +131,8 @@ pub mod http;
 pub mod object;
 pub mod recovery;
 pub mod redundancy;
+#[doc(hidden)]
+pub mod replication;
 pub mod routes;
 pub mod s3;
 pub mod s3_service;

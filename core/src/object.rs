@@ -11,6 +11,8 @@ pub mod etag;
 pub mod event;
 mod key;
 mod metadata;
+#[doc(hidden)]
+pub mod origin;
 mod properties;
 pub(crate) mod s3_properties;
 mod version;

@@ -105,6 +105,8 @@ pub mod body_check;
 pub mod call;
 pub mod checksum;
 pub mod chunked;
+#[doc(hidden)]
+pub mod client;
 pub mod completion;
 pub mod conditions;
 pub mod cors;
@@ -124,6 +126,8 @@ pub mod manifest;
 pub mod members;
 #[doc(hidden)]
 pub mod notification;
+#[doc(hidden)]
+pub mod origin;
 mod pattern;
 pub mod request;
 #[cfg(test)]

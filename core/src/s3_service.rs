@@ -43,11 +43,13 @@ pub mod unused_bucket;
 mod object_parts;
 mod objects;
 mod objects_bucket;
+mod origins;
 mod parts;
 mod plain_login;
 mod policy;
 mod post;
 mod received_body;
+mod replicas;
 mod settings;
 mod sharing;
 mod sign_on;
@@ -82,13 +84,14 @@ use self::sources::Manifests;
 use crate::auth::access_key::AccessKey;
 use crate::auth::openid::Provider;
 use crate::auth::target::Target;
+use crate::catalog::outbox::ReplicaReport;
 use crate::object::ObjectPath;
 use crate::object::event::Cause;
 use crate::s3::access::Need;
 use crate::s3::acl::CannedAcl;
 use crate::s3::body::MAX_XML_BYTES;
 use crate::s3::call::{
-    BucketCall, BucketSetting, ObjectCall, Owner, S3Call, SettingAction, is_listening, refuse_other_apis,
+    BucketCall, BucketSetting, INVALID_ID, ObjectCall, Owner, S3Call, SettingAction, is_listening, refuse_other_apis,
 };
 use crate::s3::cors::CorsOrigins;
 use crate::s3::encryption::OperatorKeys;
@@ -96,6 +99,7 @@ use crate::s3::encryption::frames::MAX_SINGLE_BYTES;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::lifecycle::Calendar;
 use crate::s3::manifest::MAX_OTHER_UPLOADS;
+use crate::s3::origin::{self, Terms};
 use crate::s3::request::RequestHead;
 use crate::s3::signature::{Claim, Payload};
 
@@ -216,6 +220,7 @@ pub struct State {
     running: history_expiry::Running,
     has_kept: undo::HasKept,
     targets: targets::Targets,
+    replicas: Vec<ReplicaReport>,
 }
 
 /// Serves the clients of one interface of an API server.
@@ -229,6 +234,8 @@ pub struct Service {
     written: Option<Arc<KnownSettings>>,
     /// In the same: who makes it.
     cause: Option<Arc<Cause>>,
+    /// In the same: what a copier has added to it.
+    terms: Option<Arc<Terms>>,
     /// Whether this is the service for [the steps of one change](Self::in_steps), which go into the log together.
     logs_later: bool,
 }
@@ -294,6 +301,7 @@ impl Service {
             nobody: Arc::new(auth::nobody()),
             written: None,
             cause: None,
+            terms: None,
             logs_later: false,
         }
     }
@@ -313,6 +321,10 @@ impl Service {
             Ok(response) => self.with_id(response),
             Err(error) if error.code() == ErrorCode::InsufficientStorage => {
                 Response::Reply(self.refusal(request, Box::pin(self.naming_kept_versions(error)).await))
+            }
+            // A copier asks for ids of any form.
+            Err(error) if error.message() == INVALID_ID && origin::are_wanted(&request.head) => {
+                Response::Reply(self.refusal(request, ErrorCode::NoSuchVersion.into()))
             }
             Err(error) => Response::Reply(self.refusal(request, error)),
         }
@@ -430,6 +442,8 @@ impl Service {
         let (head, domains) = (&request.head, self.domains_of(request));
         let (login, is_signed) = if let Entrance::Console { key } = request.entrance {
             (Some(self.login_with(key).await?), false)
+        } else if request.is_of_replicator() {
+            (Some(self.login_with(&self.nobody).await?), false)
         } else {
             refuse_other_apis(head, &domains)?;
             match Claim::read_beside_token(head, &domains, self.host.time_of_day())? {
@@ -460,6 +474,13 @@ impl Service {
         };
         let service = writer.as_ref().unwrap_or(self);
         let permit = service.authorize_named(request, client, &mut call).await?;
+        let writer = match writer {
+            Some(writer) => Some(match Terms::read(head, &call)? {
+                Some(terms) => Box::pin(writer.on_terms((request, client), &call, terms)).await?,
+                None => writer,
+            }),
+            None => None,
+        };
         Ok(Admitted { call, login, allowed: Some((payload, permit)), writer })
     }
 
@@ -497,7 +518,7 @@ impl Service {
             // The body is read even if a header is wrong, so that the connection can be used again.
             let parts = list_of_parts(cx).await;
             let completion = Completion::read(head, self.url_of(cx.request, &path))?;
-            Box::pin(self.complete_upload(path, upload, parts?, completion))
+            Box::pin(self.complete_upload((cx.request, cx.client), path, upload, parts?, completion))
         } else {
             return Err(answer::unexpected());
         };
@@ -515,7 +536,7 @@ impl Service {
         };
         match call {
             BucketCall::Create { acl, has_locks } => self.create_bucket(cx, bucket, acl, has_locks).await,
-            BucketCall::Head => self.head_bucket(&bucket).await,
+            BucketCall::Head => self.head_bucket(cx.request, &bucket).await,
             BucketCall::Delete => self.delete_bucket(bucket).await,
             BucketCall::Location => self.location(&bucket).await,
             BucketCall::List(list) => self.list_objects(cx, &bucket, &list).await,

@@ -62,6 +62,8 @@ pub use machines::data_server_inputs::data_server_inputs;
 pub use machines::simulated_cluster::simulated_cluster;
 pub use s3::admin_body::admin_body;
 pub use s3::declared_file::declared_file;
+pub use s3::imported_settings::imported_settings;
+pub use s3::s3_answers::s3_answers;
 pub use s3::s3_chunked_body::s3_chunked_body;
 pub use s3::s3_documents::s3_documents;
 pub use s3::s3_form::s3_form;
@@ -83,7 +85,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 25] = [
+pub const TARGETS: [Target; 27] = [
     Target { name: "admin_body", run: admin_body },
     Target { name: "api_server_inputs", run: api_server_inputs },
     Target { name: "blob_texts", run: blob_texts },
@@ -94,9 +96,11 @@ pub const TARGETS: [Target; 25] = [
     Target { name: "heartbeat", run: heartbeat },
     Target { name: "http_request_head", run: http_request_head },
     Target { name: "http_response_head", run: http_response_head },
+    Target { name: "imported_settings", run: imported_settings },
     Target { name: "locate_answer", run: locate_answer },
     Target { name: "locate_query", run: locate_query },
     Target { name: "name", run: name },
+    Target { name: "s3_answers", run: s3_answers },
     Target { name: "s3_chunked_body", run: s3_chunked_body },
     Target { name: "s3_documents", run: s3_documents },
     Target { name: "s3_form", run: s3_form },

@@ -2,6 +2,8 @@
 
 pub(crate) mod admin_body;
 pub(crate) mod declared_file;
+pub(crate) mod imported_settings;
+pub(crate) mod s3_answers;
 pub(crate) mod s3_chunked_body;
 pub(crate) mod s3_documents;
 pub(crate) mod s3_form;

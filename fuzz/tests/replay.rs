@@ -38,6 +38,11 @@ fn declared_file() {
 }
 
 #[test]
+fn imported_settings() {
+    replay("imported_settings", 3_000);
+}
+
+#[test]
 fn tokens() {
     replay("tokens", 20_000);
 }
@@ -75,6 +80,11 @@ fn locate_query() {
 #[test]
 fn name() {
     replay("name", 30_000);
+}
+
+#[test]
+fn s3_answers() {
+    replay("s3_answers", 3_000);
 }
 
 #[test]

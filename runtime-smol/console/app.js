@@ -38,6 +38,7 @@ const PAGES = new Map(
     "/policies": () => import("./pages/policies.js"),
     "/check": () => import("./pages/check.js"),
     "/events": () => import("./pages/events.js"),
+    "/replication": () => import("./pages/replication.js"),
     "/servers": () => import("./pages/servers.js"),
   }),
 );
@@ -64,6 +65,7 @@ function sections(session) {
     ["/policies", "Policies", "policy", has_catalog && may(session, "ListUserPolicies")],
     ["/check", "Check access", "good", hasKeys],
     ["/events", "Events", "bell", has_catalog && may(session, "ServerInfo")],
+    ["/replication", "Replication", "copy", has_catalog && may(session, "ServerInfo")],
     ["/servers", "Servers", "server", isOperator(session)],
   ];
   return all.filter(([, , , isOpen]) => isOpen);

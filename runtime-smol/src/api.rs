@@ -39,6 +39,7 @@ mod settings_copy;
 mod slots;
 mod targets;
 mod uncatalogued;
+mod undo_windows;
 mod upkeep;
 mod upload;
 mod versions;

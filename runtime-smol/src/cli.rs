@@ -14,9 +14,11 @@ mod confirm;
 mod data_server;
 mod download;
 mod drain;
+mod foreign_key;
 mod forget;
 mod get;
 mod health;
+mod import;
 mod key;
 mod keys_in_use;
 mod list;
@@ -37,6 +39,7 @@ mod status;
 mod sums;
 mod table;
 mod unpack;
+mod unzip;
 
 use std::process::ExitCode;
 
@@ -79,6 +82,8 @@ fn carry_out(command: Command, output: Output) -> Result<(), Failure> {
         Command::Bucket(args) => smol::block_on(bucket::run(&args, output)),
         Command::History(args) => smol::block_on(admin::history::run(&args, output)),
         Command::Undo(args) => smol::block_on(admin::undo::run(&args, output)),
+        Command::Import(args) => smol::block_on(import::run(&args, output)),
+        Command::Replicate(action) => smol::block_on(admin::replicas::run(&action, output)),
         Command::Key(args) => smol::block_on(key::run(&args, output)),
         Command::Target(action) => smol::block_on(admin::targets::run(&action, output)),
         Command::User(action) => smol::block_on(admin::users::run(&action, output)),
@@ -115,6 +120,8 @@ fn output_args(command: &Command) -> OutputArgs {
         Command::Bucket(args) => args.output(),
         Command::History(args) => args.common.output,
         Command::Undo(args) => args.common.output,
+        Command::Import(args) => args.common.output,
+        Command::Replicate(action) => action.common().output,
         Command::Key(args) => args.output(),
         Command::Target(action) => action.common().output,
         Command::User(action) => action.common().output,

@@ -10,6 +10,7 @@
 //! | [`base`] | threads, clocks, buffers, parity, encryption |
 //! | [`tls`] | certificates and encrypted connections |
 //! | [`http`] | the server and the client |
+//! | `outbound` | requests to other S3 stores |
 //! | [`bus`] | RabbitMQ, or a broker in the process |
 //! | [`disk`] | the blobs in one folder |
 //! | [`catalog`] | SQLite and PostgreSQL |
@@ -58,6 +59,8 @@ pub mod data;
 pub mod disk;
 pub mod http;
 pub mod node;
+#[doc(hidden)]
+pub mod outbound;
 pub mod recovery;
 pub mod tls;
 

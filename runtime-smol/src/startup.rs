@@ -29,3 +29,4 @@ pub(crate) mod signals;
 pub(crate) mod targets;
 pub(crate) mod text_file;
 pub(crate) mod tls;
+mod unknown_variables;

@@ -18,6 +18,7 @@ mod session;
 mod stream;
 mod trust;
 mod validity;
+pub(crate) mod verifier;
 
 use std::sync::Arc;
 

@@ -13,6 +13,7 @@
 
 mod cluster;
 mod codes;
+mod copies;
 mod faults;
 mod flapping;
 mod lanes;
@@ -52,8 +53,15 @@ pub const LASTING_SEEDS: Range<u64> = 1_000_000_000_000..2_000_000_000_000;
 /// The plans of these seeds all have an undo window or events.
 pub const UNDO_SEEDS: Range<u64> = 2_000_000_000_000..3_000_000_000_000;
 
+/// The plans of these seeds all have an import or a replica.
+pub const COPY_SEEDS: Range<u64> = 3_000_000_000_000..4_000_000_000_000;
+
 #[must_use]
 pub fn from_seed(seed: u64) -> Plan {
+    // Half of these seeds encrypt, and none of them would get undo.
+    if COPY_SEEDS.contains(&seed) || (seed.is_multiple_of(14) && !UNDO_SEEDS.contains(&seed)) {
+        return with_copies(seed);
+    }
     // A run with undo takes five times as long as the average one.
     if seed.is_multiple_of(2) && !UNDO_SEEDS.contains(&seed) {
         return without_undo(seed);
@@ -69,7 +77,19 @@ pub fn from_seed(seed: u64) -> Plan {
     }
 }
 
-/// The plan of a seed before it may get an undo window and events.
+fn with_copies(seed: u64) -> Plan {
+    let mut streams_seed = seed;
+    loop {
+        let mut plan = Plan { seed, ..without_undo(streams_seed) };
+        copies::add_to(&mut plan, &mut SeedStreams::new(streams_seed).stream("copies", 0));
+        if !COPY_SEEDS.contains(&seed) || plan.copy_actions().next().is_some() {
+            return plan;
+        }
+        streams_seed += COPY_SEEDS.end - COPY_SEEDS.start;
+    }
+}
+
+/// The plan of a seed before it may get an undo window and events, an import or a replica.
 #[must_use]
 pub fn without_undo(seed: u64) -> Plan {
     let mut plan = without_codes(seed);

@@ -9,6 +9,7 @@
 
 mod catalog;
 mod catalog_loss;
+mod copies;
 pub mod kind;
 mod outside;
 mod redundancy;
@@ -22,6 +23,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::catalog::{CatalogSetup, Condition, UpkeepSetup};
 pub(crate) use self::catalog_loss::CatalogLoss;
+pub use self::copies::{CopyAction, FarWrite, Trouble};
 pub use self::outside::{Ability, Demands, FOREVER_US};
 pub(crate) use self::redundancy::CODED_FROM_BYTES;
 pub use self::redundancy::Scope;

@@ -30,6 +30,7 @@
 mod answers;
 mod bus;
 mod catalog;
+mod copies;
 mod disks;
 mod erasure;
 /// The sixteen observed failures of the seed (core/docs/seed.md §4), each replayed with Lode instead.
@@ -216,6 +217,11 @@ pub const ALL: &[Scenario] = &[
     undo::RECOVERED,
     undo::JUMP,
     undo::GAP,
+    copies::KILLED,
+    copies::TROUBLED,
+    copies::RIVAL,
+    copies::FULL,
+    copies::RECOVERED,
     s3::TWICE,
     s3::ABORTED,
     s3::REMOVED_MEANWHILE,

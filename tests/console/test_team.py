@@ -5,7 +5,7 @@ import json
 from harness import Browsing, Server, code_of, expect, page_of, shared_server
 
 ODD = "<img src=x> & a+b/#?%"
-EVERYTHING = ["Overview", "Buckets", "Keys", "Users", "Groups", "Policies", "Check access", "Events", "Servers"]
+EVERYTHING = ["Overview", "Buckets", "Keys", "Users", "Groups", "Policies", "Check access", "Events", "Replication", "Servers"]
 
 
 def allowing(action, resource, **more):
@@ -229,7 +229,7 @@ class Team(Browsing):
         self.server.admin("PUT", "set-user-or-group-policy", userOrGroup="desk", policyName="diagnostics")
         self.page.goto(self.url)
         self.sees("All is well")
-        expect(self.sections()).to_have_text(["Overview", "Buckets", "Keys", "Check access", "Events"])
+        expect(self.sections()).to_have_text(["Overview", "Buckets", "Keys", "Check access", "Events", "Replication"])
         self.go("#/buckets")
         self.sees("Your policies show you no bucket")
 

@@ -95,7 +95,6 @@ class Moving(unittest.TestCase):
         )
         self.add_users()
         old.put_bucket_tagging(Bucket="photos", Tagging={"TagSet": [{"Key": "team", "Value": "web + app"}]})
-        # Of this policy, mc mirror copies only what it allows.
         policy = json.loads(shell("mc anonymous set download old/backups > /dev/null; mc anonymous get-json old/backups"))
         policy["Statement"].append({"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::backups/*.key"})
         old.put_bucket_policy(Bucket="backups", Policy=json.dumps(policy))
@@ -160,7 +159,7 @@ class Moving(unittest.TestCase):
 
     def contents(self, s3):
         """All that is said to be carried over."""
-        kept = ("ContentType", "CacheControl", "Metadata", "ServerSideEncryption")
+        kept = ("ContentType", "CacheControl", "Metadata", "ServerSideEncryption", "ETag", "LastModified", "VersionId", "StorageClass")
         kept += ("ObjectLockMode", "ObjectLockRetainUntilDate", "ObjectLockLegalHoldStatus")
         found = {}
         for bucket in (bucket["Name"] for bucket in s3.list_buckets()["Buckets"]):
@@ -174,22 +173,23 @@ class Moving(unittest.TestCase):
         return found
 
     def test_the_commands_of_the_manual(self):
-        start, buckets, settings, objects, export, keys, last = blocks()
+        start, follow, last = blocks()
         self.start("minio server minio-data --address 127.0.0.1:9000", OLD, MINIO_UPDATE="off", MINIO_KMS_SECRET_KEY=f"key:{'A' * 43}=")
         old, new = client(OLD), client(NEW)
         self.fill(old)
         self.assertIn("MinIO", shell(start.replace("/srv/lode", "minio-data"), is_good=False))
-        self.start(start.replace("/srv/lode", "lode-data"), NEW, LODE_ENCRYPTION_KEY=shell("lode encryption-key 2> /dev/null").strip())
-        shell(buckets + settings + objects + export)
-        self.assertEqual((FOLDER / "users.json").stat().st_mode & 0o077, 0)
-        shell(keys)
+        self.start(start.replace("/srv/lode", "lode-data"), NEW, MINIO_KMS_SECRET_KEY=f"key:{'A' * 43}=")
+        (FOLDER / "old.key").write_text(f"MINIO_ROOT_USER='{USER}'\nMINIO_ROOT_PASSWORD='{PASSWORD}'\n")
+        command = ["timeout", "120", *follow.split(), "--yes"]
+        with subprocess.Popen(command, cwd=FOLDER, env=ENVIRONMENT, stdout=subprocess.PIPE, text=True) as following:
+            self.assertTrue(any("Differences:" in line for line in following.stdout))
+            following.terminate()
         old.put_object(Bucket="photos", Key="changed", Body=b"later")
         old.put_object(Bucket="photos", Key="added", Body=b"a")
         old.delete_object(Bucket="photos", Key="removed")
-        # Listings of Lode have whole seconds. To mc diff, a copy from the same second would look older than its source.
-        time.sleep(1)
-        shell(last)
-        self.assertEqual(shell(last.splitlines()[-1]), "")
+        self.assertIn("--allow-removals", shell(f"{last.strip()} --yes", is_good=False))
+        shell(f"{last.strip()} --yes --allow-removals")
+        shell('mc alias set new http://localhost:9100 "$MINIO_ROOT_USER" "$MINIO_ROOT_PASSWORD"')
 
         self.maxDiff = None
         self.assertEqual(self.contents(new), self.contents(old))
@@ -202,12 +202,6 @@ class Moving(unittest.TestCase):
         self.assertEqual((reader["parentUser"], reader["name"], reader["expiration"]), ("web", "ci", f"{END}T00:00:00Z"))
 
         # What the manual says is not carried over.
-        versions = new.list_object_versions(Bucket="backups")
-        self.assertEqual(([version["Key"] for version in versions["Versions"]], versions.get("DeleteMarkers")), (["a.key", "a.txt"], None))
-        before, after = (s3.head_object(Bucket="photos", Key="large") for s3 in (old, new))
-        self.assertNotEqual(after["ETag"], before["ETag"])
-        self.assertGreater(after["LastModified"], before["LastModified"])
-        self.assertNotIn("StorageClass", new.head_object(Bucket="photos", Key="public/a b+é"))
         self.assertNotIn("Uploads", new.list_multipart_uploads(Bucket="photos"))
 
     def test_set_up_scripts(self):

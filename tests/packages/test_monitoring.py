@@ -57,6 +57,10 @@ class Monitoring(unittest.TestCase):
         client = s3()
         store_and_read(client)
         self.lode("target", "add", "unused", "http://127.0.0.1:9000/unused")
+        far = Process(self, package("lode"), "server", folder(), "--address=127.0.0.1:9010", "--console-address=127.0.0.1:9011", env=ROOT_KEY)
+        far.await_output("API:")
+        (far_key := folder() / "far.key").write_text("".join(f"{name}='{value}'\n" for name, value in ROOT_KEY.items()))
+        self.lode("replicate", "add", "photos", "http://127.0.0.1:9010/photos", "--target-key-file", far_key, "--wait")
         self.lode("bucket", "set", "photos", "--quota", "1GiB")
         prometheus = Prometheus(self, key_in(self.lode("key", "create", "prometheus", "--read-only", "--bucket", "none-of-ours")))
         self.assertRaises(ClientError, client.get_object, Bucket="photos", Key="missing")
@@ -73,6 +77,9 @@ class Monitoring(unittest.TestCase):
         self.lode("bucket", "create", "guarded", "--undo", "1d")
         self.lode("bucket", "set", "guarded", "--undo", "off")
         prometheus.process.until("the end of the window is noticed", lambda: prometheus.alerts("LodeUndoShortening"))
+        far.kill()
+        store_and_read(client, "photos")
+        prometheus.process.until("the second site is missed", lambda: prometheus.alerts("LodeReplicaFailing"))
 
         # The server would end with the disk of its catalog.
         dead, full, *rest = sorted(disks, key=lambda disk: any(disk.glob("lode/lode.sys/catalog/catalog.db")))
@@ -100,6 +107,18 @@ class Monitoring(unittest.TestCase):
             without_threshold = re.fullmatch(r"(.*) (==|<|>) [\d.]+( and on \(job\) lode_verdict\S+)?", rule["query"]).group(1)
             if rule["name"] != "LodeNeedsAttention":
                 prometheus.await_series(without_threshold)
+
+    def test_a_second_site_that_lags_raises_one_alert_for_all_servers(self) -> None:
+        series = [f'lode_replica_lag_seconds{{job="lode",instance="{one}",bucket="photos",target="far"}}' for one in "ab"]
+        firing = 'count(ALERTS{alertname="LodeReplicaBehind",alertstate="firing",bucket="photos",target="far"})'
+        expected = {"15m": [], "18m": [{"labels": "{}", "value": 1}], "22m": []}
+        case = {
+            "interval": "1m",
+            "input_series": [{"series": one, "values": "0+60x20 0 0"} for one in series],
+            "promql_expr_test": [{"expr": firing, "eval_time": time, "exp_samples": found} for time, found in expected.items()],
+        }
+        (file := folder() / "test.yml").write_text(json.dumps({"rule_files": [str(MONITORING / "alerts.yml")], "tests": [case]}))
+        run("promtool", "test", "rules", file)
 
     def watch_a_server_without_its_broker(self) -> Prometheus:
         shared = ["--bus=amqp://127.0.0.1:1", "--catalog=postgres://lode@127.0.0.1:2/lode", "--cluster-address=127.0.0.1:9002"]

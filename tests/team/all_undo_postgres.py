@@ -125,13 +125,17 @@ class Cluster(Store):
         rule = {"QueueArn": "arn:minio:sqs::hook:webhook", "Events": ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"]}
         self.s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={"QueueConfigurations": [rule]})
 
-    def go_back(self) -> str:
-        """Runs the script for the way back, and returns why it refuses."""
+    def go_back(self, to: int = 11) -> str:
+        """Runs the scripts for the way back, and returns why they refuse. A refusal leaves the catalog as it is."""
+        steps = range(13, to, -1)
         if self.catalog.startswith("postgres"):
-            return psql(self.catalog, (SCRIPTS / "postgres/schema/12_undo.sql").read_text()).stderr
-        with closing(connect(self.folder / "catalog.db")) as catalog:
+            return psql(self.catalog, "".join((SCRIPTS / f"postgres/schema/{step}_undo.sql").read_text() for step in steps)).stderr
+        scripts = "".join((SCRIPTS / f"sqlite/schema_{step}_undo.sql").read_text() for step in steps)
+        with closing(connect(self.folder / "catalog.db")) as catalog, closing(connect(":memory:")) as copy:
+            catalog.backup(copy)
             try:
-                catalog.executescript((SCRIPTS / "sqlite/schema_12_undo.sql").read_text())
+                copy.executescript(scripts)
+                catalog.executescript(scripts)
             except IntegrityError as error:
                 return str(error)
         return ""

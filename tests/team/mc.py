@@ -44,9 +44,13 @@ class Minio:
         variables = {"MINIO_ROOT_USER": ROOT[0], "MINIO_ROOT_PASSWORD": ROOT[1], "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}
         variables |= {"HOME": str(folder), "PATH": os.environ["PATH"]} | (more or {})
         words = ["setpriv", "--pdeathsig", "KILL", CONDA / "minio", "server", folder / "disk", "--address", address]
-        with self.log.open("w") as log:
-            self.child = subprocess.Popen(words, env=variables, stdout=log, stderr=log)
+        self.words, self.variables = words, variables
         self.s3 = client(self.url)
+        self.start()
+
+    def start(self):
+        with self.log.open("a") as log:
+            self.child = subprocess.Popen(self.words, env=self.variables, stdout=log, stderr=log)
         until("MinIO is ready", self.is_ready)
 
     def is_ready(self):

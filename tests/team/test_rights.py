@@ -79,6 +79,11 @@ CALLS = {
     "POST test-target": (EVERYTHING, "name=hook", None),
     "POST clear-target-gap": (EVERYTHING, "name=hook", None),
     "DELETE remove-target": (EVERYTHING, "name=hook", None),
+    "GET replicas": ("admin:ServerInfo", "", None),
+    "PUT add-replica": (EVERYTHING, "bucket=past", {"access_key": ROOT[0], "secret_key": ROOT[1]}),
+    "POST resync-replica": (EVERYTHING, "bucket=past", None),
+    "POST verify-replica": (EVERYTHING, "bucket=past", None),
+    "DELETE remove-replica": (EVERYTHING, "bucket=past", None),
     "POST apply": (EVERYTHING, "", {"text": json.dumps({"users": [{"name": "other", "enabled": False}]})}),
 }
 # A key for somebody else could have more rights than its maker.
@@ -159,6 +164,7 @@ class TheTable(unittest.TestCase):
         store.s3.put_object(Bucket="objects", Key="kept", Body=b"content")
         store.s3.create_bucket(Bucket="past")
         cls.since = store.admin("PUT", "set-undo-window", bucket="past", seconds=3600)["windows"][0]["since"]
+        CALLS["PUT add-replica"][2]["url"] = f"{store.url}/copy"
         documents = {}
         for action in ACTIONS:
             name = action.replace(":", "-")
@@ -234,6 +240,8 @@ class TheTable(unittest.TestCase):
                         self.assertTrue(is_allowed(ask(key)))
                     if name == "remove-target":
                         store.admin("PUT", "add-target", CALLS["PUT add-target"][2], name="hook")
+                    if name == "remove-replica":
+                        store.admin("PUT", "add-replica", CALLS["PUT add-replica"][2], bucket="past")
                     if before:
                         apply(store, **self.OTHERS)
 

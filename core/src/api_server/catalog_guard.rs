@@ -24,6 +24,8 @@ use super::versions::context::stops;
 use crate::base::id::{OperationId, RequestId};
 use crate::base::machine::Effects;
 use crate::base::time::Instant;
+use crate::catalog::origins::OriginAnswer;
+use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, KeyAnswer, State};
 use crate::http::refusal::Refusal;
 
@@ -125,6 +127,9 @@ fn failure_of(refusal: Refusal) -> CatalogFailure {
 /// programs that synchronize folders delete files for that.
 fn denies_existence(response: &ApiResponse) -> bool {
     if let ApiResponse::Version(VersionResponse::Catalog(answer)) = response {
+        if let CatalogAnswer::Upkeep(UpkeepAnswer::Origins(answer)) = answer {
+            return !matches!(answer, OriginAnswer::Found(found) if found.0.content.is_some());
+        }
         return matches!(
             answer,
             CatalogAnswer::Found(None)

@@ -20,7 +20,7 @@ use super::{ApiServer, Unhealthy};
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
 use crate::catalog::history::History;
-use crate::catalog::outbox::TargetReport;
+use crate::catalog::outbox::{ReplicaReport, TargetReport};
 use crate::http::refusal::Refusal;
 use crate::s3::health::HealthCheck;
 
@@ -44,6 +44,8 @@ pub struct Observed {
     pub histories: Vec<History>,
     #[doc(hidden)]
     pub targets: Vec<TargetReport>,
+    #[doc(hidden)]
+    pub replicas: Vec<ReplicaReport>,
 }
 
 /// How bad a finding is.
@@ -105,6 +107,9 @@ causes! {
     ForeignData "foreign_data" "The disks hold data of another catalog."
     TargetDown "target_down" "Events wait for a target that does not take them."
     EventsMissed "events_missed" "A target may have missed events."
+    ReplicaFailing "replica_failing" "A replica has stopped, or does not take some or all objects."
+    ReplicaHeld "replica_held" "Many removals at a replica wait for the operator."
+    ReplicaBehind "replica_behind" "A change has waited long for a replica."
     Starting "starting" "The server has yet to hear its disks and check its catalog."
     DiskSlow "disk_slow" "A disk is late with its work or its heartbeat."
     Draining "draining" "A disk is being drained, or has been."
@@ -147,6 +152,7 @@ impl ApiServer {
         judge.bus();
         judge.objects();
         judge.targets();
+        judge.replicas();
         judge.history();
         judge.findings.sort_by_key(|finding| (Reverse(finding.severity), finding.cause));
         judge.findings

@@ -10,8 +10,9 @@
 //! | `group NAME` | `enabled`, `policies`, `updated` |
 //! | `policy NAME` | `text`, `created`, `updated` |
 //! | `tokens` | `secret` |
-//! | `target ID` | `settings` |
+//! | `target ID`, kind `target` or `replica` | `settings` |
 //! | `progress ID` | `catalog`, `until`, `gap`, `resend` |
+//! | `progress ID`, kind `standing` | `bucket`, `url`, `catalog`, `terms`, `keeps_versions`, `due`, `scan`, `held`, `agreed` |
 //!
 //! Times are milliseconds since 1970.
 
@@ -26,6 +27,7 @@ use serde_json::{Value, json};
 use smol_str::SmolStr;
 
 use super::access_key::{KeyId, SecretKey};
+use super::replica::{Replica, Standing};
 use super::target::{Progress, Target, TargetId};
 use crate::base::time::WallTime;
 
@@ -64,6 +66,8 @@ pub enum Identity {
     Tokens(SecretKey),
     Target(Arc<Target>),
     Progress(Progress),
+    Replica(Arc<Replica>),
+    Standing(Arc<Standing>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -137,7 +141,7 @@ impl Identity {
     /// Whether the change log must encrypt it.
     #[must_use]
     pub const fn has_secret(&self) -> bool {
-        matches!(self, Self::User(_) | Self::ServiceAccount(_) | Self::Tokens(_) | Self::Target(_))
+        matches!(self, Self::User(_) | Self::ServiceAccount(_) | Self::Tokens(_) | Self::Target(_) | Self::Replica(_))
     }
 
     #[must_use]
@@ -174,7 +178,12 @@ impl Identity {
             | Self::Policy(NamedPolicy { updated, .. }) => {
                 *updated = now;
             }
-            Self::ServiceAccount(_) | Self::Tokens(_) | Self::Target(_) | Self::Progress(_) => {}
+            Self::ServiceAccount(_)
+            | Self::Tokens(_)
+            | Self::Target(_)
+            | Self::Progress(_)
+            | Self::Replica(_)
+            | Self::Standing(_) => {}
         }
         self
     }
@@ -211,6 +220,8 @@ impl Identity {
             Self::Tokens(secret) => json!({ "kind": "tokens", "secret": secret.expose() }),
             Self::Target(target) => json!({ "kind": "target", "settings": target.settings }),
             Self::Progress(progress) => progress.to_json(),
+            Self::Replica(rule) => json!({ "kind": "replica", "settings": rule.settings }),
+            Self::Standing(standing) => standing.to_json(),
         }
     }
 
@@ -257,6 +268,8 @@ impl Identity {
                 Self::Target(Arc::new(Target::new(id.name_and_kind().0, &value["settings"]).ok()?))
             }
             (Name::Progress(_), "progress") => Self::Progress(Progress::of_json(value)?),
+            (Name::Target(_), "replica") => Self::Replica(Arc::new(Replica::new(&value["settings"]).ok()?)),
+            (Name::Progress(_), "standing") => Self::Standing(Arc::new(Standing::of_json(value)?)),
             (
                 Name::Key(_) | Name::Group(_) | Name::Policy(_) | Name::Tokens | Name::Target(_) | Name::Progress(_),
                 _,

@@ -16,10 +16,12 @@ use super::identity::{optional, time};
 use super::openid::WebUrl;
 use crate::base::name::escape::unescape;
 use crate::base::time::WallTime;
+use crate::object::Bucket;
+use crate::object::origin::Site;
 
 /// How many events may wait for a target.
 pub const DEFAULT_QUEUE_LIMIT: u64 = 100_000;
-const MAX_QUEUE_LIMIT: u64 = 1_000_000;
+pub(super) const MAX_QUEUE_LIMIT: u64 = 1_000_000;
 
 /// What follows `MINIO_NOTIFY_WEBHOOK_` or `MINIO_NOTIFY_AMQP_`. A name that begins like another one comes before it.
 const SETTINGS: [&str; 10] = [
@@ -37,7 +39,7 @@ const SETTINGS: [&str; 10] = [
 
 const KINDS: [&str; 2] = ["webhook", "amqp"];
 
-/// `NAME:webhook` or `NAME:amqp`. A name has 1 to 64 letters, digits, dots, dashes and underscores.
+/// `NAME:webhook`, `NAME:amqp` or `NAME:replica`. A name has 1 to 64 letters, digits, dots, dashes and underscores.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TargetId(String);
 
@@ -98,13 +100,23 @@ impl TargetId {
     pub fn read(text: &str) -> Option<Self> {
         let (name, kind) = text.split_once(':')?;
         let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
-        (is_plain && (1..=64).contains(&name.len()) && KINDS.contains(&kind)).then(|| Self(text.into()))
+        (is_plain && (1..=64).contains(&name.len()) && (KINDS.contains(&kind) || kind == "replica"))
+            .then(|| Self(text.into()))
     }
 
-    /// Reads `arn:minio:sqs:REGION:NAME:KIND`. Partition, service and region do not count.
+    /// Reads `arn:minio:sqs:REGION:NAME:KIND`. Partition, service and region do not count. A replica has no ARN.
     #[must_use]
     pub fn of_arn(arn: &str) -> Option<Self> {
-        Self::read(arn.strip_prefix("arn:")?.splitn(4, ':').nth(3)?)
+        Self::read(arn.strip_prefix("arn:")?.splitn(4, ':').nth(3)?).filter(|id| !id.is_replica())
+    }
+
+    pub(crate) fn of_replica(bucket: &Bucket, url: &str) -> Self {
+        Self(format!("{}:replica", Site::of(url, bucket.as_str())))
+    }
+
+    #[must_use]
+    pub fn is_replica(&self) -> bool {
+        self.name_and_kind().1 == "replica"
     }
 
     #[must_use]

@@ -88,7 +88,7 @@ pub enum Subject {
     },
     Key(KeyId),
     /// A version that is not as its blob describes it. A commit marks it if it adds the versioning mark or the default
-    /// retention of a setting that was changed while the body arrived, or if it writes a delete marker `null`.
+    /// retention of a setting that was changed while the body arrived, or if it writes a delete marker `null` or one with an origin.
     Version {
         path: ObjectPath,
         version: Version,

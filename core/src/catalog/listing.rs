@@ -14,7 +14,7 @@ use crate::base::checksum::Checksum;
 use crate::base::time::WallTime;
 use crate::object::etag::s3::S3ETag;
 use crate::object::s3_properties::storage_class;
-use crate::object::{Bucket, Key, Version, after_all_with};
+use crate::object::{Bucket, Key, Properties, Version, after_all_with};
 
 /// Maximum number of objects and prefixes on one page.
 pub const MAX_PAGE: usize = 1000;
@@ -71,20 +71,22 @@ pub struct Listed {
     pub version: Version,
     pub size_bytes: u64,
     pub checksum: Checksum,
+    /// For an object from another store, when it was written there.
     pub written: WallTime,
 }
 
 impl TaggedRow {
-    /// How a listing shows this version. `None` for a tombstone.
-    pub(super) fn of(key: &Key, record: &VersionRecord) -> Option<Self> {
+    /// How a listing shows this version, and whether it has an origin. `None` for a tombstone.
+    pub(super) fn of(key: &Key, record: &VersionRecord) -> Option<(Self, bool)> {
         let Stored { size_bytes, checksum, ref metadata, .. } = *record.stored()?;
         let listed =
-            Listed { key: key.clone(), version: record.version, size_bytes, checksum, written: record.written };
-        Some(Self {
+            Listed { key: key.clone(), version: record.version, size_bytes, checksum, written: record.modified() };
+        let row = Self {
             listed,
             s3_tag: metadata.properties().s3_tag(),
             storage_class: storage_class(metadata.properties()),
-        })
+        };
+        Some((row, record.property(Properties::ORIGIN).is_some()))
     }
 }
 
@@ -108,13 +110,16 @@ pub struct Scan {
     pub most: usize,
 }
 
+/// The S3 tag and the storage class of an object, and whether it has an origin.
+type OfS3 = (S3ETag, &'static str, bool);
+
 /// A page that is being built.
 #[derive(Debug, Clone)]
 pub struct Listing<'a> {
     query: &'a ListQuery,
     page: Page,
-    /// The S3 tags and storage classes of the objects on the page, if they were read.
-    s3_tags: Vec<(S3ETag, &'static str)>,
+    /// What S3 tells of the objects on the page, if that was read.
+    s3_tags: Vec<OfS3>,
     /// The last key or prefix on the page.
     last: Option<String>,
     /// Where to continue reading; `None` when the page is complete.
@@ -158,18 +163,19 @@ impl<'a> Listing<'a> {
     /// Like [`read`](Self::read), but with what is stored for S3. Needed for
     /// [`tagged_page`](Self::tagged_page).
     pub fn read_tagged(&mut self, scan: &Scan, rows: Vec<TaggedRow>) {
-        let tagged = |TaggedRow { listed, s3_tag, storage_class }| {
+        self.read_with_origins(scan, rows.into_iter().map(|row| (row, false)).collect());
+    }
+
+    #[doc(hidden)]
+    pub fn read_with_origins(&mut self, scan: &Scan, rows: Vec<(TaggedRow, bool)>) {
+        let tagged = |(TaggedRow { listed, s3_tag, storage_class }, has_origin)| {
             let tag = s3_tag.unwrap_or(S3ETag::Checksum(listed.checksum));
-            (listed, Some((tag, storage_class)))
+            (listed, Some((tag, storage_class, has_origin)))
         };
         self.read_rows(scan, rows.into_iter().map(tagged));
     }
 
-    fn read_rows(
-        &mut self,
-        scan: &Scan,
-        rows: impl ExactSizeIterator<Item = (Listed, Option<(S3ETag, &'static str)>)>,
-    ) {
+    fn read_rows(&mut self, scan: &Scan, rows: impl ExactSizeIterator<Item = (Listed, Option<OfS3>)>) {
         let is_all = rows.len() < scan.most;
         let mut folded_away = 0;
         for (row, tag) in rows {
@@ -200,12 +206,18 @@ impl<'a> Listing<'a> {
     /// [`read_tagged`](Self::read_tagged).
     #[must_use]
     pub fn tagged_page(self) -> TaggedPage {
-        assert_eq!(self.s3_tags.len(), self.page.objects.len(), "each object was read with its tag");
-        let (s3_tags, storage_classes) = self.s3_tags.into_iter().unzip();
-        TaggedPage { page: self.page, s3_tags, storage_classes }
+        self.page_with_origins().0
     }
 
-    fn add(&mut self, row: Listed, tag: Option<(S3ETag, &'static str)>) {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn page_with_origins(self) -> (TaggedPage, Vec<bool>) {
+        assert_eq!(self.s3_tags.len(), self.page.objects.len(), "each object was read with its tag");
+        let (s3_tags, storage_classes, have_origins) = self.s3_tags.into_iter().collect();
+        (TaggedPage { page: self.page, s3_tags, storage_classes }, have_origins)
+    }
+
+    fn add(&mut self, row: Listed, tag: Option<OfS3>) {
         let folded = self.query.fold(row.key.as_str());
         if let Some(prefix) = folded {
             let prefix = String::from(prefix);

@@ -42,6 +42,7 @@ pub use self::buckets::{BucketNote, buckets_in, notes_in};
 use super::versioning::Versioning;
 use super::{CatalogAnswer, HeldBlob, SettingName, State, VersionRecord, VersionRules, tagging};
 use crate::base::decimal;
+use crate::object::origin::Way;
 use crate::object::{BlobId, NOTES, ObjectPath, Properties, PropertiesError, Version};
 
 use crate::base::time::WallTime;
@@ -273,13 +274,14 @@ impl BucketLock {
         if is_removed { now.is_none() } else { now.is_some() || keeps_versions(rules) }
     }
 
-    /// Adds the default retention to the properties of a new version that has none.
+    /// Adds the default retention to the properties of a new version that has none. An imported one keeps the lock that it had.
     ///
     /// # Errors
     /// If there is no room.
     pub fn add_default(self, properties: &mut Properties) -> Result<(), PropertiesError> {
         let Some(DefaultRetention { mode, period }) = self.default else { return Ok(()) };
-        if properties.get(Properties::RETENTION).is_some() {
+        let is_imported = properties.origin().is_some_and(|origin| origin.way == Way::Import);
+        if is_imported || properties.get(Properties::RETENTION).is_some() {
             return Ok(());
         }
         let retention = LockRetention { mode, end: LockEnd::After(period.duration()) };

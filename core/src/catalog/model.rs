@@ -29,20 +29,22 @@ use self::clearing::Clearing;
 use self::locks::is_locked;
 use super::changes::Subject;
 use super::extents::ID_BYTES;
-use super::listing::{ListQuery, Listing, Scan, TaggedPage, TaggedRow};
+use super::history::at_once;
+use super::listing::{ListQuery, Listing, Scan, TaggedRow};
+use super::origins::{self, ObjectPage, Wanted};
 use super::records::{access_keys, former_ids, note_former_id, note_reading, reading, report_sick};
 use super::stale::{CatalogId, CatalogStatus};
 use super::uploads::table::Progress;
 use super::uploads::{NeededUpload, query_of_uploads};
 use super::write::{self, Before};
-use super::{CatalogAnswer, CatalogRequest, Commit, Found, Garbage, State, Upload, VersionRecord, Written, lock};
+use super::{CatalogAnswer, CatalogRequest, Commit, Found, Garbage, Upload, VersionRecord, Written, lock};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 use crate::catalog::removal::Remover;
 use crate::catalog::uploads::id::UploadId;
 
-use crate::object::{BlobId, Bucket, Key, ObjectPath, Retention, Version};
+use crate::object::{BlobId, Bucket, Key, ObjectPath, Properties, Retention, Version};
 
 /// A catalog in memory.
 #[derive(Debug, Clone)]
@@ -53,8 +55,8 @@ pub struct Catalog {
     clearing: Clearing,
     uploads: BTreeMap<UploadId, Upload>,
     uploaders: BTreeSet<Incarnation>,
-    /// Tombstones that are the version `null` of their key.
-    null_markers: BTreeSet<BlobId>,
+    /// The tombstones that have properties.
+    markers: BTreeMap<BlobId, Properties>,
     status: CatalogStatus,
     /// The values by kind and key.
     records: BTreeMap<&'static str, BTreeMap<String, String>>,
@@ -88,7 +90,7 @@ impl Catalog {
             clearing: Clearing::default(),
             uploads: BTreeMap::new(),
             uploaders: BTreeSet::new(),
-            null_markers: BTreeSet::new(),
+            markers: BTreeMap::new(),
             status: CatalogStatus { id: CatalogId::new(0), is_stale: false },
             records: BTreeMap::new(),
             changes: Changes::default(),
@@ -122,11 +124,15 @@ impl Catalog {
                 CatalogAnswer::FoundMany(keys.iter().map(read).collect())
             }
             CatalogRequest::Versions { path, before, limit } => self.versions(path, *before, *limit),
-            CatalogRequest::List(query) => CatalogAnswer::Listed(self.list(query, |_| true).map(|listed| listed.page)),
-            CatalogRequest::ListTagged(query) => CatalogAnswer::ListedTagged(self.list(query, |_| true)),
+            CatalogRequest::List(query) => {
+                CatalogAnswer::Listed(self.list(query, |_| true).map(|(listed, _)| listed.page))
+            }
+            CatalogRequest::ListTagged(query) => origins::objects(self.list(query, |_| true), false),
             CatalogRequest::ListUploads { after, limit } => {
                 let query = query_of_uploads(after.as_deref(), *limit);
-                CatalogAnswer::Listed(self.list(&query, |key| key.as_str().len() == ID_BYTES).map(|listed| listed.page))
+                CatalogAnswer::Listed(
+                    self.list(&query, |key| key.as_str().len() == ID_BYTES).map(|(listed, _)| listed.page),
+                )
             }
             CatalogRequest::Settle { blobs, held_on } => {
                 let settled = blobs.iter().map(|blob| (*blob, self.blobs.settle(now, *blob, held_on.as_ref())));
@@ -169,8 +175,10 @@ impl Catalog {
             CatalogRequest::RestoreVersioning { bucket, versioning } => {
                 self.buckets.change_rules(bucket, |rules| rules.restored(*versioning))
             }
-            CatalogRequest::ListVersions(query) => CatalogAnswer::ListedVersions(self.list_versions(query)),
-            CatalogRequest::FindVersion { path, which } => CatalogAnswer::FoundVersion(self.find_version(path, *which)),
+            CatalogRequest::ListVersions(query) => origins::listed(self.list_versions(query), false),
+            CatalogRequest::FindVersion { path, which } => {
+                origins::found(self.find_version(path, &Wanted::Which(*which)), false)
+            }
             CatalogRequest::ChangeProperty { path, version, name, value } => {
                 self.change_property(path, *version, name, value.as_deref())
             }
@@ -214,7 +222,8 @@ impl Catalog {
     fn commit(&mut self, (now, earliest): (WallTime, WallTime), commit: &Commit, marks: bool) -> CatalogAnswer {
         let bucket = self.buckets.get(&commit.path.bucket).filter(|bucket| write::is_meant_for(commit, bucket.created));
         let (retention, floor) = (bucket.map(|bucket| bucket.retention), bucket.and_then(|bucket| bucket.floor));
-        let rules = bucket.map(Kept::rules).unwrap_or_default();
+        let origin = commit.origin();
+        let rules = bucket.map(Kept::rules).unwrap_or_default().for_origin(origin.as_ref());
         let versions = self.keys.get(&commit.path);
         let before = Before {
             bucket: retention,
@@ -226,6 +235,11 @@ impl Catalog {
             Ok(version) => version,
             Err(why) => return why.into(),
         };
+        if let Some(origin) = &origin
+            && at_once(origins::is_taken(&mut At { catalog: self, now }, now, &commit.path, origin, rules)) == Ok(true)
+        {
+            return CatalogAnswer::PreconditionFailed;
+        }
         let needed = NeededUpload::of(&commit.path, &commit.state);
         if !self.are_met(&needed) {
             return CatalogAnswer::NoSuchUpload;
@@ -236,12 +250,10 @@ impl Catalog {
         self.blobs.by_id.insert(commit.blob, Blob { holders, ..Blob::new(state) });
         let state = commit.state.marked(rules.mark());
         let state = lock::with_default(state, self.buckets.lock_of(&commit.path.bucket)).into_owned();
-        if state != commit.state || rules.makes_null_marker(&state) {
+        if state != commit.state || commit.logs_marker(rules) {
             self.changes.changed(now, Subject::Version { path: commit.path.clone(), version });
         }
-        if state == State::Tombstone && rules.replaces_null() {
-            self.null_markers.insert(commit.blob);
-        }
+        self.markers.extend(commit.marker_properties(rules).map(|properties| (commit.blob, properties)));
         let written = write::not_before(now, &state, None, (None, rules)).map_or(earliest, |time| time.max(earliest));
         let record = VersionRecord { version, blob: commit.blob, state, written };
         self.clearing.added(&record);
@@ -280,17 +292,17 @@ impl Catalog {
         CatalogAnswer::Versions(wanted.take(limit).cloned().collect())
     }
 
-    fn list(&self, query: &ListQuery, counts: fn(&Key) -> bool) -> Option<TaggedPage> {
+    fn list(&self, query: &ListQuery, counts: fn(&Key) -> bool) -> Option<ObjectPage> {
         self.buckets.get(&query.bucket)?;
         let mut listing = Listing::new(query);
         while let Some(scan) = listing.scan() {
             let rows = self.scan(&query.bucket, &scan, counts);
-            listing.read_tagged(&scan, rows);
+            listing.read_with_origins(&scan, rows);
         }
-        Some(listing.tagged_page())
+        Some(listing.page_with_origins())
     }
 
-    fn scan(&self, bucket: &Bucket, scan: &Scan, counts: fn(&Key) -> bool) -> Vec<TaggedRow> {
+    fn scan(&self, bucket: &Bucket, scan: &Scan, counts: fn(&Key) -> bool) -> Vec<(TaggedRow, bool)> {
         let lies_behind = |key: &Key| match &scan.from {
             Bound::Included(from) => key.as_str() >= from.as_str(),
             Bound::Excluded(from) => key.as_str() > from.as_str(),
@@ -315,7 +327,7 @@ impl Catalog {
     }
 
     fn becomes_garbage(&mut self, now: WallTime, record: &VersionRecord) -> Option<Garbage> {
-        self.null_markers.remove(&record.blob);
+        self.markers.remove(&record.blob);
         let blob = self.blobs.by_id.get_mut(&record.blob)?;
         if let BlobState::Kept { path, .. } = &blob.state {
             self.clearing.removed(path, record);

@@ -6,10 +6,11 @@
 //! Writers count nothing, so that they share no row. API servers drop the [excess](OutboxRequest::Excess) every few seconds.
 
 mod notice;
+mod replicas;
 mod rules;
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -17,6 +18,7 @@ use core::fmt;
 use core::time::Duration;
 
 pub use self::notice::{Content, Notice};
+pub use self::replicas::{Change, Feed, Lane, REPLICAS, ReplicaReport, ReplicaRequest, Sight};
 pub use self::rules::{Filter, Rule, SETTING};
 use super::profile::Effect;
 use super::upkeep::{LeaseRequest, UpkeepAnswer};
@@ -38,6 +40,7 @@ pub enum Queue {
     Target(TargetId),
     /// An API server, by a random number.
     Listener(u64),
+    Replica(TargetId, Lane),
 }
 
 /// An event in a queue.
@@ -45,7 +48,7 @@ pub enum Queue {
 pub struct Entry {
     pub sequence: u64,
     pub time: WallTime,
-    /// The rest of its [`Notice`], without NUL.
+    /// The rest of its [`Notice`] or [`Change`], without NUL.
     pub notice: String,
 }
 
@@ -72,6 +75,7 @@ pub struct Backlogs {
     pub now: WallTime,
     /// In order.
     pub targets: Vec<(TargetId, Backlog)>,
+    pub replicas: BTreeMap<(TargetId, Lane), Backlog>,
     /// The listeners that have left rows behind.
     pub expired: BTreeSet<u64>,
 }
@@ -120,6 +124,7 @@ pub enum OutboxRequest {
         keys: BTreeSet<Key>,
         since: WallTime,
     },
+    Replica(TargetId, ReplicaRequest),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -133,6 +138,7 @@ pub enum OutboxAnswer {
     Holds(bool),
     /// The last errors of the couriers.
     Errors(Vec<(TargetId, String)>),
+    Sight(Box<Sight>),
 }
 
 /// The tables `outbox` and `listeners` in one transaction. Each method returns the errors of the database.
@@ -142,8 +148,11 @@ pub trait Tables {
 
     async fn enqueue(&mut self, queue: &str, entry: Entry) -> Result<(), Self::Error>;
 
-    /// The first entries by sequence.
-    async fn queued(&mut self, queue: &str, limit: usize) -> Result<Vec<Entry>, Self::Error>;
+    /// The first entries from this sequence on.
+    async fn queued(&mut self, queue: &str, from: u64, limit: usize) -> Result<Vec<Entry>, Self::Error>;
+
+    /// Reads in one snapshot the catalog's state, this record of the kind `target`, and the entries that begin with this digest.
+    async fn sight(&mut self, record: &str, queues: &[String; 3], digest: &str) -> Result<Sight, Self::Error>;
 
     /// The sequences and times of the first entries that are not among the last `keep`.
     async fn excess(&mut self, queue: &str, keep: u64, limit: usize) -> Result<Vec<(u64, WallTime)>, Self::Error>;
@@ -165,6 +174,7 @@ pub trait Tables {
 #[derive(Debug, Clone, Default)]
 pub struct Audience {
     rules: Vec<Rule>,
+    feeds: Vec<Feed>,
     listeners: BTreeSet<String>,
 }
 
@@ -176,12 +186,13 @@ impl Audience {
             return Ok(Self::default());
         }
         let listeners = tables.listeners(Some(&settings.record.bucket)).await?;
-        Ok(Self { rules: Rule::all_of(settings), listeners: listeners.into_iter().map(|row| row.queue).collect() })
+        let listeners = listeners.into_iter().map(|row| row.queue).collect();
+        Ok(Self { rules: Rule::all_of(settings), feeds: Feed::all_of(settings), listeners })
     }
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.rules.is_empty() && self.listeners.is_empty()
+        self.rules.is_empty() && self.feeds.is_empty() && self.listeners.is_empty()
     }
 
     /// Adds the event once to each queue that wants it. `state` is that of its version.
@@ -198,6 +209,9 @@ impl Audience {
                 told.push(&rule.target);
                 tables.enqueue(&rule.target.to_string(), notice::entry(event, state, name, &rule.id)).await?;
             }
+        }
+        for feed in &self.feeds {
+            feed.tell(tables, event).await?;
         }
         for queue in &self.listeners {
             tables.enqueue(queue, notice::entry(event, state, "", "")).await?;
@@ -216,7 +230,9 @@ pub async fn answer<T: history::Tables>(
     request: &OutboxRequest,
 ) -> Result<CatalogAnswer, T::Error> {
     let answer = match request {
-        OutboxRequest::Peek { queue, limit } => OutboxAnswer::Entries(tables.queued(&queue.to_string(), *limit).await?),
+        OutboxRequest::Peek { queue, limit } => {
+            OutboxAnswer::Entries(tables.queued(&queue.to_string(), 0, *limit).await?)
+        }
         OutboxRequest::Remove { queue, sequences } => {
             tables.dequeue(&queue.to_string(), &ranges_of(sequences.clone())).await?;
             OutboxAnswer::Done
@@ -240,6 +256,7 @@ pub async fn answer<T: history::Tables>(
             announce(tables, target, bucket, keys, *since).await?;
             OutboxAnswer::Done
         }
+        OutboxRequest::Replica(id, request) => Box::pin(replicas::answer(tables, id, request)).await?,
     };
     Ok(answer.into())
 }
@@ -258,7 +275,7 @@ async fn announce<T: history::Tables>(
 ) -> Result<(), T::Error> {
     tables.hold(bucket).await?;
     let Some(settings) = tables.settings(bucket).await? else { return Ok(()) };
-    let mut audience = Audience { rules: Rule::all_of(&settings), listeners: BTreeSet::new() };
+    let mut audience = Audience { rules: Rule::all_of(&settings), ..Audience::default() };
     audience.rules.retain(|rule| rule.target == *target);
     let versioning = settings.record.rules();
     for key in keys {
@@ -286,7 +303,8 @@ impl Backlogs {
         let expired = all
             .filter(|queue| !alive.contains(queue))
             .filter_map(|queue| queue.strip_prefix("listener ")?.parse().ok());
-        Self { now, targets, expired: expired.collect() }
+        let replicas = queues.iter().filter_map(|(queue, backlog)| Some((Lane::of_queue(queue)?, *backlog))).collect();
+        Self { now, targets, replicas, expired: expired.collect() }
     }
 }
 
@@ -313,11 +331,14 @@ impl OutboxRequest {
     #[must_use]
     pub fn profile(&self) -> (Effect, usize) {
         match self {
-            Self::Peek { limit, .. } => (Effect::Reads, *limit),
+            Self::Peek { limit, .. } | Self::Replica(_, ReplicaRequest::Read { limit, .. }) => (Effect::Reads, *limit),
             Self::Excess { .. } | Self::Backlogs => (Effect::Reads, usize::MAX),
             Self::Remove { sequences, .. } => (Effect::Repeatable, sequences.len()),
             Self::Listen { buckets, .. } => (Effect::WritesOnce, buckets.len()),
             Self::Announce { keys, .. } => (Effect::WritesOnce, keys.len()),
+            Self::Replica(_, ReplicaRequest::Look { .. }) => (Effect::Reads, 1),
+            Self::Replica(_, ReplicaRequest::Settle { done, new }) => (Effect::WritesOnce, done.len() + new.len()),
+            Self::Replica(_, ReplicaRequest::Clear) => (Effect::Repeatable, MAX_EXCESS),
         }
     }
 }
@@ -327,6 +348,7 @@ impl fmt::Display for Queue {
         match self {
             Self::Target(id) => id.fmt(f),
             Self::Listener(id) => write!(f, "listener {id}"),
+            Self::Replica(id, lane) => lane.queue(id).fmt(f),
         }
     }
 }

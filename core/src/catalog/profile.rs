@@ -50,6 +50,7 @@ impl CatalogRequest {
         use Effect::{Compares, Reads, Repeatable, WritesOnce};
         let (effect, rows) = match self {
             Self::Changes(ChangeRequest::Unmarked(request)) => return request.profile(),
+            Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Origins(request))) => return request.plain().profile(),
             Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::History(request))) => match &**request {
                 HistoryRequest::By { request, .. } => return request.profile(),
                 HistoryRequest::Locate { .. } | HistoryRequest::DeletedBucket(_) | HistoryRequest::KeptAs { .. } => {

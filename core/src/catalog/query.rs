@@ -22,7 +22,7 @@ use super::records::IdentityRequest;
 use super::stale::{CatalogStatus, Reading};
 use super::upkeep::UpkeepAnswer;
 use super::uploads::id::UploadId;
-use super::version_listing::{ListedVersion, VersionPage, VersionQuery, WhichVersion};
+use super::version_listing::{ListedVersion, WhichVersion};
 use super::{
     BlobOutcome, BucketRecord, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Found, Garbage, HeldBlob,
     KeyAnswer, KeyRequest, LockChange, LockRequest, SettingName, SettingValue, Upload, UploadParts, UploadQuery,
@@ -81,6 +81,8 @@ macro_rules! query {
 #[doc(hidden)]
 pub mod history;
 #[doc(hidden)]
+pub mod origins;
+#[doc(hidden)]
 pub mod outbox;
 
 /// One version; the current one if `None`.
@@ -101,11 +103,6 @@ pub(crate) fn listed_version(path: ObjectPath, which: WhichVersion) -> Query<Opt
 /// A page of objects; `None` if there is no such bucket.
 pub(crate) fn list(query: ListQuery) -> Query<Option<TaggedPage>> {
     query!(CatalogRequest::ListTagged(query), CatalogAnswer::ListedTagged(page) => page)
-}
-
-/// A page of versions and delete markers; `None` if there is no such bucket.
-pub(crate) fn list_versions(query: VersionQuery) -> Query<Option<VersionPage>> {
-    query!(CatalogRequest::ListVersions(query), CatalogAnswer::ListedVersions(page) => page)
 }
 
 /// A page of the blobs that belong to versions, ordered by id. With `on`, only those with a copy on that server.

@@ -41,6 +41,13 @@ impl VersionRecord {
         self.stored()?.metadata.properties().get(name)
     }
 
+    /// The time that clients see of its object: that of its origin, if it has one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn modified(&self) -> WallTime {
+        self.stored().map_or(self.written, |stored| stored.metadata.properties().modified(self.written))
+    }
+
     /// When the bucket that this version was written to was created, if the version records that. See
     /// [`BucketRecord`](super::BucketRecord::created).
     #[must_use]

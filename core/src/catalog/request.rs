@@ -327,7 +327,7 @@ pub enum CatalogRequest {
     /// Changes one [property](crate::object::Properties) of an object's version, or removes it. The version keeps its number and
     /// its time. Data servers do not learn of the change. Answered by `Done`, `NoSuchVersion` or `TooLong`. A lock is not
     /// changed in this way: the answer is `Locked`. A change of the tags [marks](super::tagging) the version.
-    /// A tombstone takes one change only, the [mark](super::versioning) `Suspended`, which gives it the id `null`.
+    /// A tombstone takes only the [mark](super::versioning) `Suspended`, which gives it the id `null`, and an origin.
     ChangeProperty {
         path: ObjectPath,
         version: Version,

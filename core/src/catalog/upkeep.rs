@@ -1,6 +1,7 @@
 //! What API servers ask the catalog in order to repair many blobs at a time, and to divide the upkeep among them.
 
 use super::history::{HistoryAnswer, HistoryRequest};
+use super::origins::{OriginAnswer, OriginRequest};
 use super::outbox::{OutboxAnswer, OutboxRequest};
 use super::records::{CourierRequest, IdentityRequest};
 use crate::auth::identity::{Identity, Name};
@@ -85,6 +86,8 @@ pub enum LeaseRequest {
     Outbox(Box<OutboxRequest>),
     #[doc(hidden)]
     Courier(Box<CourierRequest>),
+    #[doc(hidden)]
+    Origins(Box<OriginRequest>),
 }
 
 /// Whose disks a store uses.
@@ -163,6 +166,8 @@ pub enum UpkeepAnswer {
     History(HistoryAnswer),
     #[doc(hidden)]
     Outbox(OutboxAnswer),
+    #[doc(hidden)]
+    Origins(OriginAnswer),
 }
 
 /// Who does a task.

@@ -8,10 +8,12 @@ use alloc::vec::Vec;
 use core::ops::Bound;
 
 use super::listing::{MAX_PAGE, fold};
+use super::origins::{OriginPage, WithOrigin, shown};
 use super::versioning::{VersionRules, Versioning};
 use crate::base::checksum::Checksum;
 use crate::base::time::WallTime;
 use crate::object::etag::s3::S3ETag;
+use crate::object::origin::Origin;
 use crate::object::s3_properties::storage_class;
 use crate::object::{Bucket, Key, Properties, Version, after_all_with};
 
@@ -58,6 +60,7 @@ pub struct ListedVersion {
     pub is_null: bool,
     /// Whether it is the current version of its key.
     pub is_latest: bool,
+    /// For a version from another store, when it was written there.
     pub written: WallTime,
     /// `None` for a delete marker.
     pub content: Option<ListedContent>,
@@ -123,6 +126,7 @@ pub struct VersionListing<'a> {
     query: &'a VersionQuery,
     rules: VersionRules,
     page: VersionPage,
+    origins: Vec<Option<Origin>>,
     /// The last entry on the page.
     last: Option<VersionMarker>,
     /// What to read next; `None` when the page is complete.
@@ -165,7 +169,8 @@ impl<'a> VersionListing<'a> {
     /// Begins an empty page. `rules` are those of the bucket.
     #[must_use]
     pub fn new(query: &'a VersionQuery, rules: VersionRules) -> Self {
-        let mut listing = Self { query, rules, page: VersionPage::default(), last: None, next: None };
+        let mut listing =
+            Self { query, rules, page: VersionPage::default(), origins: Vec::new(), last: None, next: None };
         let most = if query.delimiter.is_some() { FIRST_STEP } else { listing.room() + 1 };
         let range = match &query.after {
             Some(after) if after.key >= query.prefix => listing.range_after(after),
@@ -183,13 +188,18 @@ impl<'a> VersionListing<'a> {
 
     /// Adds the result of the current [`scan`](Self::scan): all versions in the range, or the first `most` of them.
     pub fn read(&mut self, rows: Vec<VersionRow>) {
+        self.read_with_origins(rows.into_iter().map(|row| (row, None)).collect());
+    }
+
+    #[doc(hidden)]
+    pub fn read_with_origins(&mut self, rows: Vec<WithOrigin<VersionRow>>) {
         let Some(VersionScan { range, most }) = self.next.take() else { return };
-        let end = rows.last().map(|row| (row.key.clone(), row.version)).filter(|_| rows.len() >= most);
+        let end = rows.last().map(|(row, _)| (row.key.clone(), row.version)).filter(|_| rows.len() >= most);
         for row in rows {
-            if self.is_folded_already(&row.key) {
+            if self.is_folded_already(&row.0.key) {
                 continue;
             }
-            let Some(version) = row.shown(self.rules) else { continue };
+            let Some(version) = shown(row, self.rules) else { continue };
             if self.room() == 0 {
                 self.page.next = self.last.take();
                 return;
@@ -213,7 +223,13 @@ impl<'a> VersionListing<'a> {
         self.page
     }
 
-    fn add(&mut self, version: ListedVersion) {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn page_with_origins(self) -> OriginPage {
+        (self.page, self.origins)
+    }
+
+    fn add(&mut self, (version, origin): WithOrigin<ListedVersion>) {
         let query = self.query;
         let key = String::from(version.key.as_str());
         if let Some(prefix) = fold(&query.prefix, query.delimiter.as_deref(), &key) {
@@ -223,6 +239,7 @@ impl<'a> VersionListing<'a> {
         } else {
             self.last = Some(VersionMarker { key, version: Some(version.version) });
             self.page.versions.push(version);
+            self.origins.push(origin);
         }
     }
 

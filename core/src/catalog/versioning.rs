@@ -31,7 +31,7 @@ use super::{HeldBlob, State, lock};
 use crate::base::decimal;
 use crate::base::time::WallTime;
 pub use crate::object::NOTES;
-use crate::object::{Bucket, ObjectPath, Properties, Retention};
+use crate::object::{Bucket, ObjectPath, Properties, Retention, Version};
 
 /// Whether a bucket keeps versions, once this has been set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -83,13 +83,13 @@ pub fn found_in(versions: &[HeldBlob]) -> BTreeMap<Bucket, BucketVersioning> {
         let State::Object(stored) = &record.state else { continue };
         let properties = stored.metadata.properties();
         notes.extend(noted(path, properties));
-        let Some(mode) = properties.versioning() else { continue };
+        let Some((time, mode)) = properties.versioning_of_bucket(record.written) else { continue };
         let before = WallTime::from_millis(record.written.as_millis().saturating_sub(1));
         let found = buckets.entry(path.bucket.clone()).or_insert(BucketVersioning { mode, since: before });
         found.since = found.since.min(before);
-        let latest = latest.entry(path.bucket.clone()).or_insert(record.written);
-        if *latest <= record.written {
-            (found.mode, *latest) = (mode, record.written);
+        let latest = latest.entry(path.bucket.clone()).or_insert(time);
+        if *latest <= time {
+            (found.mode, *latest) = (mode, time);
         }
     }
     buckets.extend(notes);
@@ -207,6 +207,27 @@ impl Properties {
     #[must_use]
     pub fn versioning(&self) -> Option<Versioning> {
         self.get(Self::VERSIONING).and_then(|mark| mark.parse().ok())
+    }
+
+    /// Whether these alone show that clients know their version by this, its own number.
+    pub(crate) fn has_own_id(&self, version: Version) -> bool {
+        self.versioning() == Some(Versioning::Enabled)
+            && self.foreign_id().is_none_or(|id| id.as_number() == Some(version))
+    }
+
+    /// Whether the write is acknowledged only when data servers know its number, because that gives it its id or its place.
+    pub(crate) fn awaits_label(&self) -> bool {
+        self.versioning() == Some(Versioning::Enabled) || self.has_mark_of_origin()
+    }
+
+    /// What the mark of a version that was written then tells of its bucket, and for which time. The mark of an origin only shows
+    /// that versions are kept, so any other one counts as later.
+    pub(crate) fn versioning_of_bucket(&self, written: WallTime) -> Option<(WallTime, Versioning)> {
+        Some(if self.has_mark_of_origin() {
+            (WallTime::EPOCH, Versioning::Enabled)
+        } else {
+            (written, self.versioning()?)
+        })
     }
 }
 

@@ -93,7 +93,7 @@ pub fn decide_marker(commit: &Commit, before: Before<'_>) -> Result<Version, Not
     let current = before.current.map_or(Current::Absent, |record| record.state.as_current());
     let mut conditions = commit.conditions.clone();
     if let Some(current) = before.current {
-        conditions.note_last_modified(current.written);
+        conditions.note_last_modified(current.modified());
         current.state.note_s3_tag(&mut conditions);
     }
     match conditions.evaluate(Access::Write, current) {
@@ -110,11 +110,16 @@ pub fn decide_marker(commit: &Commit, before: Before<'_>) -> Result<Version, Not
 pub fn decide_by(rules: VersionRules, commit: &Commit, marks: bool, before: Before<'_>) -> Result<Version, NotWritten> {
     let is_versioned = rules.mode().is_some();
     let version = if marks && is_versioned { decide_marker(commit, before) } else { decide(commit, before) }?;
-    if is_versioned && commit.conditions.forbid_versioning() {
-        Err(NotWritten::PreconditionFailed)
-    } else {
-        Ok(version)
+    let latest = before.current.filter(|record| record.stored().is_some() || rules.is_delete_marker(record.written));
+    let id = commit.origin().and_then(|origin| origin.foreign_id().cloned());
+    if (is_versioned && commit.conditions.forbid_versioning())
+        || !commit.conditions.may_follow(latest.map(|record| record.version))
+        || (id.is_some() && !rules.retention.keeps(1))
+    {
+        return Err(NotWritten::PreconditionFailed);
     }
+    // No later version may get the foreign id as its number.
+    Ok(id.and_then(|id| id.as_number()).map_or(version, |number| number.max(version)))
 }
 
 /// A time that is further ahead than this comes from a clock that was wrong.

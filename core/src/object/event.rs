@@ -1,9 +1,10 @@
 //! Events: what has happened to an object, and who has done it.
 
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 
 use super::etag::s3::S3ETag;
+use super::origin::Origin;
 use super::{ObjectPath, Version};
 use crate::base::time::WallTime;
 
@@ -17,8 +18,9 @@ pub struct Event {
     pub sequence: u64,
     pub kind: EventKind,
     pub version: Version,
-    /// Whether S3 clients know the version by its number, and not as `null`.
+    /// Whether S3 clients know the version by an id, and not as `null`.
     pub has_id: bool,
+    pub origin: Option<Origin>,
     /// The length and the entity tag, if the version is an object.
     pub content: Option<(u64, S3ETag)>,
     pub cause: Arc<Cause>,
@@ -101,6 +103,15 @@ pub struct Cause {
     pub key: String,
     /// The IP address of the client.
     pub address: String,
+}
+
+impl Event {
+    /// The id by which S3 clients know the version. `None` for `null`.
+    #[must_use]
+    pub fn version_id(&self) -> Option<String> {
+        let foreign = self.origin.as_ref().and_then(Origin::foreign_id);
+        self.has_id.then(|| foreign.map_or_else(|| self.version.to_string(), |id| id.as_str().into()))
+    }
 }
 
 impl Cause {

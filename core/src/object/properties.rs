@@ -146,9 +146,14 @@ impl Properties {
         self.set(Self::S3_TAG, &tag.bare().to_string()).map(|()| self)
     }
 
-    /// The object's S3 tag, if it is recorded.
+    /// The object's S3 tag, if it is recorded. An object from another store keeps the tag that it had there.
     #[must_use]
     pub fn s3_tag(&self) -> Option<S3ETag> {
+        self.origin().and_then(|origin| origin.etag).or_else(|| self.own_s3_tag())
+    }
+
+    /// The S3 tag that this store has computed.
+    pub(crate) fn own_s3_tag(&self) -> Option<S3ETag> {
         self.get(Self::S3_TAG).and_then(|tag| tag.parse().ok())
     }
 

@@ -15,6 +15,9 @@ impl Version {
     /// The first version of a key.
     pub const FIRST: Self = Self(NonZeroU64::MIN);
 
+    /// No version has this number, since no other could follow it.
+    pub(crate) const UNUSED: Self = Self(NonZeroU64::MIN.saturating_add(i64::MAX.cast_unsigned() - 1));
+
     /// The version with this number, if there can be one.
     #[must_use]
     pub const fn new(number: u64) -> Option<Self> {

@@ -54,12 +54,12 @@ impl Evidence {
         let (count, first) = own.objects.entry(properties.bucket_created()).or_insert((0, time));
         (*count, *first) = (*count + usize::from(finding.held.is_none()), time.min(*first));
         own.has_locks |= lock::is_in(&properties);
-        if let Some(mode) = properties.versioning() {
+        if let Some((at, mode)) = properties.versioning_of_bucket(time) {
             let since = WallTime::from_millis(time.as_millis().saturating_sub(1));
-            let (latest, versioning) = own.marks.get_or_insert((time, BucketVersioning { mode, since }));
+            let (latest, versioning) = own.marks.get_or_insert((at, BucketVersioning { mode, since }));
             versioning.since = versioning.since.min(since);
-            if *latest <= time {
-                (*latest, versioning.mode) = (time, mode);
+            if *latest <= at {
+                (*latest, versioning.mode) = (at, mode);
             }
         }
     }

@@ -3,6 +3,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 
 use super::finding::Finding;
 use crate::base::time::WallTime;
@@ -57,12 +58,30 @@ impl Writes {
     }
 }
 
-/// The objects from before the versioning that one of these has replaced, which was written while it was suspended.
+/// The objects from before the versioning that one of these has replaced, which is marked as the version `null`.
 pub(super) fn early_nulls(living: &BTreeMap<BlobId, &Finding>, rules: VersionRules) -> Vec<BlobId> {
     let suspended = living.values().filter(|one| mark(one) == Some(Versioning::Suspended) && one.is_readable());
     let last = suspended.map(|one| one.time()).max();
     let is_early = |one: &Finding| one.properties().is_some() && mark(one).is_none() && is_null(one, rules);
     living.iter().filter(|(_, one)| Some(one.time()) < last && is_early(one)).map(|(blob, _)| *blob).collect()
+}
+
+/// The blobs that have the id of their origin in common with another one. A copier repeats a write that has failed, or that a
+/// catalog has lost. Such a write is acknowledged only with its label, so one without a label replaces no version `null`, either.
+pub(super) fn twins(living: &BTreeMap<BlobId, &Finding>, rules: VersionRules) -> Vec<BlobId> {
+    let has_null = living.values().any(|one| {
+        place(one).is_some()
+            && one.is_readable()
+            && (one.is_null_marker || (one.properties().is_some() && is_null(one, rules)))
+    });
+    let id = |one: &Finding| one.marker_origin.clone().or_else(|| one.properties()?.origin())?.id;
+    let mut all: Vec<_> = living.iter().filter_map(|(blob, one)| Some((*blob, *one, id(one)?))).collect();
+    all.sort_by_key(|(_, one, _)| Reverse((one.is_readable(), place(one))));
+    let mut seen = BTreeSet::new();
+    all.retain(|(_, one, id)| {
+        if id.is_null() { has_null && place(one).is_none() && mark(one).is_some() } else { !seen.insert(id.clone()) }
+    });
+    all.into_iter().map(|(blob, ..)| blob).collect()
 }
 
 fn place(finding: &Finding) -> Option<(WallTime, Version)> {

@@ -15,6 +15,7 @@ use crate::catalog::rebuild::{FoundCopy, is_readable};
 use crate::catalog::share::SHARES;
 use crate::catalog::{HeldBlob, Lock, LockChange, State, VersionRecord, lock, tagging};
 use crate::cluster::inventory::{FullEntry, FullPage};
+use crate::object::origin::Origin;
 use crate::object::{BlobId, Described, ObjectPath, Properties, VersionLabel};
 use crate::redundancy::erasure::Holder;
 use crate::s3::kept::{ACL, ACL_IS_LOGGED, TAGGING};
@@ -127,6 +128,7 @@ pub(super) struct Finding {
     fields: BTreeMap<Option<VersionField>, Properties>,
     pub(super) is_gone: bool,
     pub(super) is_null_marker: bool,
+    pub(super) marker_origin: Option<Origin>,
     part: Option<HeldBlob>,
     manifest_of: Option<VersionLabel>,
     /// The revisions of the sharings that this manifest stands for.
@@ -166,8 +168,13 @@ impl Finding {
     fn add_entry(&mut self, Entry { change, fact }: Entry) -> Option<()> {
         let field = if let Subject::VersionField { field, .. } = change.subject { Some(field) } else { None };
         let (Subject::Version { path, .. } | Subject::VersionField { path, .. }) = change.subject else { return None };
-        self.is_null_marker |= matches!(fact, Fact::NullMarker(_));
-        let (Fact::Version(record) | Fact::NullMarker(record)) = fact else { return None };
+        self.is_null_marker |= matches!(fact, Fact::NullMarker(_) | Fact::ForeignMarker { is_null: true, .. });
+        if let Fact::ForeignMarker { origin, .. } = &fact {
+            self.marker_origin = Some(Origin::clone(origin));
+        }
+        let (Fact::Version(record) | Fact::NullMarker(record) | Fact::ForeignMarker { record, .. }) = fact else {
+            return None;
+        };
         if let State::Object(stored) = &record.state {
             let new = stored.metadata.properties();
             // A catalog that lacked a retention in compliance mode has allowed what that forbids.

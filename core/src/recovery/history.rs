@@ -103,6 +103,11 @@ impl Moves {
         self.by_blob.is_empty()
     }
 
+    /// The number that was live right below each of these versions, with the time of the version.
+    pub(super) fn live_below(&self) -> BTreeSet<(Version, WallTime)> {
+        self.by_blob.values().filter_map(|one| Some((one.to.neighbours.below?, one.to.record.written))).collect()
+    }
+
     pub(super) fn has_entry(&self, blob: BlobId) -> bool {
         self.by_blob.contains_key(&blob)
     }
@@ -115,8 +120,7 @@ impl Moves {
             let arrived = if one.to.gone.is_none() { one.time() } else { arrived };
             arrived > finding.time() && finding.label().is_some_and(|label| one.to.record.version <= label.version)
         };
-        !self.is_empty()
-            && finding.properties().is_none()
+        finding.properties().is_none()
             && !rules.is_delete_marker(finding.time())
             && (Some(finding.time()) < revived || self.by_blob.values().any(is_later))
     }
@@ -172,7 +176,8 @@ impl HistoryPlan {
             let Some(id) = id.or_else(|| present.clone()) else { continue };
             let holders = BTreeSet::from_iter(finding.copies.iter().map(|copy| copy.on.clone())).into_iter().collect();
             let held = HeldBlob { path: path.clone(), record, holders, retired: Vec::new() };
-            let row = Row { held, is_null_marker: finding.is_null_marker };
+            let row =
+                Row { held, is_null_marker: finding.is_null_marker, marker_origin: finding.marker_origin.clone() };
             plan.logged.extend(moved.map(|moved| Change { subject: row.subject(&id), revision: moved.revision }));
             plan.second.extend((is_live && moved.is_some()).then_some(Recovered::Returned(row.held.record.blob)));
             let Some((rules, window)) = bucket.windows.get(&id.created) else { continue };

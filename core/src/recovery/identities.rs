@@ -41,6 +41,7 @@ impl Survey<'_> {
                 | Fact::Key(_)
                 | Fact::Version(_)
                 | Fact::NullMarker(_)
+                | Fact::ForeignMarker { .. }
                 | Fact::Kept(_)
                 | Fact::Upload(_)
                 | Fact::Completion(_) => None,

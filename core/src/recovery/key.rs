@@ -7,6 +7,7 @@
 //! | has no copy otherwise                                                  | stays          | -                    |
 //! | has no version number, and is void, too old or has too few shards      | -              | is left out          |
 //! | is beyond what the bucket keeps                                        | is removed     | is left out          |
+//! | has the id of a later version                                          | is removed     | is left out          |
 //! | is none of these                                                       | is updated     | is restored          |
 //!
 //! [Parts of uploads](super::parts) that have no copy or were removed get a second look.
@@ -21,7 +22,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::buckets::{BucketPlan, Certainty};
-use super::displaced::{Writes, early_nulls};
+use super::displaced::{Writes, early_nulls, twins};
 use super::finding::{Finding, SEPARATOR};
 use super::history::{HistoryPlan, Move, Moves, Outcome};
 use super::{Choices, Survey};
@@ -30,7 +31,7 @@ use crate::catalog::changes::{Change, Entry, Fact, Subject};
 use crate::catalog::history::BucketId;
 use crate::catalog::rebuild::{Guesses, LATE, Rebuild};
 use crate::catalog::settings_copy::Series;
-use crate::catalog::{HeldBlob, Lock, State, VersionRecord, Versioning, lock, settings_copy, tombstones, uploads};
+use crate::catalog::{HeldBlob, Lock, State, VersionRecord, lock, origins, settings_copy, tombstones, uploads};
 use crate::object::{BlobId, Described, ObjectPath, Properties, Retention, Version, VersionLabel};
 use crate::redundancy::erasure::Holder;
 
@@ -77,12 +78,23 @@ pub(super) struct KeyPlan {
     pub(super) logged: Vec<Change>,
     pub(super) without_copy: Vec<Version>,
     pub(super) left_out: Vec<BlobId>,
-    pub(super) null_markers: Vec<Version>,
+    pub(super) markers: Vec<(Version, Properties)>,
     /// Its versions in the end that may be parts, or refer to parts, with the holders that were found.
     pub(super) of_uploads: Vec<HeldBlob>,
     /// How many versions the key has in the end.
     pub(super) versions: usize,
     pub(super) history: HistoryPlan,
+}
+
+impl KeyPlan {
+    fn leave_out(&mut self, blobs: Vec<BlobId>, living: &mut BTreeMap<BlobId, &Finding>) {
+        for blob in blobs {
+            match living.remove(&blob).and_then(|finding| finding.held.as_ref()) {
+                Some(held) => self.removed.push((held.record.version, false)),
+                None => self.left_out.push(blob),
+            }
+        }
+    }
 }
 
 impl Findings {
@@ -159,7 +171,7 @@ impl Survey<'_> {
         let (mut last, mut others) = (live.last().map(|(_, record)| record.version), Vec::new());
         for (blob, finding) in findings.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding))) {
             // With versioning, no write is acknowledged without its label.
-            let has_id = || finding.properties().and_then(|all| all.versioning()) == Some(Versioning::Enabled);
+            let has_id = || finding.properties().is_some_and(|all| all.awaits_label());
             let was_committed = finding.label().is_some() || (self.is_believed(finding) && !has_id());
             let is_there = finding.is_readable() || findings.moves.has_entry(blob);
             if living.contains(&blob) || finding.is_gone || finding.is_unused_manifest() || !was_committed || !is_there
@@ -209,7 +221,7 @@ impl Survey<'_> {
             logged: findings.removals.iter().map(|removal| removal.change.clone()).collect(),
             without_copy: Vec::new(),
             left_out: Vec::new(),
-            null_markers: Vec::new(),
+            markers: Vec::new(),
             of_uploads: Vec::new(),
             versions: 0,
             history: HistoryPlan::default(),
@@ -219,7 +231,9 @@ impl Survey<'_> {
         let mut living = BTreeMap::new();
         let former =
             bucket.wanted.as_ref().and_then(|wanted| self.log.deleted_buckets.get(&BucketId::of(&wanted.record)));
-        let revived = former.map(|(entry, _)| WallTime::from_millis(entry.change.revision));
+        // A tombstone stays if nothing else tells that an object of its key is gone.
+        let hides_nothing = !findings.moves.is_empty() || findings.blobs.iter().all(|one| one.properties().is_none());
+        let revived = former.filter(|_| hides_nothing).map(|(entry, _)| WallTime::from_millis(entry.change.revision));
         let rules = bucket.wanted.as_ref().map(|wanted| wanted.record.rules()).unwrap_or_default();
         for (blob, finding) in findings.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding))) {
             let is_live = findings
@@ -238,14 +252,11 @@ impl Survey<'_> {
                 (_, false) => _ = living.insert(blob, finding),
             }
         }
-        // A window keeps their copies, and the log may not have told of that yet.
-        if !bucket.windows.is_empty() && bucket.certainty == Certainty::Logged {
-            for blob in early_nulls(&living, rules).into_iter().filter(|blob| !findings.moves.has_entry(*blob)) {
-                match living.remove(&blob).and_then(|finding| finding.held.as_ref()) {
-                    Some(held) => plan.removed.push((held.record.version, false)),
-                    None => plan.left_out.push(blob),
-                }
-            }
+        plan.leave_out(twins(&living, rules), &mut living);
+        // Their copies may not be removed yet, or a window keeps them and the log has not told of that.
+        if bucket.certainty == Certainty::Logged {
+            let replaced = early_nulls(&living, rules).into_iter().filter(|blob| !findings.moves.has_entry(*blob));
+            plan.leave_out(replaced.collect(), &mut living);
         }
         let Some(wanted) = &bucket.wanted else { return plan };
         let retention = uploads::retention_of(path, wanted.record.retention);
@@ -291,7 +302,8 @@ impl Survey<'_> {
             }
             (plan.versions, highest) = (plan.versions + 1, highest.max(Some(number)));
             live.push((finding, held.record.clone()));
-            plan.null_markers.extend(finding.is_null_marker.then_some(number));
+            let of_marker = origins::of_marker(finding.is_null_marker, finding.marker_origin.as_ref());
+            plan.markers.extend(of_marker.map(|properties| (number, properties)));
             let refers = matches!(&held.record.state, State::Object(of) if of.metadata.properties().pieces().is_some());
             if refers || path.bucket.is_hidden() {
                 let holders = finding.copies.iter().map(|copy| copy.on.clone()).collect();
@@ -378,7 +390,8 @@ impl Survey<'_> {
         let gone = findings.blobs.iter().filter(|finding| finding.is_gone).filter_map(Finding::label);
         let displaced = gone.filter(|label| !removed.contains(&label.version)).map(|label| label.written).max();
         let (used, lacks_servers) = (labelled.chain(removed).collect(), self.options.lacks_servers);
-        let (path, guesses) = (&findings.path, Guesses { used, end: self.end(), created, displaced, lacks_servers });
+        let (path, below_kept) = (&findings.path, findings.moves.live_below());
+        let guesses = Guesses { used, below_kept, end: self.end(), created, displaced, lacks_servers };
         let mut rebuild = Rebuild::default().keeping_earlier_buckets().guessing(guesses);
         if self.options.is_of_one_server {
             rebuild = rebuild.of_one_server();

@@ -25,7 +25,7 @@ use crate::catalog::stale::{CatalogId, UNFINISHED};
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{
     BlobOutcome, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, KeyRequest, Lock, LockChange,
-    LockRequest, State, UploadRequest, VersionRecord, Versioning, query, tagging,
+    LockRequest, State, UploadRequest, VersionRecord, origins, query, tagging,
 };
 use crate::object::{BlobId, Bucket, ObjectPath, Properties, Retention, Version, is_log};
 use crate::s3::kept::{ACL, TAGGING};
@@ -464,9 +464,10 @@ impl Outside<'_> {
             let (State::Object(old), State::Object(new)) = (&from.state, &to.state) else { continue };
             self.set_properties(&plan.path, to.version, old.metadata.properties(), new.metadata.properties()).await?;
         }
-        for &version in &plan.null_markers {
-            let (name, value) = (Properties::VERSIONING, Some(Versioning::Suspended.as_str().into()));
-            self.write(CatalogRequest::ChangeProperty { path: plan.path.clone(), version, name, value }).await?;
+        for (version, properties) in &plan.markers {
+            for change in origins::restore_marker(&plan.path, *version, properties) {
+                self.write(change).await?;
+            }
         }
         match plan.last {
             Some((version, blob)) => self.use_up(&plan.path, version, blob).await,

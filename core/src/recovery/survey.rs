@@ -169,7 +169,7 @@ impl Log {
                     &format!("key {path}\0kept {version} {written} {revision} {}", line.len()),
                     &format!("kept {line}"),
                 )?;
-                let fact = if kept.is_null_marker { Fact::NullMarker } else { Fact::Version }(kept.record.clone());
+                let fact = Fact::of_version(kept.record.clone(), kept.is_null_marker, kept.marker_origin.clone());
                 outside.file_version(
                     Entry { change: Change { subject: Subject::Version { path, version }, revision }, fact },
                     None,
@@ -197,7 +197,10 @@ impl Log {
 impl Outside<'_> {
     /// Keeps an entry with the others about the blob of its version, in the order in which they apply.
     fn file_version(self, entry: Entry, field: Option<VersionField>, origin: Origin) -> Result<(), RecoveryError> {
-        let (Fact::Version(record) | Fact::NullMarker(record)) = &entry.fact else { return Ok(()) };
+        let (Fact::Version(record) | Fact::NullMarker(record) | Fact::ForeignMarker { record, .. }) = &entry.fact
+        else {
+            return Ok(());
+        };
         let (revision, field) = (entry.change.revision, field.map_or(0, |field| 1 + field as u8));
         self.file(record.blob, &format!("logged {revision:020} {field} {}", origin as u8), &Clue::Logged(entry))
     }

@@ -3,6 +3,7 @@
 mod displaced;
 mod guesses;
 mod history;
+mod origins;
 mod parts;
 mod shards;
 mod sharing;
@@ -92,7 +93,8 @@ impl Store {
         let created =
             record.created.map(|created| format!("bucket-created={}", created.as_millis())).unwrap_or_default();
         let properties: crate::object::Properties = (created + properties).trim().parse().unwrap();
-        let metadata = Metadata::default().with_properties(properties.with_versioning(record.rules().mark()));
+        let mark = record.rules().for_origin(properties.origin().as_ref()).mark();
+        let metadata = Metadata::default().with_properties(properties.with_versioning(mark));
         let stored = Stored::of_blob(content.len() as u64, Checksum::new([1; 32]), None, metadata);
         self.commit(path, State::Object(stored), content, conditions)
     }

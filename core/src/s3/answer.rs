@@ -9,8 +9,8 @@ mod upload;
 
 use alloc::string::String;
 
-pub(crate) use self::listing::ListedMetadata;
 pub use self::listing::{ListedBucket, ListedObject, ListedUpload, ListedVersion, NextVersions, Page};
+pub(crate) use self::listing::{ListedMetadata, ListedOrigin};
 pub use self::upload::{
     Attributes, ListedPart, ObjectPartsPage, parts, parts_with_checksum, upload_completed, upload_created,
 };

@@ -44,6 +44,9 @@ use super::members;
 use super::request::RequestHead;
 use crate::object::{Bucket, ObjectPath, Version};
 
+/// The message for a text that is no id of a version.
+pub(crate) const INVALID_ID: &str = "Invalid version id specified";
+
 /// A parsed request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum S3Call {
@@ -158,7 +161,7 @@ impl VersionId {
         match text.len() {
             0 => Err(S3Error::argument("versionId", text, "Version id cannot be the empty string")),
             1..=1024 => Ok(Self(SmolStr::new(text))),
-            1025.. => Err(S3Error::argument("versionId", text, "Invalid version id specified")),
+            1025.. => Err(S3Error::argument("versionId", text, INVALID_ID)),
         }
     }
 
@@ -173,7 +176,7 @@ impl VersionId {
     /// # Errors
     /// If no version can have this id.
     pub fn number(&self) -> Result<Version, S3Error> {
-        self.0.parse().map_err(|_| S3Error::argument("versionId", &self.0, "Invalid version id specified"))
+        self.0.parse().map_err(|_| S3Error::argument("versionId", &self.0, INVALID_ID))
     }
 
     #[must_use]

@@ -66,7 +66,7 @@ impl DeleteConditions {
         if !self.size_bytes.is_none_or(has_size) {
             return Err(failed(SIZE));
         }
-        let is_then = |wanted: WallTime| wanted.as_millis() / 1000 == record.written.as_millis() / 1000;
+        let is_then = |wanted: WallTime| wanted.as_millis() / 1000 == record.modified().as_millis() / 1000;
         if self.last_modified.is_none_or(is_then) { Ok(()) } else { Err(failed(LAST_MODIFIED)) }
     }
 }

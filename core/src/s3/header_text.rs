@@ -21,7 +21,9 @@ const WORD_START: &str = "=?UTF-8?B?";
 const WORD_END: &str = "?=";
 
 /// The text of a header. What is not UTF-8 is Latin-1, as Node.js and Python's `http.client` send it.
-pub(super) fn of_bytes(bytes: Vec<u8>) -> String {
+#[doc(hidden)]
+#[must_use]
+pub fn of_bytes(bytes: Vec<u8>) -> String {
     String::from_utf8(bytes).unwrap_or_else(|error| error.as_bytes().iter().copied().map(char::from).collect())
 }
 

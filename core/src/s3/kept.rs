@@ -26,6 +26,7 @@ use super::body_check::BodySums;
 use super::checksum::{ChecksumAlgorithm, ObjectChecksum};
 use super::encryption::kept as encryption;
 use super::error::{ErrorCode, S3Error};
+use super::origin::IN_UTF8;
 use super::request::RequestHead;
 use super::tags::Tags;
 use super::upload::UploadHeaders;
@@ -163,7 +164,7 @@ pub fn of_upload(
 /// If the metadata becomes too large.
 pub fn of_pieces(metadata: Metadata, source: &Properties, extents: &Extents) -> Result<Metadata, S3Error> {
     let mut properties = metadata.properties().clone();
-    properties.extend(&of_body(source.s3_tag().as_ref(), checksum(source).as_ref())?).map_err(too_much)?;
+    properties.extend(&of_body(source.own_s3_tag().as_ref(), checksum(source).as_ref())?).map_err(too_much)?;
     properties.change(Properties::ENCRYPTION, source.get(Properties::ENCRYPTION)).map_err(too_much)?;
     let properties = properties.with_pieces(extents).map_err(too_much)?;
     Ok(metadata.with_properties(properties))
@@ -194,7 +195,11 @@ impl UploadHeaders {
             let kept = headers.filter_map(|name| Some((name, source.properties().get(name)?.to_string())));
             self.standard.retain(|(name, _)| *name == REDIRECT_HEADER);
             self.standard.extend(kept.chain(content_type.map(|value| ("content-type", value.to_string()))));
-            self.metadata = source.clone().with_properties(Properties::default());
+            let mut in_utf8 = Properties::default();
+            for (name, value) in source.properties().iter().filter(|(name, _)| name.starts_with(IN_UTF8)) {
+                let _fits_as_before = in_utf8.set(name, value);
+            }
+            self.metadata = source.clone().with_properties(in_utf8);
         }
         if !directives.replaces_tags {
             self.tags = tags(source.properties());
@@ -229,7 +234,12 @@ impl UploadHeaders {
         if let Some(class) = self.storage_class {
             properties.insert(STORAGE_CLASS, class).map_err(too_much)?;
         }
+        // Metadata that takes room here counts for the limit of clients. An origin does not.
+        for (name, value) in self.metadata.properties().iter().filter(|(name, _)| name.starts_with(IN_UTF8)) {
+            properties.insert(name, value).map_err(too_much)?;
+        }
         self.lock.add_to(&mut properties).map_err(too_much)?;
+        properties.change(Properties::ORIGIN, self.metadata.properties().get(Properties::ORIGIN)).map_err(too_much)?;
         Ok((content_type, self.metadata.with_properties(properties)))
     }
 }
@@ -267,7 +277,7 @@ impl BodySums {
 /// The entity tag of an object with these properties and this checksum.
 #[must_use]
 pub fn etag(properties: &Properties, checksum: Checksum) -> S3ETag {
-    properties.get(ETAG).and_then(|text| text.parse().ok()).unwrap_or(S3ETag::Checksum(checksum))
+    properties.s3_tag().unwrap_or(S3ETag::Checksum(checksum))
 }
 
 /// The checksum that the client sent with an object, if any.
@@ -290,7 +300,7 @@ pub fn acl(properties: &Properties) -> Acl {
     kept.unwrap_or_else(|| Acl::private(User::BucketOwner))
 }
 
-fn too_much(error: PropertiesError) -> S3Error {
+pub(super) fn too_much(error: PropertiesError) -> S3Error {
     let code = match error {
         PropertiesError::TooMuch { .. } | PropertiesError::TooMuchInHeaders { .. } => ErrorCode::MetadataTooLarge,
         PropertiesError::Name { .. }

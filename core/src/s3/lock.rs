@@ -14,9 +14,9 @@ use crate::catalog::lock::{DefaultRetention, LockEnd, LockMode, LockPeriod, Lock
 use crate::catalog::{BucketLock, Lock, LockChange};
 use crate::http::conditions::date;
 
-const MODE: &str = "x-amz-object-lock-mode";
-const UNTIL: &str = "x-amz-object-lock-retain-until-date";
-const LEGAL_HOLD: &str = "x-amz-object-lock-legal-hold";
+pub(super) const MODE: &str = "x-amz-object-lock-mode";
+pub(super) const UNTIL: &str = "x-amz-object-lock-retain-until-date";
+pub(super) const LEGAL_HOLD: &str = "x-amz-object-lock-legal-hold";
 
 /// The longest default retention.
 const MOST_DAYS: u32 = 36_500;
@@ -211,7 +211,7 @@ const fn status(holds: bool) -> &'static str {
 }
 
 /// Reads a date, rounded up to a whole second: a lock must not end early.
-fn read_date(text: &str) -> Option<WallTime> {
+pub(super) fn read_date(text: &str) -> Option<WallTime> {
     let date = date::read(text.trim())?;
     let fraction = text.split_once('.').map_or("", |(_, rest)| rest);
     let has_fraction = fraction.bytes().take_while(u8::is_ascii_digit).any(|digit| digit != b'0');

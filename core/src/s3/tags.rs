@@ -18,7 +18,7 @@ pub const MAX_BUCKET_TAGS: usize = 50;
 /// Names and values, sorted by name, as S3 returns them. Names have 1 to 128 characters and are unique. Values have at most 256
 /// characters.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Tags(Vec<(String, String)>);
+pub struct Tags(pub(super) Vec<(String, String)>);
 
 impl Tags {
     /// No tags.

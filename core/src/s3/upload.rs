@@ -78,7 +78,7 @@ impl UploadHeaders {
     }
 }
 
-const META: &str = "x-amz-meta-";
+pub(super) const META: &str = "x-amz-meta-";
 
 /// Reads the MD5 of the body from the header `Content-MD5`, or from the query of a presigned URL.
 ///

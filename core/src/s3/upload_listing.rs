@@ -25,8 +25,8 @@ pub struct OpenUpload {
 /// How many uploads to read at a time if there is a delimiter. They may all be in one folder.
 const STEP: usize = 100;
 
-/// An upload, and the checksum that its client has chosen.
-type Entry = (OpenUpload, Option<UploadChecksum>);
+/// An upload, the checksum that its client has chosen, and the origin to show.
+type Entry = (OpenUpload, Option<UploadChecksum>, Option<String>);
 
 /// Collects a page. It holds at most one entry more than that, however many uploads there are.
 #[derive(Debug)]
@@ -49,13 +49,17 @@ impl<'a> UploadListing<'a> {
 
     /// Like [`add`](Self::add), with the checksum that the client has chosen for the upload.
     pub fn add_with_checksum(&mut self, upload: OpenUpload, checksum: Option<UploadChecksum>) {
+        self.add_entry((upload, checksum, None));
+    }
+
+    pub(crate) fn add_entry(&mut self, (upload, checksum, origin): Entry) {
         let ListUploads { prefix, key_marker, upload_marker, max_uploads, .. } = self.list;
         if !upload.key.as_str().starts_with(prefix) {
             return;
         }
         let (name, id, upload) = match self.folder_of(&upload.key) {
             Some(folder) => (folder, None, None),
-            None => (upload.key.as_str().into(), Some(upload.id.clone()), Some((upload, checksum))),
+            None => (upload.key.as_str().into(), Some(upload.id.clone()), Some((upload, checksum, origin))),
         };
         let is_behind =
             |marker: &String| name > *marker || (name == *marker && upload_marker.is_some() && id > *upload_marker);
@@ -89,18 +93,18 @@ impl<'a> UploadListing<'a> {
     /// The XML response.
     #[must_use]
     pub fn answer(&self, bucket: &Bucket) -> String {
-        let (mut entries, mut checksums, mut prefixes, mut last) = (Vec::new(), Vec::new(), Vec::new(), None);
+        let (mut entries, mut details, mut prefixes, mut last) = (Vec::new(), Vec::new(), Vec::new(), None);
         for ((name, id), upload) in self.entries.iter().take(self.list.max_uploads) {
             last = Some((name.as_str(), id.as_ref()));
             match upload {
-                Some((OpenUpload { id, initiated, by, storage_class, .. }, checksum)) => {
-                    checksums.push(*checksum);
+                Some((OpenUpload { id, initiated, by, storage_class, .. }, checksum, origin)) => {
+                    details.push((*checksum, origin.as_deref()));
                     entries.push(ListedUpload { key: name, upload: id, initiated: *initiated, by, storage_class });
                 }
                 None => prefixes.push(name.clone()),
             }
         }
         let next = last.filter(|_| self.entries.len() > self.list.max_uploads);
-        self.list.answer_with_checksums(bucket, &Page { entries: &entries, prefixes: &prefixes, next }, &checksums)
+        self.list.answer_with_details(bucket, &Page { entries: &entries, prefixes: &prefixes, next }, &details)
     }
 }

@@ -13,6 +13,7 @@ mod groups;
 pub(super) mod history;
 mod keys;
 mod policies;
+mod replicas;
 mod store;
 mod table;
 mod targets;

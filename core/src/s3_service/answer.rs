@@ -1,7 +1,7 @@
 //! Responses in the format of S3.
 
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -11,9 +11,11 @@ use super::{BoxFuture, Context, Event, Head, Note, Reply, Request, Response, Ser
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::VersionResponse;
 use crate::base::time::WallTime;
+use crate::object::Version;
 use crate::routes::console::QUIET_HEADER;
 use crate::s3::call::VersionId;
 use crate::s3::error::{ErrorCode, ErrorSubject, S3Error};
+use crate::s3::origin::NUMBER;
 use crate::s3::time::HttpDate;
 
 /// The header that identifies a request in logs.
@@ -38,11 +40,12 @@ pub(super) struct Document {
     /// The header that says when a lifecycle rule deletes the object.
     expiration: Option<String>,
     encryption: EncryptionHeaders,
+    number: Option<Version>,
 }
 
 impl Document {
     pub(super) const fn new(xml: String, version: Option<VersionId>) -> Self {
-        Self { xml, version, source: None, expiration: None, encryption: Vec::new() }
+        Self { xml, version, source: None, expiration: None, encryption: Vec::new(), number: None }
     }
 
     /// Adds the header [`EXPIRATION`], if it has a value.
@@ -60,8 +63,14 @@ impl Document {
         Self { source, ..self }
     }
 
+    /// Adds the own number of the version, if the client is told it.
+    pub(super) fn numbered(self, number: Option<Version>) -> Self {
+        Self { number, ..self }
+    }
+
     fn into_reply(self) -> Reply {
         let reply = with_encryption_headers(with_version(xml(self.xml), self.version.as_ref()), &self.encryption);
+        let reply = with_number(reply, self.number);
         let source = self.source.as_ref().map(|source| ("x-amz-copy-source-version-id", source.as_str()));
         let expiration = self.expiration.as_deref().map(|expiration| (EXPIRATION, expiration));
         source.into_iter().chain(expiration).fold(reply, |reply, (name, value)| reply.header(name, value))
@@ -80,6 +89,11 @@ pub(super) fn with_version(reply: Reply, version: Option<&VersionId>) -> Reply {
         Some(version) => reply.header("x-amz-version-id", version.as_str()),
         None => reply,
     }
+}
+
+/// Adds the own number of a new version, if the client is told it.
+pub(super) fn with_number(reply: Reply, number: Option<Version>) -> Reply {
+    number.iter().fold(reply, |reply, number| reply.header(NUMBER, &number.to_string()))
 }
 
 /// A response without a body.

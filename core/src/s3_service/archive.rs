@@ -200,7 +200,11 @@ impl Archive<'_> {
             } else {
                 vec![Source::version(path.clone(), head.version, size_bytes)]
             };
-            Ok::<_, S3Error>((head.written, size_bytes, open(sources).await.map_err(|refusal| gone_or(&refusal))?))
+            Ok::<_, S3Error>((
+                head.metadata.properties().modified(head.written),
+                size_bytes,
+                open(sources).await.map_err(|refusal| gone_or(&refusal))?,
+            ))
         };
         for _ in 0..ATTEMPTS {
             match attempt().await {

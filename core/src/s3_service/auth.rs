@@ -210,7 +210,9 @@ impl Service {
             Proof::Signature(claim) => {
                 let target = match request.entrance {
                     Entrance::Passage { sent_target } => sent_target,
-                    Entrance::S3 | Entrance::Console { .. } | Entrance::Plain => request.head.target,
+                    Entrance::S3 | Entrance::Console { .. } | Entrance::Plain | Entrance::Replicator => {
+                        request.head.target
+                    }
                 };
                 let verify = |key: &SigningKey| {
                     claim.verify_forwarded(&RequestHead { target, ..request.head }, key, request.forwarded)

@@ -23,6 +23,7 @@ use crate::s3::call::{BucketCall, BucketSetting, ListBuckets, S3Call, SettingAct
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::lifecycle;
 use crate::s3::notification;
+use crate::s3::origin;
 use crate::s3::request::RequestHead;
 use crate::s3_service::unused_bucket;
 
@@ -213,9 +214,10 @@ impl Service {
         }
     }
 
-    pub(super) async fn head_bucket(&self, bucket: &Bucket) -> Result<Reply, S3Error> {
+    pub(super) async fn head_bucket(&self, request: &Request<'_>, bucket: &Bucket) -> Result<Reply, S3Error> {
         self.require_bucket(bucket).await?;
-        Ok(answer::empty(200).header(REGION_HEADER, &self.config.region))
+        let reply = answer::empty(200).header(REGION_HEADER, &self.config.region);
+        if origin::are_wanted(&request.head) { self.with_sites(reply, bucket).await } else { Ok(reply) }
     }
 
     /// Adds the region to the refusal of a request, if that is a HEAD of a bucket. The SDK for Go asks so, without a key. All

@@ -8,6 +8,7 @@
 //! same effect as once, and a late retry does not overwrite newer data.
 
 use alloc::borrow::Cow;
+use alloc::boxed::Box;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -17,9 +18,10 @@ use core::time::Duration;
 use futures_util::future::try_join_all;
 
 use super::answer::Document;
+use super::auth::Client;
 use super::parts::{StoredPart, new_part};
 use super::uploads::{AT_A_TIME, Layout};
-use super::{Context, ReceivedBody, Service, Source, answer};
+use super::{Context, ReceivedBody, Request, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::base::time::WallTime;
 use crate::catalog::extents::parts_prefix;
@@ -30,7 +32,7 @@ use crate::object::s3_properties::{COMPLETED, UPLOAD};
 use crate::object::{ObjectPath, Version};
 use crate::s3::answer as documents;
 use crate::s3::body::{CompleteUpload, CompletedPart, MAX_XML_BYTES};
-use crate::s3::call::{PartNumber, UploadId, VersionId};
+use crate::s3::call::{ObjectCall, PartNumber, UploadId, VersionId};
 use crate::s3::checksum::{ChecksumAlgorithm, ObjectChecksum, S3Checksum};
 use crate::s3::completion::{checksum_of_parts, fits_parts, is_made_by};
 use crate::s3::conditions::conditions;
@@ -116,6 +118,7 @@ impl Service {
     /// Completes an upload and returns the response document.
     pub(super) async fn complete_upload(
         &self,
+        sender: (&Request<'_>, Client<'_>),
         path: ObjectPath,
         upload: UploadId,
         list: PartList,
@@ -123,6 +126,11 @@ impl Service {
     ) -> Result<Document, S3Error> {
         let layout = Layout::of(&upload, &path)?;
         let found = self.read_upload(&upload, &path, "", usize::MAX).await?;
+        // Who lists the parts chooses the content that gets the origin.
+        if let Some(origin) = found.upload.as_ref().and_then(|begun| begun.record.metadata.properties().origin()) {
+            let call = ObjectCall::CompleteUpload { upload: upload.clone() };
+            Box::pin(self.check_copier(sender, &path, call, &origin)).await?;
+        }
         let Finished { made, written } = match self.finished_before(&path, &upload, &found).await? {
             Some(finished) => finished,
             None => match self.write_object(found, layout, &list, &completion).await {
@@ -135,20 +143,22 @@ impl Service {
             },
         };
         let etag = S3ETag::of_parts(list.wanted.parts.iter().filter_map(|part| md5_of(part.etag.as_ref()?)));
-        if made.properties.s3_tag() != Some(etag) {
+        if made.properties.own_s3_tag() != Some(etag) {
             let message = "The upload has been completed with another list of parts.";
             return Err(S3Error::new(ErrorCode::NoSuchUpload).with_message(message));
         }
         if made.has_id && written.is_some_and(|written| written + LABELLED_AFTER > self.host.time_of_day()) {
             self.log_number(&path, &upload, made.version).await;
         }
-        let checksum = kept::checksum(&made.properties);
+        let (checksum, origin) = (kept::checksum(&made.properties), made.properties.origin());
+        let etag = made.properties.s3_tag().unwrap_or(etag);
         let document = documents::upload_completed(&completion.location, &path, &etag, checksum.as_ref());
         let encryption = Encryption::of(&made.properties).ok().flatten();
         let encryption = encryption.map(|encryption| encryption.headers(completion.key.as_ref()).collect());
         let expiration = self.expiration_of_completed(&path, &made, written).await;
-        let id = made.has_id.then(|| VersionId::of(made.version, false));
-        Ok(Document::new(document, id).expiring(expiration).encrypted(encryption.unwrap_or_default()))
+        let id = made.has_id.then(|| VersionId::shown(made.version, false, origin.as_ref()));
+        let number = origin.map(|_| made.version).or_else(|| self.told_number(made.version));
+        Ok(Document::new(document, id).numbered(number).expiring(expiration).encrypted(encryption.unwrap_or_default()))
     }
 
     /// Makes the id of a version durable that another request has written. That one may still wait for the labels, or be dead.
@@ -184,8 +194,8 @@ impl Service {
         if found.upload.as_ref().is_some_and(Upload::is_open) {
             self.query(query::end_upload(upload.clone())).await?;
         }
-        let (has_id, properties) =
-            (self.id_of_written(path, *version).await.is_some(), stored.metadata.properties().clone());
+        let properties = stored.metadata.properties().clone();
+        let has_id = self.id_of_written(path, *version, properties.origin().as_ref()).await.is_some();
         let made = CompletedUpload { version: *version, has_id, size_bytes: stored.size_bytes, properties };
         Ok(Some(Finished { made, written: Some(*written) }))
     }
@@ -198,8 +208,11 @@ impl Service {
         written: Option<WallTime>,
     ) -> Option<String> {
         let expiration = self.expiration(&self.settings(&path.bucket).await.ok()?, path)?;
-        let header =
-            expiration.header(made.size_bytes, &kept::tags(&made.properties), written.unwrap_or(WallTime::EPOCH))?;
+        let header = expiration.header(
+            made.size_bytes,
+            &kept::tags(&made.properties),
+            made.properties.modified(written.unwrap_or(WallTime::EPOCH)),
+        )?;
         if written.is_some() { Some(header) } else { self.expiration_of_written(path, made.version).await }
     }
 
@@ -268,7 +281,7 @@ impl Service {
         let blob_bytes = sources.iter().map(Source::length_bytes).sum();
         let extents = manifest.as_ref().map(|manifest| manifest.described(blob_bytes)).transpose();
         let extents = extents.map_err(|_| answer::unexpected())?;
-        let mut conditions = completion.conditions.clone();
+        let mut conditions = self.in_order(completion.conditions.clone());
         if let Some(manifest) = &manifest {
             let used = manifest.names_of(upload).into_iter().map(|name| Some(name.path(upload)?.key));
             conditions = conditions.keeping_parts(used.collect::<Option<_>>().ok_or_else(answer::unexpected)?);
@@ -280,7 +293,7 @@ impl Service {
         let (VersionResponse::Written { version, .. }, _) = writer.store(new, sources, Vec::new()).await? else {
             return Err(answer::unexpected());
         };
-        let has_id = self.id_of_written(path, version).await.is_some();
+        let has_id = self.id_of_written(path, version, properties.origin().as_ref()).await.is_some();
         Ok(CompletedUpload { version, has_id, size_bytes: total_bytes, properties })
     }
 
@@ -420,7 +433,7 @@ pub(super) fn check_conditions(conditions: &Conditions, current: Option<&Version
     let mut conditions = conditions.clone();
     let state = current.map(|record| &record.state);
     if let Some(record) = current {
-        conditions.note_last_modified(record.written);
+        conditions.note_last_modified(record.modified());
     }
     if let Some(State::Object(stored)) = state {
         conditions.note_s3_tag(kept::etag(stored.metadata.properties(), stored.checksum));

@@ -191,6 +191,9 @@ impl Service {
         if permit.version.is_some() {
             return self.look_at(source.path.clone(), permit.version, selection).await.map_err(replaced);
         }
+        if let Some(head) = self.look_at_likely(&source.path, source.version.as_ref(), selection.clone()).await? {
+            return Ok(head);
+        }
         let version = self.number_of(&source.path, source.version.as_ref()).await?;
         self.look_at(source.path.clone(), version, selection).await
     }
@@ -210,7 +213,8 @@ impl Service {
         let new = NewVersion { declared_bytes, metadata, ..new };
         let (written, _) = self.store(new, vec![Source::Bytes(text)], Vec::new()).await?;
         let VersionResponse::Written { version, .. } = written else { return Err(answer::unexpected()) };
-        Ok(self.copied(path, version, &etag(from), kept::checksum(properties).as_ref()).await)
+        let etag = properties.own_s3_tag().unwrap_or_else(|| etag(from));
+        Ok(self.copied(path, version, &etag, kept::checksum(properties).as_ref()).await)
     }
 
     async fn copy_data(
@@ -246,7 +250,7 @@ impl Service {
         etag: &S3ETag,
         checksum: Option<&ObjectChecksum>,
     ) -> Document {
-        let id = self.id_of_written(&path, version).await;
+        let id = self.id_of_written(&path, version, None).await;
         let expiration = self.expiration_of_written(&path, version).await;
         // Report the same time as listings will, if the object still exists.
         let stored = self.look_at(path, Some(version), head_only()).await;

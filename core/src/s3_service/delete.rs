@@ -13,7 +13,7 @@ use super::complete::check_conditions;
 use super::policy::Details;
 use super::{Action, BoxFuture, Context, Note, Reply, Request, Service, answer};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
-use crate::catalog::version_listing::WhichVersion;
+use crate::catalog::version_listing::{ListedVersion, WhichVersion};
 use crate::catalog::{State, VersionRecord, Versioning, query};
 use crate::http::conditions::{Access, Conditions, Evaluated};
 use crate::object::{Bucket, ObjectPath, Version};
@@ -41,11 +41,14 @@ pub(super) struct Deleted {
     marker: Option<VersionId>,
     /// Whether a tombstone was written, even if it is no delete marker.
     has_tombstone: bool,
+    /// Its own number, if the client is told that.
+    number: Option<Version>,
 }
 
 impl Deleted {
     pub(super) fn into_reply(self) -> Reply {
         let reply = answer::with_version(answer::empty(204), self.version.as_ref().or(self.marker.as_ref()));
+        let reply = answer::with_number(reply, self.number);
         if self.marker.is_some() { reply.header("x-amz-delete-marker", "true") } else { reply }
     }
 }
@@ -109,7 +112,7 @@ impl Service {
             };
             check_conditions(&conditions, Some(record))?;
             expected.check(record)?;
-            match self.mark_deleted(path, narrow(Conditions::only_for(record.written, &stored.s3_tag()))).await {
+            match self.mark_deleted(path, narrow(Conditions::only_for(record.modified(), &stored.s3_tag()))).await {
                 Err(error) if error.code() == ErrorCode::PreconditionFailed => {}
                 deleted => return deleted,
             }
@@ -119,7 +122,10 @@ impl Service {
 
     /// Deletes the current version. If the bucket keeps versions, it stays behind a delete marker.
     async fn mark_deleted(&self, path: &ObjectPath, conditions: Conditions) -> Result<Deleted, S3Error> {
-        let mode = self.settings(&path.bucket).await?.record.rules().mode();
+        let rules = self.settings(&path.bucket).await?.record.rules();
+        let origin = self.origin().filter(|_| rules.mode().is_some());
+        let mode = rules.for_origin(origin).mode();
+        let conditions = origin.cloned().into_iter().fold(self.in_order(conditions), Conditions::with_marker_origin);
         let path = path.clone();
         let mut operation = match mode {
             None => VersionOperation::Delete { path: path.clone(), conditions },
@@ -132,9 +138,13 @@ impl Service {
             Err(error) if error.code() == ErrorCode::NoSuchKey => return Ok(Deleted::default()),
             Err(error) => return Err(error),
         };
+        // A tombstone has no place for its origin on the data servers.
+        if origin.is_some() {
+            self.log_for_client().await?;
+        }
         let marker = match mode {
             None => None,
-            Some(Versioning::Enabled) => Some(VersionId::of(version, false)),
+            Some(Versioning::Enabled) => Some(VersionId::shown(version, false, origin)),
             // The client may remove the version `null` next, so an old answer about the versioning will not do.
             Some(Versioning::Suspended) => {
                 let found = self.find_version(&path, WhichVersion::Number(version)).await?;
@@ -145,7 +155,7 @@ impl Service {
                 found.map(|found| VersionId::of(version, found.is_null))
             }
         };
-        Ok(Deleted { version: None, marker, has_tombstone: true })
+        Ok(Deleted { version: None, marker, has_tombstone: true, number: self.told_number(version) })
     }
 
     /// Removes one version permanently.
@@ -157,20 +167,16 @@ impl Service {
         bypasses: bool,
     ) -> Result<Deleted, S3Error> {
         let gone = || Deleted { version: Some(id.clone()), ..Deleted::default() };
-        let version = match self.number_of(path, Some(id)).await {
-            Ok(Some(version)) => version,
-            Ok(None) => return Err(answer::unexpected()),
-            Err(error) if error.code() == ErrorCode::NoSuchVersion => {
-                self.require_bucket(&path.bucket).await?;
-                return Ok(gone());
+        let Some(ListedVersion { version, content, .. }) = self.find_id(path, id).await? else {
+            // An earlier attempt of this client may have removed it.
+            if *id != VersionId::NULL {
+                self.log_for_client().await?;
             }
-            Err(error) => return Err(error),
+            return Ok(gone());
         };
         if conditions.restrict_writes() || !expected.is_empty() {
             self.check_version(path, version, conditions, expected).await?;
         }
-        let found = self.find_version(path, WhichVersion::Number(version)).await?;
-        let is_marker = found.is_some_and(|found| found.content.is_none());
         let mut operation = if bypasses {
             VersionOperation::RemoveGoverned { path: path.clone(), version }
         } else {
@@ -191,7 +197,7 @@ impl Service {
                 Err(error.with_message(MAY_LACK_LOCKS))
             }
             Err(error) => Err(error),
-            Ok(_) => Ok(Deleted { marker: is_marker.then(|| id.clone()), ..gone() }),
+            Ok(_) => Ok(Deleted { marker: content.is_none().then(|| id.clone()), ..gone() }),
         }
     }
 
@@ -210,7 +216,7 @@ impl Service {
         expected: DeleteConditions,
     ) -> Result<(), S3Error> {
         let Some(found) = self.query(query::version(path.clone(), Some(version))).await? else { return Ok(()) };
-        conditions.note_last_modified(found.record.written);
+        conditions.note_last_modified(found.record.modified());
         found.record.state.note_s3_tag(&mut conditions);
         match conditions.evaluate(Access::Write, found.record.state.as_current()) {
             Evaluated::Proceed => expected.check(&found.record),

@@ -20,6 +20,7 @@ use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{NewVersion, VersionHead, VersionOperation};
 use crate::auth::access_key::{AccessKey, SecretKey};
 use crate::auth::openid::{IdToken, PublicKey, WebUrl};
+use crate::auth::replica::Replica;
 use crate::auth::target::Target;
 use crate::base::checksum::Checksum;
 use crate::base::time::{Instant, WallTime};
@@ -30,6 +31,7 @@ use crate::s3::answer::Deletion;
 use crate::s3::body::ObjectToDelete;
 use crate::s3::body_check::BodySums;
 use crate::s3::checksum::{ChecksumAlgorithm, S3Checksum};
+use crate::s3::client::{Content, Transport, content_of};
 use crate::s3::encryption::Salt;
 use crate::s3::error::{ErrorCode, S3Error};
 
@@ -100,6 +102,18 @@ pub trait Host: Send + Sync {
     #[doc(hidden)]
     fn send_event<'a>(&'a self, _target: &'a Target, _body: String) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(ready(Err("this server calls no other".into())))
+    }
+
+    /// The way to the store of a replica, with its CA and its rate. The error has no secret.
+    #[doc(hidden)]
+    fn transport_to(&self, _replica: &Replica) -> Result<Arc<dyn Transport>, String> {
+        Err("this server calls no other".into())
+    }
+
+    /// Reads these sources piece by piece. Only a host that has [transports](Self::transport_to) is asked.
+    #[doc(hidden)]
+    fn stream(&self, _sources: Vec<Source>) -> Box<dyn Content> {
+        content_of(Vec::new())
     }
 
     /// Whether this key has made the signature of an ID token.

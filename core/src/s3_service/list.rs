@@ -46,7 +46,8 @@ impl Service {
             let page = Page { entries: &[], prefixes: &[], next: None };
             return Ok(answer::xml(list.answer(&name, &self.owner, &page)));
         };
-        let tagged = self.list(query).await?.ok_or_else(|| no_such_bucket(bucket))?;
+        let (tagged, origins) =
+            self.query(query::origins::list_objects(query)).await?.ok_or_else(|| no_such_bucket(bucket))?;
         let mut metadata = Vec::new();
         if listed_metadata::is_wanted(cx.request) {
             let listed = tagged.page.objects.iter().map(|object| (&object.key, object.version, None)).collect();
@@ -55,9 +56,10 @@ impl Service {
         let now = self.host.time_of_day();
         let entries: Vec<_> = tagged
             .contents()
-            .map(|(object, content)| ListedObject {
+            .enumerate()
+            .map(|(at, (object, content))| ListedObject {
                 key: object.key.as_str(),
-                last_modified: object.written.min(now),
+                last_modified: if origins.get(at) == Some(&true) { object.written } else { object.written.min(now) },
                 etag: content.s3_tag,
                 size_bytes: object.size_bytes,
                 checksum: None,
@@ -65,7 +67,7 @@ impl Service {
             })
             .collect();
         let page = Page { entries: &entries, prefixes: &tagged.page.prefixes, next: tagged.page.next.as_deref() };
-        Ok(answer::xml(list.answer_with(&name, &self.owner, &page, &metadata)))
+        Ok(answer::xml(list.answer_with(&name, &self.owner, &page, &metadata, &origins)))
     }
 
     /// Checks that the client could list all keys with this prefix.

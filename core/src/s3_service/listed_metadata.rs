@@ -5,14 +5,16 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::auth::Client;
-use super::{Login, Request, Service, answer};
-use crate::catalog::{CatalogAnswer, CatalogRequest, Found, State, Stored, query};
+use super::{Login, Permit, Request, Service, answer};
+use crate::base::time::WallTime;
+use crate::catalog::{CatalogAnswer, CatalogRequest, Found, Lock, State, Stored, query};
 use crate::object::{Bucket, ContentType, Key, ObjectPath, Version};
-use crate::s3::access::denied;
+use crate::s3::access::{HiddenDetails, denied};
 use crate::s3::answer::ListedMetadata;
 use crate::s3::call::{ObjectCall, ObjectSetting, Overrides, S3Call, SettingAction, VersionId};
 use crate::s3::encryption::Encryption;
 use crate::s3::error::S3Error;
+use crate::s3::origin::user_metadata;
 use crate::s3::upload::DEFAULT_CONTENT_TYPE;
 use crate::s3::{header_text, kept};
 
@@ -43,18 +45,18 @@ impl Service {
             let call = |call| S3Call::Object { path: path(&name), version: id.cloned(), call };
             let head = call(ObjectCall::Get { head_only: true, part: None, overrides: Overrides::default() });
             let tagging = call(ObjectCall::Setting { setting: ObjectSetting::Tagging, action: SettingAction::Get });
-            let sees_headers = self.may_read(request, client, head, Some(version)).await?;
+            let of_head = self.permit_to_read(request, client, head, Some(version)).await?;
             let sees_tags = self.may_read(request, client, tagging, Some(version)).await?;
             let mut found = current.next().flatten().filter(|found| found.record.version == version);
-            if found.is_none() && (sees_headers || sees_tags) {
+            if found.is_none() && (of_head.is_some() || sees_tags) {
                 found = self.query(query::version(path(bucket), Some(version))).await?;
             }
-            all.push(match found.map(|found| found.record.state) {
-                Some(State::Object(stored)) => ListedMetadata {
-                    headers: if sees_headers { headers_of(&stored) } else { Vec::new() },
+            all.push(match found.map(|found| (found.record.state, found.record.written)) {
+                Some((State::Object(stored), written)) => ListedMetadata {
+                    headers: of_head.map(|permit| headers_of(&stored, written, permit.hidden)).unwrap_or_default(),
                     tags: sees_tags.then(|| kept::tags(stored.metadata.properties()).to_text()),
                 },
-                Some(State::Tombstone) | None => ListedMetadata::default(),
+                Some((State::Tombstone, _)) | None => ListedMetadata::default(),
             });
         }
         Ok(all)
@@ -75,22 +77,32 @@ impl Service {
         &self,
         request: &Request<'_>,
         client: Client<'_>,
-        mut call: S3Call,
+        call: S3Call,
         version: Option<Version>,
     ) -> Result<bool, S3Error> {
+        Ok(self.permit_to_read(request, client, call, version).await?.is_some())
+    }
+
+    async fn permit_to_read(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        mut call: S3Call,
+        version: Option<Version>,
+    ) -> Result<Option<Permit>, S3Error> {
         match self.authorize_named(request, client, &mut call).await {
             Err(error) if error.status() >= 500 => Err(error),
-            decided => Ok(decided.is_ok_and(|permit| permit.version.is_none() || permit.version == version)),
+            decided => Ok(decided.ok().filter(|permit| permit.version.is_none() || permit.version == version)),
         }
     }
 }
 
 /// The headers of an object, spelled as MinIO lists them: `mc` compares their case.
-fn headers_of(stored: &Stored) -> Vec<(String, String)> {
+fn headers_of(stored: &Stored, written: WallTime, hidden: HiddenDetails) -> Vec<(String, String)> {
     let (properties, mut all) = (stored.metadata.properties(), Vec::new());
     let Ok(encryption) = Encryption::of(properties) else { return all };
     if let Some(encryption) = encryption {
-        all.extend(encryption.headers(None).map(|(name, value)| (capitalized(name), value)));
+        all.extend(encryption.headers_of(properties, None).map(|(name, value)| (capitalized(name), value)));
         // Without the client's key, a HEAD tells nothing either.
         if encryption.check(None).is_err() {
             return all;
@@ -99,7 +111,11 @@ fn headers_of(stored: &Stored) -> Vec<(String, String)> {
     let content_type = stored.content_type.as_ref().map_or(DEFAULT_CONTENT_TYPE, ContentType::as_str);
     all.push(("content-type".into(), content_type.into()));
     all.extend(properties.headers().map(|(name, value)| (name.into(), header_text::to_send(value).into())));
-    all.extend(stored.metadata.iter().map(|(name, value)| (capitalized(&format!("x-amz-meta-{name}")), value.into())));
+    all.extend(
+        user_metadata(&stored.metadata).map(|(name, value)| (capitalized(&format!("x-amz-meta-{name}")), value.into())),
+    );
+    let lock = hidden.leave_of(Lock::of(properties));
+    all.extend(lock.headers(written).into_iter().map(|(name, value)| (name.into(), value)));
     all
 }
 

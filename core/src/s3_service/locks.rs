@@ -42,7 +42,10 @@ impl Service {
         if !lock::is_in(metadata.properties()) {
             return Ok(());
         }
-        Lock::of(metadata.properties()).check_new(self.host.time_of_day())?;
+        // A version from elsewhere keeps a retention that has ended.
+        if self.origin().is_none() {
+            Lock::of(metadata.properties()).check_new(self.host.time_of_day())?;
+        }
         self.require_locks(bucket).await
     }
 

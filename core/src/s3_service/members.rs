@@ -110,7 +110,9 @@ impl Service {
                 | Identity::Policy(_)
                 | Identity::Tokens(_)
                 | Identity::Target(_)
-                | Identity::Progress(_),
+                | Identity::Progress(_)
+                | Identity::Replica(_)
+                | Identity::Standing(_),
             )
             | None => None,
         };

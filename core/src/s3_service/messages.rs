@@ -44,6 +44,9 @@ pub enum Entrance<'a> {
     Console { key: &'a Arc<AccessKey> },
     /// It is a request of the plain interface itself, and no S3.
     Plain,
+    /// From this server itself, for a replica. It may read all and write nothing, whatever policies say.
+    #[doc(hidden)]
+    Replicator,
 }
 
 impl<'a> Request<'a> {
@@ -63,6 +66,10 @@ impl<'a> Request<'a> {
     #[must_use]
     pub fn authorization(&self) -> Option<&'a str> {
         str::from_utf8(self.head.values("authorization").next()?).ok()
+    }
+
+    pub(super) const fn is_of_replicator(&self) -> bool {
+        matches!(self.entrance, Entrance::Replicator)
     }
 
     pub(super) const fn is_plain(&self) -> bool {

@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::copy::head_only;
-use super::objects::{check_key, etag, size_of};
+use super::objects::{check_key, etag, modified, size_of};
 use super::sources::gone_or;
 use super::{Permit, Reply, Request, Service, answer};
 use crate::api_server::messages::versions::VersionHead;
@@ -87,7 +87,7 @@ impl Service {
         let all = manifest.as_ref().map(|manifest| manifest.parts()).unwrap_or_default();
         let listed = |part: &crate::s3::manifest::Part| ListedPart {
             number: part.number.get(),
-            last_modified: head.written,
+            last_modified: modified(&head),
             etag: etag(&head),
             size_bytes: part.length_bytes(),
             checksum: part.checksum,
@@ -99,7 +99,13 @@ impl Service {
         if is_one_part && marker == 0 {
             let checksum = kept::checksum(properties).filter(|sum| sum.parts.is_none()).map(|sum| sum.checksum);
             let size_bytes = size_of(&head.object.content);
-            parts.push(ListedPart { number: 1, last_modified: head.written, etag: etag(&head), size_bytes, checksum });
+            parts.push(ListedPart {
+                number: 1,
+                last_modified: modified(&head),
+                etag: etag(&head),
+                size_bytes,
+                checksum,
+            });
         }
         let count = if is_one_part { 1 } else { all.len() };
         let is_truncated = parts.len() > max_parts;
@@ -113,7 +119,7 @@ impl Service {
             parts: u16::try_from(count).ok().filter(|count| *count > 0).map(|count| (count, page)),
         };
         let document = attributes.answer(&request.head)?;
-        let reply = answer::xml(document).header("last-modified", &self.last_modified(head.written).to_string());
+        let reply = answer::xml(document).header("last-modified", &self.last_modified(modified(&head)).to_string());
         Ok(answer::with_version(reply, id.as_ref()))
     }
 

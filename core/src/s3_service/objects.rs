@@ -8,16 +8,20 @@ use super::copy::head_only;
 use super::expiration::{EXPIRATION, Expiration};
 use super::object_parts::SelectedPart;
 use super::policy::{Details, replaced};
+use super::replicas::Status;
 use super::uploads::NewUpload;
-use super::versions::id_of;
+use super::versions::{id_of, likely_number};
 use super::{Action, Context, Head, ReceivedBody, Reply, Response, Sealing, Service, Stored, answer};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{NewVersion, VersionHead, VersionOperation, VersionResponse};
 use crate::base::checksum::Checksum;
+use crate::base::time::WallTime;
+use crate::catalog::outbox::REPLICAS;
 use crate::catalog::{Lock, VersionRules, lock};
 use crate::http::range::ByteRange;
 use crate::http::select::{Content, Selection};
 use crate::object::etag::s3::S3ETag;
+use crate::object::origin::Way;
 use crate::object::{ContentType, ObjectPath, Version};
 use crate::s3::access::HiddenDetails;
 use crate::s3::acl::CannedAcl;
@@ -27,6 +31,7 @@ use crate::s3::checksum::ObjectChecksum;
 use crate::s3::conditions::{DeleteConditions, conditions, need_an_object};
 use crate::s3::encryption::{CustomerKey, Encryption, Requested, check_unencrypted};
 use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::origin::{CONTENT_ETAG, REPLICATION_STATUS, user_metadata};
 use crate::s3::request::RequestHead;
 use crate::s3::tags::{MAX_OBJECT_TAGS, Tags};
 use crate::s3::time::HttpDate;
@@ -48,6 +53,7 @@ struct Shown {
     /// The key that the client has sent to read the object.
     client_key: Option<CustomerKey>,
     hidden: HiddenDetails,
+    replication: Option<Status>,
 }
 
 impl Service {
@@ -67,12 +73,26 @@ impl Service {
         let settings = self.settings_to_read(&path.bucket, version.as_ref()).await?;
         let expiration = if version.is_none() { self.expiration(&settings, &path) } else { None };
         let rules = settings.record.rules();
-        let mut shown =
-            Shown { overrides, has_checksum, part: None, rules, expiration, client_key, hidden: permit.hidden };
+        let mut shown = Shown {
+            overrides,
+            has_checksum,
+            part: None,
+            rules,
+            expiration,
+            client_key,
+            hidden: permit.hidden,
+            replication: None,
+        };
         self.vary(cx, &settings);
+        let is_one_read = part.is_none() && permit.version.is_none() && shown.client_key.is_none();
+        let mut guess = likely_number(version.as_ref()).filter(|_| is_one_read && rules.versioning.is_some());
         loop {
-            let number = self.number_of(&path, version.as_ref()).await?;
+            let is_guess = guess.is_some();
+            let number = if is_guess { guess.take() } else { self.number_of(&path, version.as_ref()).await? };
             let (mut wanted, mut selection) = (permit.version.or(number), selection.clone());
+            if is_guess {
+                selection.conditions = selection.conditions.by_own_id();
+            }
             if let Some(part) = part {
                 match Box::pin(self.select_part(&path, wanted, part)).await {
                     Ok(selected) => {
@@ -92,8 +112,14 @@ impl Service {
             {
                 shown.check_key(&head)?;
             }
+            if settings.get(REPLICAS).is_some() && !request.is_of_replicator() {
+                shown.replication = Box::pin(self.replication_status(&settings, &path, wanted)).await;
+            }
             let head_of = |head: &VersionHead| {
-                answer::standing_for(stands_for, self.identified(shown.head_of(head, self.last_modified(head.written))))
+                answer::standing_for(
+                    stands_for,
+                    self.identified(shown.head_of(head, self.last_modified(modified(head)))),
+                )
             };
             let get = VersionOperation::Get { path: path.clone(), version: wanted, selection };
             let response = match cx.exchange.get(get, &head_of).await {
@@ -105,9 +131,10 @@ impl Service {
             let Some(response) = response else { return Ok(Response::Sent) };
             match answer::granted(response) {
                 Ok(VersionResponse::Head(head)) => {
-                    return shown.without_content(&head, self.last_modified(head.written));
+                    return shown.without_content(&head, self.last_modified(modified(&head)));
                 }
                 Ok(_) => return Err(answer::unexpected()),
+                Err(error) if is_guess && error.status() == 404 => {}
                 Err(error) if permit.version.is_some() => return Err(replaced(error)),
                 Err(error) => {
                     let is_replaced = if number.is_none() {
@@ -128,9 +155,10 @@ impl Service {
     pub(super) async fn put(&self, cx: &mut Context<'_>, path: ObjectPath) -> Result<Reply, S3Error> {
         let head = &cx.request.head;
         let acl = self.acl_of_new(cx.client, &path, CannedAcl::read(head)?).await?;
-        let (content_type, metadata) = UploadHeaders { acl, ..UploadHeaders::read(head)? }.into_metadata()?;
+        let (content_type, metadata) =
+            UploadHeaders { acl, ..UploadHeaders::read_from(head, self.origin())? }.into_metadata()?;
         let body = cx.content()?;
-        let (declared_bytes, conditions) = (body.declared_bytes(), conditions(head)?);
+        let (declared_bytes, conditions) = (body.declared_bytes(), self.in_order(conditions(head)?));
         let new = NewVersion { path, declared_bytes, conditions, content_type, metadata };
         let encryption = Requested::read(head)?;
         self.check_lock(&new.path.bucket, &new.metadata).await?;
@@ -189,8 +217,9 @@ impl Service {
         sums: Option<&BodySums>,
     ) -> Result<Reply, S3Error> {
         let VersionResponse::Written { version, checksum, .. } = *written else { return Err(answer::unexpected()) };
-        let id = self.id_of_written(path, version).await;
-        let reply = answer::with_version(stored(sums, checksum), id.as_ref());
+        let id = self.id_of_written(path, version, self.origin()).await;
+        let reply = stored(sums, checksum, self.origin().and_then(|origin| origin.etag));
+        let reply = answer::with_number(answer::with_version(reply, id.as_ref()), self.told_number(version));
         Ok(match self.expiration_of_written(path, version).await {
             Some(expires) => reply.header(EXPIRATION, &expires),
             None => reply,
@@ -252,7 +281,7 @@ impl Service {
             }
             ObjectCall::CreateUpload => {
                 let acl = self.acl_of_new(client, &path, CannedAcl::read(&request.head)?).await?;
-                self.create_upload(path, NewUpload::read(&request.head, acl)).await
+                self.create_upload(path, NewUpload::read(&request.head, acl, self.origin())).await
             }
             ObjectCall::ListParts { upload, max_parts, part_marker } => {
                 self.list_parts(&path, &upload, max_parts, part_marker).await
@@ -335,7 +364,7 @@ impl Shown {
         let has_body = content.body().is_some();
         let properties = head.metadata.properties();
         if let Ok(Some(encryption)) = Encryption::of(properties) {
-            for (name, value) in encryption.headers(self.client_key.as_ref()) {
+            for (name, value) in encryption.headers_of(properties, self.client_key.as_ref()) {
                 answer = answer.header(name, &value);
             }
         }
@@ -357,8 +386,19 @@ impl Shown {
         if let Some(range) = content.content_range() {
             answer = answer.header_of("content-range", range);
         }
-        for (name, value) in head.metadata.iter() {
-            answer = answer.header(&format!("x-amz-meta-{name}"), value);
+        for (name, value) in user_metadata(&head.metadata) {
+            answer = answer.header(&format!("x-amz-meta-{name}"), &value);
+        }
+        if let Some(status) = &self.replication {
+            answer = answer.header(REPLICATION_STATUS, status.of(head.version));
+        }
+        if let Some(origin) = properties.origin() {
+            if origin.way == Way::Replica && self.replication.is_none() {
+                answer = answer.header(REPLICATION_STATUS, "REPLICA");
+            }
+            if let Some(computed) = properties.own_s3_tag().filter(|computed| *computed != etag(head)) {
+                answer = answer.header_of(CONTENT_ETAG, computed);
+            }
         }
         if let Some(location) = properties.get(REDIRECT) {
             answer = answer.header(REDIRECT_HEADER, location);
@@ -382,15 +422,12 @@ impl Shown {
             answer = answer.header_of("x-amz-tagging-count", tags.len());
         }
         if lock::is_in(properties) {
-            let mut lock = Lock::of(properties);
-            lock.retention.take_if(|_| self.hidden.retention);
-            lock.legal_hold.take_if(|_| self.hidden.legal_hold);
-            for (name, value) in lock.headers(head.written) {
+            for (name, value) in self.hidden.leave_of(Lock::of(properties)).headers(head.written) {
                 answer = answer.header(name, &value);
             }
         }
         let expiration = self.expiration.as_ref();
-        if let Some(expires) = expiration.and_then(|expires| expires.header(size_of(content), &tags, head.written)) {
+        if let Some(expires) = expiration.and_then(|expires| expires.header(size_of(content), &tags, modified(head))) {
             answer = answer.header(EXPIRATION, &expires);
         }
         if class == DEFAULT_STORAGE_CLASS { answer } else { answer.header("x-amz-storage-class", class) }
@@ -409,8 +446,8 @@ pub(super) fn check_key(head: &VersionHead, client: Option<&CustomerKey>) -> Res
 }
 
 /// The response after a client has stored an object.
-fn stored(sums: Option<&BodySums>, checksum: Checksum) -> Reply {
-    let etag = sums.and_then(BodySums::etag).unwrap_or(S3ETag::Checksum(checksum));
+fn stored(sums: Option<&BodySums>, checksum: Checksum, of_origin: Option<S3ETag>) -> Reply {
+    let etag = of_origin.or_else(|| sums?.etag()).unwrap_or(S3ETag::Checksum(checksum));
     let reply = answer::empty(200).header("etag", &etag.to_string());
     let Some(sum) = sums.and_then(BodySums::object_checksum) else { return reply };
     let reply = reply.header(sum.checksum.algorithm().header(), &sum.to_string());
@@ -420,6 +457,11 @@ fn stored(sums: Option<&BodySums>, checksum: Checksum) -> Reply {
 pub(super) fn etag(head: &VersionHead) -> S3ETag {
     let checksum = head.object.etag.map_or_else(|| Checksum::new([0; 32]), |etag| etag.checksum());
     kept::etag(head.metadata.properties(), checksum)
+}
+
+/// The time that clients see. Locks count from the time of this store.
+pub(super) fn modified(head: &VersionHead) -> WallTime {
+    head.metadata.properties().modified(head.written)
 }
 
 pub(super) fn size_of(content: &Content) -> u64 {

@@ -373,6 +373,9 @@ impl Service {
         details: Details<'_>,
         view: Option<&View>,
     ) -> Result<Permit, S3Error> {
+        if request.is_of_replicator() {
+            return if call.writes() { Err(ErrorCode::AccessDenied.into()) } else { Ok(Permit::default()) };
+        }
         let grants = client.grants();
         let Some(need) = Need::of(call) else {
             match (grants, call) {

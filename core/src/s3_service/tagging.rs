@@ -54,14 +54,16 @@ impl Service {
         path: &ObjectPath,
         version: Option<&VersionId>,
     ) -> Result<(VersionHead, Option<VersionId>), S3Error> {
-        let number = self.number_of(path, version).await?;
-        match self.look_at(path.clone(), number, head_only()).await {
-            Ok(head) => {
-                let rules = self.settings_to_read(&path.bucket, version).await?.record.rules();
-                let id = id_of(&head, rules);
-                Ok((head, id))
+        let head = if let Some(head) = self.look_at_likely(path, version, head_only()).await? {
+            head
+        } else {
+            let number = self.number_of(path, version).await?;
+            match self.look_at(path.clone(), number, head_only()).await {
+                Ok(head) => head,
+                Err(error) => return Err(self.missing(path, number, error).await),
             }
-            Err(error) => Err(self.missing(path, number, error).await),
-        }
+        };
+        let id = id_of(&head, self.settings_to_read(&path.bucket, version).await?.record.rules());
+        Ok((head, id))
     }
 }

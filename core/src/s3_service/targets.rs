@@ -22,13 +22,13 @@ use futures_util::future::{poll_fn, select};
 use futures_util::stream::FuturesUnordered;
 use serde_json::{Value, json};
 
-pub(super) use self::courier::{SEND_TIMEOUT, no_answer};
-use super::{Reply, Service, State, answer};
+pub(super) use self::courier::{BACKOFF, Courier, POLL, SEND_TIMEOUT, TURN, no_answer};
+use super::{Reply, Service, State, answer, replicas};
 use crate::auth::identity::{Identity, Name};
 use crate::auth::target::{DEFAULT_QUEUE_LIMIT, Progress, TargetId};
 use crate::base::time::WallTime;
 use crate::catalog::BucketSettings;
-use crate::catalog::outbox::{Backlogs, Queue, Rule, SETTING, TargetReport};
+use crate::catalog::outbox::{Backlogs, Queue, ReplicaReport, Rule, SETTING, TargetReport};
 use crate::catalog::query::{self, outbox};
 use crate::object::Bucket;
 use crate::s3::error::{ErrorCode, S3Error};
@@ -58,8 +58,8 @@ impl State {
 }
 
 impl Service {
-    /// Delivers events to their targets, and never returns. The driver of a server with a catalog runs this once. It can be
-    /// dropped at any time.
+    /// Delivers events to their targets and objects to their replicas, and never returns. The driver of a server with a catalog
+    /// runs this once. It can be dropped at any time.
     pub async fn deliver_events(&self) {
         let (mut couriers, mut served) = (FuturesUnordered::new(), BTreeSet::new());
         loop {
@@ -80,6 +80,11 @@ impl Service {
                     couriers.push(courier::run(self, report.id));
                 }
             }
+            for report in self.host.state(|state| state.replicas.clone()) {
+                if !report.is_stopped && served.insert(report.id.clone()) {
+                    couriers.push(replicas::run(self, report.id));
+                }
+            }
         }
     }
 
@@ -87,8 +92,9 @@ impl Service {
         // Read first: what was read from a catalog before its recovery must not count for the one after it.
         let is_used = self.host.state(|state| !state.targets.reports.is_empty());
         let catalog = if is_used { self.current_catalog().await.ok() } else { None };
-        let (reports, Backlogs { now, expired, .. }) = self.read_targets().await?;
-        for id in expired {
+        let (reports, queues @ Backlogs { now, .. }) = self.read_targets().await?;
+        self.bound_replicas(&queues).await?;
+        for id in queues.expired {
             self.query_directly(outbox::listen(id, BTreeSet::new())).await?;
         }
         let Some(catalog) = catalog else { return Ok(()) };
@@ -121,7 +127,7 @@ impl Service {
     }
 
     /// The id of the catalog, if that is current.
-    async fn current_catalog(&self) -> Result<u64, S3Error> {
+    pub(super) async fn current_catalog(&self) -> Result<u64, S3Error> {
         self.rely_on_catalog().await?;
         let status = self.query_directly(query::catalog_status()).await?;
         if status.is_stale { Err(ErrorCode::ServiceUnavailable.into()) } else { Ok(status.id.number()) }
@@ -151,6 +157,11 @@ impl Service {
 
     /// Reads the state of all targets, in order, and remembers it.
     pub(super) async fn read_targets(&self) -> Result<(Vec<TargetReport>, Backlogs), S3Error> {
+        self.read_outbox().await.map(|(targets, _, queues)| (targets, queues))
+    }
+
+    /// Like [`read_targets`](Self::read_targets), and also returns the replicas.
+    pub(super) async fn read_outbox(&self) -> Result<(Vec<TargetReport>, Vec<ReplicaReport>, Backlogs), S3Error> {
         fn entry<'a>(all: &'a mut BTreeMap<TargetId, TargetReport>, id: &TargetId) -> &'a mut TargetReport {
             let new = TargetReport {
                 id: id.clone(),
@@ -166,7 +177,10 @@ impl Service {
         for target in &self.config.targets {
             entry(&mut all, &target.id).target = Some(Arc::new(target.clone()));
         }
-        for (name, record) in self.query_directly(outbox::targets()).await? {
+        let mut records = self.query_directly(outbox::targets()).await?;
+        let replicas: Vec<_> =
+            records.extract_if(.., |(name, _)| name.as_target().is_some_and(TargetId::is_replica)).collect();
+        for (name, record) in records {
             let Some(report) = name.as_target().map(|id| entry(&mut all, id)) else { continue };
             report.progress = report.progress.or(record.as_progress());
             if let (None, Identity::Target(target)) = (&report.target, record) {
@@ -174,15 +188,15 @@ impl Service {
             }
         }
         let backlogs = self.query_directly(outbox::backlogs()).await?;
-        let errors =
-            if backlogs.targets.is_empty() { Vec::new() } else { self.query_directly(outbox::errors()).await? };
+        let is_idle = backlogs.targets.is_empty() && replicas.is_empty();
+        let errors = if is_idle { Vec::new() } else { self.query_directly(outbox::errors()).await? };
         for (id, backlog) in &backlogs.targets {
             let (report, error) = (entry(&mut all, id), errors.iter().find(|(failed, _)| failed == id));
             (report.backlog, report.error) = (Some(*backlog), error.map(|(_, error)| error.clone()));
         }
         let reports: Vec<_> = all.into_values().collect();
         self.host.state(|state| state.targets.reports.clone_from(&reports));
-        Ok((reports, backlogs))
+        Ok((reports, self.report_replicas(&replicas, &backlogs, &errors).await?, backlogs))
     }
 
     /// The buckets whose rules name this target.

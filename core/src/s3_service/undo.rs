@@ -37,8 +37,15 @@ const REPEATED_WITHIN: Duration = Duration::from_secs(60);
 const REMEMBERED_FOR: Duration = Duration::from_secs(10);
 
 /// What belongs to one version, and not to its content.
-const NOT_COPIED: [&str; 6] =
-    [Properties::RETENTION, Properties::LEGAL_HOLD, Properties::VERSIONING, Properties::RETAGGED, UPLOAD, COMPLETED];
+const NOT_COPIED: [&str; 7] = [
+    Properties::RETENTION,
+    Properties::LEGAL_HOLD,
+    Properties::VERSIONING,
+    Properties::RETAGGED,
+    Properties::ORIGIN,
+    UPLOAD,
+    COMPLETED,
+];
 
 /// Whether any bucket has kept versions, and when that was asked.
 #[derive(Default)]
@@ -75,7 +82,8 @@ impl Service {
 
     async fn write_for_undo(&self, id: &BucketId, key: &KeyUndo, cause: &Arc<Cause>) -> Result<(), S3Error> {
         let (Action::Copy { current, .. } | Action::Mark { current }) = &key.action else { return Ok(()) };
-        let conditions = Conditions::exactly(current.written, current.state.as_current()).caused_by(Arc::clone(cause));
+        let conditions =
+            Conditions::exactly(current.modified(), current.state.as_current()).caused_by(Arc::clone(cause));
         let path = id.path(key.key.clone());
         if let Action::Copy { from, .. } = &key.action {
             return self.write_again(path, from, conditions).await;

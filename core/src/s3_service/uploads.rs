@@ -22,7 +22,8 @@ use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::base::time::WallTime;
 use crate::catalog::extents::is_upload_id;
 use crate::catalog::{Upload, UploadParts, UploadRecord, query};
-use crate::object::{Bucket, NOTES, ObjectPath, Version};
+use crate::object::origin::Origin;
+use crate::object::{Bucket, NOTES, ObjectPath, Properties, Version};
 use crate::s3::acl::Acl;
 use crate::s3::answer as documents;
 use crate::s3::call::{ListUploads, UploadId};
@@ -30,6 +31,7 @@ use crate::s3::encryption::Requested;
 use crate::s3::encryption::kept::with_encryption_of_upload;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::kept::{self, UploadChecksum};
+use crate::s3::origin;
 use crate::s3::request::RequestHead;
 use crate::s3::upload::UploadHeaders;
 use crate::s3::upload_listing::{OpenUpload, UploadListing};
@@ -183,7 +185,8 @@ impl Service {
                 let (by, storage_class) =
                     (kept::acl(properties).owner.shown(&self.owner), kept::storage_class(properties));
                 let open = OpenUpload { key: path.key.clone(), id: id.clone(), initiated: *begun, by, storage_class };
-                listing.add_with_checksum(open, kept::upload_checksum(properties));
+                let origin = properties.get(Properties::ORIGIN).filter(|_| origin::are_wanted(&request.head));
+                listing.add_entry((open, kept::upload_checksum(properties), origin.map(String::from)));
             }
             next = listing.next_query(query, &page);
         }
@@ -200,8 +203,8 @@ pub(super) struct NewUpload {
 
 impl NewUpload {
     /// `acl` is the access control list that the object will have.
-    pub(super) fn read(head: &RequestHead<'_>, acl: Option<Acl>) -> Result<Self, S3Error> {
-        let upload = UploadHeaders { acl, ..UploadHeaders::read(head)? };
+    pub(super) fn read(head: &RequestHead<'_>, acl: Option<Acl>, origin: Option<&Origin>) -> Result<Self, S3Error> {
+        let upload = UploadHeaders { acl, ..UploadHeaders::read_from(head, origin)? };
         Ok(Self { upload, checksum: UploadChecksum::read(head)?, encryption: Requested::read(head)? })
     }
 }

@@ -2,6 +2,7 @@
 
 use alloc::borrow::ToOwned as _;
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
 
@@ -11,13 +12,19 @@ use super::{Context, Reply, Service, answer, listed_metadata};
 use crate::api_server::messages::versions::VersionHead;
 use crate::catalog::listing::ListQuery;
 use crate::catalog::version_listing::{ListedVersion, VersionMarker, VersionPage, VersionQuery, WhichVersion};
+use crate::http::select::Selection;
+use crate::object::origin::{Origin, OriginId};
+use crate::s3::origin;
 
 use crate::catalog::{VersionRules, Versioning, query};
 use crate::object::{Bucket, Key, ObjectPath, Version};
 
-use crate::s3::answer::{self as documents, NextVersions, Page};
+use crate::s3::answer::{self as documents, ListedOrigin, NextVersions, Page};
 use crate::s3::call::{ListVersions, VersionId};
 use crate::s3::error::{ErrorCode, S3Error};
+
+/// Stands between an id and its own number in the marker of a listing. The number finds the place if the version is gone.
+const BEFORE_NUMBER: char = '@';
 
 impl Service {
     pub(super) async fn set_versioning(&self, bucket: &Bucket, versioning: Versioning) -> Result<(), S3Error> {
@@ -36,27 +43,60 @@ impl Service {
         self.query(query::listed_version(path.clone(), which)).await
     }
 
+    /// Finds the version that answers to this id.
+    ///
+    /// # Errors
+    /// `NoSuchBucket`, or if no version can have this id.
+    pub(super) async fn find_id(&self, path: &ObjectPath, id: &VersionId) -> Result<Option<ListedVersion>, S3Error> {
+        if let Some(id) = OriginId::read(id.as_str())
+            && let Some((found, origin)) = self.query(query::origins::find_id(path.clone(), id.clone())).await?
+            && (id.is_null() || origin.and_then(|origin| origin.id).is_none_or(|only| only == id))
+        {
+            return Ok(Some(found));
+        }
+        self.require_bucket(&path.bucket).await?;
+        id.check_form().map(|()| None)
+    }
+
+    /// Reads the properties of the version with this id, if the id is its own number.
+    pub(super) async fn look_at_likely(
+        &self,
+        path: &ObjectPath,
+        id: Option<&VersionId>,
+        selection: Selection,
+    ) -> Result<Option<VersionHead>, S3Error> {
+        let Some(number) = likely_number(id) else { return Ok(None) };
+        let selection = Selection { conditions: selection.conditions.by_own_id(), ..selection };
+        match self.look_at(path.clone(), Some(number), selection).await {
+            Err(error) if error.status() == 404 => Ok(None),
+            head => head.map(Some),
+        }
+    }
+
     /// The number of the version with this id; `None` for the current one.
     ///
     /// # Errors
-    /// If no version can have this id, or if there is no version `null`.
+    /// If no version has this id.
     pub(super) async fn number_of(
         &self,
         path: &ObjectPath,
         id: Option<&VersionId>,
     ) -> Result<Option<Version>, S3Error> {
         let Some(id) = id else { return Ok(None) };
-        if *id != VersionId::NULL {
-            return id.number().map(Some);
-        }
-        let found = self.find_version(path, WhichVersion::Null).await?;
-        found.map(|found| Some(found.version)).ok_or_else(|| ErrorCode::NoSuchVersion.into())
+        let found = Box::pin(self.find_id(path, id)).await?;
+        let missing = || S3Error::new(ErrorCode::NoSuchVersion).with("DeleteMarker", "false");
+        found.map(|found| Some(found.version)).ok_or_else(missing)
     }
 
     /// The id of a version that was just written, for the response. `None` if the bucket does not keep versions.
-    pub(super) async fn id_of_written(&self, path: &ObjectPath, version: Version) -> Option<VersionId> {
-        let settings = self.settings(&path.bucket).await.ok()?;
-        (settings.record.rules().mode() == Some(Versioning::Enabled)).then(|| VersionId::of(version, false))
+    pub(super) async fn id_of_written(
+        &self,
+        path: &ObjectPath,
+        version: Version,
+        origin: Option<&Origin>,
+    ) -> Option<VersionId> {
+        let rules = self.settings(&path.bucket).await.ok()?.record.rules().for_origin(origin);
+        (rules.mode() == Some(Versioning::Enabled)).then(|| VersionId::shown(version, false, origin))
     }
 
     /// Adds to the error for a missing object or version whether it is a delete marker. A request for a delete marker by
@@ -73,11 +113,11 @@ impl Service {
             return error.with("DeleteMarker", "false");
         }
         let which = version.map_or(WhichVersion::Latest, WhichVersion::Number);
-        let marker = match self.find_version(path, which).await {
-            Ok(found) => found.filter(|found| found.content.is_none()),
+        let marker = match self.query(query::origins::find(path.clone(), which)).await {
+            Ok(found) => found.filter(|(found, _)| found.content.is_none()),
             Err(error) => return error,
         };
-        let Some(marker) = marker else { return error.with("DeleteMarker", "false") };
+        let Some((marker, origin)) = marker else { return error.with("DeleteMarker", "false") };
         let error = if version.is_none() {
             error
         } else {
@@ -85,7 +125,7 @@ impl Service {
             let error = S3Error::new(ErrorCode::MethodNotAllowed).with("Method", "GET");
             error.with("ResourceType", "DeleteMarker").with("LastModified", modified)
         };
-        let id = VersionId::of(marker.version, marker.is_null);
+        let id = VersionId::shown(marker.version, marker.is_null, origin.as_ref());
         error.with("DeleteMarker", "true").with("VersionId", id.as_str().to_owned())
     }
 
@@ -96,16 +136,24 @@ impl Service {
         list: &ListVersions,
     ) -> Result<Reply, S3Error> {
         let rules = self.current_settings(bucket).await?.record.rules();
-        let page = if list.max_keys == 0 {
-            VersionPage::default()
-        } else if rules.mode().is_none() {
-            self.objects_as_versions(bucket, list).await?
+        let (has_versions, shows_origins) = (rules.mode().is_some(), origin::are_wanted(&cx.request.head));
+        let ((page, origins), has_origins) = if list.max_keys == 0 {
+            Default::default()
+        } else if has_versions || shows_origins {
+            let query = query::origins::list(self.version_query(bucket, list, has_versions).await?);
+            (self.query(query).await?.ok_or_else(|| no_such_bucket(bucket))?, Vec::new())
         } else {
-            let query = self.version_query(bucket, list).await?;
-            self.query(query::list_versions(query)).await?.ok_or_else(|| no_such_bucket(bucket))?
+            let (page, has_origins) = self.objects_as_versions(bucket, list).await?;
+            ((page, Vec::new()), has_origins)
         };
         let now = self.host.time_of_day();
-        let ids: Vec<_> = page.versions.iter().map(|listed| VersionId::of(listed.version, listed.is_null)).collect();
+        let described = page.versions.iter().enumerate().map(|(at, listed)| {
+            let origin = origins.get(at).and_then(Option::as_ref);
+            let exists = origin.is_some() || has_origins.get(at) == Some(&true);
+            let told = shows_origins.then_some((listed.version, origin));
+            (VersionId::shown(listed.version, listed.is_null, origin), ListedOrigin { exists, told })
+        });
+        let (ids, origins): (Vec<_>, Vec<_>) = described.unzip();
         let mut metadata = Vec::new();
         if listed_metadata::is_wanted(cx.request) {
             let listed = page.versions.iter().zip(&ids).map(|(one, id)| (&one.key, one.version, Some(id))).collect();
@@ -114,29 +162,50 @@ impl Service {
         let entries: Vec<_> = page
             .versions
             .iter()
-            .zip(&ids)
-            .map(|(listed, id)| documents::ListedVersion {
+            .zip(ids.iter().zip(&origins))
+            .map(|(listed, (id, origin))| documents::ListedVersion {
                 key: listed.key.as_str(),
                 version: id,
                 is_latest: listed.is_latest,
-                last_modified: listed.written.min(now),
+                last_modified: if origin.exists { listed.written } else { listed.written.min(now) },
                 content: listed.content,
             })
             .collect();
-        // The number, even for the version `null`: that one may have been replaced when the next page is requested.
-        let next_id = page.next.as_ref().and_then(|next| next.version).map(|version| VersionId::of(version, false));
+        let next_id = match (page.next.as_ref().and_then(|next| next.version), page.versions.last().zip(ids.last())) {
+            (Some(_), Some((last, id))) if has_versions => Some(self.marker_behind(bucket, last, id).await?),
+            (version, _) => version.map(|version| VersionId::of(version, false)),
+        };
         let next = page.next.as_ref().map(|next| NextVersions { key: &next.key, version: next_id.as_ref() });
         let page = Page { entries: &entries, prefixes: &page.prefixes, next };
-        Ok(answer::xml(list.answer_with(&self.name_for_client(cx.request, bucket), &self.owner, &page, &metadata)))
+        Ok(answer::xml(list.answer_with(
+            &self.name_for_client(cx.request, bucket),
+            &self.owner,
+            &page,
+            &metadata,
+            &origins,
+        )))
     }
 
-    async fn version_query(&self, bucket: &Bucket, list: &ListVersions) -> Result<VersionQuery, S3Error> {
-        let after = match &list.key_marker {
-            Some(key) => {
-                Some(VersionMarker { key: key.clone(), version: self.version_marker(bucket, key, list).await? })
-            }
-            None => None,
-        };
+    /// The marker has the own number, because the version may be removed or replaced before the next page is requested.
+    async fn marker_behind(&self, bucket: &Bucket, last: &ListedVersion, id: &VersionId) -> Result<VersionId, S3Error> {
+        let (path, number) =
+            (ObjectPath { bucket: bucket.clone(), key: last.key.clone() }, VersionId::of(last.version, false));
+        // The number of the version `null` can be the id of another one.
+        let is_enough = *id == number
+            || (last.is_null && self.find_id(&path, &number).await?.is_some_and(|found| found.version == last.version));
+        if is_enough { Ok(number) } else { VersionId::read(&format!("{}{BEFORE_NUMBER}{}", id.as_str(), last.version)) }
+    }
+
+    async fn version_query(
+        &self,
+        bucket: &Bucket,
+        list: &ListVersions,
+        has_versions: bool,
+    ) -> Result<VersionQuery, S3Error> {
+        let mut after = list.key_marker.clone().map(|key| VersionMarker { key, version: None });
+        if let Some(after) = after.as_mut().filter(|_| has_versions) {
+            after.version = self.version_marker(bucket, &after.key, list).await?;
+        }
         let (prefix, delimiter) = (list.prefix.clone(), list.delimiter.clone());
         Ok(VersionQuery { bucket: bucket.clone(), prefix, delimiter, after, limit: list.max_keys })
     }
@@ -150,15 +219,22 @@ impl Service {
         let Some(id) = &list.version_marker else { return Ok(None) };
         let Ok(key) = key.parse::<Key>() else { return Ok(None) };
         let path = ObjectPath { bucket: bucket.clone(), key };
-        match self.number_of(&path, Some(id)).await {
-            // The client may have deleted it. Nothing is skipped then, so that no version is left out.
-            Err(error) if error.code() == ErrorCode::NoSuchVersion => Ok(Version::new(i64::MAX.cast_unsigned())),
-            number => number,
+        let number = id.as_str().rsplit(BEFORE_NUMBER).next().and_then(|number| number.parse().ok());
+        match self.find_id(&path, id).await {
+            Ok(Some(found)) => Ok(Some(found.version)),
+            // The client may have deleted it. Without a number nothing is skipped, so that no version is left out.
+            Ok(None) => Ok(number.or(Version::new(i64::MAX.cast_unsigned()))),
+            Err(error) if error.code() == ErrorCode::InvalidArgument && number.is_some() => Ok(number),
+            Err(error) => Err(error),
         }
     }
 
-    /// A bucket that keeps no versions has each object once, with the id `null`.
-    async fn objects_as_versions(&self, bucket: &Bucket, list: &ListVersions) -> Result<VersionPage, S3Error> {
+    /// A bucket that keeps no versions has each object once, with the id `null`. Also returns which of them have an origin.
+    async fn objects_as_versions(
+        &self,
+        bucket: &Bucket,
+        list: &ListVersions,
+    ) -> Result<(VersionPage, Vec<bool>), S3Error> {
         let query = ListQuery {
             bucket: bucket.clone(),
             prefix: list.prefix.clone(),
@@ -166,7 +242,8 @@ impl Service {
             after: list.key_marker.clone(),
             limit: list.max_keys,
         };
-        let tagged = self.list(query).await?.ok_or_else(|| no_such_bucket(bucket))?;
+        let (tagged, has_origins) =
+            self.query(query::origins::list_objects(query)).await?.ok_or_else(|| no_such_bucket(bucket))?;
         let versions = tagged.contents().map(|(object, content)| ListedVersion {
             key: object.key.clone(),
             version: object.version,
@@ -182,13 +259,18 @@ impl Service {
             let version = last.filter(|(last, _)| *last == key).map(|(_, version)| version);
             VersionMarker { key, version }
         });
-        Ok(VersionPage { versions, prefixes: page.prefixes, next })
+        Ok((VersionPage { versions, prefixes: page.prefixes, next }, has_origins))
     }
+}
+
+/// The number that the version with this id has, unless origins are involved. A read that tries it saves a lookup.
+pub(super) fn likely_number(id: Option<&VersionId>) -> Option<Version> {
+    id?.as_str().parse().ok()
 }
 
 /// The id of an object's version for the response. `None` if its bucket never kept versions.
 pub(super) fn id_of(head: &VersionHead, rules: VersionRules) -> Option<VersionId> {
-    let mark = head.metadata.properties().versioning();
+    let (mark, origin) = (head.metadata.properties().versioning(), head.metadata.properties().origin());
     let has_id = mark.is_some() || rules.mode().is_some();
-    has_id.then(|| VersionId::of(head.version, rules.is_null(mark, head.written)))
+    has_id.then(|| VersionId::shown(head.version, rules.is_null(mark, head.written), origin.as_ref()))
 }

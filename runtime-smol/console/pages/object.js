@@ -39,6 +39,7 @@ const HEADERS = {
   expires: "Expires",
   "x-amz-storage-class": "Storage class",
   "x-amz-server-side-encryption": "Encryption",
+  "x-amz-replication-status": "Replication",
 };
 
 /** @param {Page} page */

@@ -124,11 +124,27 @@ groups:
           summary: "The target {{ $labels.target }} may have missed events"
           description: "`lode status` tells since when, and what to do."
 
+      - alert: LodeReplicaBehind
+        expr: max by (job, bucket, target) (lode_replica_lag_seconds) > 900
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.target }} is {{ $value | humanizeDuration }} behind the bucket {{ $labels.bucket }}"
+          description: A disaster here would lose the changes since then. `lode replicate list` shows progress and errors.
+
+      - alert: LodeReplicaFailing
+        expr: max by (job, bucket, target) (lode_replica_failing + lode_replica_failed_keys) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Changes of the bucket {{ $labels.bucket }} do not reach {{ $labels.target }}"
+          description: "`lode replicate list` tells why."
+
       # The other causes have rules above.
       - alert: LodeNeedsAttention
         expr: >-
           max by (job, cause) (lode_verdict{level!="notice",
-          cause!~"bus|target_down|events_missed|writes_refused|catalog_(down|stale)|disk_(failed|hangs|missing|unreachable|full)|undo_shortening|little_space|objects_unreadable"}) == 1
+          cause!~"bus|target_down|events_missed|replica_(behind|failing)|writes_refused|catalog_(down|stale)|disk_(failed|hangs|missing|unreachable|full)|undo_shortening|little_space|objects_unreadable"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -1,9 +1,8 @@
-//! Keeps the [change log](lode_core::catalog::changes) on the data servers up to date and short, and lets undo windows pass.
+//! Keeps the [change log](lode_core::catalog::changes) on the data servers up to date and short.
 
 use std::time::Duration;
 
 use async_io::Timer;
-use lode_core::catalog::history;
 use lode_core::s3_service::Service;
 
 /// The shortest and the longest pause between two looks for changes that no client waits for. It doubles with each failure.
@@ -14,16 +13,7 @@ const CHECKPOINT_PERIOD: Duration = Duration::from_secs(60);
 
 /// Never returns.
 pub(super) async fn keep_up(service: &Service) {
-    smol::future::or(log(service), smol::future::or(compact(service), expire(service))).await;
-}
-
-async fn expire(service: &Service) {
-    loop {
-        Timer::after(history::TICK).await;
-        if let Err(error) = service.expire_history().await {
-            tracing::debug!(%error, "undo windows pass later");
-        }
-    }
+    smol::future::or(log(service), compact(service)).await;
 }
 
 async fn log(service: &Service) {

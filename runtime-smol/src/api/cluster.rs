@@ -52,6 +52,7 @@ pub(super) struct Cluster {
     tasks: Vec<Task>,
     /// The targets of events.
     targets: Vec<serde_json::Value>,
+    replicas: Vec<serde_json::Value>,
 }
 
 #[derive(Debug, Serialize)]
@@ -151,6 +152,9 @@ struct Api {
     queries: usize,
     /// Why a PUT cannot succeed, if the reason is a lack of data servers.
     obstacle: Option<String>,
+    /// Whether imported versions keep their ids and times. Earlier releases would drop them silently.
+    keeps_origins: bool,
+    can_encrypt: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -215,6 +219,7 @@ impl Cluster {
         address: String,
         catalog: Option<CatalogView>,
         observed: &Observed,
+        can_encrypt: bool,
     ) -> Self {
         let verdict = machine.verdict(now, observed).into_iter().map(|found| Finding {
             cause: found.cause.as_str(),
@@ -238,6 +243,7 @@ impl Cluster {
         Self {
             verdict: verdict.collect(),
             targets: observed.targets.iter().map(|target| target.to_json()).collect(),
+            replicas: observed.replicas.iter().map(|replica| replica.to_json()).collect(),
             tasks: tasks.collect(),
             bus: Bus { state, since_ms: since_ms(now, since) },
             api: Api {
@@ -250,6 +256,8 @@ impl Cluster {
                 requests: machine.requests_under_way(),
                 queries: machine.queries_under_way(),
                 obstacle: machine.unready_reason(now).map(|reason| reason.to_string()),
+                keeps_origins: catalog.is_some(),
+                can_encrypt,
             },
             space: machine.capacity(now).into(),
             undo: windows_to_json(&observed.histories),

@@ -38,6 +38,7 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
         .of_verdict(&engine.driver.look(|machine, now| machine.verdict(now, &observed)))
         .of_troubles(errors)
         .of_targets(observed.targets)
+        .of_replicas(observed.replicas)
         .of_disks(engine.driver.look(disks))
         .of_requests(engine.served.requests())
         .of_readiness(is_ready)

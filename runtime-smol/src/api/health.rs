@@ -30,6 +30,7 @@ pub(super) fn observe(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> O
     let mut observed = Observed::default();
     observed.bus_error = engine.link().error();
     observed.targets = engine.own.state.lock().map(|state| state.targets().to_vec()).unwrap_or_default();
+    observed.replicas = engine.own.state.lock().map(|state| state.replicas().to_vec()).unwrap_or_default();
     if let Some(catalog) = catalog {
         observed.catalog_error.clone_from(&catalog.trouble);
         observed.histories = catalog.histories.clone().unwrap_or_default();

@@ -9,12 +9,14 @@ use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::auth::access_key::{AccessKey, SecretKey};
 use lode_core::auth::openid::{IdToken, PublicKey};
+use lode_core::auth::replica::Replica;
 use lode_core::auth::target::Target;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_core::http::refusal::Refusal;
 use lode_core::s3::checksum::{ChecksumAlgorithm, S3Checksum};
+use lode_core::s3::client::{Content, Transport};
 use lode_core::s3::encryption::Salt;
 use lode_core::s3::lifecycle::Calendar;
 use lode_core::s3_service::{
@@ -28,6 +30,8 @@ use crate::base::admin_body;
 use crate::base::clock::time_of_day;
 use crate::base::encryption::random_salt;
 use crate::node::engine::Engine;
+use crate::outbound::S3Transport;
+use crate::tls::Trust;
 
 pub(super) struct Server(pub(super) Arc<Engine<Node>>);
 
@@ -112,6 +116,17 @@ impl Host for Server {
 
     fn send_event<'a>(&'a self, target: &'a Target, body: String) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(self.0.own.links.send(target, body))
+    }
+
+    fn transport_to(&self, replica: &Replica) -> Result<Arc<dyn Transport>, String> {
+        let trust = replica.text("ca").map(|pem| Trust::of_store(pem.as_bytes())).transpose();
+        let transport = trust.and_then(|trust| S3Transport::new(replica.url.starts_with("https:"), trust));
+        let transport = transport.map_err(|error| error.to_string())?;
+        Ok(Arc::new(if let Some(rate) = replica.rate { transport.with_rate(rate) } else { transport }))
+    }
+
+    fn stream(&self, sources: Vec<Source>) -> Box<dyn Content> {
+        Box::new(StoredBody::new(Arc::clone(&self.0), sources, Vec::new()))
     }
 
     fn has_signed(&self, key: &PublicKey, token: &IdToken<'_>) -> bool {

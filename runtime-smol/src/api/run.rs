@@ -13,7 +13,9 @@ use super::s3_handler::S3Handler;
 use super::serve::Service;
 use super::settings_copy::Copier;
 use super::website::WebsiteHandler;
-use super::{ApiServer, change_log, departures, has_started, health, heartbeats, lifecycle, members, slots};
+use super::{
+    ApiServer, change_log, departures, has_started, health, heartbeats, lifecycle, members, slots, undo_windows,
+};
 use crate::base::clock::within;
 use crate::base::shutdown::Shutdown;
 use crate::http::client::HttpClient;
@@ -133,13 +135,13 @@ impl ApiServer {
             let recording =
                 async { if has_console { engine.own.traffic.record().await } else { std::future::pending().await } };
             let beside = smol::future::or(beside, recording);
-            let logging = async {
+            let of_catalog = async {
                 if engine.own.catalog.is_none() {
                     return std::future::pending().await;
                 }
-                change_log::keep_up(&auth.service).await;
+                smol::future::or(change_log::keep_up(&auth.service), undo_windows::expire(&auth.service)).await;
             };
-            let beside = smol::future::or(beside, logging);
+            let beside = smol::future::or(beside, of_catalog);
             let mut copier = Copier::new(&engine, secret.as_ref());
             let copying = async {
                 let Some(copier) = &mut copier else { return std::future::pending().await };

@@ -245,8 +245,9 @@ impl Service {
     async fn cluster(&self) -> Reply {
         let (catalog, usage) = join(self.engine.own.describe_catalog(), usage(&self.engine)).await;
         let observed = observe(&self.engine, catalog.as_ref());
+        let (address, can_encrypt) = (self.address.clone(), self.engine.own.encryption.is_some());
         let cluster =
-            self.engine.driver.look(|machine, now| Cluster::of(machine, now, self.address.clone(), catalog, &observed));
+            self.engine.driver.look(|machine, now| Cluster::of(machine, now, address, catalog, &observed, can_encrypt));
         Reply::json(StatusCode::Ok, &cluster.using(usage))
     }
 

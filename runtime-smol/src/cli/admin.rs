@@ -6,6 +6,7 @@ pub(super) mod groups;
 pub(super) mod history;
 pub(super) mod keys;
 pub(super) mod policies;
+pub(super) mod replicas;
 pub(super) mod targets;
 pub(super) mod undo;
 pub(super) mod users;

@@ -74,10 +74,15 @@ impl ApiServers {
     /// # Errors
     /// If none can serve it, the failure of the first server that was reached.
     pub(super) async fn read(&self, request: &Request<'_>) -> Result<Response, Failure> {
+        Ok(self.read_at(request).await?.1)
+    }
+
+    /// Like [`read`](Self::read), and tells which server has answered.
+    pub(super) async fn read_at(&self, request: &Request<'_>) -> Result<(&ApiServer, Response), Failure> {
         let mut attempts = Attempts::default();
         for server in self.in_turn() {
             match server.read(request).await {
-                Ok(response) => return Ok(response),
+                Ok(response) => return Ok((server, response)),
                 Err(failure) => attempts.note(failure)?,
             }
         }
@@ -122,6 +127,11 @@ impl ApiServers {
 }
 
 impl ApiServer {
+    /// Its address, and whom to trust if it speaks TLS. That is known after a request.
+    pub(super) fn place(&self) -> (String, Option<Trust>) {
+        (self.address.to_string(), self.server.as_ref().ok().and_then(|server| server.trust(&self.address)))
+    }
+
     /// Starts an upload. `bytes` is the length of the body, if it is known.
     ///
     /// # Errors

@@ -79,7 +79,7 @@ pub(super) fn with_lines<'a>(request: &Request<'a>, lines: &'a str) -> Request<'
 
 /// Returns the key of the profile, or else that in the environment, or else that in the file, or else the root key
 /// in the environment of a server, which a command in its container shares.
-fn find(args: &ClusterArgs) -> Result<Option<RootKey>, Failure> {
+pub(super) fn find(args: &ClusterArgs) -> Result<Option<RootKey>, Failure> {
     let (key, file) = if let Some(profile) = &args.profile {
         profile::key_of(profile)?
     } else if let Some(key) = root_key::of_variables(CLIENT_LINES)? {

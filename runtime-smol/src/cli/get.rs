@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use http_types::Method;
 use lode_core::http::content_range::ContentRange;
+use lode_core::s3::origin::CONTENT_ETAG;
 use lode_smol::http::client::Request;
 use serde_json::json;
 
@@ -29,7 +30,7 @@ pub(super) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
     }
     let servers = ApiServers::new(&args.cluster);
     let name = Object::named(&args.name, &servers)?;
-    let target = name.target(args.version)?;
+    let target = name.target(args.version.as_ref())?;
     let file = args.file.as_deref().filter(|file| *file != Path::new("-")).map(|file| file_for(&name, file));
     let file = file.as_deref();
     if file.is_none() && output.is_json() {
@@ -37,7 +38,7 @@ pub(super) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
                         result";
         return Err(Failure::Usage(sentence.to_owned()));
     }
-    let sums = if name.is_of_s3() { Sums::for_s3(first_part_bytes(&servers, &target).await?) } else { Sums::default() };
+    let sums = if name.is_of_s3() { sums_for(&servers, &target).await? } else { Sums::default() };
     let mut sink = Sink::open(file)?;
     // A progress bar must not mix with the object on the terminal.
     let progress = Progress::new(output, file.is_some() || !io::stdout().is_terminal(), "get");
@@ -80,18 +81,20 @@ fn file_for(object: &Object, given: &Path) -> PathBuf {
     }
 }
 
-/// The length of the first part of an object that was uploaded to S3 in parts. Its entity tag depends on that.
+/// The checksums for an object of S3. Its entity tag depends on the length of its parts, and may be that of another store.
 ///
 /// A refusal has no text here, so it is left to the request for the content.
-async fn first_part_bytes(servers: &ApiServers, target: &str) -> Result<Option<u64>, Failure> {
+async fn sums_for(servers: &ApiServers, target: &str) -> Result<Sums, Failure> {
     let target = format!("{target}{}partNumber=1", if target.contains('?') { '&' } else { '?' });
     let response = match servers.read(&Request::new(Method::Head, &target)).await {
-        Err(Failure::Refused { .. }) => return Ok(None),
+        Err(Failure::Refused { .. }) => return Ok(Sums::for_s3(None)),
         answered => answered?,
     };
     let has_parts = header(&response, "x-amz-mp-parts-count").is_some();
-    Ok(match header(&response, "content-range").and_then(|range| range.parse().ok()) {
+    let part_bytes = match header(&response, "content-range").and_then(|range| range.parse().ok()) {
         Some(ContentRange::Part { last, .. }) if has_parts => last.checked_add(1),
         Some(ContentRange::Part { .. } | ContentRange::Unsatisfied { .. }) | None => None,
-    })
+    };
+    let [shown, computed] = ["etag", CONTENT_ETAG].map(|name| header(&response, name)?.parse().ok());
+    Ok(Sums::for_s3(part_bytes).with_alias(shown.zip(computed)))
 }

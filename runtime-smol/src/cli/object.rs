@@ -8,7 +8,7 @@ use lode_core::routes::s3_passage::PREFIX;
 use super::api_servers::ApiServers;
 use crate::startup::args::{NameArgs, VersionArg};
 use crate::startup::failure::Failure;
-use crate::startup::name::{UrlName, for_people, object_name};
+use crate::startup::name::{UrlName, escape_for_query, for_people, object_name};
 use crate::startup::s3_url::S3Url;
 
 /// An object, and the interface through which it is reached.
@@ -72,15 +72,17 @@ impl Object {
     ///
     /// # Errors
     /// If it can have no such version.
-    pub(super) fn target(&self, version: Option<VersionArg>) -> Result<String, Failure> {
+    pub(super) fn target(&self, version: Option<&VersionArg>) -> Result<String, Failure> {
         Ok(match (&self.place, version) {
             (Place::Plain(name), None) => format!("/objects/{name}"),
             (Place::Plain(name), Some(VersionArg::Number(number))) => format!("/objects/{name}?version={number}"),
-            (Place::Plain(_), Some(VersionArg::Null)) => {
+            (Place::Plain(_), Some(VersionArg::Id(_))) => {
                 return Err(Failure::Usage("the versions of this object have numbers: see `lode versions`".to_owned()));
             }
             (Place::S3(path), None) => s3_target(path),
-            (Place::S3(path), Some(version)) => format!("{}?versionId={version}", s3_target(path)),
+            (Place::S3(path), Some(version)) => {
+                format!("{}?versionId={}", s3_target(path), escape_for_query(version.to_string().as_ref()))
+            }
         })
     }
 }

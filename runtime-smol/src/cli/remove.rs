@@ -15,7 +15,7 @@ use crate::startup::output::Output;
 pub(super) async fn run(args: &RemoveArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
     let name = Object::named(&args.name, &servers)?;
-    let target = name.target(args.version)?;
+    let target = name.target(args.version.as_ref())?;
     if name.is_of_s3() {
         require(&servers, &target).await?;
     }

@@ -52,6 +52,8 @@ pub(super) async fn run(args: &StatusArgs, output: Output) -> Result<(), Failure
     let rest = if args.tasks { view.render_tasks(colours) } else { view.render(colours) };
     let has_targets = !args.tasks && !view.targets.is_empty();
     let rest = if has_targets { rest + "\n" + &super::admin::targets::table(&view.targets) } else { rest };
+    let has_replicas = !args.tasks && !view.replicas.is_empty();
+    let rest = if has_replicas { rest + "\n" + &super::admin::replicas::table(&view.replicas) } else { rest };
     print(&(view.verdict.as_ref().map(|verdict| verdict.render(colours)).unwrap_or_default() + &rest))
 }
 
@@ -86,6 +88,8 @@ struct View {
     tasks: Option<Vec<tasks::Task>>,
     #[serde(default)]
     targets: Vec<serde_json::Value>,
+    #[serde(default)]
+    replicas: Vec<serde_json::Value>,
 }
 
 /// New versions get fewer copies than usual.

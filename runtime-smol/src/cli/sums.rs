@@ -13,6 +13,8 @@ pub(super) struct Sums {
     blake3: blake3::Hasher,
     /// Only for S3, because it is slow.
     md5: Option<Md5OfParts>,
+    /// An entity tag from another store, and the one that the same bytes have got here.
+    alias: Option<(S3ETag, S3ETag)>,
 }
 
 #[derive(Debug, Default)]
@@ -39,9 +41,13 @@ impl Sums {
         Self { md5: Some(Md5OfParts { part_bytes, ..Md5OfParts::default() }), ..Self::default() }
     }
 
+    pub(super) fn with_alias(self, alias: Option<(S3ETag, S3ETag)>) -> Self {
+        Self { alias, ..self }
+    }
+
     /// The same kinds of checksums, of no bytes.
     pub(super) fn emptied(&self) -> Self {
-        self.md5.as_ref().map_or_else(Self::default, |md5| Self::for_s3(md5.part_bytes))
+        self.md5.as_ref().map_or_else(Self::default, |md5| Self::for_s3(md5.part_bytes).with_alias(self.alias))
     }
 
     pub(super) fn update(&mut self, bytes: &[u8]) {
@@ -81,7 +87,8 @@ impl Sums {
         let plain = |checksum| Some((S3ETag::Plain(checksum), S3ETag::Plain(self.checksum())));
         let Some(md5) = &self.md5 else { return plain(etag?.parse::<ETag>().ok()?.checksum()) };
         let current = md5.current.clone().finalize().into();
-        match etag?.parse().ok()? {
+        let tag = etag?.parse().ok()?;
+        match self.alias.filter(|(shown, _)| *shown == tag).map_or(tag, |(_, computed)| computed) {
             S3ETag::Checksum(checksum) | S3ETag::Plain(checksum) => plain(checksum),
             tag @ S3ETag::Content(_) => md5.part_bytes.is_none().then_some((tag, S3ETag::Content(current))),
             tag @ S3ETag::Parts { count, .. } => (md5.part_bytes.is_some() || count == 1)

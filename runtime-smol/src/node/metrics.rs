@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use lode_core::api_server::verdict::{Cause, Finding, Severity};
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::outbox::TargetReport;
+use lode_core::catalog::outbox::{ReplicaReport, TargetReport};
 use lode_core::cluster::wire::FolderName;
 use lode_core::object::{Bucket, BucketSize};
 use lode_core::redundancy::space::Space;
@@ -80,6 +80,7 @@ pub(crate) struct Figures {
     verdict: BTreeSet<(Cause, Severity)>,
     troubles: Vec<Trouble>,
     targets: Vec<TargetReport>,
+    replicas: Vec<ReplicaReport>,
     disks: Vec<DiskState>,
 }
 
@@ -153,6 +154,11 @@ impl Figures {
     /// Adds a series for each cause.
     pub(crate) fn of_verdict(self, findings: &[Finding]) -> Self {
         Self { verdict: findings.iter().map(|finding| (finding.cause, finding.severity)).collect(), ..self }
+    }
+
+    /// Adds the series of each bucket's copies at other sites.
+    pub(crate) fn of_replicas(self, replicas: Vec<ReplicaReport>) -> Self {
+        Self { replicas, ..self }
     }
 
     /// Adds the series of each target of events.
@@ -273,6 +279,16 @@ const TARGET_FIGURES: [TargetFigure; 3] = [
     ("lode_target_gap", "Whether the target may have missed events.", |report| report.gap().is_some().into()),
 ];
 
+type ReplicaFigure = (&'static str, &'static str, fn(&ReplicaReport) -> u64);
+
+const REPLICA_FIGURES: [ReplicaFigure; 5] = [
+    ("lode_replica_lag_seconds", "Age of the oldest change that the target may lack.", ReplicaReport::lag_seconds),
+    ("lode_replica_backlog", "Changes that wait for the target.", ReplicaReport::waiting),
+    ("lode_replica_failed_keys", "Keys that could not be copied to the target.", ReplicaReport::failed),
+    ("lode_replica_held_removals", "Removals that wait for the operator's consent.", ReplicaReport::held_removals),
+    ("lode_replica_failing", "Whether nothing can be sent to the target.", |report| report.error.is_some().into()),
+];
+
 impl Collector for Figures {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
         for Figure { name, help, value } in &self.figures {
@@ -311,6 +327,14 @@ impl Collector for Figures {
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
             for target in &self.targets {
                 ConstGauge::new(value(target)).encode(family.encode_family(&[("target", target.id.to_string())])?)?;
+            }
+        }
+        for (name, help, value) in REPLICA_FIGURES.iter().filter(|_| !self.replicas.is_empty()) {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            for replica in &self.replicas {
+                let url = replica.url().replace(['"', '\\'], "?");
+                let labels = [("bucket", replica.bucket().as_str()), ("target", &url)];
+                ConstGauge::new(value(replica)).encode(family.encode_family(&labels)?)?;
             }
         }
         for (name, help, value) in DISK_FIGURES.iter().filter(|_| !self.disks.is_empty()) {

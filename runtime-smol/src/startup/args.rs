@@ -11,6 +11,7 @@ mod cors;
 mod dev;
 mod encryption_key;
 mod health;
+mod import;
 mod key;
 mod list;
 pub(crate) mod minio;
@@ -18,6 +19,7 @@ mod operate;
 mod proxy;
 mod rebuild;
 mod redundancy;
+mod replicate;
 mod server;
 mod target;
 mod team;
@@ -46,6 +48,7 @@ pub(crate) use self::cluster_key::{ClusterKeyArgs, KeyFileArgs};
 pub(crate) use self::dev::DevArgs;
 pub(crate) use self::encryption_key::EncryptionKeyArgs;
 pub(crate) use self::health::HealthArgs;
+pub(crate) use self::import::ImportStoreArgs;
 pub(crate) use self::key::{CreateKeyArgs, KeyAction, KeyArgs, OneKeyArgs, RequireKeyArgs, Switch};
 pub(crate) use self::list::{ListArgs, VersionsArgs};
 pub(crate) use self::operate::{
@@ -53,6 +56,7 @@ pub(crate) use self::operate::{
 };
 pub(crate) use self::rebuild::{EarlierBuckets, RebuildArgs, SettingsArgs, WhichSettings};
 pub(crate) use self::redundancy::{RedundancyAction, RedundancyArgs};
+pub(crate) use self::replicate::{NewReplica, OneReplica, ReplicateAction};
 pub(crate) use self::server::{ApiArgs, DataArgs, LogArgs, S3Args, UpkeepArgs};
 pub(crate) use self::target::{NewTarget, TargetAction};
 pub(crate) use self::team::{
@@ -119,6 +123,9 @@ pub(crate) enum Command {
     Bucket(BucketArgs),
     History(HistoryArgs),
     Undo(UndoArgs),
+    Import(ImportStoreArgs),
+    #[command(subcommand)]
+    Replicate(ReplicateAction),
     Key(KeyArgs),
     #[command(subcommand)]
     Target(TargetAction),

@@ -111,6 +111,8 @@ pub(crate) enum Failure {
     Cancelled(String),
     #[error("not all can be undone: some versions are purged, or others are in their way")]
     NotAllUndone,
+    #[error("the target is no exact copy of the bucket")]
+    ReplicaDiffers,
     /// The answer of `lode access check`, which has said why.
     #[error("this is denied")]
     Denied,
@@ -156,6 +158,7 @@ impl Failure {
             Self::Cancelled(_) => "cancelled",
             Self::Start(_) => "start",
             Self::NotAllUndone => "not_all_undone",
+            Self::ReplicaDiffers => "replica_differs",
             Self::Denied => "denied",
             Self::ReaderGone => "reader_gone",
         }
@@ -185,6 +188,7 @@ impl Failure {
             | Self::Cancelled(_)
             | Self::Unhealthy(_)
             | Self::NotAllUndone
+            | Self::ReplicaDiffers
             | Self::Denied
             | Self::DamageFound { .. }
             | Self::PutBack(PutBackError::NotNew { .. } | PutBackError::Nonsense(_))

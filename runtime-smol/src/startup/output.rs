@@ -50,9 +50,13 @@ impl Output {
 
     pub(crate) fn failure(self, failure: &Failure) {
         // The JSON result already contains these.
-        let is_said =
-            matches!(failure, Failure::DamageFound { .. } | Failure::RequestsFailed { .. } | Failure::NotAllUndone)
-                && self.json;
+        let is_said = matches!(
+            failure,
+            Failure::DamageFound { .. }
+                | Failure::RequestsFailed { .. }
+                | Failure::NotAllUndone
+                | Failure::ReplicaDiffers
+        ) && self.json;
         if matches!(failure, Failure::ReaderGone | Failure::Denied) || is_said {
             return;
         }

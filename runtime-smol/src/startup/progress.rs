@@ -101,6 +101,15 @@ impl Counting {
         self.bar.suspend(|| remark(text));
     }
 
+    /// Takes the bar off the terminal while something is printed.
+    pub(crate) fn above<T>(&self, print: impl FnOnce() -> T) -> T {
+        self.bar.suspend(print)
+    }
+
+    pub(crate) fn label(&self, label: String) {
+        self.bar.set_message(label);
+    }
+
     pub(crate) fn expect(&self, total: u64) {
         self.bar.set_length(total);
     }

@@ -14,7 +14,7 @@ use lode_smol::node::start::StartError;
 
 use super::args::{ListenAddress, LogArgs, PortAddress};
 use super::failure::Failure;
-use super::{log, open_files, scheduling, signals};
+use super::{log, open_files, scheduling, signals, unknown_variables};
 
 pub(crate) struct Process {
     /// The threads that serve requests.
@@ -29,6 +29,7 @@ impl Process {
     /// If the system refuses threads or signals.
     pub(crate) fn prepare(log: LogArgs, threads: Option<NonZeroUsize>) -> Result<Self, Failure> {
         log::start(log.log_level, log.log_format);
+        unknown_variables::warn();
         liveness::exit_on_failure();
         scheduling::let_others_finish();
         open_files::raise_limit();

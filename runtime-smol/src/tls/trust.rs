@@ -13,6 +13,7 @@ use super::loopback::OnlyLoopback;
 use super::pem;
 use super::reread::Reread;
 use super::session::Session;
+use super::verifier::Verifier;
 
 /// The CAs (certificate authorities) that a client trusts. It accepts a server whose certificate one of them has signed
 /// for the address that the client calls, be it a name or an IP address. Cheap to clone.
@@ -46,6 +47,25 @@ impl Trust {
     pub fn of_file(file: &Path) -> Result<Self, TrustError> {
         let config = Reread::new(vec![file.to_owned()], || config(Some(file)))?;
         Ok(Self { file: Some(file.into()), config: Arc::new(config) })
+    }
+
+    /// Trusts the certificates in this PEM text. One may be the self-signed one of the server itself, as many stores have it.
+    ///
+    /// # Errors
+    /// If the text has no certificate.
+    #[doc(hidden)]
+    pub fn of_store(pem: &[u8]) -> Result<Self, TrustError> {
+        let read = || {
+            let found: Vec<_> = CertificateDer::pem_slice_iter(pem).map_while(Result::ok).collect();
+            if found.is_empty() {
+                return Err(TrustError::NoCertificate { file: "the file of the CA".into() });
+            }
+            let mut config = trusting(RootCertStore::empty())?;
+            let verifier = Verifier::new(found, true, config.crypto_provider().signature_verification_algorithms);
+            config.dangerous().set_certificate_verifier(Arc::new(verifier));
+            Ok(Arc::new(config))
+        };
+        Ok(Self { file: None, config: Arc::new(Reread::new(Vec::new(), read)?) })
     }
 
     /// Trusts the CAs that the system trusts.

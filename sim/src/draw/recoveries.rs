@@ -39,7 +39,7 @@ pub(super) fn add_to(plan: &mut Plan, source: &mut impl Source) {
 }
 
 /// An API server ends during a write, or before it has sent the labels.
-fn kill_a_writer(plan: &mut Plan, source: &mut impl Source) {
+pub(super) fn kill_a_writer(plan: &mut Plan, source: &mut impl Source) {
     let writes =
         plan.operations.iter().filter(|operation| matches!(operation.action, Action::Put { .. } | Action::S3(_)));
     let Some((node, at_us)) = source.among(&writes.map(|write| (write.server, write.at_us)).collect::<Vec<_>>()) else {

@@ -299,6 +299,14 @@ fn no_part_needs_more_bytes_than_it_is_given() {
 }
 
 #[test]
+fn some_seeds_always_have_a_far_store() {
+    for plan in COPY_SEEDS.take(50).map(from_seed) {
+        check(&plan).unwrap();
+        assert!(plan.copy_actions().next().is_some(), "{}", plan.seed);
+    }
+}
+
+#[test]
 fn some_seeds_always_have_permanent_faults() {
     for seed in super::LASTING_SEEDS.take(50) {
         assert!(super::from_seed(seed).faults.iter().any(crate::plan::Fault::is_lasting), "{seed}");

@@ -22,13 +22,15 @@ const THEMES: [(Theme, u64, usize); 9] = [
 
 const OUTAGES: [Outage; 4] = [Outage::Refuses, Outage::RefusesHalf, Outage::Hangs, Outage::LosesAnswers];
 
-pub(super) fn add_to(plan: &mut Plan, source: &mut impl Source) {
+pub(super) fn is_fit(plan: &Plan) -> bool {
     let is_unfit = |fault: &Fault| fault.is_lasting() || fault.kind.kind() == Kind::CatalogSetBack;
-    if plan.cluster.catalog.is_none_or(|setup| setup.upkeep.is_none())
-        || plan.faults.iter().any(is_unfit)
-        || plan.operations.iter().any(|operation| matches!(operation.action, Action::S3(_)))
-        || !source.chance(400)
-    {
+    plan.cluster.catalog.is_some_and(|setup| setup.upkeep.is_some())
+        && !plan.faults.iter().any(is_unfit)
+        && !plan.operations.iter().any(|operation| matches!(operation.action, Action::S3(_)))
+}
+
+pub(super) fn add_to(plan: &mut Plan, source: &mut impl Source) {
+    if !is_fit(plan) || !source.chance(400) {
         return;
     }
     let keys: Vec<u16> = (1..=small(source.between(1, 3))).collect();
@@ -43,10 +45,15 @@ pub(super) fn add_to(plan: &mut Plan, source: &mut impl Source) {
         let by_us = source.spread(1_000_000, 100_000_000_000).cast_signed() * source.odds(1, &[(400, -1)]);
         recoveries::add(plan, FaultKind::WallClockStep { node: Node::Catalog, by_us }, source.below(end_us), 1);
     }
+    add_clients(plan, source, &keys, actions);
+}
+
+/// Gives each action a client, a server and one of these keys.
+pub(super) fn add_clients(plan: &mut Plan, source: &mut impl Source, keys: &[u16], actions: Vec<(u64, S3Action)>) {
     for (nth, (at_us, action)) in (FIRST_CLIENT..).zip(actions) {
         let (client, server) =
             (Node::Client(small(nth)), Node::Api(small(source.between(1, plan.cluster.apis.into()))));
-        let (name, action) = (source.among(&keys).unwrap_or(1), Action::S3(action));
+        let (name, action) = (source.among(keys).unwrap_or(1), Action::S3(action));
         plan.operations.push(Operation { at_us, client, server, name, action, only_if: None, version: None });
     }
     plan.operations.sort_by_key(|operation| operation.at_us);

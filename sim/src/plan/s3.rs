@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Condition, HistoryAction};
+use super::{Condition, CopyAction, HistoryAction};
 
 /// The first object of the second bucket.
 pub(crate) const SECOND_BUCKET_FROM: u16 = 500;
@@ -147,6 +147,8 @@ pub enum BucketChange {
     },
     /// Something about the undo window or the events of the first bucket.
     History(HistoryAction),
+    /// Something about an import or a replica.
+    Copies(CopyAction),
 }
 
 /// The only lifecycle rule of a bucket. A day has 3 s. Rules are carried out in clusters with upkeep.
@@ -205,6 +207,8 @@ impl S3Action {
             | Self::UseKey
             | Self::RevokeKey { .. }
             | Self::Configure(BucketChange::Policy(_)) => 2 * COPIED_BYTES,
+            // An import that fails stores an object several times.
+            Self::Configure(BucketChange::Copies(_)) => 6 * COPIED_BYTES,
             // An undo may copy each object.
             Self::Configure(BucketChange::History(HistoryAction::Undo { .. } | HistoryAction::DeleteAndUndo)) => {
                 6 * COPIED_BYTES
@@ -240,6 +244,7 @@ impl S3Action {
             Self::Upload { parts, .. } => 2 * parts as u64 + 6,
             Self::UploadCopies { parts, .. } => 4 * parts as u64 + 6,
             Self::DeleteObjects { .. } | Self::RecreateBucket { .. } | Self::RevokeKey { .. } => 4,
+            Self::Configure(BucketChange::Copies(_)) => 10,
             Self::Put
             | Self::Copy { .. }
             | Self::Delete
@@ -303,6 +308,7 @@ impl std::fmt::Display for S3Action {
             Self::Retain { .. } => f.write_str("changes the retention of"),
             Self::Hold { .. } => f.write_str("changes the legal hold of"),
             Self::Configure(BucketChange::History(action)) => action.fmt(f),
+            Self::Configure(BucketChange::Copies(action)) => action.fmt(f),
             Self::Configure(_) => f.write_str("changes a setting of the bucket of"),
             Self::RecreateBucket { .. } => f.write_str("deletes and creates the bucket of"),
             Self::UseKey => f.write_str("uses a new access key to store"),

@@ -307,6 +307,7 @@ impl World<'_> {
         let answer = self.look_into_catalog(what)?;
         let (what, _) = history::unwrapped(what);
         self.follow_history(what, &answer);
+        self.follow_import(Some(what));
         self.note_transaction(what, &answer);
         if matches!(what, CatalogRequest::SetBucketSetting { .. } | CatalogRequest::DeleteBucket { .. }) {
             self.note_settings();
@@ -338,6 +339,7 @@ impl World<'_> {
         catalog.claims.values_mut().for_each(|claim| claim.released = true);
         self.note_settings();
         self.forget_history();
+        self.follow_import(None);
         let after: BTreeSet<BlobId> = self.kept_blobs().iter().map(|held| held.record.blob).collect();
         let lost = before.difference(&after).count();
         if let Some(catalog) = &mut self.catalog {

@@ -35,7 +35,12 @@ impl World<'_> {
         let patience_ends = self.settled_at() + self.longest_request;
         let is_done = !self.s3_is_busy() && (self.is_done() || (self.never_rests() && self.is_answered()));
         let is_quiet = self.kept_up_since.is_some() || is_done || self.now >= patience_ends;
-        if is_quiet && self.history_has_settled() && !self.is_logging() && self.has_been_kept_up() {
+        if is_quiet
+            && self.copies_have_settled()
+            && self.history_has_settled()
+            && !self.is_logging()
+            && self.has_been_kept_up()
+        {
             self.check_upkeep();
             return self.final_reads();
         }
@@ -202,6 +207,7 @@ impl World<'_> {
             + rebalancing
             + self.longest_s3_ending()
             + self.longest_history_ending()
+            + self.longest_copies_ending()
             + reads * (read + SETTLING)
     }
 

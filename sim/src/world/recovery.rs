@@ -299,6 +299,7 @@ impl World<'_> {
         let knows_bucket = !doubts.lacks_hidden && real.has_logged(&super::s3::parsed(BUCKETS[0]));
         let knows_targets = !doubts.lacks_hidden && !real.has_unlogged_target(&back);
         self.history_is_recovered(&|path| doubts.times(real, path), knows_bucket, knows_targets);
+        self.follow_import(None);
     }
 
     fn note_change(&mut self, path: &ObjectPath, real: &[VersionRecord], back: &[VersionRecord]) {

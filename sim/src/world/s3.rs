@@ -6,8 +6,10 @@
 
 mod change_log;
 mod client;
+mod copies;
 mod encryption;
 mod ending;
+mod far;
 mod host;
 mod http;
 mod operator;
@@ -37,7 +39,9 @@ use lode_core::redundancy::erasure::Redundancy;
 use lode_core::s3_service::{Host as _, Service};
 
 use self::client::{Client, Records};
+pub(in crate::world) use self::copies::imported;
 use self::ending::Ending;
+pub(in crate::world) use self::far::SOURCE;
 use self::host::Server;
 use self::http::{HttpResponse, Received};
 pub(crate) use self::http::{Sent, access_key as unsealed, parsed};
@@ -108,7 +112,11 @@ pub(super) fn with_short_days(plan: &Plan, mut config: ApiConfig) -> ApiConfig {
 
 impl World<'_> {
     /// A client begins what the plan wants it to do through S3.
-    pub(crate) fn s3_client_acts(&mut self, operation: &Operation, action: S3Action) {
+    pub(crate) fn s3_client_acts(&mut self, operation: &Operation, mut action: S3Action) {
+        if let S3Action::Configure(BucketChange::Copies(whole)) = action {
+            let Some(rest) = self.far_store_acts(operation, whole) else { return };
+            action = rest.into();
+        }
         if let S3Action::Configure(BucketChange::History(action)) = action {
             match action {
                 HistoryAction::Outage { seconds, how } => {
@@ -218,6 +226,7 @@ impl World<'_> {
                 desk.clone(),
                 stream(seed, &format!("s3/{node}/{run}")),
                 Arc::clone(&self.s3.targets),
+                Arc::clone(&self.s3.records.copies.borrow().far),
             ));
             let service = Service::new(Arc::<Server>::clone(&server), settings);
             (server, Rc::new(service))
@@ -233,8 +242,9 @@ impl World<'_> {
         let task = self.s3.tasks.spawn(node, async move {
             let response = match &*sent {
                 Sent::S3(request) => server.serve(&service, request, is_cut).await.map(Received::S3),
-                Sent::Admin(method, target) => {
-                    let (status, answer) = server.administer(&service, method, target, &[]).await;
+                Sent::Signed(request) => server.serve_signed(&service, request, is_cut).await.map(Received::S3),
+                Sent::Admin(method, target, body) => {
+                    let (status, answer) = server.administer(&service, method, target, body.as_bytes()).await;
                     let (headers, body) = (Vec::new(), answer.to_string().into_bytes());
                     Some(Received::S3(HttpResponse { status, headers, body, is_late: false }))
                 }
@@ -376,6 +386,7 @@ impl World<'_> {
             let (local, wall) = (self.local_now(node), wall_time(self.wall_us(node)));
             self.s3.tasks.poll(task, Clocks { node, world: self.now, local, wall });
         }
+        self.hear_of_far_store();
         for point in self.s3.records.points.take() {
             self.hit(point);
         }

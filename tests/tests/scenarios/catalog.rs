@@ -6,6 +6,7 @@ mod buckets;
 mod crashes;
 mod garbage;
 mod history;
+mod origins;
 mod postgres;
 mod races;
 mod requests;

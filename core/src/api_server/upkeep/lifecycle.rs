@@ -44,6 +44,8 @@ use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, WallTime};
 use crate::catalog::listing::{Listed, Page};
+use crate::catalog::origins::OriginAnswer;
+use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::uploads::marker::Adoption;
 use crate::catalog::{
     BucketSettings, CatalogAnswer, CatalogRequest, Found, LifecycleRequest, LifecycleTurn, State, UploadQuery,
@@ -52,7 +54,7 @@ use crate::catalog::{
 use crate::http::conditions::Conditions;
 use crate::http::refusal::Refusal;
 use crate::object::event::{Cause, Source};
-use crate::object::{Bucket, ObjectPath};
+use crate::object::{Bucket, ObjectPath, Version};
 use crate::s3::call::{BucketSetting, UploadId};
 use crate::s3::kept;
 use crate::s3::lifecycle::{Calendar, Lifecycle};
@@ -104,6 +106,8 @@ enum Place {
 
 #[derive(Debug, Clone)]
 enum Job {
+    /// Finds out when this version has replaced it.
+    ReadSuccessor(Candidate, Version),
     /// Removes this if its tags fit.
     ReadTags(Candidate),
     Remove(Candidate),
@@ -144,6 +148,12 @@ impl Task for Lifecycles {
         // An answer to an earlier pass is ignored.
         let Some(job) = pass.running.remove(&ask) else { return };
         match (job, outcome) {
+            (Job::ReadSuccessor(candidate, _), Ok(CatalogAnswer::Found(found))) => {
+                if let (Some(Found { record, .. }), Status::Replaced { newer, .. }) = (found, candidate.status) {
+                    let status = Status::Replaced { since: record.written, newer };
+                    pass.add_if_due(Candidate { status, backdated: None, ..candidate }, context);
+                }
+            }
             (Job::ReadTags(candidate), Ok(CatalogAnswer::Found(found))) => {
                 if pass.fits_tags(&candidate, found, context) {
                     pass.waiting.push_front(Job::Remove(candidate));
@@ -241,7 +251,13 @@ impl Lifecycles {
             Ok(CatalogAnswer::LifecycleTurn(Some(turn))) => pass.turn = (now, turn.now),
             Ok(CatalogAnswer::BucketSettings(settings)) => pass.enter(settings),
             Ok(CatalogAnswer::ListedTagged(page)) => pass.read_bucket(page, Visit::objects, context),
-            Ok(CatalogAnswer::ListedVersions(page)) => pass.read_bucket(page, Visit::versions, context),
+            Ok(CatalogAnswer::ListedVersions(page)) => {
+                pass.read_bucket(page.map(|page| (page, Vec::new())), Visit::versions, context)
+            }
+            Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Listed(page)))) => {
+                pass.read_bucket(Some(*page), Visit::versions, context)
+            }
+            Ok(CatalogAnswer::Done) if pass.gives_up_origins() => {}
             Ok(CatalogAnswer::Listed(page)) => pass.read_markers(page.unwrap_or_default()),
             Ok(CatalogAnswer::Uploads(page)) => pass.read_uploads(page, context),
             Ok(_) | Err(_) => return self.end_pass(false, context),
@@ -350,18 +366,29 @@ impl Pass {
         read: impl FnOnce(&mut Visit, P) -> Vec<Candidate>,
         context: &UpkeepContext<'_>,
     ) {
-        let (now, calendar) = (self.now(context), calendar(context));
         let (Place::Bucket(visit), Some(page)) = (&mut self.place, page) else {
             self.place = Place::BetweenBuckets;
             return;
         };
-        let candidates = read(visit, page);
+        read(visit, page).into_iter().for_each(|candidate| self.add_if_due(candidate, context));
+    }
+
+    /// Whether it has asked for origins so far.
+    fn gives_up_origins(&mut self) -> bool {
+        let Place::Bucket(visit) = &mut self.place else { return false };
+        core::mem::take(&mut visit.asks_for_origins)
+    }
+
+    fn add_if_due(&mut self, candidate: Candidate, context: &UpkeepContext<'_>) {
+        let Place::Bucket(visit) = &self.place else { return };
         let rules = visit.rules();
-        let is_due = |candidate: &Candidate| candidate.expires(rules, None, calendar).is_some_and(|at| at <= now);
-        self.waiting.extend(candidates.into_iter().filter(is_due).map(|candidate| {
-            let has_to_fit = rules.asks_for_tags() && candidate.content.is_some();
-            if has_to_fit { Job::ReadTags(candidate) } else { Job::Remove(candidate) }
-        }));
+        if candidate.expires(rules, None, calendar(context)).is_some_and(|at| at <= self.now(context)) {
+            self.waiting.push_back(match candidate.backdated {
+                Some(successor) => Job::ReadSuccessor(candidate, successor),
+                None if rules.asks_for_tags() && candidate.content.is_some() => Job::ReadTags(candidate),
+                None => Job::Remove(candidate),
+            });
+        }
     }
 
     fn read_markers(&mut self, page: Page) {
@@ -390,7 +417,7 @@ impl Pass {
 
     fn begin(&self, job: &Job, context: &mut UpkeepContext<'_>) -> OperationId {
         match job {
-            Job::ReadTags(Candidate { path, version, .. }) => {
+            Job::ReadTags(Candidate { path, version, .. }) | Job::ReadSuccessor(Candidate { path, .. }, version) => {
                 let (path, version) = (path.clone(), Some(*version));
                 context.ask_catalog(Lifecycles::ID, CatalogRequest::Read { path, version })
             }

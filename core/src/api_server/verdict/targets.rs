@@ -1,11 +1,54 @@
-//! What is wrong with the targets of events.
+//! What is wrong with the targets of events, and with replicas.
 
 use alloc::format;
 
 use super::{Cause, Judge, Severity, counted};
 use crate::s3::timestamp::Timestamp;
 
+/// From this lag on, a replica counts as behind.
+const BEHIND_SECONDS: u64 = 15 * 60;
+
 impl Judge<'_> {
+    pub(super) fn replicas(&mut self) {
+        for report in &self.observed.replicas {
+            let (bucket, url, lag) = (report.bucket(), report.url(), report.lag_seconds());
+            let mut find = |cause, severity, what: &str, remedy: &str| {
+                self.find(cause, severity, &format!("The replication of {bucket} to {url} {what}."), remedy);
+            };
+            let waiting = counted(report.waiting(), "change waits", "changes wait");
+            if let Some(error) = report.error.as_ref().filter(|_| report.is_stopped) {
+                let remedy = format!(
+                    "The target keeps what it has. Add the rule again, or run `lode replicate remove {bucket} {url}`."
+                );
+                find(Cause::ReplicaFailing, Severity::Warning, &format!("has stopped, because {error}"), &remedy);
+            } else if let Some(error) = &report.error {
+                let remedy =
+                    "Lode keeps trying, and loses no change. Mend the cause; `lode replicate add` stores a new key.";
+                find(Cause::ReplicaFailing, Severity::Warning, &format!("fails ({error}), and {waiting}"), remedy);
+            } else if report.failed() > 0 {
+                let what = format!("fails for {}", counted(report.failed(), "key", "keys"));
+                let remedy = format!("Lode keeps trying. `lode replicate list {bucket}` names keys and causes.");
+                find(Cause::ReplicaFailing, Severity::Warning, &what, &remedy);
+            } else if lag >= BEHIND_SECONDS {
+                // The first copy of a large bucket takes long.
+                let severity = if report.is_scanning() { Severity::Notice } else { Severity::Warning };
+                let remedy = "If it does not catch up, check the link and the rule's limit for the rate.";
+                find(Cause::ReplicaBehind, severity, &format!("is {} minutes behind, and {waiting}", lag / 60), remedy);
+            }
+            if report.held_removals() > 0 && !report.is_stopped {
+                let what = format!(
+                    "holds back {}: more than a tenth of the target",
+                    counted(report.held_removals(), "removal", "removals")
+                );
+                let remedy = format!(
+                    "`lode replicate verify {bucket} {url}` lists them. If they are meant, run \
+                     `lode replicate resync {bucket} {url} --allow-removals`."
+                );
+                find(Cause::ReplicaHeld, Severity::Warning, &what, &remedy);
+            }
+        }
+    }
+
     pub(super) fn targets(&mut self) {
         for report in &self.observed.targets {
             let (id, waiting) = (&report.id, counted(report.waiting(), "event waits", "events wait"));

@@ -3,10 +3,13 @@
 //! A bucket with many deleted objects is itself deleted in steps. While the catalog answers that one step is done
 //! ([`CatalogAnswer::BucketShrunk`]), it is asked for the next one.
 
+use alloc::boxed::Box;
+
 use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
 use super::context::refusal_of;
 use crate::base::id::RequestId;
+use crate::catalog::origins::OriginRequest;
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, SettingName, SettingValue};
 use crate::http::refusal::Refusal;
@@ -21,6 +24,8 @@ pub(in super::super) struct AskCatalog {
     deletes: Option<Bucket>,
     /// The setting of redundancy to store, if that is the request.
     sets: Option<(Bucket, SettingName, Option<SettingValue>)>,
+    /// What to ask instead if the catalog is that of another program, and knows no origins.
+    plain: Option<Box<CatalogRequest>>,
 }
 
 impl AskCatalog {
@@ -31,14 +36,15 @@ impl AskCatalog {
         } else {
             None
         };
+        let plain = OriginRequest::of(&what).map(|request| request.plain().into());
         context.ask_catalog(request, what);
-        Self { request, deletes, sets }
+        Self { request, deletes, sets, plain }
     }
 
     /// Creates a request that is refused before the catalog is asked.
     pub(in super::super) fn refused(request: RequestId, refusal: Refusal, context: &mut Context<'_>) -> Self {
         context.refuse(request, refusal);
-        Self { request, deletes: None, sets: None }
+        Self { request, deletes: None, sets: None, plain: None }
     }
 
     /// Sets how many old versions a bucket keeps, if the bucket exists.
@@ -75,10 +81,14 @@ impl AskCatalog {
 
     /// The catalog has answered.
     pub(in super::super) fn catalog_answered(
-        &self,
+        &mut self,
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut Context<'_>,
     ) {
+        if let (Some(plain), Ok(CatalogAnswer::Done)) = (self.plain.take(), &outcome) {
+            context.ask_catalog(self.request, *plain);
+            return;
+        }
         self.note_redundancy(outcome.as_ref().ok(), context);
         match (outcome, &self.deletes) {
             (Ok(CatalogAnswer::BucketShrunk), Some(bucket)) => {

@@ -58,7 +58,8 @@ impl NewVersion {
         if let Some(created) = bucket.created.filter(|_| bucket.bucket != Bucket::objects()) {
             properties = properties.of_bucket(created)?;
         }
-        let mut properties = properties.with_versioning(bucket.rules().mark());
+        let mark = bucket.rules().for_origin(properties.origin().as_ref()).mark();
+        let mut properties = properties.with_versioning(mark);
         bucket.lock.map_or(Ok(()), |lock| lock.add_default(&mut properties))?;
         Ok(properties)
     }

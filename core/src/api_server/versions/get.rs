@@ -332,13 +332,16 @@ impl GetVersion {
             State::Object(stored) => stored,
             State::Tombstone => return self.is_missing(context),
         };
+        if self.selection.conditions.is_by_own_id() && !stored.metadata.properties().has_own_id(record.version) {
+            return self.is_missing(context);
+        }
         let (size_bytes, checksum) = if self.wants_manifest {
             (stored.blob_bytes(), stored.blob_checksum())
         } else {
             (stored.size_bytes, stored.checksum)
         };
         let etag = ETag::new(checksum);
-        self.selection.conditions.note_last_modified(record.written);
+        self.selection.conditions.note_last_modified(stored.metadata.properties().modified(record.written));
         let content = self.selection.of(size_bytes, Some(etag));
         let body = content.body().filter(|(_, length_bytes)| *length_bytes > 0 && !self.selection.head_only);
         let head = VersionHead {

@@ -60,7 +60,7 @@ use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, RequestId};
 use crate::catalog::share::SHARES;
 use crate::catalog::{
-    BlobOutcome, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Found, State, Stored, Versioning, Written,
+    BlobOutcome, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Found, State, Stored, Written,
 };
 use crate::cluster::inventory::CommittedBlob;
 use crate::http::conditions::{Access, Conditions, Current, Evaluated};
@@ -174,7 +174,7 @@ impl PutVersion {
 
     fn judge(&mut self, found: Option<Found>, context: &mut Context<'_>) {
         if let Some(found) = &found {
-            self.conditions.note_last_modified(found.record.written);
+            self.conditions.note_last_modified(found.record.modified());
             found.record.state.note_s3_tag(&mut self.conditions);
         }
         let current = found.map_or(Current::Absent, |found| found.record.state.as_current());
@@ -326,7 +326,7 @@ impl PutVersion {
         let entries = self.entries(&holders);
         // Clients see a delete marker, so it stays, unless it was written to make room.
         let is_marker = self.marks && written.garbage.is_empty();
-        let is_versioned = self.description.properties().versioning() == Some(Versioning::Enabled);
+        let is_versioned = self.description.properties().awaits_label();
         let awaited = note.filter(|_| is_marker || (is_versioned && self.shares.is_none()));
         match note.filter(|_| awaited.is_none()) {
             Some(note) => context.label(note, &entries),

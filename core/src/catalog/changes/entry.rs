@@ -3,6 +3,7 @@
 use crate::auth::identity::Identity;
 use crate::catalog::history::{Neighbours, Whereabouts};
 use crate::object::VersionLabel;
+use crate::object::origin::Origin;
 use alloc::boxed::Box;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
@@ -67,6 +68,25 @@ pub enum Fact {
     Identity(LoggedIdentity),
     #[doc(hidden)]
     Kept(Box<Whereabouts>),
+    /// The version is a delete marker from another store.
+    #[doc(hidden)]
+    ForeignMarker {
+        record: VersionRecord,
+        is_null: bool,
+        origin: Box<Origin>,
+    },
+}
+
+impl Fact {
+    /// The last two are about a delete marker.
+    pub(crate) fn of_version(record: VersionRecord, is_null: bool, origin: Option<Origin>) -> Self {
+        match origin {
+            _ if record.state != State::Tombstone => Self::Version(record),
+            Some(origin) => Self::ForeignMarker { record, is_null, origin: origin.into() },
+            None if is_null => Self::NullMarker(record),
+            None => Self::Version(record),
+        }
+    }
 }
 
 /// A user, group, policy or service account in the log.
@@ -102,7 +122,7 @@ impl Entry {
             (Fact::Gone, Subject::Key(_) | Subject::Identity(_)) => false,
             (Fact::Gone | Fact::GoneAfter(_), _) => WallTime::from_millis(self.change.revision) + KEPT_FOR <= now,
             (Fact::Bucket(_) | Fact::Key(_) | Fact::Version(_) | Fact::Upload(_) | Fact::Completion(_), _) => false,
-            (Fact::NullMarker(_) | Fact::Identity(_) | Fact::Kept(_), _) => false,
+            (Fact::NullMarker(_) | Fact::ForeignMarker { .. } | Fact::Identity(_) | Fact::Kept(_), _) => false,
         }
     }
 }
@@ -169,8 +189,14 @@ async fn fact_of(subject: &Subject, is_partial: bool, source: &impl Source) -> R
         Subject::Version { path, version: number } | Subject::VersionField { path, version: number, .. } => {
             match fetch(source, query::version(path.clone(), Some(number))).await? {
                 Some(Found { record, .. }) if record.state == State::Tombstone => {
-                    let listed = fetch(source, query::listed_version(path, WhichVersion::Number(number))).await?;
-                    listed.filter(|listed| listed.is_null).map(|_| Fact::NullMarker(record))
+                    let which = WhichVersion::Number(number);
+                    let found = match fetch(source, query::origins::find(path.clone(), which)).await? {
+                        // The catalog of another program answers only this.
+                        None => fetch(source, query::listed_version(path, which)).await?.map(|listed| (listed, None)),
+                        found => found,
+                    };
+                    let found = found.filter(|(listed, origin)| listed.is_null || origin.is_some());
+                    found.map(|(listed, origin)| Fact::of_version(record, listed.is_null, origin))
                 }
                 found => version(found),
             }

@@ -13,6 +13,7 @@ use crate::catalog::history::{BucketId, Neighbours, Whereabouts};
 use crate::catalog::{
     BucketRecord, BucketSettings, CompletedUpload, Completion, State, Stored, UploadRecord, VersionRecord,
 };
+use crate::object::origin::Origin;
 use crate::object::{Bucket, Metadata, Version};
 
 const FIRST_LINE: &str = "lode-changes 1";
@@ -51,10 +52,9 @@ impl fmt::Display for Entry {
             Fact::Identity(LoggedIdentity::Plain(identity)) => Some(("identity", identity.to_json())),
             Fact::Identity(LoggedIdentity::Sealed(sealed)) => Some(("sealed", json!(sealed))),
             Fact::Version(record) => Some(("version", record_to_json(record))),
-            Fact::NullMarker(record) => {
-                let mut marker = record_to_json(record);
-                marker["null"] = true.into();
-                Some(("version", marker))
+            Fact::NullMarker(record) => Some(("version", marker_to_json(record, true, None))),
+            Fact::ForeignMarker { record, is_null, origin } => {
+                Some(("version", marker_to_json(record, *is_null, Some(origin))))
             }
             Fact::Kept(kept) => Some(("kept", whereabouts_to_json(kept))),
             Fact::Upload(record) => Some(("upload", json!(record.to_string()))),
@@ -123,16 +123,28 @@ fn entry_of(entry: &Value) -> Option<Entry> {
         Subject::Version { version, .. } | Subject::VersionField { version, .. } | Subject::Sharing { version, .. } => {
             let value = entry.get("version")?;
             let record = record_of(value).filter(|record| record.version == *version)?;
-            let is_null = record.state == State::Tombstone && value["null"] == true;
-            if is_null { Fact::NullMarker(record) } else { Fact::Version(record) }
+            Fact::of_version(record, value["null"] == true, origin_of(value).ok()?)
         }
     };
     Some(Entry { change: Change { subject, revision }, fact })
 }
 
-fn whereabouts_to_json(Whereabouts { record, is_null_marker, gone, absences, neighbours }: &Whereabouts) -> Value {
+fn marker_to_json(record: &VersionRecord, is_null: bool, origin: Option<&Origin>) -> Value {
     let mut value = record_to_json(record);
-    value["null"] = (*is_null_marker).into();
+    value["null"] = is_null.into();
+    if let Some(origin) = origin {
+        value["origin"] = origin.to_string().into();
+    }
+    value
+}
+
+fn origin_of(marker: &Value) -> Result<Option<Origin>, ParseChangeError> {
+    marker.get("origin").map(|text| text.as_str().and_then(Origin::read).ok_or(ParseChangeError)).transpose()
+}
+
+fn whereabouts_to_json(whereabouts: &Whereabouts) -> Value {
+    let Whereabouts { record, is_null_marker, marker_origin, gone, absences, neighbours } = whereabouts;
+    let mut value = marker_to_json(record, *is_null_marker, marker_origin.as_ref());
     value["gone"] = gone.map(WallTime::as_millis).into();
     value["absences"] = absences.iter().map(|(gone, back)| [gone.as_millis(), back.as_millis()]).collect();
     value["neighbours"] =
@@ -145,6 +157,7 @@ fn whereabouts_of(value: &Value) -> Option<Whereabouts> {
     Some(Whereabouts {
         record: record_of(value)?,
         is_null_marker: value["null"].as_bool()?,
+        marker_origin: origin_of(value).ok()?,
         gone: optional(value, "gone", time)?,
         absences: value["absences"]
             .as_array()?

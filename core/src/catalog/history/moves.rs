@@ -1,32 +1,58 @@
 //! Moves a version between live and kept, and tells the change log where it is.
 
+use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 
 use super::request::Whereabouts;
 use super::tables::{BucketId, Kept, KeptQuery, Neighbours, Row, Tables};
 use crate::base::time::WallTime;
 use crate::catalog::changes::Subject;
-use crate::catalog::{CatalogRequest, HeldBlob, State, VersionRules, Versioning};
+use crate::catalog::{CatalogRequest, HeldBlob, State, VersionRules, Versioning, origins};
 use crate::object::event::{Cause, Event, EventKind};
+use crate::object::origin::Origin;
 use crate::object::{Key, Properties, VersionLabel};
 
 impl Row {
+    /// `properties` count only for a tombstone, whose record has no place for them.
+    #[must_use]
+    pub fn new(held: HeldBlob, properties: &Properties) -> Self {
+        let of_marker = if held.record.state == State::Tombstone { properties } else { Properties::NONE };
+        let is_null_marker = of_marker.versioning() == Some(Versioning::Suspended);
+        Self { held, is_null_marker, marker_origin: of_marker.origin() }
+    }
+
+    #[must_use]
+    pub fn marker_properties(&self) -> Option<Properties> {
+        origins::of_marker(self.is_null_marker, self.marker_origin.as_ref())
+    }
+
+    fn origin(&self) -> Option<Origin> {
+        self.marker_origin.clone().or_else(|| self.held.record.stored()?.metadata.properties().origin())
+    }
+
+    /// The id by which S3 clients know it. `None` for `null`.
+    pub(crate) fn id(&self, rules: VersionRules) -> Option<String> {
+        let foreign = self.origin().and_then(|origin| Some(origin.foreign_id()?.as_str().into()));
+        (!self.is_null(rules)).then(|| foreign.unwrap_or_else(|| self.held.record.version.to_string()))
+    }
+
     /// Whether it is an object, or may have hidden one. Other tombstones only serve a recovery.
     pub(super) fn matters(&self, rules: VersionRules) -> bool {
         self.is_object() || rules.versioning.is_some() || rules.is_delete_marker(self.held.record.written)
     }
 
-    pub(super) fn is_object(&self) -> bool {
+    pub(crate) fn is_object(&self) -> bool {
         self.held.record.state != State::Tombstone
     }
 
-    pub(super) fn is_null(&self, rules: VersionRules) -> bool {
+    pub(crate) fn is_null(&self, rules: VersionRules) -> bool {
         let mark = self.held.record.stored().and_then(|stored| stored.metadata.properties().versioning());
         self.is_null_marker || rules.is_null(mark, self.held.record.written)
     }
 
     pub(crate) fn event(&self, rules: VersionRules, kind: EventKind, time: WallTime, cause: &Arc<Cause>) -> Event {
-        Event::about(&self.held.path, (&self.held.record, !self.is_null(rules)), kind, time, cause)
+        let event = Event::about(&self.held.path, (&self.held.record, !self.is_null(rules)), kind, time, cause);
+        Event { origin: self.origin(), ..event }
     }
 
     /// The subject which says that it is gone for good.
@@ -58,11 +84,10 @@ pub(super) async fn bring_back<T: Tables>(tables: &mut T, kept: &Kept) -> Result
     let held = &kept.row.held;
     tables.release(kept, false).await?;
     tables.ask(&CatalogRequest::Restore { versions: alloc::vec![held.clone()] }).await?;
-    if kept.row.is_null_marker {
-        let (name, value) = (Properties::VERSIONING, Some(Versioning::Suspended.as_str().into()));
-        tables
-            .ask(&CatalogRequest::ChangeProperty { path: held.path.clone(), version: held.record.version, name, value })
-            .await?;
+    for change in
+        origins::restore_marker(&held.path, held.record.version, &kept.row.marker_properties().unwrap_or_default())
+    {
+        tables.ask(&change).await?;
     }
     tables.mark(kept.row.subject(&kept.id)).await
 }
@@ -86,10 +111,10 @@ pub(super) async fn locate<T: Tables>(
             .find(|kept| kept.id == *id && kept.row.held.record.written == written)
             .map(|kept| (kept.row, Some(kept.gone)));
     }
-    let Some((Row { held, is_null_marker }, gone)) = found else { return Ok(None) };
+    let Some((Row { held, is_null_marker, marker_origin }, gone)) = found else { return Ok(None) };
     let exists =
         gone.is_none() || tables.settings(&id.bucket).await?.is_some_and(|live| BucketId::of(&live.record) == *id);
     let neighbours = if exists { tables.neighbours(&path, version).await? } else { Neighbours::default() };
     let absences = tables.absences(id, key, version).await?;
-    Ok(Some(Whereabouts { record: held.record, is_null_marker, gone, absences, neighbours }))
+    Ok(Some(Whereabouts { record: held.record, is_null_marker, marker_origin, gone, absences, neighbours }))
 }

@@ -11,6 +11,7 @@ use super::window::Window;
 use crate::base::time::WallTime;
 use crate::catalog::{BucketSettings, CatalogRequest, SettingName, SettingValue, VersionRecord};
 use crate::object::event::{Cause, Event};
+use crate::object::origin::Origin;
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version, VersionLabel};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -196,6 +197,7 @@ pub enum Action {
 pub struct Whereabouts {
     pub record: VersionRecord,
     pub is_null_marker: bool,
+    pub marker_origin: Option<Origin>,
     /// Since when it is kept. `None` if it is live.
     pub gone: Option<WallTime>,
     /// From when until when it was kept before.

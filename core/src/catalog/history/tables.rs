@@ -11,6 +11,7 @@ use crate::catalog::{
     BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, State, VersionRecord, outbox,
 };
 use crate::object::event::{Event, EventKind};
+use crate::object::origin::{Origin, OriginId};
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};
 
 /// One bucket among all that have had its name.
@@ -38,6 +39,7 @@ impl BucketId {
 pub struct Row {
     pub held: HeldBlob,
     pub is_null_marker: bool,
+    pub marker_origin: Option<Origin>,
 }
 
 /// A version that has left its bucket. Its blob identifies it: after a recovery, two may have the same number.
@@ -160,6 +162,9 @@ pub trait Tables: outbox::Tables {
 
     /// One live version of a key, or all, lowest first.
     async fn live(&mut self, path: &ObjectPath, only: Option<Version>) -> Result<Vec<Row>, Self::Error>;
+
+    /// The live version of a key that has this id from its origin.
+    async fn number_of(&mut self, path: &ObjectPath, id: &OriginId) -> Result<Option<Version>, Self::Error>;
 
     async fn neighbours(&mut self, path: &ObjectPath, version: Version) -> Result<Neighbours, Self::Error>;
 

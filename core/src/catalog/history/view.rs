@@ -2,7 +2,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::ops::Bound;
 use core::time::Duration;
@@ -11,7 +11,8 @@ use super::request::Column;
 use super::tables::{BucketId, KeptQuery, Tables};
 use super::window;
 use crate::base::time::WallTime;
-use crate::catalog::listing::{ListQuery, Listing, MAX_PAGE, Scan, TaggedPage, TaggedRow};
+use crate::catalog::listing::{ListQuery, Listing, MAX_PAGE, Scan, TaggedRow};
+use crate::catalog::origins::{self, ObjectPage, OriginRequest};
 use crate::catalog::version_listing::{
     ListedVersion, VersionMarker, VersionPage, VersionQuery, VersionRow, WhichVersion,
 };
@@ -19,7 +20,8 @@ use crate::catalog::{
     BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, Found, State, VersionRecord, tagging,
 };
 use crate::object::event::{Event, EventKind};
-use crate::object::{Bucket, BucketSize, Key, Retention};
+use crate::object::origin::Origin;
+use crate::object::{Bucket, BucketSize, Key, Properties, Retention};
 
 /// The most steps of a time line.
 const MAX_COLUMNS: u32 = 1000;
@@ -38,7 +40,11 @@ pub(super) fn bucket_read_by(request: &CatalogRequest) -> Option<&Bucket> {
     {
         bucket
     } else {
-        return None;
+        match OriginRequest::of(request)? {
+            OriginRequest::List(query) => &query.bucket,
+            OriginRequest::Objects(query) => &query.bucket,
+            OriginRequest::Find(path, _) => &path.bucket,
+        }
     };
     bucket.as_view().map(|_| bucket)
 }
@@ -52,6 +58,9 @@ struct View {
 }
 
 pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) -> Result<CatalogAnswer, T::Error> {
+    // Each object of a view has the id `null`.
+    let plain = OriginRequest::of(request).map(OriginRequest::plain);
+    let request = plain.as_ref().unwrap_or(request);
     let Some((name, (bucket, at))) = bucket_read_by(request).and_then(|name| Some((name, name.as_view()?))) else {
         unreachable!("the request reads a view")
     };
@@ -86,9 +95,9 @@ pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) 
             found.filter(|found| !matches!(which, WhichVersion::Number(other) if *other != found.version)),
         )
     } else if let CatalogRequest::List(query) = request {
-        CatalogAnswer::Listed(view.list(tables, query).await?.map(|listed| listed.page))
+        CatalogAnswer::Listed(view.list(tables, query).await?.map(|(listed, _)| listed.page))
     } else if let CatalogRequest::ListTagged(query) = request {
-        CatalogAnswer::ListedTagged(view.list(tables, query).await?)
+        origins::objects(view.list(tables, query).await?, plain.is_some())
     } else if let CatalogRequest::ListVersions(query) = request {
         let VersionQuery { bucket, prefix, delimiter, after, limit } = query.clone();
         let query = ListQuery { bucket, prefix, delimiter, after: after.map(|after| after.key), limit };
@@ -119,13 +128,15 @@ impl View {
         let Some(row) = row.filter(|row| row.is_object()) else { return Ok(None) };
         let mut record = before(&tables.amendments(id, key, self.at).await?, row.held.record);
         if let State::Object(stored) = &mut record.state {
-            let properties = stored.metadata.properties().clone().with_versioning(None);
+            let mut properties = stored.metadata.properties().clone().with_versioning(None);
+            let origin = properties.origin().map(|origin| Origin { id: None, ..origin }.to_string());
+            let _is_smaller = properties.change(Properties::ORIGIN, origin.as_deref());
             stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
         }
         Ok(Some(Found { record, holders: row.held.holders }))
     }
 
-    async fn list<T: Tables>(&self, tables: &mut T, query: &ListQuery) -> Result<Option<TaggedPage>, T::Error> {
+    async fn list<T: Tables>(&self, tables: &mut T, query: &ListQuery) -> Result<Option<ObjectPage>, T::Error> {
         let Some(id) = &self.id else { return Ok(None) };
         let mut listing = Listing::new(query);
         while let Some(scan) = listing.scan() {
@@ -134,9 +145,9 @@ impl View {
                 rest = self.read_some(tables, id, next, &mut rows).await?;
             }
             rows.truncate(scan.most);
-            listing.read_tagged(&scan, rows);
+            listing.read_with_origins(&scan, rows);
         }
-        Ok(Some(listing.tagged_page()))
+        Ok(Some(listing.page_with_origins()))
     }
 
     /// Adds the objects of a beginning of the range, and returns the rest of it.
@@ -145,7 +156,7 @@ impl View {
         tables: &mut T,
         id: &BucketId,
         whole: Scan,
-        rows: &mut Vec<TaggedRow>,
+        rows: &mut Vec<(TaggedRow, bool)>,
     ) -> Result<Option<Scan>, T::Error> {
         let up_to = |last: Option<&Key>| Scan {
             until: last.map_or(whole.until.clone(), |last| only(last).until),
@@ -194,18 +205,18 @@ pub(super) fn before(amendments: &[Event], mut record: VersionRecord) -> Version
 }
 
 fn as_version(key: &Key, record: &VersionRecord) -> Option<ListedVersion> {
-    let (stored, VersionRecord { version, written, .. }) = (record.stored()?, record);
+    let stored = record.stored()?;
     let row = VersionRow::new(
         key.clone(),
-        *version,
-        *written,
+        record.version,
+        record.modified(),
         Some((stored.size_bytes, stored.checksum)),
         stored.metadata.properties(),
     );
     VersionRow { is_latest: true, ..row }.shown(Default::default())
 }
 
-fn as_versions(listed: TaggedPage) -> VersionPage {
+fn as_versions((listed, _): ObjectPage) -> VersionPage {
     let versions = listed.contents().map(|(object, content)| ListedVersion {
         key: object.key.clone(),
         version: object.version,

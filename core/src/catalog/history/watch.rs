@@ -84,7 +84,7 @@ impl Readers {
 }
 
 impl Event {
-    /// An event about this version, without a sequence.
+    /// An event about this version, without a sequence and an origin.
     pub(crate) fn about(
         path: &ObjectPath,
         (record, has_id): (&VersionRecord, bool),
@@ -94,7 +94,8 @@ impl Event {
     ) -> Self {
         let content = record.stored().map(|stored| (stored.size_bytes, stored.s3_tag()));
         let (path, version, cause) = (path.clone(), record.version, Arc::clone(cause));
-        Self { path, time, sequence: 0, kind, version, has_id, content, cause, old_value: None, gone: None }
+        let (origin, old_value, gone) = Default::default();
+        Self { path, time, sequence: 0, kind, version, has_id, origin, content, cause, old_value, gone }
     }
 }
 
@@ -198,8 +199,9 @@ impl<'a> Watch<'a> {
     ) -> Result<Self, T::Error> {
         let Some(change) = Change::of(request) else { unreachable!("the request has a watched bucket") };
         let (path, rows, cause) = match change {
-            Change::Commit(Commit { path, conditions, .. }) => {
-                let displaces = readers.rules().retention != Retention::Unlimited || readers.rules().replaces_null();
+            Change::Commit(commit @ Commit { path, conditions, .. }) => {
+                let rules = readers.rules().for_origin(commit.origin().as_ref());
+                let displaces = rules.retention != Retention::Unlimited || rules.replaces_null();
                 let rows =
                     if displaces && readers.window.is_some() { tables.live(path, None).await? } else { Vec::new() };
                 (Some(path), rows, conditions.cause())
@@ -232,8 +234,9 @@ impl<'a> Watch<'a> {
         matches!(self.change, Change::Version(_, _, EventKind::Removed)) && self.rows.iter().any(|row| self.keeps(row))
     }
 
+    /// A tombstone that a write displaces may be all that tells a recovery when the object before it went.
     fn keeps(&self, row: &Row) -> bool {
-        self.readers.window.is_some() && row.matters(self.readers.rules())
+        self.readers.window.is_some() && (matches!(self.change, Change::Commit(_)) || row.matters(self.readers.rules()))
     }
 
     /// Takes the answer of the catalog's own code. In the one that it returns, kept blobs have no holders to remove them from.
@@ -251,14 +254,10 @@ impl<'a> Watch<'a> {
                     state: commit.state.clone(),
                     written: *written,
                 };
-                let (kind, has_id) = (EventKind::of_write(&record, rules), !rules.is_null(rules.mark(), *written));
-                readers
-                    .tell(
-                        tables,
-                        Event::about(&commit.path, (&record, has_id), kind, *written, &self.cause),
-                        &commit.state,
-                    )
-                    .await?;
+                let (kind, origin) = (EventKind::of_write(&record, rules), commit.origin());
+                let has_id = !rules.is_null(rules.for_origin(origin.as_ref()).mark(), *written);
+                let event = Event::about(&commit.path, (&record, has_id), kind, *written, &self.cause);
+                readers.tell(tables, Event { origin, ..event }, &commit.state).await?;
                 (gone, displaced) = (*written, &mut garbage[..]);
             }
             (Change::Version(_, _, kind), done @ (CatalogAnswer::Done | CatalogAnswer::Removed(Some(_)))) => {

@@ -17,6 +17,7 @@ use crate::catalog::history::{
 use crate::catalog::listing::Scan;
 use crate::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, VersionRecord};
 use crate::object::event::{Event, EventKind};
+use crate::object::origin::OriginId;
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};
 
 type Sure<T> = Result<T, Infallible>;
@@ -128,11 +129,14 @@ impl Tables for At<'_> {
     async fn live(&mut self, path: &ObjectPath, only: Option<Version>) -> Sure<Vec<Row>> {
         let catalog = &*self.catalog;
         let all = catalog.keys.get(path).into_iter().flat_map(|versions| versions.kept.values());
-        let row = |record: &VersionRecord| Row {
-            held: catalog.held(path, record),
-            is_null_marker: catalog.null_markers.contains(&record.blob),
-        };
+        let row = |record: &VersionRecord| Row::new(catalog.held(path, record), catalog.properties(record));
         Ok(all.filter(|record| only.is_none_or(|only| only == record.version)).map(row).collect())
+    }
+
+    async fn number_of(&mut self, path: &ObjectPath, id: &OriginId) -> Sure<Option<Version>> {
+        let mut all = self.catalog.keys.get(path).into_iter().flat_map(|versions| versions.kept.values());
+        let found = all.rfind(|record| self.catalog.properties(record).foreign_id().as_ref() == Some(id));
+        Ok(found.map(|record| record.version))
     }
 
     async fn neighbours(&mut self, path: &ObjectPath, version: Version) -> Sure<Neighbours> {

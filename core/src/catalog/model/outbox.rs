@@ -7,7 +7,7 @@ use core::convert::Infallible;
 
 use super::At;
 use crate::base::time::WallTime;
-use crate::catalog::outbox::{Backlog, Entry, Listener, Tables};
+use crate::catalog::outbox::{Backlog, Entry, Listener, Sight, Tables};
 use crate::object::Bucket;
 
 #[derive(Debug, Clone, Default)]
@@ -24,8 +24,22 @@ impl Tables for At<'_> {
         Ok(())
     }
 
-    async fn queued(&mut self, queue: &str, limit: usize) -> Result<Vec<Entry>, Infallible> {
-        Ok(self.catalog.outbox.queues.get(queue).into_iter().flat_map(BTreeMap::values).take(limit).cloned().collect())
+    async fn queued(&mut self, queue: &str, from: u64, limit: usize) -> Result<Vec<Entry>, Infallible> {
+        let entries = self.catalog.outbox.queues.get(queue).into_iter().flat_map(|entries| entries.range(from..));
+        Ok(entries.take(limit).map(|(_, entry)| entry.clone()).collect())
+    }
+
+    async fn sight(&mut self, record: &str, queues: &[String; 3], digest: &str) -> Result<Sight, Infallible> {
+        let catalog = &*self.catalog;
+        let find =
+            |queue: &String| catalog.outbox.queues.get(queue)?.values().find(|entry| entry.notice.starts_with(digest));
+        Ok(Sight {
+            catalog: catalog.status.id.number(),
+            is_stale: catalog.status.is_stale,
+            may_lack_objects: catalog.clearing.may_lack_objects,
+            record: catalog.records.get("target").and_then(|records| records.get(record)).cloned(),
+            entries: queues.each_ref().map(|queue| find(queue).map(|entry| entry.sequence)),
+        })
     }
 
     async fn excess(&mut self, queue: &str, keep: u64, limit: usize) -> Result<Vec<(u64, WallTime)>, Infallible> {

@@ -5,7 +5,7 @@ mod share;
 use super::*;
 use crate::base::checksum::Checksum;
 use crate::base::id::OperationIds;
-use crate::catalog::{BlobOutcome, HeldBlob, NotedCopies, Stored};
+use crate::catalog::{BlobOutcome, HeldBlob, NotedCopies, State, Stored};
 use crate::http::conditions::Conditions;
 use crate::object::etag::ETag;
 use crate::object::etag::s3::S3ETag;

@@ -31,6 +31,7 @@ impl Catalog {
                 let Ok(answer) = at_once(outbox::answer(&mut At { catalog: self, now }, now, request));
                 answer
             }
+            UpkeepRequest::Lease(LeaseRequest::Origins(request)) => self.with_origins(request),
             UpkeepRequest::Lease(request) => self.run(now, records::leases(request)),
             UpkeepRequest::Redundancy => CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(self.buckets.redundancy())),
         }

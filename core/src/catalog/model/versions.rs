@@ -6,24 +6,33 @@ use core::ops::Bound;
 use super::locks::is_locked;
 use super::{Catalog, Versions};
 use crate::base::time::WallTime;
+use crate::catalog::origins::{self, OriginPage, OriginRequest, Wanted, WithOrigin};
 use crate::catalog::version_listing::{
-    ListedVersion, VersionListing, VersionPage, VersionQuery, VersionRange, VersionRow, VersionScan, WhichVersion,
+    ListedVersion, VersionListing, VersionQuery, VersionRange, VersionRow, VersionScan,
 };
-use crate::catalog::{CatalogAnswer, State, VersionRecord, VersionRules, Versioning, lock, tagging, versioning};
+use crate::catalog::{CatalogAnswer, State, VersionRecord, VersionRules, lock, tagging};
 use crate::object::{Bucket, Key, ObjectPath, Properties, Version};
 
 impl Catalog {
-    pub(super) fn list_versions(&self, query: &VersionQuery) -> Option<VersionPage> {
+    pub(super) fn with_origins(&self, request: &OriginRequest) -> CatalogAnswer {
+        match request {
+            OriginRequest::List(query) => origins::listed(self.list_versions(query), true),
+            OriginRequest::Objects(query) => origins::objects(self.list(query, |_| true), true),
+            OriginRequest::Find(path, wanted) => origins::found(self.find_version(path, wanted), true),
+        }
+    }
+
+    pub(super) fn list_versions(&self, query: &VersionQuery) -> Option<OriginPage> {
         let rules = self.buckets.get(&query.bucket)?.rules();
         let mut listing = VersionListing::new(query, rules);
         while let Some(scan) = listing.scan() {
             let rows = self.scan_versions(&query.bucket, scan);
-            listing.read(rows);
+            listing.read_with_origins(rows);
         }
-        Some(listing.page())
+        Some(listing.page_with_origins())
     }
 
-    fn scan_versions(&self, bucket: &Bucket, VersionScan { range, most }: &VersionScan) -> Vec<VersionRow> {
+    fn scan_versions(&self, bucket: &Bucket, VersionScan { range, most }: &VersionScan) -> Vec<WithOrigin<VersionRow>> {
         let belongs = |key: &Key, version: Version| match range {
             VersionRange::Within { key: this, before } => key == this && version < *before,
             VersionRange::Keys { from, until } => {
@@ -37,44 +46,37 @@ impl Catalog {
         };
         let in_bucket = self.keys.iter().filter(|(path, _)| path.bucket == *bucket);
         let rows = in_bucket.flat_map(|(path, versions)| self.rows(path, versions));
-        rows.filter(|row| belongs(&row.key, row.version)).take(*most).collect()
+        rows.filter(|(row, _)| belongs(&row.key, row.version)).take(*most).collect()
     }
 
     /// The versions of a key, latest first.
-    fn rows<'a>(&'a self, path: &'a ObjectPath, versions: &'a Versions) -> impl Iterator<Item = VersionRow> + 'a {
+    fn rows<'a>(
+        &'a self,
+        path: &'a ObjectPath,
+        versions: &'a Versions,
+    ) -> impl Iterator<Item = WithOrigin<VersionRow>> + 'a {
         let latest = versions.current().map(|record| record.version);
         versions.kept.values().rev().map(move |record| {
-            let is_latest = Some(record.version) == latest;
-            VersionRow { is_latest, ..self.row(path, record) }
+            let (content, properties) =
+                (record.stored().map(|stored| (stored.size_bytes, stored.checksum)), self.properties(record));
+            let row = VersionRow::new(path.key.clone(), record.version, record.written, content, properties);
+            (VersionRow { is_latest: Some(record.version) == latest, ..row }, properties.origin())
         })
     }
 
-    fn row(&self, path: &ObjectPath, record: &VersionRecord) -> VersionRow {
-        let VersionRecord { version, written, .. } = *record;
-        let (content, properties) = match &record.state {
-            State::Object(stored) => (Some((stored.size_bytes, stored.checksum)), stored.metadata.properties().clone()),
-            State::Tombstone => {
-                let mark = self.null_markers.contains(&record.blob).then_some(Versioning::Suspended);
-                (None, Properties::default().with_versioning(mark))
-            }
-        };
-        VersionRow::new(path.key.clone(), version, written, content, &properties)
+    pub(super) fn properties<'a>(&'a self, record: &'a VersionRecord) -> &'a Properties {
+        let of_object = record.stored().map(|stored| stored.metadata.properties());
+        of_object.or_else(|| self.markers.get(&record.blob)).unwrap_or(Properties::NONE)
     }
 
-    pub(super) fn find_version(&self, path: &ObjectPath, which: WhichVersion) -> Option<ListedVersion> {
-        let rules = self.buckets.get(&path.bucket)?.rules();
-        let mut rows = self.rows(path, self.keys.get(path)?);
-        match which {
-            WhichVersion::Latest => rows.next()?.shown(rules),
-            WhichVersion::Null => rows.filter_map(|row| row.shown(rules)).find(|version| version.is_null),
-            WhichVersion::Number(number) => rows.find(|row| row.version == number)?.shown(rules),
-        }
+    pub(super) fn find_version(&self, path: &ObjectPath, wanted: &Wanted) -> Option<WithOrigin<ListedVersion>> {
+        wanted.among(self.rows(path, self.keys.get(path)?), self.buckets.get(&path.bucket)?.rules())
     }
 
     /// Removes the versions with the id `null` from a key, except locked ones, and returns them, latest first.
     pub(super) fn take_null(&mut self, now: WallTime, path: &ObjectPath, rules: VersionRules) -> Vec<VersionRecord> {
         let Some(versions) = self.keys.get(path) else { return Vec::new() };
-        let rows = self.rows(path, versions).filter(|row| rules.is_null(row.mark, row.written));
+        let rows = self.rows(path, versions).map(|(row, _)| row).filter(|row| rules.is_null(row.mark, row.written));
         let may_go = |version: &Version| !versions.kept.get(version).is_some_and(|record| is_locked(now, path, record));
         let null: Vec<Version> = rows.map(|row| row.version).filter(may_go).collect();
         let Some(versions) = self.keys.get_mut(path) else { return Vec::new() };
@@ -93,9 +95,9 @@ impl Catalog {
         }
         let record = self.keys.get_mut(path).and_then(|versions| versions.kept.get_mut(&version));
         if let Some(VersionRecord { state: State::Tombstone, blob, .. }) = &record
-            && versioning::makes_null(name, value)
+            && origins::is_for_marker(name, value)
         {
-            self.null_markers.insert(*blob);
+            let _has_room = self.markers.entry(*blob).or_default().change(name, value);
             return CatalogAnswer::Done;
         }
         let Some(VersionRecord { state: State::Object(stored), .. }) = record else {

@@ -57,7 +57,7 @@ pub(super) fn entry(event: &Event, state: &State, name: &str, rule: &str) -> Ent
     let words = [kind.as_str(), cause.source.as_str(), event.path.bucket.as_str()];
     let principal = if cause.user.is_empty() { &cause.key } else { &cause.user };
     let texts = [event.path.key.as_str(), name, rule, principal, &cause.address];
-    let fields = (words, texts, event.has_id.then(|| event.version.to_string()), content);
+    let fields = (words, texts, event.version_id(), content);
     Entry { sequence: event.sequence, time: event.time, notice: serde_json::to_string(&fields).unwrap_or_default() }
 }
 

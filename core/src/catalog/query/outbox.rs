@@ -8,7 +8,9 @@ use super::{Answer, Query};
 use crate::auth::identity::{Identity, Name};
 use crate::auth::target::TargetId;
 use crate::base::time::WallTime;
-use crate::catalog::outbox::{Backlogs, Entry, OutboxAnswer, OutboxRequest, Queue};
+use crate::catalog::outbox::{
+    Backlogs, Change, Entry, Lane, OutboxAnswer, OutboxRequest, Queue, ReplicaRequest, Sight,
+};
 use crate::catalog::records::{CourierRequest, CourierStep, IdentityRequest};
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{CatalogAnswer, CatalogFailure};
@@ -43,6 +45,22 @@ pub fn listen(id: u64, buckets: BTreeSet<Option<Bucket>>) -> Query<bool> {
 
 pub fn announce(target: TargetId, bucket: Bucket, keys: BTreeSet<Key>, since: WallTime) -> Query<()> {
     of_outbox!(OutboxRequest::Announce { target, bucket, keys, since }, OutboxAnswer::Done => ())
+}
+
+pub fn read(id: &TargetId, lane: Lane, from: u64, limit: usize) -> Query<Vec<Entry>> {
+    of_outbox!(OutboxRequest::Replica(id.clone(), ReplicaRequest::Read { lane, from, limit }), OutboxAnswer::Entries(all) => all)
+}
+
+pub fn look(id: &TargetId, key: &str) -> Query<Sight> {
+    of_outbox!(OutboxRequest::Replica(id.clone(), ReplicaRequest::Look { key: key.into() }), OutboxAnswer::Sight(sight) => *sight)
+}
+
+pub fn settle(id: &TargetId, done: Vec<(Lane, u64)>, new: Vec<(u64, WallTime, Change)>) -> Query<()> {
+    of_outbox!(OutboxRequest::Replica(id.clone(), ReplicaRequest::Settle { done, new }), OutboxAnswer::Done => ())
+}
+
+pub fn clear(id: &TargetId) -> Query<()> {
+    of_outbox!(OutboxRequest::Replica(id.clone(), ReplicaRequest::Clear), OutboxAnswer::Done => ())
 }
 
 /// Tells whether no other courier has the lease.

@@ -3,6 +3,7 @@
 //! | a blob without a note                                                     | gets                                       |
 //! |---------------------------------------------------------------------------|--------------------------------------------|
 //! | is older than a version, and the numbers right below that are unexplained | the highest of these: lower ones go first  |
+//! | is the only one before a kept version, whose entry names a number below   | that number                                |
 //! | was surely replaced by a later version otherwise                          | nothing                                    |
 //! | is none of these                                                          | a number above all that were given so far  |
 //!
@@ -24,6 +25,8 @@ use crate::object::{BlobId, Retention, Version};
 pub(crate) struct Guesses {
     /// The numbers that other versions have or had.
     pub(crate) used: BTreeSet<Version>,
+    /// The numbers that were live right below a kept version, each with the time of that version.
+    pub(crate) below_kept: BTreeSet<(Version, WallTime)>,
     /// When anything was last stored.
     pub(crate) end: WallTime,
     /// When the bucket was created, if that is known.
@@ -95,6 +98,15 @@ impl Guesses {
             numbered.push(Numbered { version, blob, found });
             last = Some(version);
         }
+        // Otherwise it would hide the kept version from views, and lie above it after an undo.
+        for &(version, time) in self.below_kept.iter().filter(|(version, _)| !self.used.contains(version)) {
+            let is_alone = others.partition_point(|(_, found)| found.stored <= time) == 1;
+            if Some(version) > last && is_alone && !has_id(&others[0].1) && !is_replaced(&others[0].1) {
+                let (blob, found) = others.remove(0);
+                numbered.push(Numbered { version, blob, found });
+                last = Some(version);
+            }
+        }
         last = last.max(self.used.last().copied()).max(Some(above_all(self.end)));
         for (blob, mut found) in others {
             if is_replaced(&found) && Some(found.stored) <= newest {
@@ -102,7 +114,8 @@ impl Guesses {
                 continue;
             }
             found.stored = found.stored.max(self.displaced.unwrap_or(found.stored));
-            let version = Version::after(last);
+            let foreign = found.description.properties().foreign_id().and_then(|id| id.as_number());
+            let version = Version::after(last.max(foreign));
             numbered.push(Numbered { version, blob, found });
             last = Some(version);
         }

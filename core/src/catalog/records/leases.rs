@@ -20,7 +20,9 @@ pub fn leases(request: &LeaseRequest) -> Procedure<'_, CatalogAnswer> {
         LeaseRequest::AddOwners(more) => return super::add_owners(more),
         LeaseRequest::Identity(request) => return super::identities::identities(request),
         LeaseRequest::Courier(request) => return super::couriers::couriers(request),
-        LeaseRequest::Outbox(_) => return Procedure::new("upkeep", Some(""), |_| Some(CatalogAnswer::Done)),
+        LeaseRequest::Outbox(_) | LeaseRequest::Origins(_) => {
+            return Procedure::new("upkeep", Some(""), |_| Some(CatalogAnswer::Done));
+        }
         LeaseRequest::Run(request) => return super::runs::runs(request),
         // The catalog of another program keeps none.
         LeaseRequest::History(_) => return Procedure::new("upkeep", Some("history"), |_| Some(CatalogAnswer::Done)),
@@ -94,6 +96,7 @@ fn apply(request: &LeaseRequest, now: WallTime, record: &mut Value) -> Option<Ca
         }
         LeaseRequest::Courier(_)
         | LeaseRequest::Outbox(_)
+        | LeaseRequest::Origins(_)
         | LeaseRequest::Run(_)
         | LeaseRequest::AddOwners(_)
         | LeaseRequest::Identity(_)

@@ -4,7 +4,7 @@ use super::*;
 use crate::catalog::version_listing::WhichVersion;
 
 impl Store {
-    fn set_versioning(&self, versioning: Versioning) {
+    pub(super) fn set_versioning(&self, versioning: Versioning) {
         self.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning });
     }
 

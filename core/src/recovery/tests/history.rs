@@ -25,7 +25,7 @@ impl Store {
         store
     }
 
-    fn fetch<T>(&self, query: Query<T>) -> T {
+    pub(super) fn fetch<T>(&self, query: Query<T>) -> T {
         at_once(Outside(self).fetch(query)).unwrap()
     }
 
@@ -90,6 +90,8 @@ impl Store {
 enum Step {
     Put(char),
     Delete(char),
+    /// The id of a version of `a`, and whether that is a delete marker.
+    Import(&'static str, bool),
     Remove(char, usize),
     Tag(char),
     Versioning(Versioning),
@@ -106,6 +108,7 @@ fn any_step() -> impl Strategy<Value = Step> {
     prop_oneof![
         8 => key().prop_map(Step::Put),
         3 => key().prop_map(Step::Delete),
+        4 => (prop::sample::select(&origins::IDS[..]), any::<bool>()).prop_map(|(id, is_marker)| Step::Import(id, is_marker)),
         3 => (key(), 0..2_usize).prop_map(|(key, which)| Step::Remove(key, which)),
         2 => key().prop_map(Step::Tag),
         1 => prop::sample::select(vec![Versioning::Enabled, Versioning::Suspended]).prop_map(Step::Versioning),
@@ -129,6 +132,7 @@ proptest! {
             let version_of = |name, which: usize| store.versions_of(key(name)).get(which).map(|record| record.version);
             match step {
                 Step::Put(name) => _ = store.put(key(name), "x".repeat(number)),
+                Step::Import(id, is_marker) => store.import(id, number, is_marker),
                 Step::Delete(name) => {
                     store.delete(key(name));
                     if store.settings(bucket()).record.rules().replaces_null() {
@@ -176,6 +180,8 @@ while let Some(version) = version_of(name, 0).filter(|_| has_versions) {
                     prop_assert_eq!(&store.objects_in(&bucket()), &moments.last().unwrap().1);
                 }
             }
+            let ids = store.shown_ids();
+            prop_assert_eq!(BTreeSet::from_iter(&ids).len(), ids.len(), "{:?}", ids);
             moments.push((store.histories().0, store.objects_in(&bucket())));
         }
         for (at, then) in moments {

@@ -32,7 +32,7 @@ pub static ROUTES: &[Route] = &[
     route("PUT", "/objects/{key}", Right::Object, "objects", Objects, Base)
         .told("Store an object", &[(200, "It is durable."), (507, "The disks or the quota are full.")]),
     route("DELETE", "/objects/{key}", Right::Object, "objects", Objects, Base)
-        .told("Delete an object, or remove a version for good", &[(204, "It is deleted."), (404, "It does not exist.")])
+        .told("Delete an object, or remove one of its versions", &[(204, "It is deleted."), (404, "It does not exist.")])
         .with(VERSION),
     route("GET", "/locate/{key}", Right::Object, "locate", Objects, Base)
         .told("Find the data servers that hold an object", &[(200, "An address, or `[{address, size_bytes, checksum}]`.")])

@@ -1,11 +1,12 @@
 //! Who may do what in a bucket: the rights of keys, the policy and the public access block together.
 
 use alloc::borrow::Cow;
+use alloc::vec::Vec;
 
 use super::policy::{BucketPolicy, Decision, Need, RequestContext, Signer};
 use super::{Grants, Standing};
 use crate::auth::access_key::{Access, KeyId, Right};
-use crate::catalog::BucketSettings;
+use crate::catalog::{BucketSettings, Lock};
 use crate::object::Bucket;
 use crate::s3::acl::{Acl, CannedAcl, Ownership, User, is_for_owner, is_on_object};
 use crate::s3::call::{BucketCall, BucketSetting, ListObjects, ListStart, ObjectCall, S3Call};
@@ -76,6 +77,13 @@ pub struct HiddenDetails {
     /// The mode and the end of the retention.
     pub retention: bool,
     pub legal_hold: bool,
+}
+
+impl HiddenDetails {
+    /// What the client may see of this lock.
+    pub(crate) fn leave_of(self, Lock { retention, legal_hold }: Lock) -> Lock {
+        Lock { retention: retention.filter(|_| !self.retention), legal_hold: legal_hold.filter(|_| !self.legal_hold) }
+    }
 }
 
 impl BucketGuard {
@@ -393,6 +401,31 @@ impl BucketGuard {
             Standing::Allowed(_) => self.may_bypass(need, Some(&FULL), context),
             Standing::Silent(_) => self.may_bypass(need, None, context),
         }
+    }
+
+    /// Decides about a right of copiers. They choose the time of a version, and so when lifecycle rules delete it. That is why no
+    /// ACL gives such a right, no statement about everybody, and no access key but the root key has it by itself.
+    pub(crate) fn lets_copier(
+        &self,
+        need: &Need<'_>,
+        grants: &Grants,
+        acts_for_root: bool,
+        context: &RequestContext<'_>,
+    ) -> bool {
+        // The lock and the tags in the head were decided about with the call itself.
+        let is_about_object = |name: &str| {
+            ["x-amz-object-lock-", "x-amz-tagging"].iter().any(|start| name.to_ascii_lowercase().starts_with(start))
+        };
+        let headers: Vec<_> = context.head.headers.iter().copied().filter(|(name, _)| !is_about_object(name)).collect();
+        let bare = RequestContext { head: &RequestHead { headers: &headers, ..*context.head }, ..*context };
+        let is_own = match grants.standing(need, context) {
+            Standing::Refused(_) => return false,
+            Standing::OfKey(_) => acts_for_root,
+            Standing::Allowed(_) => true,
+            Standing::Silent(_) => false,
+        };
+        let allows = |policy: &BucketPolicy| policy.clone().for_keys().evaluate(need, &bare) == Decision::Allowed;
+        !self.denies(need, context) && (is_own || matches!(&self.policy, Policy::Known(policy) if allows(policy)))
     }
 
     /// Whether the [hidden details](Self::hidden_details) depend on the tags that the object has.

@@ -166,6 +166,12 @@ impl BucketPolicy {
         first(Effect::Deny).or_else(|| first(Effect::Allow)).map(|index| index + 1)
     }
 
+    /// The policy without what it allows to everybody.
+    pub(super) fn for_keys(mut self) -> Self {
+        self.0.retain(|statement| statement.effect == Effect::Deny || statement.clients != Clients::Everybody);
+        self
+    }
+
     /// Whether a statement allows something to this key by its name.
     pub(crate) fn allows_by_name(&self, key: &KeyId) -> bool {
         let allowing = self.0.iter().filter(|statement| statement.effect == Effect::Allow).cloned();
@@ -240,11 +246,8 @@ impl BucketPolicy {
     /// The policy for a bucket that restricts public access. If the policy is public, what it allows to everybody is not
     /// allowed.
     #[must_use]
-    pub fn restricted(mut self) -> Self {
-        if self.is_public() {
-            self.0.retain(|statement| statement.effect == Effect::Deny || statement.clients != Clients::Everybody);
-        }
-        self
+    pub fn restricted(self) -> Self {
+        if self.is_public() { self.for_keys() } else { self }
     }
 
     /// Whether the policy only allows something to everybody, without conditions.

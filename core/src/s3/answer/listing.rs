@@ -8,14 +8,16 @@ use super::{chosen_checksum, owner};
 use crate::base::name::escape::{escape_except, is_unreserved};
 use crate::base::time::WallTime;
 use crate::catalog::version_listing::ListedContent;
-use crate::object::Bucket;
 use crate::object::etag::s3::S3ETag;
+use crate::object::origin::Origin;
+use crate::object::{Bucket, Version};
 use crate::s3::call::{
     ListBuckets, ListObjects, ListStart, ListUploads, ListVersions, Owner, UploadId, VersionId, continuation_token,
 };
 use crate::s3::checksum::ChecksumAlgorithm;
 use crate::s3::kept::UploadChecksum;
 use crate::s3::time::XmlTime;
+use crate::s3::timestamp::Timestamp;
 use crate::s3::xml::{Element, NAMESPACE};
 
 /// One page of a listing.
@@ -65,6 +67,24 @@ pub(crate) struct ListedMetadata {
     pub(crate) headers: Vec<(String, String)>,
     /// As in a query.
     pub(crate) tags: Option<String>,
+}
+
+/// What a listing of versions knows about where an entry is from.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct ListedOrigin<'a> {
+    /// Whether the entry has an origin.
+    pub(crate) exists: bool,
+    /// Its own number and its origin, if the client has asked for them.
+    pub(crate) told: Option<(Version, Option<&'a Origin>)>,
+}
+
+/// The time of an origin stays as exact as its first store has listed it.
+fn write_time(entry: &mut Element<'_>, time: WallTime, has_origin: bool) {
+    if has_origin {
+        entry.shown("LastModified", Timestamp(time));
+    } else {
+        entry.shown("LastModified", XmlTime(time));
+    }
 }
 
 fn write_metadata(entry: &mut Element<'_>, metadata: Option<&ListedMetadata>) {
@@ -123,18 +143,19 @@ impl ListObjects {
     /// is included.
     #[must_use]
     pub fn answer(&self, bucket: &Bucket, by: &Owner, page: &Page<'_, ListedObject<'_>>) -> String {
-        self.answer_with(bucket, by, page, &[])
+        self.answer_with(bucket, by, page, &[], &[])
     }
 
-    /// `metadata` is empty, or has an item for each entry.
+    /// `metadata` and `origins` are empty, or have an item for each entry.
     pub(crate) fn answer_with(
         &self,
         bucket: &Bucket,
         by: &Owner,
         page: &Page<'_, ListedObject<'_>>,
         metadata: &[ListedMetadata],
+        origins: &[bool],
     ) -> String {
-        let mut metadata = metadata.iter();
+        let (mut metadata, mut origins) = (metadata.iter(), origins.iter().copied());
         let encode = Encode { url: self.url_encoded };
         let by = Some(by).filter(|_| self.fetch_owner);
         Element::document("ListBucketResult", Some(NAMESPACE), |root| {
@@ -165,7 +186,7 @@ impl ListObjects {
             for object in page.entries {
                 root.nested("Contents", |element| {
                     element.text("Key", &encode.text(object.key));
-                    element.shown("LastModified", XmlTime(object.last_modified));
+                    write_time(element, object.last_modified, origins.next().unwrap_or(false));
                     element.shown("ETag", object.etag);
                     element.optional("ChecksumAlgorithm", object.checksum.map(ChecksumAlgorithm::name));
                     element.shown("Size", object.size_bytes);
@@ -183,18 +204,19 @@ impl ListVersions {
     /// The XML response.
     #[must_use]
     pub fn answer(&self, bucket: &Bucket, by: &Owner, page: &Page<'_, ListedVersion<'_>, NextVersions<'_>>) -> String {
-        self.answer_with(bucket, by, page, &[])
+        self.answer_with(bucket, by, page, &[], &[])
     }
 
-    /// `metadata` is empty, or has an item for each entry.
+    /// `metadata` and `origins` are empty, or have an item for each entry.
     pub(crate) fn answer_with(
         &self,
         bucket: &Bucket,
         by: &Owner,
         page: &Page<'_, ListedVersion<'_>, NextVersions<'_>>,
         metadata: &[ListedMetadata],
+        origins: &[ListedOrigin<'_>],
     ) -> String {
-        let mut metadata = metadata.iter();
+        let (mut metadata, mut origins) = (metadata.iter(), origins.iter().copied());
         let encode = Encode { url: self.url_encoded };
         Element::document("ListVersionsResult", Some(NAMESPACE), |root| {
             root.text("Name", bucket.as_str());
@@ -213,7 +235,12 @@ impl ListVersions {
                     element.text("Key", &encode.text(version.key));
                     element.text("VersionId", version.version.as_str());
                     element.shown("IsLatest", version.is_latest);
-                    element.shown("LastModified", XmlTime(version.last_modified));
+                    let ListedOrigin { exists, told } = origins.next().unwrap_or_default();
+                    write_time(element, version.last_modified, exists);
+                    if let Some((number, origin)) = told {
+                        element.shown("LodeNumber", number);
+                        origin.iter().for_each(|origin| element.shown("LodeOrigin", origin));
+                    }
                     if let Some(content) = version.content {
                         element.shown("ETag", content.s3_tag);
                         element.shown("Size", content.size_bytes);
@@ -232,15 +259,15 @@ impl ListUploads {
     /// The XML response. `next` is the last upload on this page, if there are more.
     #[must_use]
     pub fn answer(&self, bucket: &Bucket, page: &Page<'_, ListedUpload<'_>, (&str, Option<&UploadId>)>) -> String {
-        self.answer_with_checksums(bucket, page, &[])
+        self.answer_with_details(bucket, page, &[])
     }
 
-    /// `checksums` are those that were chosen for the uploads on the page, in the same order.
-    pub(in crate::s3) fn answer_with_checksums(
+    /// `details` are the chosen checksums and the origins of the uploads on the page, in the same order.
+    pub(in crate::s3) fn answer_with_details(
         &self,
         bucket: &Bucket,
         page: &Page<'_, ListedUpload<'_>, (&str, Option<&UploadId>)>,
-        checksums: &[Option<UploadChecksum>],
+        details: &[(Option<UploadChecksum>, Option<&str>)],
     ) -> String {
         let encode = Encode { url: self.url_encoded };
         Element::document("ListMultipartUploadsResult", Some(NAMESPACE), |root| {
@@ -262,7 +289,9 @@ impl ListUploads {
                     element.owner("Owner", upload.by);
                     element.text("StorageClass", upload.storage_class);
                     element.shown("Initiated", XmlTime(upload.initiated));
-                    chosen_checksum(element, checksums.get(at).copied().flatten());
+                    let (checksum, origin) = details.get(at).copied().unwrap_or_default();
+                    chosen_checksum(element, checksum);
+                    element.optional("LodeOrigin", origin);
                 });
             }
             encode.prefixes(root, page.prefixes);

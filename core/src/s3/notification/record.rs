@@ -52,7 +52,7 @@ fn write_with_key(into: &mut String, notice: &Notice, name: &str, region: &str, 
         write_content(into, content);
     }
     if let Some(id) = &notice.version_id {
-        into.extend([r#""versionId":""#, id, "\","]);
+        into.extend([r#""versionId":""#, &quoted(id), "\","]);
     }
     _ = write!(into, r#""sequencer":"{:016X}"#, notice.sequence);
     into.extend([r#""}},"source":{"host":""#, address, r#"","port":"","userAgent":""}}"#]);

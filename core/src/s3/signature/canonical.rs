@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use super::altered::seems_proxied;
 use super::version4::{Place, Version4};
 use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::origin::ORIGIN;
 use crate::s3::request::{Part, RequestHead, canonical};
 
 /// Refuses a request with an unsigned `x-amz-*` header, or with an unsorted list of signed headers.
@@ -55,7 +56,7 @@ pub(super) fn check_signed_headers(head: &RequestHead<'_>, signature: &Version4<
 }
 
 fn needs_signature(name: &str, place: Place) -> bool {
-    name.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("x-amz-"))
+    (name.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("x-amz-")) || name.eq_ignore_ascii_case(ORIGIN))
         && !(place == Place::Query && name.eq_ignore_ascii_case("x-amz-content-sha256"))
         && !name.eq_ignore_ascii_case("x-amz-user-agent")
 }

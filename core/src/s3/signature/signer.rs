@@ -2,6 +2,7 @@
 
 use alloc::borrow::Cow;
 use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
 
 use sha2::{Digest as _, Sha256};
 
@@ -59,6 +60,35 @@ impl Signer {
         ))
     }
 
+    /// Adds the headers that sign a request. Names are in lower case. Ranges and conditions stay unsigned, because proxies
+    /// change them. The body is covered if `x-amz-content-sha256` has its hash.
+    pub(in crate::s3) fn sign_headers(
+        &self,
+        method: &str,
+        target: &str,
+        host: &str,
+        headers: &mut Vec<(String, String)>,
+        now: WallTime,
+    ) -> Result<(), S3Error> {
+        let stamp = stamp(now);
+        headers.push(("x-amz-date".into(), text(&stamp)));
+        if !headers.iter().any(|(name, _)| name == "x-amz-content-sha256") {
+            headers.push(("x-amz-content-sha256".into(), text(UNSIGNED)));
+        }
+        let starts = ["x-amz-", "x-lode-", "content-md5", "content-type"];
+        let signed = headers.iter().filter(|(name, _)| starts.iter().any(|start| name.starts_with(start)));
+        let signed = signed.map(|(name, value)| (name.as_str(), value.as_bytes()));
+        let signed: Vec<_> = signed.chain([("host", host.as_bytes())]).collect();
+        let mut names: Vec<_> = signed.iter().map(|(name, _)| *name).collect();
+        names.sort_unstable();
+        names.dedup();
+        let (names, head) = (names.join(";"), RequestHead { method, target: target.as_bytes(), headers: &signed });
+        let (credential, signature) = (self.credential(&stamp), self.signature(&head, stamp, &names, Place::Header)?);
+        let value = alloc::format!("{ALGORITHM} Credential={credential}, SignedHeaders={names}, Signature={signature}");
+        headers.push(("authorization".into(), value));
+        Ok(())
+    }
+
     /// The target of a link for a GET that works for so many seconds. `start` is its beginning, and ends with `?` or `&`.
     pub(crate) fn presign(&self, start: &str, host: &str, seconds: u64, now: WallTime) -> Result<String, S3Error> {
         let stamp = stamp(now);
@@ -100,7 +130,7 @@ impl Signer {
         } else {
             Cow::Owned(SigningKey::derive(&self.secret, &scope))
         };
-        let payload = PayloadText::Unsigned;
+        let payload = head.header("x-amz-content-sha256")?.map_or(Ok(PayloadText::Unsigned), PayloadText::read)?;
         let unsigned = Version4 { stamp, signed_headers: signed.into(), signature: [0; 32], payload, place };
         let mut hash = Sha256::new();
         let path = canonical_spelling(head.path(), Part::Path)?;
@@ -121,8 +151,6 @@ fn scope_of(stamp: &[u8; 16], region: &str) -> Scope {
 
 #[cfg(test)]
 mod tests {
-    use alloc::vec::Vec;
-
     use super::super::{Claim, Payload};
     use super::*;
 

@@ -13,7 +13,6 @@ use crate::catalog::history::{BucketId, EventQuery, History, Keys, MAX_WINDOW, R
 use crate::catalog::query::{Query, history};
 use crate::object::Key;
 use crate::object::event::Event;
-use crate::s3::call::VersionId;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::timestamp::{Length, Timestamp};
 use crate::s3::view::view_name;
@@ -208,7 +207,7 @@ fn event_to_json(event: &Event) -> Value {
         "time": exact(event.time),
         "key": event.path.key.as_str(),
         "kind": event.kind.as_str(),
-        "version_id": VersionId::of(event.version, !event.has_id).as_str(),
+        "version_id": event.version_id().as_deref().unwrap_or("null"),
         "size": event.content.as_ref().map(|(size, _)| size),
         "etag": event.content.as_ref().map(|(_, etag)| etag.bare().to_string()),
         "source": event.cause.source.as_str(),

@@ -21,7 +21,7 @@ pub(super) enum Right {
     Action(&'static str),
     /// This action on the bucket that the call names.
     OnBucket(&'static str),
-    /// All rights, because the call can hand out any, or decides where events go.
+    /// All rights, because the call can hand out any, or decides where events and objects go.
     Everything,
 }
 
@@ -105,6 +105,11 @@ pub(super) static CALLS: &[Call] = calls! {
     "DELETE" "remove-target" Everything, Nothing => remove_target;
     "POST" "test-target" Everything, Nothing => test_target;
     "POST" "clear-target-gap" Everything, Nothing => clear_target_gap;
+    "GET" "replicas" Action("admin:ServerInfo"), Nothing => list_replicas;
+    "PUT" "add-replica" Everything, Nothing => add_replica;
+    "DELETE" "remove-replica" Everything, Nothing => remove_replica;
+    "POST" "resync-replica" Everything, Nothing => resync_replica;
+    "POST" "verify-replica" Everything, Nothing => verify_replica;
 };
 
 impl Call {

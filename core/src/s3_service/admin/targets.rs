@@ -16,7 +16,7 @@ use crate::catalog::records::CourierStep;
 use crate::s3_service::targets::{SEND_TIMEOUT, no_answer};
 
 /// Each target has a courier on each server, and a series in the metrics.
-const MAX_TARGETS: usize = 100;
+pub(super) const MAX_TARGETS: usize = 100;
 
 impl Admin<'_> {
     pub(super) async fn list_targets(&self) -> Result<Value, Failure> {

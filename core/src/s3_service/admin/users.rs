@@ -87,7 +87,13 @@ impl Admin<'_> {
     }
 
     /// Refuses new users whom the policy of a bucket already gives rights: it was written for somebody else of that name.
-    pub(super) async fn check_no_heirs(&self, names: &[&KeyId], except: &BTreeSet<&Bucket>) -> Result<(), Failure> {
+    /// `placed` adds to the refusal where this name stands.
+    pub(super) async fn check_no_heirs(
+        &self,
+        names: &[&KeyId],
+        except: &BTreeSet<&Bucket>,
+        placed: impl Fn(&KeyId, Failure) -> Failure,
+    ) -> Result<(), Failure> {
         for record in self.service.query(query::bucket_records(None)).await? {
             let settings = self.service.query(query::bucket_configuration(record.bucket.clone())).await?;
             let text = settings.as_ref().and_then(|settings| settings.get(BucketSetting::Policy.name()));
@@ -95,11 +101,12 @@ impl Admin<'_> {
                 .filter(|_| !except.contains(&record.bucket))
                 .and_then(|text| BucketPolicy::read(text.as_bytes(), &record.bucket).ok());
             if let Some(name) = policy.and_then(|policy| names.iter().find(|name| policy.allows_by_name(name))) {
-                return Err(Failure::invalid(format!(
+                let refusal = Failure::invalid(format!(
                     "The policy of the bucket {} allows something to {name}, and a new user must not inherit that. Take the name out \
                      of that policy first, or choose another.",
                     record.bucket
-                )));
+                ));
+                return Err(placed(name, refusal));
             }
         }
         Ok(())
@@ -116,7 +123,7 @@ impl Admin<'_> {
         self.check_unused(&name).await?;
         let record = Name::Key(name.clone());
         if self.service.identity(&record).await?.is_none() {
-            self.check_no_heirs(&[&name], &BTreeSet::new()).await?;
+            self.check_no_heirs(&[&name], &BTreeSet::new(), |_, refusal| refusal).await?;
         }
         let new = User::new(secret.clone(), self.service.host.random(), self.now());
         let changed = self.service.change_identity(&record, |old| {

@@ -33,21 +33,21 @@ const BATCH: usize = 1000;
 const PAGE: usize = 200;
 
 /// The pause between two looks at a queue. Events gather meanwhile, and share the work of the catalog.
-const POLL: Duration = Duration::from_millis(200);
+pub(in crate::s3_service) const POLL: Duration = Duration::from_millis(200);
 
 /// The shortest and the longest pause after a failure.
-const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(8));
+pub(in crate::s3_service) const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(8));
 
 /// How often the lease is renewed, how long it is kept without work, and for how long a batch begins new messages.
-const TURN: Duration = Duration::from_secs(3);
+pub(in crate::s3_service) const TURN: Duration = Duration::from_secs(3);
 
 /// How long a target has for a message, at least.
 pub(in crate::s3_service) const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
-struct Courier<'a> {
-    service: &'a Service,
-    id: TargetId,
-    number: u64,
+pub(in crate::s3_service) struct Courier<'a> {
+    pub(in crate::s3_service) service: &'a Service,
+    pub(in crate::s3_service) id: TargetId,
+    pub(in crate::s3_service) number: u64,
 }
 
 /// How far the versions of a gap are announced. Another courier begins anew.
@@ -96,7 +96,7 @@ impl Courier<'_> {
         self.service.query_directly(outbox::peek(Queue::Target(self.id.clone()), limit)).await
     }
 
-    async fn lease(&self, step: CourierStep) -> Result<bool, S3Error> {
+    pub(in crate::s3_service) async fn lease(&self, step: CourierStep) -> Result<bool, S3Error> {
         self.service.query_directly(outbox::courier(&self.id, self.number, step)).await
     }
 
@@ -120,7 +120,7 @@ impl Courier<'_> {
     }
 
     /// Returns when the lease, which was asked for at this time, may be lost.
-    async fn keep_lease(&self, mut asked: Instant) {
+    pub(in crate::s3_service) async fn keep_lease(&self, mut asked: Instant) {
         let host = &self.service.host;
         while host.now() + TURN * 2 < asked + COURIER_LEASE {
             host.sleep(TURN).await;
@@ -236,9 +236,14 @@ impl Courier<'_> {
             after: at.after.clone(),
             limit,
         };
-        let page = service.query(query::list_versions(list)).await?.unwrap_or_default();
-        let keys: BTreeSet<_> =
-            page.versions.into_iter().filter(|found| found.written >= gap.since).map(|found| found.key).collect();
+        let (page, origins) = service.query(query::origins::list(list)).await?.unwrap_or_default();
+        // A listing does not tell when a version with an origin has come. The catalog compares that.
+        let recent = page
+            .versions
+            .into_iter()
+            .zip(origins)
+            .filter(|(found, origin)| origin.is_some() || found.written >= gap.since);
+        let keys: BTreeSet<_> = recent.map(|(found, _)| found.key).collect();
         if !keys.is_empty() {
             service.query_directly(outbox::announce(self.id.clone(), bucket, keys, gap.since)).await?;
         }

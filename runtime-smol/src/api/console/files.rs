@@ -68,6 +68,7 @@ static FILES: &[(&str, &str)] = embedded![
     "pages/object.js",
     "pages/overview.js",
     "pages/policies.js",
+    "pages/replication.js",
     "pages/servers.js",
     "pages/settings.js",
     "pages/unfinished.js",

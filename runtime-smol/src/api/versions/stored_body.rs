@@ -9,6 +9,7 @@ use lode_core::http::refusal::Refusal;
 use lode_core::http::transfer::BodyFault;
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher, S3Checksum};
+use lode_core::s3::client::{self, BoxFuture};
 use lode_core::s3_service::{Source, SourceQueue};
 
 use super::super::host::Server;
@@ -174,6 +175,13 @@ impl StoredBody {
                 return Ok(0);
             }
         }
+    }
+}
+
+impl client::Content for StoredBody {
+    fn read<'a>(&'a mut self, into: &'a mut [u8]) -> BoxFuture<'a, Result<usize, client::Error>> {
+        let broken = |error| client::Error::broken(format!("this store cannot read the object: {error}"));
+        Box::pin(async move { Self::read(self, into).await.map_err(broken) })
     }
 }
 

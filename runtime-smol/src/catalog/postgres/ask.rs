@@ -4,6 +4,7 @@
 
 use std::time::{Duration, Instant};
 
+use lode_core::catalog::origins::{self, Wanted};
 use lode_core::catalog::profile::Effect;
 use lode_core::catalog::removal::Remover;
 use lode_core::catalog::uploads::query_of_uploads;
@@ -185,8 +186,10 @@ pub(super) async fn carry_out_unmarked(
         CatalogRequest::RestoreVersioning { bucket, versioning } => {
             versioning::change_rules(session, bucket, |rules, _| rules.restored(*versioning)).await
         }
-        CatalogRequest::ListVersions(query) => versions::list(session, query).await,
-        CatalogRequest::FindVersion { path, which } => versions::find(session, path, *which).await,
+        CatalogRequest::ListVersions(query) => Ok(origins::listed(versions::list(session, query).await?, false)),
+        CatalogRequest::FindVersion { path, which } => {
+            Ok(origins::found(versions::find(session, path, &Wanted::Which(*which)).await?, false))
+        }
         CatalogRequest::ChangeProperty { path, version, name, value } => {
             versioning::change_property(session, path, *version, name, value.as_deref()).await
         }

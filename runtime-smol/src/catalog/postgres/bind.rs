@@ -1,5 +1,6 @@
 //! Converts core types to column values.
 
+use std::borrow::Cow;
 use std::ops::Bound;
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use lode_core::base::address::ServerAddress;
 use lode_core::base::id::Incarnation;
 use lode_core::catalog::State;
 use lode_core::catalog::listing::Scan;
-use lode_core::object::{BlobId, Metadata, Properties, Retention, Version};
+use lode_core::object::{BlobId, Metadata, Retention, Version};
 use lode_core::s3::kept::STORAGE_CLASS;
 
 /// Converts a number for a signed column. Sizes and versions stay below 2^63 (see `Stored` and `Version`).
@@ -65,7 +66,7 @@ pub(super) struct StateColumns<'a> {
     /// The value in the table of properties, if there are any.
     pub(super) properties: Option<String>,
     /// The ETag that listings show to S3 clients, if one is recorded.
-    pub(super) s3_tag: Option<&'a str>,
+    pub(super) s3_tag: Option<Cow<'a, str>>,
     pub(super) storage_class: Option<&'a str>,
 }
 
@@ -79,7 +80,7 @@ impl<'a> From<&'a State> for StateColumns<'a> {
             content_type: stored.content_type.as_ref().map(lode_core::object::ContentType::as_str),
             metadata_names: Some(names),
             metadata_values: Some(values),
-            s3_tag: stored.metadata.properties().get(Properties::S3_TAG),
+            s3_tag: stored.metadata.properties().s3_tag_text(),
             storage_class: stored.metadata.properties().get(STORAGE_CLASS),
             properties: Some(stored.metadata.properties()).filter(|all| !all.is_empty()).map(ToString::to_string),
         }

@@ -24,8 +24,10 @@ use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
 use lode_core::catalog::{
-    BlobOutcome, BucketLock, BucketVersioning, CatalogAnswer, Commit, State, VersionRecord, VersionRules, Written, lock,
+    BlobOutcome, BucketLock, BucketVersioning, CatalogAnswer, Commit, State, VersionRecord, VersionRules, Written,
+    lock, origins,
 };
+use lode_core::object::origin::{Origin, OriginId};
 use lode_core::object::{Retention, Version};
 
 use super::at::At;
@@ -43,7 +45,7 @@ const READ: &str = "
            -- Only needed to check conditions.
            CASE WHEN $4 THEN (SELECT p.properties FROM lode.properties p WHERE p.blob = v.blob) END AS properties,
            l.version AS of_version, lode.millis() AS now,
-           EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = $1 AND name IN ('undo', 'events'))
+           EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = $1 AND name IN ('undo', 'events', 'replicas'))
                OR EXISTS (SELECT FROM lode.listeners WHERE bucket IN ('', $1)) AS may_have_readers,
            CASE WHEN l.blob IS NOT NULL THEN l.garbage_since IS NOT NULL WHEN f.last >= $3 THEN TRUE END AS is_garbage
     FROM (SELECT) one
@@ -68,8 +70,8 @@ const WRITE: &str = "
         SELECT lode.millis() AS millis, greatest(lode.millis(), $16::bigint) AS written
     ), key AS (
         INSERT INTO lode.keys AS k (bucket, key, last, revision, is_listed, current, size_bytes, checksum, written,
-                                    s3_tag, storage_class, tagged)
-        SELECT $1, $2, $3, 1, $4, $3, $10, $11, now.written, $20, $18, $3
+                                    s3_tag, storage_class, tagged, has_origin)
+        SELECT $1, $2, $3, 1, $4, $3, $10, $11, coalesce($23::bigint, now.written), $20, $18, $3, $23 IS NOT NULL
         FROM now
         WHERE (SELECT lode.share_bucket($1)) = $5
             AND (SELECT floor FROM lode.bucket_creations WHERE bucket = $1) IS NOT DISTINCT FROM $19
@@ -78,7 +80,7 @@ const WRITE: &str = "
             SET last = excluded.last, revision = k.revision + 1, is_listed = excluded.is_listed,
                 current = excluded.current, size_bytes = excluded.size_bytes, checksum = excluded.checksum,
                 written = excluded.written, s3_tag = excluded.s3_tag, storage_class = excluded.storage_class,
-                tagged = excluded.tagged
+                tagged = excluded.tagged, has_origin = excluded.has_origin
             -- A key that was forgotten and written again can have this revision, but not such a low number.
             WHERE k.revision = $6 AND k.last < excluded.last
         RETURNING id
@@ -100,7 +102,7 @@ const WRITE: &str = "
                                    size_bytes, checksum, content_type, metadata_names, metadata_values)
         SELECT key.id, $3, $9, now.written, $10, $11, $12, $13, $14 FROM key, now
     ), new_blob AS (
-        INSERT INTO lode.blobs (blob, key_id, version, holders) SELECT $9, key.id, $3, $15 FROM key
+        INSERT INTO lode.blobs (blob, key_id, version, holders, foreign_id) SELECT $9, key.id, $3, $15, $24 FROM key
     ), new_properties AS (
         INSERT INTO lode.properties (blob, properties) SELECT $9, $17 FROM key WHERE $17::text IS NOT NULL
     ), new_lock AS (
@@ -113,6 +115,7 @@ const WRITE: &str = "
 /// Everything that the decision depends on.
 struct Found {
     now: WallTime,
+    origin: Option<Origin>,
     bucket_revision: Option<i64>,
     retention: Option<Retention>,
     versioning: Option<BucketVersioning>,
@@ -148,7 +151,7 @@ pub(super) async fn commit(
     let mut found = read(session, commit).await?;
     let caused = caused.filter(|(request, _)| watched_bucket(request).is_some());
     let is_watched = caused.is_some() && found.may_have_readers;
-    if (is_watched || found.rules().replaces_null() || *found.state_of(commit) != commit.state) && !locked {
+    if (is_watched || found.rules().replaces_null() || found.is_logged(commit)) && !locked {
         // The version that is replaced must stay the same, and go in the same transaction. So must a mark for the change log.
         lock(session, commit, has_begun).await?;
         found = read(session, commit).await?;
@@ -170,6 +173,18 @@ pub(super) async fn commit(
             return Ok(why.into());
         }
     };
+    // Without the lock, the revision of the key shows whether this still holds at the write.
+    if let Some(origin) = &found.origin
+        && Box::pin(origins::is_taken(&mut At { session, now: found.now }, found.now, &commit.path, origin, rules))
+            .await?
+    {
+        // The version in the way may be this one, from an attempt that got no answer.
+        if read(session, commit).await?.revision != found.revision {
+            return Err(overtaken(commit));
+        }
+        session.roll_back().await?;
+        return Ok(CatalogAnswer::PreconditionFailed);
+    }
     if !uploads::are_met(session, &needed).await? {
         session.roll_back().await?;
         return Ok(CatalogAnswer::NoSuchUpload);
@@ -186,7 +201,7 @@ pub(super) async fn commit(
         if rules.replaces_null() { versioning::remove_null(session, &commit.path, rules).await? } else { Vec::new() };
     let mut written = write(session, commit, &found, version, watch.as_ref().map(Watch::time)).await?;
     written.garbage.splice(..0, replaced);
-    if *found.state_of(commit) != commit.state || rules.makes_null_marker(&commit.state) {
+    if found.is_logged(commit) {
         change_log::mark(session, &[Subject::Version { path: commit.path.clone(), version }]).await?;
     }
     uploads::refer(session, commit, &needed).await?;
@@ -206,9 +221,15 @@ async fn lock(session: &mut Session, commit: &Commit, has_begun: bool) -> Result
 }
 
 impl Found {
-    /// How the bucket treats versions.
+    /// How the bucket treats this write.
     fn rules(&self) -> VersionRules {
         VersionRules { retention: self.retention.unwrap_or_default(), versioning: self.versioning }
+            .for_origin(self.origin.as_ref())
+    }
+
+    /// Whether the new version is not as its blob describes it.
+    fn is_logged(&self, commit: &Commit) -> bool {
+        *self.state_of(commit) != commit.state || commit.logs_marker(self.rules())
     }
 
     /// The new version as it is stored.
@@ -232,6 +253,7 @@ async fn read(session: &mut Session, commit: &Commit) -> Result<Found, DbError> 
         keeps_all: row.get("keeps_all")?,
         may_have_readers: row.get("may_have_readers")?,
         now: row.time("now")?,
+        origin: commit.origin(),
         created: row.optional_time("created")?,
         floor: row.optional_version("floor")?,
         revision: row.get::<Option<i64>>("revision")?.unwrap_or(0),
@@ -253,7 +275,7 @@ async fn write(
     let (locked_until, locked_for) = locks::until(&commit.path, &state);
     let mut columns = StateColumns::from(&*state);
     if *state == State::Tombstone {
-        columns.properties = versioning::mark_of_tombstone(rules);
+        columns.properties = commit.marker_properties(rules).map(|properties| properties.to_string());
     }
     let retention = rules.retention;
     let (kept, most_surplus) = match retention_of(&commit.path, retention) {
@@ -283,12 +305,14 @@ async fn write(
         .bind(columns.properties)
         .bind(columns.storage_class)
         .bind(found.floor.map(bind::version))
-        .bind(columns.s3_tag)
+        .bind(columns.s3_tag.as_deref())
         .bind(locked_until)
-        .bind(locked_for);
+        .bind(locked_for)
+        .bind(found.origin.as_ref().map(|origin| millis(origin.time)))
+        .bind(found.origin.as_ref().and_then(Origin::foreign_id).map(OriginId::as_str));
     let rows = session.write(statement).await?;
     let Some(row) = rows.first() else {
-        return Err(DbError::Overtaken(format!("too many requests write {} at the same time", commit.path)));
+        return Err(overtaken(commit));
     };
     let written = Reading(row).time("written").map_err(DbError::behind_the_write)?;
     let garbage = each(&rows, |row| match row.get::<Option<&str>>("blob")? {
@@ -297,4 +321,8 @@ async fn write(
     });
     let garbage = garbage.map_err(DbError::behind_the_write)?;
     Ok(Written { version, written: Some(written), garbage: garbage.into_iter().flatten().collect() })
+}
+
+fn overtaken(commit: &Commit) -> DbError {
+    DbError::Overtaken(format!("too many requests write {} at the same time", commit.path))
 }

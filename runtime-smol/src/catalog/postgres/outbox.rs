@@ -2,7 +2,7 @@
 
 use lode_core::base::time::WallTime;
 use lode_core::catalog::CatalogAnswer;
-use lode_core::catalog::outbox::{self, Backlog, Entry, Listener, OutboxRequest, Tables};
+use lode_core::catalog::outbox::{self, Backlog, Entry, Listener, OutboxRequest, Sight, Tables};
 use lode_core::catalog::profile::Effect;
 use lode_core::object::Bucket;
 use sqlx::query;
@@ -14,7 +14,15 @@ use super::row::{Reading, each};
 use super::session::Session;
 
 const ENQUEUE: &str = "INSERT INTO lode.outbox VALUES ($1, $2, $3, $4)";
-const QUEUED: &str = "SELECT sequence, time, notice FROM lode.outbox WHERE queue = $1 ORDER BY sequence LIMIT $2";
+const QUEUED: &str =
+    "SELECT sequence, time, notice FROM lode.outbox WHERE queue = $1 AND sequence >= $3 ORDER BY sequence LIMIT $2";
+const SIGHT: &str = "
+    WITH entries AS NOT MATERIALIZED (
+        SELECT queue, sequence FROM lode.outbox WHERE substr(notice, 1, 1) <> '[' AND substr(notice, 1, 16) = $2)
+    SELECT id, is_stale, may_lack_objects, (SELECT value FROM lode.records WHERE kind = 'target' AND key = $1) AS record,
+        (SELECT sequence FROM entries WHERE queue = $3 LIMIT 1) AS changes, (SELECT sequence FROM entries WHERE queue = $4 LIMIT 1) AS found,
+        (SELECT sequence FROM entries WHERE queue = $5 LIMIT 1) AS failed
+    FROM lode.catalog_state";
 const EXCESS: &str = "
     SELECT sequence, time FROM lode.outbox
     WHERE queue = $1 AND sequence <= (SELECT sequence FROM lode.outbox WHERE queue = $1 ORDER BY sequence DESC LIMIT 1 OFFSET $2)
@@ -52,10 +60,25 @@ impl Tables for At<'_> {
         self.session.write(insert).await.map(drop)
     }
 
-    async fn queued(&mut self, queue: &str, limit: usize) -> Result<Vec<Entry>, DbError> {
-        let rows = self.session.rows(query(QUEUED).bind(queue).bind(bind::limit(limit))).await?;
+    async fn queued(&mut self, queue: &str, from: u64, limit: usize) -> Result<Vec<Entry>, DbError> {
+        let rows = self.session.rows(query(QUEUED).bind(queue).bind(bind::limit(limit)).bind(number(from))).await?;
         each(&rows, |row| {
             Ok(Entry { sequence: number_in(row, "sequence")?, time: row.time("time")?, notice: row.get("notice")? })
+        })
+    }
+
+    async fn sight(&mut self, record: &str, queues: &[String; 3], digest: &str) -> Result<Sight, DbError> {
+        let [changes, found, failed] = queues;
+        let row =
+            self.session.row(query(SIGHT).bind(record).bind(digest).bind(changes).bind(found).bind(failed)).await?;
+        let row = Reading(&row);
+        let entry = |column| row.get(column).map(|sequence: Option<i64>| sequence.map(i64::cast_unsigned));
+        Ok(Sight {
+            catalog: number_in(&row, "id")?,
+            is_stale: row.get("is_stale")?,
+            may_lack_objects: row.get("may_lack_objects")?,
+            record: row.get("record")?,
+            entries: [entry("changes")?, entry("found")?, entry("failed")?],
         })
     }
 

@@ -2,7 +2,7 @@
 
 use lode_core::base::address::ServerAddress;
 use lode_core::catalog::listing::{ListQuery, Listing};
-use lode_core::catalog::{CatalogAnswer, Found};
+use lode_core::catalog::{CatalogAnswer, Found, origins};
 use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Version};
 
 use super::bind;
@@ -51,7 +51,7 @@ const SCAN: &str = "
 
 const SCAN_TAGGED: &str = "
     SELECT key, current AS version, size_bytes, checksum, written, CASE WHEN tagged = current THEN s3_tag END AS s3_tag,
-           CASE WHEN tagged = current THEN storage_class END AS storage_class
+           CASE WHEN tagged = current THEN storage_class END AS storage_class, has_origin IS TRUE AS has_origin
     FROM lode.keys
     WHERE bucket = $1 AND is_listed AND key >= $2 AND key < $3 ORDER BY key LIMIT $4";
 
@@ -67,6 +67,8 @@ pub(super) enum Listed {
     Plain,
     /// Also what S3 tells about each object.
     Tagged,
+    /// Also whether it has an origin.
+    WithOrigins,
     /// Only the objects that represent uploads.
     Uploads,
 }
@@ -146,7 +148,7 @@ pub(super) async fn versions(
 pub(super) async fn list(session: &mut Session, query: &ListQuery, listed: Listed) -> Result<CatalogAnswer, DbError> {
     let (select, tagged) = match listed {
         Listed::Plain => (SCAN, false),
-        Listed::Tagged => (SCAN_TAGGED, true),
+        Listed::Tagged | Listed::WithOrigins => (SCAN_TAGGED, true),
         Listed::Uploads => (SCAN_UPLOADS, false),
     };
     session.begin_reading().await?;
@@ -161,14 +163,14 @@ pub(super) async fn list(session: &mut Session, query: &ListQuery, listed: Liste
         let statement = sqlx::query(select).bind(bucket).bind(from).bind(until).bind(bind::limit(scan.most));
         let rows = session.rows(statement).await?;
         if tagged {
-            listing.read_tagged(&scan, each(&rows, |row| row.tagged())?);
+            listing.read_with_origins(&scan, each(&rows, |row| Ok((row.tagged()?, row.get("has_origin")?)))?);
         } else {
             listing.read(&scan, each(&rows, |row| row.listed())?);
         }
     }
     session.roll_back().await?;
     Ok(if tagged {
-        CatalogAnswer::ListedTagged(Some(listing.tagged_page()))
+        origins::objects(Some(listing.page_with_origins()), listed == Listed::WithOrigins)
     } else {
         CatalogAnswer::Listed(Some(listing.page()))
     })

@@ -28,15 +28,15 @@ const WRITE: &str = "
     WITH now AS MATERIALIZED (
         SELECT lode.millis() AS millis
     ), left_over AS MATERIALIZED (
-        SELECT v.*, substring(p.properties FROM '(?:^| )s3-etag=([^ ]+)') AS s3_tag,
-               substring(p.properties FROM '(?:^| )s3-storage-class=([^ ]+)') AS storage_class
+        SELECT v.*, lode.s3_tag(p.properties) AS s3_tag, lode.modified(p.properties, v.written) AS modified,
+               substring(p.properties FROM '(?:^| )s3-storage-class=([^ ]+)') AS storage_class, p.properties ~ '(^| )origin=' AS has_origin
         FROM lode.versions v LEFT JOIN lode.properties p ON p.blob = v.blob
         WHERE v.key_id = $1 AND v.version <> $3 ORDER BY v.version DESC LIMIT 1
     ), key AS (
         UPDATE lode.keys k
         SET revision = k.revision + 1, is_listed = l.size_bytes IS NOT NULL,
-            current = l.version, size_bytes = l.size_bytes, checksum = l.checksum, written = l.written,
-            s3_tag = l.s3_tag, storage_class = l.storage_class, tagged = l.version
+            current = l.version, size_bytes = l.size_bytes, checksum = l.checksum, written = l.modified,
+            s3_tag = l.s3_tag, storage_class = l.storage_class, tagged = l.version, has_origin = l.has_origin
         FROM (SELECT) one LEFT JOIN left_over l ON TRUE
         WHERE k.id = $1 AND k.revision = $2 AND (SELECT lode.share_bucket($4)) IS NOT NULL
         RETURNING k.id

@@ -64,15 +64,16 @@ const PUT_BACK: &str = "
         INSERT INTO lode.properties (blob, properties)
         SELECT blob, properties FROM given WHERE properties IS NOT NULL
     )
-    INSERT INTO lode.blobs (blob, key_id, version, holders)
-    SELECT given.blob, key.id, given.version, string_to_array(given.holders, ' ')
+    INSERT INTO lode.blobs (blob, key_id, version, holders, foreign_id)
+    SELECT given.blob, key.id, given.version, string_to_array(given.holders, ' '), lode.foreign_id(given.properties)
     FROM given JOIN key USING (bucket, key) ORDER BY given.blob COLLATE \"C\"";
 
-/// Sets the S3 tags and storage classes that listings show for these keys. This is a separate step because only now is it known
+/// Sets the S3 tags, times and storage classes that listings show for these keys. This is a separate step because only now is it known
 /// which version is the latest.
 const TAG: &str = "
-    UPDATE lode.keys k SET s3_tag = substring(p.properties FROM '(?:^| )s3-etag=([^ ]+)'), tagged = k.current,
-                           storage_class = substring(p.properties FROM '(?:^| )s3-storage-class=([^ ]+)')
+    UPDATE lode.keys k SET s3_tag = lode.s3_tag(p.properties), written = lode.modified(p.properties, v.written), tagged = k.current,
+                           storage_class = substring(p.properties FROM '(?:^| )s3-storage-class=([^ ]+)'),
+                           has_origin = p.properties ~ '(^| )origin='
     FROM unnest($1::text[], $2::text[]) AS given (bucket, key), lode.versions v LEFT JOIN lode.properties p USING (blob)
     WHERE k.bucket = given.bucket AND k.key = given.key AND v.key_id = k.id AND v.version = k.current";
 

@@ -8,6 +8,7 @@ use lode_core::base::address::ServerAddress;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::{Listed, TaggedRow};
+use lode_core::catalog::origins::WithOrigin;
 use lode_core::catalog::version_listing::VersionRow;
 use lode_core::catalog::{BlobOutcome, BucketVersioning, Garbage, HeldBlob, NotedCopies, State, Stored, VersionRecord};
 use lode_core::object::{BlobId, Metadata, ObjectPath, Properties, Retention, Version};
@@ -102,12 +103,12 @@ impl<'r> Reading<'r> {
     }
 
     /// Reads a version for a listing of versions.
-    pub(super) fn version_row(&self) -> Result<VersionRow, DbError> {
+    pub(super) fn version_row(&self) -> Result<WithOrigin<VersionRow>, DbError> {
         let is_object = self.get::<Option<i64>>("size_bytes")?.is_some();
         let content = if is_object { Some((self.size_bytes()?, self.checksum()?)) } else { None };
         let (version, written, properties) = (self.version("version")?, self.time("written")?, self.properties()?);
         let row = VersionRow::new(self.text("key")?, version, written, content, &properties);
-        Ok(VersionRow { is_latest: self.get("is_latest")?, ..row })
+        Ok((VersionRow { is_latest: self.get("is_latest")?, ..row }, properties.origin()))
     }
 
     pub(super) fn listed(&self) -> Result<Listed, DbError> {

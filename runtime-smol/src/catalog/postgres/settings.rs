@@ -55,7 +55,7 @@ pub(super) async fn set(
     if BucketLock::is_setting(name) {
         return set_lock(session, bucket, name, value).await;
     }
-    if [history::SETTING, outbox::SETTING].contains(&name.as_str()) {
+    if [history::SETTING, outbox::SETTING, outbox::REPLICAS].contains(&name.as_str()) {
         // Commits that have found no readers of events must look again.
         super::bucket::hold(session, [bucket]).await?;
     }

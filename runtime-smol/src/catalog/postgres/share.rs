@@ -38,7 +38,7 @@ const WRITE: &str = "
         UPDATE lode.versions v SET blob = $4 FROM key WHERE v.key_id = key.id AND v.version = $3
         RETURNING v.written, v.size_bytes, v.checksum
     ), new_blob AS (
-        INSERT INTO lode.blobs (blob, key_id, version, holders) SELECT $4, key.id, $3, $8 FROM key
+        INSERT INTO lode.blobs (blob, key_id, version, holders, foreign_id) SELECT $4, key.id, $3, $8, lode.foreign_id($9) FROM key
     ), new_properties AS (
         INSERT INTO lode.properties (blob, properties) VALUES ($4, $9), ($7, $10)
         ON CONFLICT (blob) DO UPDATE SET properties = excluded.properties
@@ -55,7 +55,7 @@ const WRITE: &str = "
         INSERT INTO lode.versions (key_id, version, blob, written, size_bytes, checksum, metadata_names, metadata_values)
         SELECT part_key.id, $3, $7, written, size_bytes, checksum, '{}', '{}' FROM part_key, source
     )
-    UPDATE lode.blobs l SET key_id = part_key.id FROM part_key
+    UPDATE lode.blobs l SET foreign_id = NULL, key_id = part_key.id FROM part_key
     WHERE l.blob = $7 AND NOT EXISTS (SELECT FROM lode.forgotten WHERE uploader = left($4, 16) AND last >= $4)
     RETURNING l.blob";
 

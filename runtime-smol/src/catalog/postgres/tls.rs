@@ -4,7 +4,6 @@
 //! is to be checked, we speak TLS ourselves and [`relay`] the bytes of sqlx.
 
 mod relay;
-mod verifier;
 
 use std::io;
 use std::sync::Arc;
@@ -21,9 +20,9 @@ use sqlx::ConnectOptions as _;
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgSslMode};
 
 pub(super) use self::relay::Relay;
-use self::verifier::Verifier;
 use super::error::{DbError, code};
 use super::url::Host;
+use crate::tls::verifier::Verifier;
 
 /// The message that asks PostgreSQL for TLS: its length, and the code 1234.5679.
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];

@@ -60,6 +60,9 @@ pub(super) async fn answer(session: &mut Session, request: &UpkeepRequest) -> Re
             Ok(CatalogAnswer::Done)
         }
         UpkeepRequest::Lease(LeaseRequest::Outbox(request)) => Box::pin(super::outbox::answer(session, request)).await,
+        UpkeepRequest::Lease(LeaseRequest::Origins(request)) => {
+            Box::pin(super::versions::with_origins(session, request)).await
+        }
         UpkeepRequest::Lease(request) => run(session, records::leases(request)).await,
         UpkeepRequest::Redundancy => {
             Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings::redundancy(session).await?)))

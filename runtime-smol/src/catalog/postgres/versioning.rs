@@ -1,8 +1,8 @@
 //! Versioning as S3 defines it: see [`lode_core::catalog::versioning`].
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::origins::is_for_marker;
 use lode_core::catalog::version_listing::VersionRow;
-use lode_core::catalog::versioning::makes_null;
 use lode_core::catalog::{CatalogAnswer, Garbage, VersionRules, lock, tagging};
 use lode_core::object::{Bucket, ObjectPath, Properties, Version};
 
@@ -48,6 +48,8 @@ const WRITE_PROPERTIES: &str = "
     INSERT INTO lode.properties (blob, properties) VALUES ($1, $2)
     ON CONFLICT (blob) DO UPDATE SET properties = excluded.properties";
 
+const NOTE_ID: &str = "UPDATE lode.blobs SET foreign_id = lode.foreign_id($2) WHERE blob = $1";
+
 /// Changes how a bucket treats versions. The change gets the rules and the time.
 pub(super) async fn change_rules(
     session: &mut Session,
@@ -79,11 +81,6 @@ pub(super) async fn change_rules(
     Ok(CatalogAnswer::Done)
 }
 
-/// The text that marks a tombstone.
-pub(super) fn mark_of_tombstone(rules: VersionRules) -> Option<String> {
-    rules.replaces_null().then(|| Properties::default().with_versioning(rules.mark()).to_string())
-}
-
 /// Removes the version `null` of a key, whose row is locked, because a new one replaces it. A version with a lock stays. Returns what became garbage,
 /// latest first.
 pub(super) async fn remove_null(
@@ -93,7 +90,7 @@ pub(super) async fn remove_null(
 ) -> Result<Vec<Garbage>, DbError> {
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     let rows = session.rows(sqlx::query(VERSIONS_OF_KEY).bind(bucket).bind(key).bind(i64::MAX).bind(i64::MAX)).await?;
-    let rows: Vec<VersionRow> = each(&rows, |row| row.version_row())?;
+    let rows: Vec<VersionRow> = each(&rows, |row| Ok(row.version_row()?.0))?;
     let null = rows.into_iter().filter(|row| rules.is_null(row.mark, row.written));
     let null: Vec<i64> = null.map(|row| bind::version(row.version)).collect();
     if null.is_empty() {
@@ -120,7 +117,7 @@ pub(super) async fn change_property(
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     session.rows(sqlx::query(LOCK_KEY).bind(bucket).bind(key)).await?;
     let read = sqlx::query(READ_PROPERTIES).bind(bucket).bind(key).bind(bind::version(version));
-    let rows = session.rows(read.bind(makes_null(name, value))).await?;
+    let rows = session.rows(read.bind(is_for_marker(name, value))).await?;
     let Some(row) = rows.first().map(Reading) else {
         session.roll_back().await?;
         return Ok(CatalogAnswer::NoSuchVersion);
@@ -133,6 +130,9 @@ pub(super) async fn change_property(
     let blob = row.blob()?.to_string();
     if tagging::is_marked(&properties) && !path.bucket.is_hidden() {
         locks::expect_note(session, &blob).await?;
+    }
+    if name == Properties::ORIGIN {
+        session.rows(sqlx::query(NOTE_ID).bind(&blob).bind(properties.to_string())).await?;
     }
     session.rows(sqlx::query(WRITE_PROPERTIES).bind(blob).bind(properties.to_string())).await?;
     session.commit().await?;

@@ -1,13 +1,16 @@
 //! Lists and finds versions as S3 shows them.
 
+use lode_core::catalog::origins::{self, OriginPage, OriginRequest, Wanted, WithOrigin};
 use lode_core::catalog::version_listing::{
     ListedVersion, VersionListing, VersionQuery, VersionRange, VersionScan, WhichVersion,
 };
 use lode_core::catalog::{CatalogAnswer, VersionRules};
-use lode_core::object::ObjectPath;
+use lode_core::object::origin::OriginId;
+use lode_core::object::{ObjectPath, Version};
 
 use super::bind;
 use super::error::DbError;
+use super::read::{self, Listed};
 use super::row::{Reading, each};
 use super::session::Session;
 
@@ -41,13 +44,36 @@ const VERSIONS_OF_KEYS: &str = "
     LEFT JOIN lode.properties p ON p.blob = v.blob
     ORDER BY k.key, v.version DESC LIMIT $4";
 
+/// The subqueries keep PostgreSQL from beginning with all versions of the key.
+const NUMBER_OF: &str = "
+    SELECT max((SELECT v.version FROM lode.versions v WHERE v.key_id = l.key_id AND v.version = l.version AND v.blob = l.blob)) AS version
+    FROM lode.blobs l WHERE l.key_id = (SELECT id FROM lode.keys WHERE bucket = $1 AND key = $2) AND l.foreign_id = $3";
+
+pub(super) async fn with_origins(session: &mut Session, request: &OriginRequest) -> Result<CatalogAnswer, DbError> {
+    Ok(match request {
+        OriginRequest::List(query) => origins::listed(list(session, query).await?, true),
+        OriginRequest::Objects(query) => read::list(session, query, Listed::WithOrigins).await?,
+        OriginRequest::Find(path, wanted) => origins::found(find(session, path, wanted).await?, true),
+    })
+}
+
+/// The version that has this id from its origin.
+pub(super) async fn number_of(
+    session: &mut Session,
+    path: &ObjectPath,
+    id: &OriginId,
+) -> Result<Option<Version>, DbError> {
+    let select = sqlx::query(NUMBER_OF).bind(path.bucket.as_str()).bind(path.key.as_str()).bind(id.as_str());
+    Reading(&session.row(select).await?).optional_version("version")
+}
+
 /// Reads a page of a listing. This may take several statements, which all use the snapshot of the first.
-pub(super) async fn list(session: &mut Session, query: &VersionQuery) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn list(session: &mut Session, query: &VersionQuery) -> Result<Option<OriginPage>, DbError> {
     session.begin_reading().await?;
     let bucket = query.bucket.as_str();
     let Some(rules) = rules(session, bucket).await? else {
         session.roll_back().await?;
-        return Ok(CatalogAnswer::ListedVersions(None));
+        return Ok(None);
     };
     let mut listing = VersionListing::new(query, rules);
     while let Some(VersionScan { range, most }) = listing.scan() {
@@ -62,25 +88,26 @@ pub(super) async fn list(session: &mut Session, query: &VersionQuery) -> Result<
                 session.rows(sqlx::query(VERSIONS_OF_KEYS).bind(bucket).bind(from).bind(until).bind(most)).await?
             }
         };
-        listing.read(each(&rows, |row| row.version_row())?);
+        listing.read_with_origins(each(&rows, |row| row.version_row())?);
     }
     session.roll_back().await?;
-    Ok(CatalogAnswer::ListedVersions(Some(listing.page())))
+    Ok(Some(listing.page_with_origins()))
 }
 
 /// Finds a version of a key.
 pub(super) async fn find(
     session: &mut Session,
     path: &ObjectPath,
-    which: WhichVersion,
-) -> Result<CatalogAnswer, DbError> {
+    wanted: &Wanted,
+) -> Result<Option<WithOrigin<ListedVersion>>, DbError> {
     session.begin_reading().await?;
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     let Some(rules) = rules(session, bucket).await? else {
         session.roll_back().await?;
-        return Ok(CatalogAnswer::FoundVersion(None));
+        return Ok(None);
     };
-    let (before, most) = match which {
+    let indexed = if let Wanted::Id(id) = wanted { number_of(session, path, id).await? } else { None };
+    let (before, most) = match wanted.which(indexed) {
         WhichVersion::Latest => (i64::MAX, 1),
         WhichVersion::Null => (i64::MAX, i64::MAX),
         WhichVersion::Number(number) => (bind::version(number).saturating_add(1), 1),
@@ -88,13 +115,7 @@ pub(super) async fn find(
     let statement = sqlx::query(VERSIONS_OF_KEY).bind(bucket).bind(key).bind(before).bind(most);
     let rows = session.rows(statement).await?;
     session.roll_back().await?;
-    let is_meant = |version: &ListedVersion| match which {
-        WhichVersion::Latest => true,
-        WhichVersion::Null => version.is_null,
-        WhichVersion::Number(number) => version.version == number,
-    };
-    let rows = each(&rows, |row| row.version_row())?;
-    Ok(CatalogAnswer::FoundVersion(rows.into_iter().filter_map(|row| row.shown(rules)).find(is_meant)))
+    Ok(wanted.among(each(&rows, |row| row.version_row())?, rules))
 }
 
 async fn rules(session: &mut Session, bucket: &str) -> Result<Option<VersionRules>, DbError> {

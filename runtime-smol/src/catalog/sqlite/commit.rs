@@ -13,8 +13,9 @@ use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
 use lode_core::catalog::{
-    BlobOutcome, CatalogAnswer, CatalogRequest, Commit, Garbage, State, VersionRecord, Written, lock,
+    BlobOutcome, CatalogAnswer, CatalogRequest, Commit, Garbage, State, VersionRecord, Written, lock, origins,
 };
+use lode_core::object::origin::OriginId;
 use lode_core::object::{BlobId, Bucket, ObjectPath, Properties, Retention, Version};
 use lode_core::s3::kept::STORAGE_CLASS;
 use rusqlite::{Connection, OptionalExtension as _, params};
@@ -89,11 +90,17 @@ impl<'a> Commits<'a> {
             current: current.as_ref(),
             blob,
         };
-        let rules = bucket.rules();
+        let origin = commit.origin();
+        let rules = bucket.rules().for_origin(origin.as_ref());
         let version = match write::decide_by(rules, commit, marks, before) {
             Ok(version) => version,
             Err(why) => return Ok(why.into()),
         };
+        if let Some(origin) = &origin
+            && at_once(origins::is_taken(&mut At { connection, now }, now, &commit.path, origin, rules))?
+        {
+            return Ok(CatalogAnswer::PreconditionFailed);
+        }
         let needed = NeededUpload::of(&commit.path, &commit.state);
         if !clearing::are_met(connection, &needed)? {
             return Ok(CatalogAnswer::NoSuchUpload);
@@ -103,14 +110,17 @@ impl<'a> Commits<'a> {
         let not_before =
             write::not_before(now, &state, current.map(|current| current.written), (bucket.created, rules));
         let written = not_before.map_or(earliest, |not_before| earliest.max(not_before));
-        if state != commit.state || rules.makes_null_marker(&state) {
+        if state != commit.state || commit.logs_marker(rules) {
             change_log::mark(connection, now, &Subject::Version { path: commit.path.clone(), version })?;
         }
         let record = VersionRecord { version, blob: commit.blob, state, written };
         insert_row(connection, bucket, &commit.path, &record, &commit.holders)?;
+        if let Some(properties) = commit.marker_properties(rules) {
+            versioning::set_properties(connection, commit.blob, &properties)?;
+        }
         self.totals.add(&record, &commit.holders);
         list(connection, bucket, &commit.path, Some(&record))?;
-        let mut garbage = versioning::replace_null(connection, now, bucket, &commit.path, &record)?;
+        let mut garbage = versioning::replace_null(connection, now, (bucket, rules), &commit.path, version)?;
         if last_current.is_some() {
             garbage.extend(fall_to(connection, now, bucket, &commit.path)?);
         }
@@ -225,8 +235,8 @@ fn insert_row(
     };
     let mut insert = connection.prepare_cached(
         "INSERT INTO versions
-         (bucket, key, version, blob, written, size, checksum, content_type, metadata, properties, holders)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)",
+         (bucket, key, version, blob, written, size, checksum, content_type, metadata, properties, holders, foreign_id)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
     )?;
     let holders: Holders = holders.iter().cloned().collect();
     insert.execute(params![
@@ -241,6 +251,7 @@ fn insert_row(
         stored.and_then(|stored| row::metadata(&stored.metadata)),
         stored.and_then(|stored| row::properties(stored.metadata.properties())),
         row::holders(&holders),
+        stored.and_then(|stored| stored.metadata.properties().foreign_id()).as_ref().map(OriginId::as_str),
     ])?;
     clearing::added(connection, record)?;
     locks::added(connection, path, record)
@@ -258,18 +269,20 @@ pub(super) fn list(
         return delete.execute(params![bucket.id, path.key.as_str()]).map(drop);
     };
     let mut insert = connection.prepare_cached(
-        "INSERT OR REPLACE INTO listed (bucket, key, version, size, checksum, written, s3_tag, storage_class)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
+        "INSERT OR REPLACE INTO listed (bucket, key, version, size, checksum, written, s3_tag, storage_class, has_origin)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
     )?;
+    let properties = stored.metadata.properties();
     insert.execute(params![
         bucket.id,
         path.key.as_str(),
         row::version(*version)?,
         row::number(stored.size_bytes)?,
         stored.checksum.as_bytes(),
-        row::time(*written)?,
-        stored.metadata.properties().get(Properties::S3_TAG),
-        stored.metadata.properties().get(STORAGE_CLASS),
+        row::time(properties.modified(*written))?,
+        properties.s3_tag_text(),
+        properties.get(STORAGE_CLASS),
+        properties.get(Properties::ORIGIN).is_some(),
     ])?;
     Ok(())
 }

@@ -76,7 +76,7 @@ const TABLES: &[(&str, &str, &str)] = &[
         "keys",
         r"'id', k.id, 'bucket', b.name, 'key', key, 'last', last, 'revision', 1, 'is_listed', version IS NOT NULL,
           'current', version, 'tagged', version, 'size_bytes', size, 'checksum', iif(size >= 0, '\x' || hex(checksum), NULL),
-          'written', written, 's3_tag', s3_tag, 'storage_class', storage_class",
+          'written', written, 's3_tag', s3_tag, 'storage_class', storage_class, 'has_origin', has_origin",
         "keys k LEFT JOIN listed USING (bucket, key) CROSS JOIN buckets b ON b.id = k.bucket",
     ),
     (
@@ -93,7 +93,7 @@ const TABLES: &[(&str, &str, &str)] = &[
         concat!(
             "'blob', ",
             id!("blob"),
-            ", 'key_id', id, 'version', version, 'holders', ",
+            ", 'key_id', id, 'version', version, 'foreign_id', foreign_id, 'holders', ",
             servers!("holders"),
             ", 'retired', ",
             servers!("retired")
@@ -116,11 +116,11 @@ const TABLES: &[(&str, &str, &str)] = &[
         "versions WHERE properties IS NOT NULL",
     ),
     ("kept", concat!("'bucket', bucket, 'created', created, 'key', key, 'version', version, 'gone', gone,
-             'properties', iif(is_null_marker, 'versioning=Suspended', properties), 'blob', ", id!("blob"), content!()), "kept JOIN histories ON id = history"),
+             'properties', coalesce(properties, iif(is_null_marker, 'versioning=Suspended', NULL)), 'blob', ", id!("blob"), content!()), "kept JOIN histories ON id = history"),
     ("blobs", concat!("'version', version, 'blob', ", id!("blob"), ", 'holders', ", servers!("holders"), ", 'retired', ", servers!("retired")), "kept"),
     ("history", "'bucket', bucket, 'created', created, 'key', key, 'time', time, 'sequence', sequence, 'kind', kind, 'version', version,
          'has_id', has_id, 'size_bytes', size, 's3_tag', s3_tag, 'source', source, 'user_name', user, 'access_key', access_key,
-         'address', address, 'old_value', old_value, 'gone', gone, 'ran', ran", "events JOIN histories ON id = history"),
+         'address', address, 'old_value', old_value, 'gone', gone, 'ran', ran, 'origin', origin", "events JOIN histories ON id = history"),
     ("deleted_buckets", "'bucket', bucket, 'created', created, 'settings', settings", "deleted_buckets"),
     ("outbox", "'queue', queue, 'sequence', sequence, 'time', time, 'notice', notice", "outbox WHERE queue NOT GLOB 'listener *'"),
     ("locks", concat!("'blob', ", id!("blob"), ", 'until', until"), "locks"),

@@ -11,6 +11,7 @@ use lode_core::catalog::history::{
 use lode_core::catalog::listing::Scan;
 use lode_core::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, State, VersionRecord};
 use lode_core::object::event::{Cause, Event, EventKind, Source};
+use lode_core::object::origin::{Origin, OriginId};
 use lode_core::object::{Bucket, BucketSize, Key, ObjectPath, Version};
 use rusqlite::params;
 use rusqlite::types::Type;
@@ -18,7 +19,7 @@ use rusqlite::types::Type;
 use super::at::At;
 use super::held::{self, IdRange};
 use super::row::{self, Holders, optional, time, value};
-use super::{change_log, clearing, commit, garbage, read, request, settings};
+use super::{change_log, clearing, commit, garbage, read, request, settings, versioning};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
@@ -55,7 +56,7 @@ macro_rules! select_kept {
 macro_rules! select_events {
     ($index:literal) => {
         concat!(
-            "SELECT key, time, sequence, kind, version, has_id, size, s3_tag, source, user, access_key, address, old_value, gone
+            "SELECT key, time, sequence, kind, version, has_id, size, s3_tag, source, user, access_key, address, old_value, gone, origin
              FROM events ", $index
         )
     };
@@ -80,7 +81,7 @@ macro_rules! select_present {
 impl At<'_> {
     /// Most buckets have none, and one statement tells that.
     pub(super) fn readers(mut self, bucket: &Bucket) -> Result<Option<Readers>> {
-        let any = "SELECT 1 FROM bucket_settings WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND (+name = 'undo' OR +name = 'events')
+        let any = "SELECT 1 FROM bucket_settings WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND (+name = 'undo' OR +name = 'events' OR +name = 'replicas')
                    UNION ALL SELECT 1 FROM listeners";
         if self.connection.prepare_cached(any)?.exists([bucket.as_str()])? {
             at_once(Readers::of(&mut self, bucket))
@@ -182,14 +183,12 @@ impl Tables for At<'_> {
         self.all(
             select,
             params![path.bucket.as_str(), path.key.as_str(), only.unwrap_or(0), only.unwrap_or(i64::MAX)],
-            |row| {
-                let held = held::held_blob(row)?;
-                Ok(Row {
-                    is_null_marker: held.record.state == State::Tombstone && row.get_ref(7)?.data_type() != Type::Null,
-                    held,
-                })
-            },
+            version,
         )
+    }
+
+    async fn number_of(&mut self, path: &ObjectPath, id: &OriginId) -> Result<Option<Version>> {
+        versioning::number_of(self.connection, path, id)
     }
 
     async fn neighbours(&mut self, path: &ObjectPath, version: Version) -> Result<Neighbours> {
@@ -219,6 +218,7 @@ impl Tables for At<'_> {
     async fn keep(&mut self, kept: &Kept) -> Result<()> {
         let HeldBlob { path, record, holders, retired } = &kept.row.held;
         let stored = record.stored();
+        let of_marker = kept.row.marker_properties();
         // Garbage that has just lost its version is in the index by server. A recovery may find it elsewhere.
         let [counting, others] = [holders, retired].map(|all| row::holders(&all.iter().cloned().collect()));
         let forget = "DELETE FROM garbage WHERE blob = ?1 AND was IS NOT NULL AND holders = ?2 AND since = ?3";
@@ -242,7 +242,7 @@ impl Tables for At<'_> {
                 stored.map(|stored| stored.checksum.as_bytes()),
                 stored.and_then(|stored| stored.content_type.as_ref()).map(|content_type| content_type.as_str()),
                 stored.and_then(|stored| row::metadata(&stored.metadata)),
-                stored.and_then(|stored| row::properties(stored.metadata.properties())),
+                stored.map(|stored| stored.metadata.properties()).or(of_marker.as_ref()).and_then(row::properties),
                 counting,
                 others,
                 kept.row.is_null_marker,
@@ -332,7 +332,7 @@ impl Tables for At<'_> {
 
     async fn add_event(&mut self, id: &BucketId, event: &Event) -> Result<()> {
         let insert = "INSERT INTO events
-                      VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, (SELECT ran FROM history_clocks))";
+                      VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, (SELECT ran FROM history_clocks), ?16)";
         let values = params![
             self.history(id)?,
             time(event.time)?,
@@ -349,6 +349,7 @@ impl Tables for At<'_> {
             event.cause.address,
             event.old_value,
             event.gone.map(time).transpose()?,
+            event.origin.as_ref().map(ToString::to_string),
         ];
         self.execute(insert, values).map(drop)
     }
@@ -452,10 +453,16 @@ fn bucket_id(row: &rusqlite::Row<'_>) -> Result<BucketId> {
     Ok(BucketId { bucket: value(row, 0)?, created: value(row, 1)? })
 }
 
-fn kept(row: &rusqlite::Row<'_>) -> Result<Kept> {
+fn version(row: &rusqlite::Row<'_>) -> Result<Row> {
     let held = held::held_blob(row)?;
-    let id = BucketId { bucket: held.path.bucket.clone(), created: value(row, 12)? };
-    Ok(Kept { id, row: Row { held, is_null_marker: row.get(14)? }, gone: value(row, 13)? })
+    let of_marker = if held.record.state == State::Tombstone { optional(row, 7)? } else { None };
+    Ok(Row::new(held, &of_marker.unwrap_or_default()))
+}
+
+fn kept(row: &rusqlite::Row<'_>) -> Result<Kept> {
+    let kept = Row { is_null_marker: row.get(14)?, ..version(row)? };
+    let id = BucketId { bucket: kept.held.path.bucket.clone(), created: value(row, 12)? };
+    Ok(Kept { id, row: kept, gone: value(row, 13)? })
 }
 
 fn event(id: &BucketId, row: &rusqlite::Row<'_>) -> Result<Event> {
@@ -468,6 +475,7 @@ fn event(id: &BucketId, row: &rusqlite::Row<'_>) -> Result<Event> {
         kind: named(row, 3, EventKind::read)?,
         version: value(row, 4)?,
         has_id: row.get(5)?,
+        origin: row.get_ref(14)?.as_str_or_null()?.and_then(Origin::read),
         content: optional(row, 6)?.zip(optional(row, 7)?),
         cause: Arc::new(cause),
         old_value: row.get(12)?,

@@ -1,14 +1,22 @@
 //! The tables of the [outbox](lode_core::catalog::outbox).
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::outbox::{Backlog, Entry, Listener, Tables};
+use lode_core::catalog::outbox::{Backlog, Entry, Listener, Sight, Tables};
 use lode_core::object::Bucket;
 use rusqlite::{Connection, Params, Result, Row, params};
 
 use super::at::At;
 use super::row::{self, number, time};
 
-const QUEUED: &str = "SELECT sequence, time, notice FROM outbox WHERE queue = ?1 ORDER BY sequence LIMIT ?2 + 0";
+const QUEUED: &str =
+    "SELECT sequence, time, notice FROM outbox WHERE queue = ?1 AND sequence >= ?3 ORDER BY sequence LIMIT ?2 + 0";
+const SIGHT: &str = "
+    WITH entries AS NOT MATERIALIZED (
+        SELECT queue, sequence FROM outbox INDEXED BY outbox_of_keys WHERE substr(notice, 1, 1) <> '[' AND substr(notice, 1, 16) = ?2)
+    SELECT id, is_stale, may_lack_objects, (SELECT value FROM records WHERE kind = 'target' AND key = ?1),
+        (SELECT sequence FROM entries WHERE queue = ?3), (SELECT sequence FROM entries WHERE queue = ?4),
+        (SELECT sequence FROM entries WHERE queue = ?5)
+    FROM catalog_state";
 const EXCESS: &str = "
     SELECT sequence, time FROM outbox
     WHERE queue = ?1 AND sequence <= (SELECT sequence FROM outbox WHERE queue = ?1 ORDER BY sequence DESC LIMIT 1 OFFSET ?2)
@@ -34,9 +42,18 @@ impl Tables for At<'_> {
         self.execute("INSERT INTO outbox VALUES (?1, ?2, ?3, ?4)", values).map(drop)
     }
 
-    async fn queued(&mut self, queue: &str, limit: usize) -> Result<Vec<Entry>> {
-        all(self.connection, QUEUED, (queue, row::limit(limit)), |row| {
+    async fn queued(&mut self, queue: &str, from: u64, limit: usize) -> Result<Vec<Entry>> {
+        all(self.connection, QUEUED, (queue, row::limit(limit), number(from)?), |row| {
             Ok(Entry { sequence: number_in(row)?, time: row::value(row, 1)?, notice: row.get(2)? })
+        })
+    }
+
+    async fn sight(&mut self, record: &str, queues: &[String; 3], digest: &str) -> Result<Sight> {
+        let [changes, found, failed] = queues;
+        self.connection.prepare_cached(SIGHT)?.query_row((record, digest, changes, found, failed), |row| {
+            let entry = |column| row.get(column).map(|sequence: Option<i64>| sequence.map(i64::cast_unsigned));
+            let (catalog, entries) = (number_in(row)?, [entry(4)?, entry(5)?, entry(6)?]);
+            Ok(Sight { catalog, is_stale: row.get(1)?, may_lack_objects: row.get(2)?, record: row.get(3)?, entries })
         })
     }
 

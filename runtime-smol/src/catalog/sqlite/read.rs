@@ -3,7 +3,8 @@
 use std::ops::Bound;
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::listing::{ListQuery, Listed, Listing, Page, Scan, TaggedPage, TaggedRow};
+use lode_core::catalog::listing::{ListQuery, Listed, Listing, Page, Scan, TaggedRow};
+use lode_core::catalog::origins::ObjectPage;
 use lode_core::catalog::{
     BlobOutcome, BucketLock, BucketVersioning, CatalogAnswer, Found, VersionRecord, VersionRules,
 };
@@ -151,16 +152,16 @@ pub(super) fn page_of(connection: &Connection, query: &ListQuery, select: &str) 
 }
 
 /// A page of a listing with the objects' S3 tags.
-pub(super) fn tagged_page(connection: &Connection, query: &ListQuery) -> Result<Option<TaggedPage>> {
+pub(super) fn tagged_page(connection: &Connection, query: &ListQuery) -> Result<Option<ObjectPage>> {
     let listing = read_all(connection, query, |transaction, bucket, scan, listing| {
         let rows = scanned(transaction, SCAN_TAGGED, bucket, scan, |row| {
             let storage_class = storage_class_named(row.get_ref(6)?.as_str_or_null()?);
-            Ok(TaggedRow { listed: listed(row)?, s3_tag: optional(row, 5)?, storage_class })
+            Ok((TaggedRow { listed: listed(row)?, s3_tag: optional(row, 5)?, storage_class }, row.get(7)?))
         })?;
-        listing.read_tagged(scan, rows);
+        listing.read_with_origins(scan, rows);
         Ok(())
     })?;
-    Ok(listing.map(Listing::tagged_page))
+    Ok(listing.map(Listing::page_with_origins))
 }
 
 /// Reads the whole page in one transaction, so that all parts of it show the same state.
@@ -181,7 +182,7 @@ fn read_all<'a>(
 const SCAN: &str = "SELECT key, version, size, checksum, written FROM listed
                     WHERE bucket = ?1 AND key >= ?2 AND key < ?3 ORDER BY key LIMIT ?4";
 
-const SCAN_TAGGED: &str = "SELECT key, version, size, checksum, written, s3_tag, storage_class FROM listed
+const SCAN_TAGGED: &str = "SELECT key, version, size, checksum, written, s3_tag, storage_class, has_origin FROM listed
                            WHERE bucket = ?1 AND key >= ?2 AND key < ?3 ORDER BY key LIMIT ?4";
 
 fn scanned<T>(

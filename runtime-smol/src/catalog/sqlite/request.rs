@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::origins::{self, Wanted};
 use lode_core::catalog::profile::{Effect, Profile};
 use lode_core::catalog::removal::Remover;
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, records};
@@ -58,7 +59,7 @@ pub(super) fn carry_out_unmarked(
         CatalogRequest::ReadMany { bucket, keys } => read::many(connection, bucket, keys),
         CatalogRequest::Versions { path, before, limit } => read::versions(connection, path, *before, *limit),
         CatalogRequest::List(query) => read::page(connection, query).map(CatalogAnswer::Listed),
-        CatalogRequest::ListTagged(query) => read::tagged_page(connection, query).map(CatalogAnswer::ListedTagged),
+        CatalogRequest::ListTagged(query) => Ok(origins::objects(read::tagged_page(connection, query)?, false)),
         CatalogRequest::ListUploads { after, limit } => uploads::markers(connection, after.as_deref(), *limit),
         CatalogRequest::Upload(request) => uploads::answer(connection, now, request),
         CatalogRequest::Settle { blobs, held_on } => garbage::settle(connection, now, blobs, held_on.as_ref()),
@@ -90,8 +91,10 @@ pub(super) fn carry_out_unmarked(
         CatalogRequest::RestoreVersioning { bucket, versioning } => {
             versioning::change_rules(connection, bucket, |rules| rules.restored(*versioning))
         }
-        CatalogRequest::ListVersions(query) => versioning::list(connection, query),
-        CatalogRequest::FindVersion { path, which } => versioning::find(connection, path, *which),
+        CatalogRequest::ListVersions(query) => Ok(origins::listed(versioning::list(connection, query)?, false)),
+        CatalogRequest::FindVersion { path, which } => {
+            Ok(origins::found(versioning::find(connection, path, &Wanted::Which(*which))?, false))
+        }
         CatalogRequest::ChangeProperty { path, version, name, value } => {
             versioning::change_property(connection, path, *version, name, value.as_deref())
         }

@@ -18,8 +18,12 @@ use lode_core::http::conditions::Conditions;
 use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath, Version};
 use std::time::Duration;
 
-const UNDO_TO_9: &str =
-    concat!(include_str!("schema_12_undo.sql"), include_str!("schema_11_undo.sql"), include_str!("schema_10_undo.sql"));
+const UNDO_TO_9: &str = concat!(
+    include_str!("schema_13_undo.sql"),
+    include_str!("schema_12_undo.sql"),
+    include_str!("schema_11_undo.sql"),
+    include_str!("schema_10_undo.sql")
+);
 
 fn open(path: &Path) -> SqliteCatalog {
     SqliteCatalog::open(path).unwrap()

@@ -10,7 +10,7 @@ use rusqlite::Connection;
 
 use super::at::At;
 use super::records::run;
-use super::{bucket, change_log, copies, garbage, read, settings};
+use super::{bucket, change_log, copies, garbage, read, settings, versioning};
 
 pub(super) fn answer(
     connection: &Connection,
@@ -40,6 +40,7 @@ pub(super) fn answer(
         UpkeepRequest::Lease(LeaseRequest::Outbox(request)) => {
             at_once(outbox::answer(&mut At { connection, now }, now, request))
         }
+        UpkeepRequest::Lease(LeaseRequest::Origins(request)) => versioning::with_origins(connection, request),
         UpkeepRequest::Lease(request) => run(connection, now, records::leases(request)),
         UpkeepRequest::Redundancy => {
             Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings::redundancy(connection)?)))

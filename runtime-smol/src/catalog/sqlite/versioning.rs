@@ -1,13 +1,14 @@
 //! Versioning as S3 defines it: see [`lode_core::catalog::versioning`].
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::origins::{self, OriginPage, OriginRequest, Wanted, WithOrigin};
 use lode_core::catalog::removal::Remover;
 use lode_core::catalog::version_listing::{
     ListedVersion, VersionListing, VersionQuery, VersionRange, VersionRow, VersionScan, WhichVersion,
 };
-use lode_core::catalog::versioning::makes_null;
-use lode_core::catalog::{CatalogAnswer, Garbage, State, VersionRecord, VersionRules, lock, tagging};
-use lode_core::object::{Bucket, Key, ObjectPath, Properties, Version};
+use lode_core::catalog::{CatalogAnswer, Garbage, State, VersionRules, lock, tagging};
+use lode_core::object::origin::OriginId;
+use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Properties, Version};
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 
 use super::read::{self, BucketRow};
@@ -36,28 +37,22 @@ pub(super) fn change_rules(
     bucket::set_retention(connection, name, retention)
 }
 
-/// Marks the new version if it is a tombstone, and removes the version `null` that it replaces. Does nothing if the
-/// bucket's versioning is not suspended. Returns what became garbage, latest first. Runs inside a transaction.
+/// Removes the version `null` if the new version replaces it by these rules. Returns what became garbage, latest first. Runs inside
+/// a transaction.
 pub(super) fn replace_null(
     connection: &Connection,
     now: WallTime,
-    bucket: BucketRow,
+    (bucket, rules): (BucketRow, VersionRules),
     path: &ObjectPath,
-    new: &VersionRecord,
+    new: Version,
 ) -> Result<Vec<Garbage>> {
-    let rules = bucket.rules();
     if !rules.replaces_null() {
         return Ok(Vec::new());
     }
-    if new.state == State::Tombstone {
-        let mark = Properties::default().with_versioning(rules.mark()).to_string();
-        let mut update = connection.prepare_cached("UPDATE versions SET properties = ?2 WHERE blob = ?1")?;
-        update.execute(params![new.blob.to_bytes(), mark])?;
-    }
-    let is_null = |row: &VersionRow| row.version != new.version && rules.is_null(row.mark, row.written);
+    let is_null = |row: &VersionRow| row.version != new && rules.is_null(row.mark, row.written);
     let of_key = versions(connection, bucket, &path.key, i64::MAX, usize::MAX)?;
     let mut garbage = Vec::new();
-    for row in of_key.into_iter().filter(is_null) {
+    for row in of_key.into_iter().map(|(row, _)| row).filter(is_null) {
         if locks::refusal(connection, now, path, row.version, Remover::Client)?.is_none() {
             garbage.extend(commit::becomes_garbage(connection, now, bucket, path, row.version)?);
         }
@@ -79,60 +74,81 @@ pub(super) fn change_property(
     let found = read::found(connection, path, Some(version))?.map(|found| found.record);
     let (blob, mut properties) = match found.map(|record| (record.blob, record.state)) {
         Some((blob, State::Object(stored))) => (blob, stored.metadata.properties().clone()),
-        Some((blob, State::Tombstone)) if makes_null(name, new) => (blob, Properties::default()),
+        Some((blob, State::Tombstone)) if origins::is_for_marker(name, new) => {
+            let mut select = connection.prepare_cached("SELECT properties FROM versions WHERE blob = ?1")?;
+            (blob, select.query_row([blob.to_bytes()], |row| optional(row, 0))?.unwrap_or_default())
+        }
         Some((_, State::Tombstone)) | None => return Ok(CatalogAnswer::NoSuchVersion),
     };
     if tagging::change(&mut properties, name, new).is_err() {
         return Ok(CatalogAnswer::TooLong);
     }
-    let mut update = connection.prepare_cached("UPDATE versions SET properties = ?2 WHERE blob = ?1")?;
-    update.execute(params![blob.to_bytes(), row::properties(&properties)])?;
+    set_properties(connection, blob, &properties)?;
     if tagging::is_marked(&properties) && !path.bucket.is_hidden() {
         locks::expect_note(connection, blob)?;
     }
     Ok(CatalogAnswer::Done)
 }
 
+pub(super) fn set_properties(connection: &Connection, blob: BlobId, properties: &Properties) -> Result<()> {
+    let mut update =
+        connection.prepare_cached("UPDATE versions SET properties = ?2, foreign_id = ?3 WHERE blob = ?1")?;
+    let id = properties.foreign_id();
+    update.execute(params![blob.to_bytes(), row::properties(properties), id.as_ref().map(OriginId::as_str)]).map(drop)
+}
+
+pub(super) fn with_origins(connection: &Connection, request: &OriginRequest) -> Result<CatalogAnswer> {
+    Ok(match request {
+        OriginRequest::List(query) => origins::listed(list(connection, query)?, true),
+        OriginRequest::Objects(query) => origins::objects(read::tagged_page(connection, query)?, true),
+        OriginRequest::Find(path, wanted) => origins::found(find(connection, path, wanted)?, true),
+    })
+}
+
 /// A page of a listing of versions.
-pub(super) fn list(connection: &Connection, query: &VersionQuery) -> Result<CatalogAnswer> {
+pub(super) fn list(connection: &Connection, query: &VersionQuery) -> Result<Option<OriginPage>> {
     // All parts of the page show the same state.
     let transaction = connection.unchecked_transaction()?;
-    let Some(bucket) = read::bucket(&transaction, &query.bucket)? else {
-        return Ok(CatalogAnswer::ListedVersions(None));
-    };
+    let Some(bucket) = read::bucket(&transaction, &query.bucket)? else { return Ok(None) };
     let mut listing = VersionListing::new(query, bucket.rules());
     while let Some(scan) = listing.scan() {
         let rows = scanned(&transaction, bucket, scan)?;
-        listing.read(rows);
+        listing.read_with_origins(rows);
     }
-    Ok(CatalogAnswer::ListedVersions(Some(listing.page())))
+    Ok(Some(listing.page_with_origins()))
 }
 
 /// Finds a version as S3 shows it.
-pub(super) fn find(connection: &Connection, path: &ObjectPath, which: WhichVersion) -> Result<CatalogAnswer> {
+pub(super) fn find(
+    connection: &Connection,
+    path: &ObjectPath,
+    wanted: &Wanted,
+) -> Result<Option<WithOrigin<ListedVersion>>> {
     let transaction = connection.unchecked_transaction()?;
-    let Some(bucket) = read::bucket(&transaction, &path.bucket)? else { return Ok(CatalogAnswer::FoundVersion(None)) };
-    let one = |last| Ok::<_, rusqlite::Error>(versions(&transaction, bucket, &path.key, last, 1)?.into_iter().next());
-    let found = match which {
-        WhichVersion::Latest => one(i64::MAX)?,
-        WhichVersion::Number(number) => one(row::version(number)?)?.filter(|row| row.version == number),
-        WhichVersion::Null => return find_null(&transaction, bucket, &path.key),
+    let Some(bucket) = read::bucket(&transaction, &path.bucket)? else { return Ok(None) };
+    let indexed = if let Wanted::Id(id) = wanted { number_of(&transaction, path, id)? } else { None };
+    let (last, most) = match wanted.which(indexed) {
+        WhichVersion::Latest => (i64::MAX, 1),
+        WhichVersion::Null => (i64::MAX, usize::MAX),
+        WhichVersion::Number(number) => (row::version(number)?, 1),
     };
-    Ok(CatalogAnswer::FoundVersion(found.and_then(|row| row.shown(bucket.rules()))))
+    Ok(wanted.among(versions(&transaction, bucket, &path.key, last, most)?, bucket.rules()))
 }
 
-fn find_null(connection: &Connection, bucket: BucketRow, key: &Key) -> Result<CatalogAnswer> {
-    let is_null = |version: &ListedVersion| version.is_null;
-    let rows = versions(connection, bucket, key, i64::MAX, usize::MAX)?;
-    let found = rows.into_iter().filter_map(|row| row.shown(bucket.rules())).find(is_null);
-    Ok(CatalogAnswer::FoundVersion(found))
+/// The version that has this id from its origin.
+pub(super) fn number_of(connection: &Connection, path: &ObjectPath, id: &OriginId) -> Result<Option<Version>> {
+    let mut select = connection.prepare_cached(
+        "SELECT max(version) FROM versions INDEXED BY versions_by_foreign_id
+         WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND key = ?2 AND foreign_id = ?3",
+    )?;
+    select.query_row([path.bucket.as_str(), path.key.as_str(), id.as_str()], |row| optional(row, 0))
 }
 
 fn scanned(
     connection: &Connection,
     bucket: BucketRow,
     VersionScan { range, most }: &VersionScan,
-) -> Result<Vec<VersionRow>> {
+) -> Result<Vec<WithOrigin<VersionRow>>> {
     let (mut from, until) = match range {
         VersionRange::Within { key, before } => {
             return versions(connection, bucket, key, row::version(*before)? - 1, *most);
@@ -153,15 +169,21 @@ fn scanned(
 }
 
 /// At most `most` versions of a key up to the number `last`, latest first.
-fn versions(connection: &Connection, bucket: BucketRow, key: &Key, last: i64, most: usize) -> Result<Vec<VersionRow>> {
+fn versions(
+    connection: &Connection,
+    bucket: BucketRow,
+    key: &Key,
+    last: i64,
+    most: usize,
+) -> Result<Vec<WithOrigin<VersionRow>>> {
     let mut select = connection.prepare_cached(
         "SELECT version, written, size, checksum, properties FROM versions
          WHERE bucket = ?1 AND key = ?2 AND version <= ?3 ORDER BY version DESC LIMIT ?4",
     )?;
     let rows =
         select.query_map(params![bucket.id, key.as_str(), last, row::limit(most)], |row| version_row(key, row))?;
-    let mut rows: Vec<VersionRow> = rows.collect::<Result<_>>()?;
-    let Some(first) = rows.first_mut() else { return Ok(rows) };
+    let mut rows: Vec<_> = rows.collect::<Result<_>>()?;
+    let Some((first, _)) = rows.first_mut() else { return Ok(rows) };
     let mut later =
         connection.prepare_cached("SELECT 1 FROM versions WHERE bucket = ?1 AND key = ?2 AND version > ?3 LIMIT 1")?;
     let number = row::version(first.version)?;
@@ -169,11 +191,11 @@ fn versions(connection: &Connection, bucket: BucketRow, key: &Key, last: i64, mo
     Ok(rows)
 }
 
-fn version_row(key: &Key, row: &Row<'_>) -> Result<VersionRow> {
+fn version_row(key: &Key, row: &Row<'_>) -> Result<WithOrigin<VersionRow>> {
     let content = match optional(row, 2)? {
         Some(size_bytes) => Some((size_bytes, value(row, 3)?)),
         None => None,
     };
     let properties: Properties = optional(row, 4)?.unwrap_or_default();
-    Ok(VersionRow::new(key.clone(), value(row, 0)?, value(row, 1)?, content, &properties))
+    Ok((VersionRow::new(key.clone(), value(row, 0)?, value(row, 1)?, content, &properties), properties.origin()))
 }

@@ -162,10 +162,7 @@ impl<'b> Fields<'_, 'b> {
         let text_bytes = self.0.iter().map(|field| field.name.len() + field.value.len()).sum();
         let mut headers = AnswerHeaders::with_room(self.0.len(), text_bytes);
         for field in self.0 {
-            // An object's Content-Disposition may contain any text. All headers that the client evaluates are ASCII.
-            if field.value.is_ascii() {
-                headers.push(field.name, field.value);
-            }
+            headers.push(field.name, field.value);
         }
         headers
     }

@@ -2,10 +2,12 @@
 
 use std::ops::Range;
 
+use lode_core::s3::header_text;
+
 /// The headers of an answer, in their order, without those whose values are not ASCII.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AnswerHeaders {
-    /// The names and values, all ASCII. They are only converted to `str` when the caller asks for one, since few of an
+    /// The names and values. They are only converted to `str` when the caller asks for one, since few of an
     /// answer's headers are ever used.
     text: Vec<u8>,
     /// The ranges in `text` of each name (in lower case) and its value.
@@ -22,12 +24,24 @@ impl AnswerHeaders {
     /// All values of a header. The name must be in lower case.
     pub fn all<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a str> {
         let is_it = |(this, _): &&(Range<usize>, Range<usize>)| self.bytes(this) == name.as_bytes();
-        self.places.iter().filter(is_it).map(|(_, value)| self.text(value))
+        self.places
+            .iter()
+            .filter(is_it)
+            .filter(|(_, value)| self.bytes(value).is_ascii())
+            .map(|(_, value)| self.text(value))
     }
 
     /// All pairs of name (in lower case) and value.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.places.iter().map(|(name, value)| (self.text(name), self.text(value)))
+        let ascii = self.places.iter().filter(|(_, value)| self.bytes(value).is_ascii());
+        ascii.map(|(name, value)| (self.text(name), self.text(value)))
+    }
+
+    /// All pairs, also those beyond ASCII: an object's `Content-Disposition` may have any text.
+    pub(crate) fn texts(&self) -> impl Iterator<Item = (String, String)> {
+        self.places
+            .iter()
+            .map(|(name, value)| (self.text(name).into(), header_text::of_bytes(self.bytes(value).into())))
     }
 
     fn text(&self, place: &Range<usize>) -> &str {
@@ -44,7 +58,7 @@ impl AnswerHeaders {
         Self { text: Vec::with_capacity(text_bytes), places: Vec::with_capacity(count) }
     }
 
-    /// Adds a header. The value must be ASCII.
+    /// Adds a header.
     pub(super) fn push(&mut self, name: &str, value: &[u8]) {
         let name_from = self.text.len();
         self.text.extend_from_slice(name.as_bytes());

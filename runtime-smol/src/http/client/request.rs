@@ -25,6 +25,7 @@ pub struct Request<'a> {
     pub(super) body: Option<&'a [u8]>,
     pub(super) head_limit: Option<Duration>,
     repeatable: bool,
+    has_any_text: bool,
 }
 
 impl<'a> Request<'a> {
@@ -32,7 +33,16 @@ impl<'a> Request<'a> {
     /// `/objects/a%2Fb`.
     #[must_use]
     pub const fn new(method: Method, target: &'a str) -> Self {
-        Self { method, target, host: None, headers: Vec::new(), body: None, head_limit: None, repeatable: false }
+        Self {
+            method,
+            target,
+            host: None,
+            headers: Vec::new(),
+            body: None,
+            head_limit: None,
+            repeatable: false,
+            has_any_text: false,
+        }
     }
 
     #[must_use]
@@ -57,6 +67,12 @@ impl<'a> Request<'a> {
     /// Names the server in this way in the header `Host`, instead of by its host and port.
     pub(crate) const fn host(mut self, authority: &'a str) -> Self {
         self.host = Some(authority);
+        self
+    }
+
+    /// Allows characters beyond ASCII in the values of headers, as the metadata of objects has them.
+    pub(crate) const fn with_any_text(mut self) -> Self {
+        self.has_any_text = true;
         self
     }
 
@@ -99,7 +115,8 @@ impl<'a> Request<'a> {
                 return Err(RequestError::HeaderName { name: name.to_owned() });
             }
             // The id of a root key need not be ASCII.
-            if !(is_value(value.as_bytes()) || (name.eq_ignore_ascii_case("authorization") && is_text_value(value))) {
+            let may_be_text = || self.has_any_text || name.eq_ignore_ascii_case("authorization");
+            if !(is_value(value.as_bytes()) || (may_be_text() && is_text_value(value))) {
                 return Err(RequestError::HeaderValue { name: name.to_owned() });
             }
             for part in [name, ": ", value, "\r\n"] {

@@ -19,8 +19,8 @@ use crate::startup::failure::Failure;
 /// A disk that sleeps answers within this time.
 const TIMEOUT: Duration = Duration::from_secs(40);
 
-const WAY_IN: &str = "start Lode on an empty folder, and copy the objects there with `mc mirror --preserve` (see \"Move \
-                      from MinIO\" in the manual)";
+const WAY_IN: &str = "start Lode on an empty folder, and copy the objects there with `lode import` (see \"Move \
+                      from MinIO\" in the manual), or plain files with `mc mirror --preserve`";
 
 /// A folder, and what is in it.
 pub(super) struct Surveyed {

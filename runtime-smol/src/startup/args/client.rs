@@ -8,6 +8,7 @@ use std::str::FromStr;
 use clap::Args;
 use humantime::Duration;
 use lode_core::object::ContentType;
+use lode_core::object::origin::OriginId;
 
 use super::api_address::ApiAddress;
 use super::tls::CommandTlsArgs;
@@ -79,7 +80,7 @@ pub(crate) struct RemoveArgs {
     #[command(flatten)]
     pub(crate) name: NameArgs,
 
-    /// Delete only this version, for good; `lode versions` lists them
+    /// Remove only this version; `lode versions` lists them. Without an undo window, it is gone for good
     #[arg(long, value_name = "N")]
     pub(crate) version: Option<VersionArg>,
 
@@ -137,21 +138,19 @@ pub(crate) struct NameArgs {
 }
 
 /// A version of an object.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum VersionArg {
     Number(u64),
-    /// What S3 calls the version that was written while its bucket kept none.
-    Null,
+    /// `null`, or the id from another store.
+    Id(OriginId),
 }
 
 impl FromStr for VersionArg {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, &'static str> {
-        match text {
-            "null" => Ok(Self::Null),
-            _ => text.parse().map(Self::Number).map_err(|_| "write a number or null, as `lode versions` shows it"),
-        }
+        let version = text.parse().ok().map(Self::Number).or_else(|| OriginId::read(text).map(Self::Id));
+        version.ok_or("write a number or an id, as `lode versions` shows it")
     }
 }
 
@@ -159,7 +158,7 @@ impl fmt::Display for VersionArg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Number(number) => number.fmt(f),
-            Self::Null => f.write_str("null"),
+            Self::Id(id) => f.write_str(id.as_str()),
         }
     }
 }

@@ -60,4 +60,20 @@ inner_points! {
         EventGivenUp = "an event missed in the gap of a full queue",
         EventLostWithCatalog = "an event missed in a gap, with a recovery",
     }
+    "far store": {
+        FarFails = "the far store is down, fails or says SlowDown",
+        FarLosesAnswer = "an answer of the far store lost",
+        FarErrorInBody = "an error in the body of a 200",
+        FarShortBody = "a body of the far store cut short",
+        FarCorruptBody = "an object corrupted between the stores",
+        FarEmptyPage = "an empty page that is truncated",
+        FarEmptyListing = "a listing that is wrongly empty",
+        FarVanishes = "a far bucket vanished",
+        ImportKilled = "an import killed",
+        ImportRemoved = "an import carried a removal over",
+        ImportRecovered = "a catalog with imported versions recovered",
+        ImportSpared = "an import left a key that was written here",
+        ImportEqual = "an import rightly found no difference",
+        ReplicaEqual = "a version found in its replica",
+    }
 }

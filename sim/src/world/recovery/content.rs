@@ -13,10 +13,12 @@ use lode_core::catalog::{
     BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, State, UploadQuery, UploadRecord,
     UploadRequest, VersionRecord,
 };
-use lode_core::object::{Bucket, ObjectPath, Retention};
+use lode_core::object::origin::Origin;
+use lode_core::object::{BlobId, Bucket, ObjectPath, Retention};
 use lode_core::s3::call::UploadId;
 
 use super::doubts::Doubts;
+use crate::world::s3::{SOURCE, imported, parsed};
 
 /// What clients can see of a catalog.
 #[derive(Debug, Default)]
@@ -24,6 +26,8 @@ pub(in crate::world) struct Content {
     pub(super) versions: BTreeMap<ObjectPath, Vec<VersionRecord>>,
     /// The versions that an undo window keeps.
     pub(super) kept: Vec<(ObjectPath, VersionRecord)>,
+    /// Those of the imported bucket. The record of a delete marker does not have its origin.
+    origins: BTreeMap<BlobId, Option<Origin>>,
     buckets: BTreeMap<Bucket, BucketSettings>,
     keys: BTreeMap<String, bool>,
     identities: BTreeMap<Name, Identity>,
@@ -69,6 +73,11 @@ impl Content {
         let marked = ChangeRequest::List { only_marked: true, after: None, limit: usize::MAX };
         if let CatalogAnswer::Changes(page) = ask(CatalogRequest::Changes(marked)) {
             content.marked = page.changes.into_iter().map(|change| change.subject).collect();
+        }
+        for (listed, origin) in imported(&mut catalog) {
+            let all = content.of_key(&ObjectPath { bucket: parsed(SOURCE), key: listed.key });
+            let blob = all.iter().find(|record| record.version == listed.version).map(|record| record.blob);
+            content.origins.extend(blob.map(|blob| (blob, origin)));
         }
         content
     }
@@ -136,6 +145,18 @@ impl Content {
         for path in self.versions.keys().chain(recovered.versions.keys()).filter(is_settled) {
             let (real, back) = (self.of_key(path), recovered.of_key(path));
             let record = self.buckets.get(&path.bucket).map(|bucket| &bucket.record);
+            // The deletion of this bucket was never acknowledged, and only the log could tell that its tombstones went with it.
+            if record.is_none()
+                && buckets.contains(&path.bucket)
+                && back.iter().all(|one| one.state == State::Tombstone)
+            {
+                continue;
+            }
+            let mut origins =
+                real.iter().filter_map(|one| self.origins.get(&one.blob).zip(recovered.origins.get(&one.blob)));
+            if let Some((real, back)) = origins.find(|(real, back)| real != back) {
+                return Some(format!("a version of {path} has the origin {back:?}, and not {real:?}"));
+            }
             let keeps_all =
                 record.is_some_and(|record| record.retention == Retention::Unlimited && record.versioning.is_none());
             let is_right = are_right(real, back, doubts, keeps_all, is_exact);

@@ -2,6 +2,7 @@
 //! failed for the moment, and then asks the next API server.
 
 mod actions;
+mod copies;
 mod undo;
 mod uploads;
 
@@ -15,6 +16,7 @@ use fastrand::Rng;
 use lode_core::base::time::{Instant, WallTime};
 use lode_core::object::Bucket;
 
+use super::copies::Copies;
 use super::encryption::Protection;
 use super::http::{Received, Sent};
 use super::tasks::{Desk, Order, Outcome};
@@ -44,6 +46,7 @@ pub(super) struct Records {
     /// The rules that clients have seen broken: the checker, the server, and a description.
     pub(super) findings: RefCell<Vec<(&'static str, Node, String)>>,
     pub(super) past: RefCell<Past>,
+    pub(super) copies: RefCell<Copies>,
     /// The time to which each undo goes, and until when it may change something.
     undos: RefCell<BTreeMap<u64, (WallTime, Instant)>>,
     /// Whether a call that is not in the log has got no answer.

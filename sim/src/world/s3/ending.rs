@@ -84,7 +84,7 @@ impl World<'_> {
         Ending::Reading { states, is_quiet }
     }
 
-    fn check_blobs(&mut self) {
+    pub(super) fn check_blobs(&mut self) {
         let is_set_back = self.is_set_back();
         self.s3.records.log.borrow_mut().has_lost_blobs |= self.recoveries.has_lacked_blobs;
         for held in self.kept_blobs() {

@@ -11,6 +11,7 @@ use fastrand::Rng;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::auth::access_key::AccessKey;
+use lode_core::auth::replica::Replica;
 use lode_core::auth::target::Target;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::{Instant, WallTime};
@@ -19,6 +20,7 @@ use lode_core::http::refusal::Refusal;
 use lode_core::object::{ObjectPath, Version};
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher, S3Checksum};
+use lode_core::s3::client::{self, Content, Transport};
 use lode_core::s3::encryption::{OperatorKeys, Salt};
 use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::lifecycle::Calendar;
@@ -29,7 +31,9 @@ use lode_core::s3_service::{
 };
 
 use super::encryption;
-use super::http::{HttpRequest, HttpResponse, ROOT, access_key, parsed};
+use super::far::Far;
+use super::far::wire::{Wire, joined};
+use super::http::{HttpRequest, HttpResponse, ROOT, Signed, access_key, parsed};
 use super::tasks::{Desk, Order, Outcome, locked};
 use super::undo::targets::Targets;
 use crate::history::s3_log::{Bytes, DAY};
@@ -38,11 +42,13 @@ use crate::world::checksum_of;
 use crate::world::exchange::S3Put;
 
 /// One run of an API server.
+#[derive(Clone)]
 pub(super) struct Server {
     desk: Desk,
-    state: Mutex<State>,
-    chance: Mutex<Rng>,
+    state: Arc<Mutex<State>>,
+    chance: Arc<Mutex<Rng>>,
     targets: Arc<Mutex<Targets>>,
+    far: Arc<Mutex<Far>>,
 }
 
 /// The settings of all API servers of a run. The sizes are so small that runs reach them.
@@ -62,8 +68,8 @@ pub(super) fn settings(seed: u64) -> Settings {
 }
 
 impl Server {
-    pub(super) fn new(desk: Desk, chance: Rng, targets: Arc<Mutex<Targets>>) -> Self {
-        Self { desk, state: Mutex::default(), chance: Mutex::new(chance), targets }
+    pub(super) fn new(desk: Desk, chance: Rng, targets: Arc<Mutex<Targets>>, far: Arc<Mutex<Far>>) -> Self {
+        Self { desk, state: Arc::default(), chance: Arc::new(Mutex::new(chance)), targets, far }
     }
 
     /// Handles a request, whose body may break off. `None` if the response breaks off.
@@ -71,7 +77,22 @@ impl Server {
         let headers: Vec<_> = request.headers.iter().map(|(name, value)| (*name, value.as_bytes())).collect();
         let target = request.target();
         let head = RequestHead { method: request.method, target: target.as_bytes(), headers: &headers };
-        let body = &*request.body.0;
+        self.handle(service, head, &request.body.0, is_cut).await
+    }
+
+    pub(super) async fn serve_signed(&self, service: &Service, request: &Signed, is_cut: bool) -> Option<HttpResponse> {
+        let headers: Vec<_> = request.headers.0.iter().map(|(name, value)| (name.as_str(), value.as_bytes())).collect();
+        let head = RequestHead { method: request.method, target: request.target.as_bytes(), headers: &headers };
+        self.handle(service, head, &request.body, is_cut).await
+    }
+
+    async fn handle(
+        &self,
+        service: &Service,
+        head: RequestHead<'_>,
+        body: &[u8],
+        is_cut: bool,
+    ) -> Option<HttpResponse> {
         let (arrives, is_cut) = (if is_cut { body.len() / 2 } else { body.len() }, is_cut && !body.is_empty());
         let mut connection = Connection { server: self, body: &body[..arrives], is_cut, sent: None };
         let request = Request::new(head, Some(body.len() as u64), Ipv4Addr::LOCALHOST.into());
@@ -226,6 +247,17 @@ impl Host for Server {
                 locked(&self.targets).receive(self.desk.clocks().world, target.id.to_string(), &body, self.random());
             self.sleep(takes).await;
             if is_taken { Ok(()) } else { Err("it fails".to_owned()) }
+        })
+    }
+
+    fn transport_to(&self, _: &Replica) -> Result<Arc<dyn Transport>, String> {
+        Ok(Wire::new(&self.desk, &self.far, None))
+    }
+
+    fn stream(&self, sources: Vec<Source>) -> Box<dyn Content> {
+        let server = self.clone();
+        joined(Vec::new(), async move {
+            server.read_all(SourceQueue::new(sources)).await.map_err(|why| client::Error::from(S3Error::from(&why)))
         })
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use hmac::{Hmac, Mac as _};
 use lode_core::auth::access_key::{Access, AccessKey, SecretKey};
 use lode_core::base::time::WallTime;
+use lode_core::s3::client::Headers;
 use sha2::{Digest as _, Sha256};
 
 use super::operator::Command;
@@ -22,9 +23,10 @@ const SECRET: &str = "the-secret-of-all-keys";
 #[derive(Debug, Clone)]
 pub(crate) enum Sent {
     S3(HttpRequest),
+    Signed(Signed),
     Operator(Command),
-    /// The method and the target of a call of administration.
-    Admin(&'static str, String),
+    /// The method, the target and the body of a call of administration.
+    Admin(&'static str, String, String),
 }
 
 pub(super) enum Received {
@@ -44,6 +46,15 @@ pub(crate) struct HttpRequest {
     pub(super) signer: Option<String>,
 }
 
+/// A request of the core's own client.
+#[derive(Debug, Clone)]
+pub(crate) struct Signed {
+    pub(super) method: &'static str,
+    pub(super) target: String,
+    pub(super) headers: Headers,
+    pub(super) body: Vec<u8>,
+}
+
 pub(super) struct HttpResponse {
     pub(super) status: u16,
     pub(super) headers: Vec<(String, String)>,
@@ -53,6 +64,11 @@ pub(super) struct HttpResponse {
 }
 
 impl HttpResponse {
+    pub(super) fn with(mut self, name: &str, value: impl ToString) -> Self {
+        self.headers.push((name.to_owned(), value.to_string()));
+        self
+    }
+
     pub(super) fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(given, _)| given == name).map(|(_, value)| value.as_str())
     }
@@ -95,7 +111,9 @@ impl fmt::Display for Sent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::S3(request) => write!(f, "{} {}", request.method, request.target()),
-            Self::Admin(method, target) => write!(f, "{method} {target}"),
+            Self::Admin(method, target, _) | Self::Signed(Signed { method, target, .. }) => {
+                write!(f, "{method} {target}")
+            }
             Self::Operator(command) => write!(f, "{command:?}"),
         }
     }

@@ -106,7 +106,7 @@ fn path_of(key: u16) -> String {
     format!("/{}/{}", bucket_of(key), name_of(key))
 }
 
-fn element(name: &str, content: impl ToString) -> String {
+pub(super) fn element(name: &str, content: impl ToString) -> String {
     format!("<{name}>{}</{name}>", content.to_string())
 }
 
@@ -177,7 +177,7 @@ pub(super) fn tags(value: &Value) -> Vec<(&'static str, String)> {
     [("n", number.to_string())].into_iter().chain(value.is_tagged_old().then(|| ("old", "yes".to_owned()))).collect()
 }
 
-fn tag(name: &str, value: &str) -> String {
+pub(super) fn tag(name: &str, value: &str) -> String {
     element("Tag", element("Key", name) + &element("Value", value))
 }
 
@@ -206,7 +206,7 @@ fn lifecycle(rule: LifecycleRule) -> String {
 }
 
 impl HttpRequest {
-    fn new(method: &'static str, path: String, signer: Signer, key: u16) -> Self {
+    pub(super) fn new(method: &'static str, path: String, signer: Signer, key: u16) -> Self {
         let signer = match signer {
             Signer::Root => Some(ROOT.to_owned()),
             Signer::User => Some(user_of(key)),

@@ -79,8 +79,13 @@ const fn amended_by(what: &CatalogRequest) -> Option<&ObjectPath> {
 }
 
 impl World<'_> {
-    /// An API server starts the tasks that the runtime has for windows and events.
+    /// An API server starts the tasks that the runtime has for windows, events and replicas.
     pub(crate) fn begin_history(&mut self, node: Node) {
+        if self.plan.replica().is_some() && !self.plan.has_targets() {
+            let (_, service) = self.s3_server(node);
+            self.s3.tasks.spawn_endless(node, async move { service.deliver_events().await });
+            self.s3_goes_on();
+        }
         if self.plan.history_actions().next().is_none() {
             return;
         }
@@ -163,7 +168,7 @@ impl World<'_> {
         }
     }
 
-    fn live_versions(&mut self, key: u16) -> Vec<VersionRecord> {
+    pub(super) fn live_versions(&mut self, key: u16) -> Vec<VersionRecord> {
         let all = CatalogRequest::Versions { path: path_of(key), before: None, limit: usize::MAX };
         if let Some(CatalogAnswer::Versions(versions)) = self.look_into_catalog(&all) { versions } else { Vec::new() }
     }

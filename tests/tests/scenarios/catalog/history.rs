@@ -7,6 +7,7 @@ use lode_core::catalog::changes::ChangeRequest;
 use lode_core::catalog::history::{BucketId, EventQuery, HistoryAnswer, HistoryRequest, Keys, Undo};
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::model::Catalog as Model;
+use lode_core::catalog::origins::OriginRequest;
 use lode_core::catalog::upkeep::UpkeepAnswer;
 use lode_core::catalog::version_listing::VersionQuery;
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, State, Versioning};
@@ -17,7 +18,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, TestRunner};
 
-use super::{ask, blob, commit, object};
+use super::{ask, blob, commit, object, origins};
 
 const KEYS: [&str; 3] = ["a", "a/é'%", "b"];
 
@@ -27,6 +28,8 @@ const WINDOW: Duration = Duration::from_secs(3600);
 enum Step {
     Put(&'static str),
     Delete(&'static str),
+    /// The id of a version of `a`, and whether that is a delete marker.
+    Import(&'static str, bool),
     Remove(&'static str, u64),
     Tag(&'static str, u64),
     SetVersioning(Versioning),
@@ -42,6 +45,7 @@ fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         8 => key().prop_map(Step::Put),
         4 => key().prop_map(Step::Delete),
+        4 => (select(&origins::IDS[..]), any::<bool>()).prop_map(|(id, is_marker)| Step::Import(id, is_marker)),
         3 => (key(), 1..4_u64).prop_map(|(key, number)| Step::Remove(key, number)),
         2 => (key(), 1..4_u64).prop_map(|(key, number)| Step::Tag(key, number)),
         1 => select(vec![Versioning::Enabled, Versioning::Suspended]).prop_map(Step::SetVersioning),
@@ -54,7 +58,7 @@ fn step() -> impl Strategy<Value = Step> {
 
 /// Compares one story that has every kind of step, and `cases` random ones.
 pub(super) fn agree_with_the_model(cases: u32, new_and_empty: &dyn Fn() -> Box<dyn Catalog>) {
-    use Step::{Delete, DeleteBucket, GoBack, Keep, Purge, Put, Remove, SetVersioning, Tag};
+    use Step::{Delete, DeleteBucket, GoBack, Import, Keep, Purge, Put, Remove, SetVersioning, Tag};
     let agree = |steps: Vec<Step>| -> Result<(), TestCaseError> {
         let (catalog, mut model, mut millis) = (new_and_empty(), Model::new(), 1_600_000_000_000);
         let expected = play(&steps, &mut |request| {
@@ -71,7 +75,17 @@ pub(super) fn agree_with_the_model(cases: u32, new_and_empty: &dyn Fn() -> Box<d
         [SetVersioning(Versioning::Enabled), Put(KEYS[1]), Put(KEYS[1]), Remove("a", 1), GoBack("", 8), Put("b")],
         [SetVersioning(Versioning::Suspended), Delete("b"), Put("b"), GoBack("", 14), Keep(0), Purge("a/", 17)],
     ];
-    agree(story.concat()).unwrap_or_else(|error| panic!("{error}"));
+    let imports = [
+        [
+            SetVersioning(Versioning::Enabled),
+            Import("2", false),
+            Import("null", true),
+            Import("5", true),
+            Remove("a", 5),
+        ],
+        [Remove("a", 2), Import("null", false), Import("2", false), GoBack("", 4), Import("5", false)],
+    ];
+    [story.concat(), imports.concat()].into_iter().try_for_each(agree).unwrap_or_else(|error| panic!("{error}"));
     let config = Config { cases, source_file: Some(file!()), max_shrink_iters: 200, ..Config::default() };
     TestRunner::new(config).run(&prop::collection::vec(step(), 1..30), agree).unwrap_or_else(|error| panic!("{error}"));
 }
@@ -89,7 +103,7 @@ fn play(steps: &[Step], ask: Ask<'_>) -> Vec<String> {
         times.push(moment(ask).1);
     }
     let (prefix, limit) = (String::new, 1000);
-    let mut last = Vec::new();
+    let mut last = origins::searches(&path("a"));
     for view in times.iter().map(|time| bucket().at(*time)) {
         last.push(CatalogRequest::Read { path: ObjectPath { bucket: view.clone(), ..path("a") }, version: None });
         last.push(CatalogRequest::ListTagged(ListQuery {
@@ -106,13 +120,8 @@ fn play(steps: &[Step], ask: Ask<'_>) -> Vec<String> {
         HistoryRequest::Events { id: id.clone(), query }.into(),
         HistoryRequest::Timeline { id: id.clone(), prefix: "a".into(), after: first, step: WINDOW, columns: 2 }.into(),
         HistoryRequest::FindKept((1..30).map(|number| blob(1, number)).collect()).into(),
-        CatalogRequest::ListVersions(VersionQuery {
-            bucket: bucket(),
-            prefix: prefix(),
-            delimiter: None,
-            after: None,
-            limit,
-        }),
+        OriginRequest::List(VersionQuery { bucket: bucket(), prefix: prefix(), delimiter: None, after: None, limit })
+            .into(),
         CatalogRequest::Settle {
             blobs: (1..30).map(|number| blob(1, number)).collect(),
             held_on: "[::1]:1".parse().ok(),
@@ -140,6 +149,9 @@ fn requests_of(step: Step, number: u64, id: &BucketId, times: &[WallTime]) -> Ve
     match step {
         Step::Put(key) => vec![commit(&path(key), blob(1, number), object(number), &[])],
         Step::Delete(key) => vec![commit(&path(key), blob(1, number), State::Tombstone, &[])],
+        Step::Import(id, is_marker) => {
+            vec![CatalogRequest::CommitMarker(origins::import(path("a"), number, id, is_marker))]
+        }
         Step::Remove(key, which) => {
             vec![by_ada(CatalogRequest::RemoveVersion { path: path(key), version: version(which) })]
         }

@@ -10,6 +10,7 @@ use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::lock::LockRetention;
+use lode_core::catalog::origins::OriginRequest;
 use lode_core::catalog::records::IdentityRequest;
 use lode_core::catalog::runs::{BlobRange, Lease, RunRequest};
 use lode_core::catalog::upkeep::{LeaseRequest, MoveProgress, RepairStep, UpkeepRequest};
@@ -278,9 +279,9 @@ pub(crate) fn all_that_is_there() -> Vec<CatalogRequest> {
         requests.push(CatalogRequest::BucketSettings { bucket: bucket.clone() });
         let (prefix, delimiter) = (String::new(), None);
         let query = VersionQuery { bucket: bucket.clone(), prefix, delimiter, after: None, limit: 1000 };
-        requests.push(CatalogRequest::ListVersions(query));
+        requests.push(OriginRequest::List(query).into());
         let (prefix, delimiter, after) = (String::new(), None, None);
-        requests.push(CatalogRequest::ListTagged(ListQuery { bucket, prefix, delimiter, after, limit: 1000 }));
+        requests.push(OriginRequest::Objects(ListQuery { bucket, prefix, delimiter, after, limit: 1000 }).into());
     }
     requests
 }
@@ -334,6 +335,7 @@ fn metadata() -> impl Strategy<Value = Metadata> {
         tagged,
         "a=b s3-etag=d41d8cd98f00b204e9800998ecf8427e-2 s3-storage-class=GLACIER_IR",
         "content-encoding=gzip",
+        "origin=import,0123456789abcdef,0,77,kms:0cc175b9c0f1b6a831c399e269772661-3,far",
         "s3-retention=GOVERNANCE%207258118400",
         "s3-legal-hold=ON s3-retention=COMPLIANCE%20+3000000000",
         "expires=0 later='\"\\%C3%A9%20{}",

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::{ChangeRequest, Subject};
 use lode_core::catalog::model::Catalog as Model;
+use lode_core::catalog::origins::{OriginAnswer, OriginRequest};
 use lode_core::catalog::stale::CatalogId;
+use lode_core::catalog::upkeep::UpkeepAnswer;
 use lode_core::catalog::uploads::query_of_uploads;
 use lode_core::catalog::{BucketRecord, CatalogAnswer, CatalogRequest, KeyAnswer, Upload, UploadRequest};
 use lode_core::object::{Bucket, ObjectPath, Version};
@@ -15,7 +17,7 @@ use proptest::strategy::Strategy as _;
 use proptest::test_runner::{Config, TestCaseError, TestRunner};
 
 use super::requests::{all_that_is_there, sequence};
-use super::{history, shards, sharing, tombstones, traps, uploads};
+use super::{history, origins, shards, sharing, tombstones, traps, uploads};
 
 /// Every version that is committed here is written later than this time.
 const OUR_DAYS_MILLIS: u64 = 1_600_000_000_000;
@@ -47,9 +49,13 @@ pub(crate) fn agree_with_the_model(cases: u32, new_and_empty: impl Fn() -> Box<d
         .try_for_each(agree)
         .unwrap_or_else(|error| panic!("{error}"));
     let config = Config { cases, source_file: Some(file!()), max_shrink_iters: 2000, ..Config::default() };
-    for sequences in
-        [sequence().boxed(), uploads::sequence().boxed(), sharing::sequence().boxed(), tombstones::sequence().boxed()]
-    {
+    for sequences in [
+        sequence().boxed(),
+        uploads::sequence().boxed(),
+        sharing::sequence().boxed(),
+        tombstones::sequence().boxed(),
+        origins::sequence().boxed(),
+    ] {
         TestRunner::new(config.clone()).run(&sequences, agree).unwrap_or_else(|error| panic!("{error}"));
     }
     history::agree_with_the_model(cases.div_ceil(4), &new_and_empty);
@@ -139,12 +145,19 @@ fn each_time(request: &CatalogRequest, answer: &mut CatalogAnswer, on: OnTime<'_
     if let CatalogAnswer::Blobs(blobs) = answer {
         blobs.iter_mut().try_for_each(|held| on(&held.path, held.record.version, &mut held.record.written))?;
     }
-    if let (CatalogRequest::FindVersion { path, .. }, CatalogAnswer::FoundVersion(Some(found))) =
-        (request, &mut *answer)
-    {
+    let plain = OriginRequest::of(request).map(OriginRequest::plain);
+    let (found, page) = match (request, &mut *answer) {
+        (_, CatalogAnswer::FoundVersion(found)) => (found.as_mut(), None),
+        (_, CatalogAnswer::ListedVersions(page)) => (None, page.as_mut()),
+        (_, CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Found(found)))) => (Some(&mut found.0), None),
+        (_, CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Listed(page)))) => (None, Some(&mut page.0)),
+        _ => (None, None),
+    };
+    let request = plain.as_ref().unwrap_or(request);
+    if let (CatalogRequest::FindVersion { path, .. }, Some(found)) = (request, found) {
         on(path, found.version, &mut found.written)?;
     }
-    if let (CatalogRequest::ListVersions(query), CatalogAnswer::ListedVersions(Some(page))) = (request, &mut *answer) {
+    if let (CatalogRequest::ListVersions(query), Some(page)) = (request, page) {
         for listed in &mut page.versions {
             let path = ObjectPath { bucket: query.bucket.clone(), key: listed.key.clone() };
             on(&path, listed.version, &mut listed.written)?;
@@ -165,6 +178,10 @@ fn each_time(request: &CatalogRequest, answer: &mut CatalogAnswer, on: OnTime<'_
         (CatalogRequest::ListTagged(query), CatalogAnswer::ListedTagged(Some(tagged))) => {
             Some((query, &mut tagged.page))
         }
+        (
+            CatalogRequest::ListTagged(query),
+            CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Objects(page))),
+        ) => Some((query, &mut page.0.page)),
         _ => None,
     };
     if let Some((query, page)) = listed {

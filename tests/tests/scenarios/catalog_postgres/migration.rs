@@ -101,10 +101,12 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
 
 const UNDO_6: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/6_undo.sql");
 const UNDO_TO_10: &str = concat!(
+    include_str!("../../../../runtime-smol/src/catalog/postgres/schema/13_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/12_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/11_undo.sql")
 );
 pub(super) const UNDO_TO_9: &str = concat!(
+    include_str!("../../../../runtime-smol/src/catalog/postgres/schema/13_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/12_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/11_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/10_undo.sql")
@@ -203,7 +205,7 @@ fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
         wait::until_true(wait::LIMIT, "the request has its first table", has_its_table);
         drop(connect(&database));
     });
-    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "12");
+    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "13");
 }
 
 const RESTORE_BACKUP: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/restore_backup.sql");

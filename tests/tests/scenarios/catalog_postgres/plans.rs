@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use lode_core::base::id::Incarnation;
 use lode_core::catalog::listing::ListQuery;
+use lode_core::catalog::origins::{OriginRequest, Wanted};
 use lode_core::catalog::stale::{CatalogId, HeldVersion};
 use lode_core::catalog::upkeep::{RepairStep, UpkeepRequest};
 use lode_core::catalog::version_listing::{VersionQuery, WhichVersion};
 use lode_core::catalog::{
     CatalogRequest, Commit, KeyRequest, LifecycleRequest, LockChange, LockRequest, State, UploadQuery, UploadRequest,
 };
+use lode_core::object::origin::OriginId;
 use lode_core::object::{Bucket, ObjectPath, Version};
 use lode_core::s3::call::UploadId;
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
@@ -43,7 +45,7 @@ const FILL: &str = "
     FROM lode.keys, generate_series(1, last) version WHERE written = 1;
     INSERT INTO lode.versions (key_id, version, blob, written, size_bytes, checksum, metadata_names, metadata_values)
     SELECT id, version, blob, 1, 7, sha256(''), '{}', '{}' FROM new;
-    INSERT INTO lode.blobs (blob, key_id, version, holders) SELECT blob, id, version, '{10.0.0.1:1}' FROM new;
+    INSERT INTO lode.blobs (blob, key_id, version, holders, foreign_id) SELECT blob, id, version, '{10.0.0.1:1}', version FROM new;
     INSERT INTO lode.properties SELECT blob, '' FROM new;
     INSERT INTO lode.locks SELECT blob, 0 FROM new;
     INSERT INTO lode.uploads (id, bucket, key, record, bytes, ended)
@@ -83,6 +85,7 @@ fn requests(round: u64) -> Vec<CatalogRequest> {
             CatalogRequest::Versions { path: path.clone(), before: None, limit: PAGE },
             CatalogRequest::FindVersion { path: path.clone(), which: WhichVersion::Latest },
             CatalogRequest::FindVersion { path: path.clone(), which: WhichVersion::Number(old) },
+            OriginRequest::Find(path.clone(), Wanted::Id(OriginId::read("1").expect("an id"))).into(),
             CatalogRequest::ChangeProperty { path: path.clone(), version: old, name: "s3-tagging", value: None },
             CatalogRequest::Lock(LockRequest::Change {
                 path: path.clone(),

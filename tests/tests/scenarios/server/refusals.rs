@@ -35,7 +35,7 @@ fn plant(folder: &Path, name: &str) {
 #[test]
 fn other_peoples_files_are_not_covered() {
     for (name, parts) in [
-        (".minio.sys/format.json", ["data of MinIO", "mc mirror --preserve"]),
+        (".minio.sys/format.json", ["data of MinIO", "lode import"]),
         ("photos/a.jpg", ["\"photos\"", "empty folder"]),
         ("notes.txt", ["\"notes.txt\"", "empty folder"]),
         ("lode.json", ["`lode data`", "empty folder"]),

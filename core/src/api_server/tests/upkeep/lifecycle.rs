@@ -249,3 +249,25 @@ fn a_stale_catalog_removes_nothing() {
     cluster.pass(DAY * 3);
     assert_eq!(versions(&mut cluster), ["a1"]);
 }
+
+#[test]
+fn days_count_from_the_origins_but_a_replica_replaces_when_it_arrives() {
+    let noncurrent = "<NoncurrentVersionExpiration><NoncurrentDays>2</NoncurrentDays></NoncurrentVersionExpiration>";
+    let mut cluster =
+        cluster(1, &[&format!("<Filter/>{noncurrent}"), &format!("<Filter><Prefix>c</Prefix></Filter>{EXPIRATION}")]);
+    keeps_versions(&mut cluster);
+    let then = cluster.wall().as_millis();
+    cluster.pass(DAY * 4);
+    for (key, version, way) in
+        [("a", 1, "import"), ("a", 2, "import"), ("b", 1, "replica"), ("b", 2, "replica"), ("c", 1, "replica")]
+    {
+        cluster.put(key, &[1, 2]);
+        let (version, value) =
+            (Version::new(version).unwrap(), Some(format!("{way},{:016},0,{},,", 0, then + version)));
+        tell(&mut cluster, &CatalogRequest::ChangeProperty { path: path(key), version, name: "origin", value });
+    }
+    cluster.pass(DAY / 2);
+    assert_eq!(versions(&mut cluster), ["a2", "b2", "b1", "c2-", "c1"]);
+    cluster.pass(DAY * 4);
+    assert_eq!(versions(&mut cluster), ["a2", "b2"]);
+}

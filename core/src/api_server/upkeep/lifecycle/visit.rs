@@ -5,8 +5,10 @@ use alloc::vec::Vec;
 
 use crate::base::time::WallTime;
 use crate::catalog::listing::{ListQuery, TaggedPage};
-use crate::catalog::version_listing::{ListedContent, VersionMarker, VersionPage, VersionQuery};
+use crate::catalog::origins::{OriginPage, OriginRequest};
+use crate::catalog::version_listing::{ListedContent, VersionMarker, VersionQuery};
 use crate::catalog::{BucketRecord, CatalogRequest};
+use crate::object::origin::Way;
 use crate::object::{Bucket, Key, ObjectPath, Version};
 use crate::s3::lifecycle::{Calendar, Content, Lifecycle};
 use crate::s3::tags::Tags;
@@ -22,6 +24,8 @@ pub(super) struct Visit {
     is_over: bool,
     /// Whether the bucket still had these rules just before this page.
     is_confirmed: bool,
+    /// The catalog of another program may know none.
+    pub(super) asks_for_origins: bool,
     /// The last version so far. The next one may be an older version of the same key.
     last: Option<Last>,
 }
@@ -29,6 +33,8 @@ pub(super) struct Visit {
 #[derive(Debug, Clone)]
 struct Last {
     key: Key,
+    version: Version,
+    way: Option<Way>,
     written: WallTime,
     /// How many objects this one and the later ones are, without the current version.
     replaced: u32,
@@ -43,6 +49,9 @@ pub(super) struct Candidate {
     /// `None` for a delete marker.
     pub(super) content: Option<ListedContent>,
     pub(super) status: Status,
+    /// The version that has replaced it, if our own time of that one counts and not that of its origin. That is so except within
+    /// an imported history: else one write with an old date would expire what a second site keeps.
+    pub(super) backdated: Option<Version>,
 }
 
 /// What a version is to its key.
@@ -75,7 +84,16 @@ impl Visit {
     /// Begins with a bucket. `None` if its rules remove no versions.
     pub(super) fn begin(rules: Lifecycle, record: BucketRecord) -> Option<Self> {
         let prefix = String::from(rules.prefix_of_versions()?);
-        Some(Self { rules, record, prefix, after: None, is_over: false, is_confirmed: true, last: None })
+        Some(Self {
+            rules,
+            record,
+            prefix,
+            after: None,
+            is_over: false,
+            is_confirmed: true,
+            asks_for_origins: true,
+            last: None,
+        })
     }
 
     pub(super) const fn rules(&self) -> &Lifecycle {
@@ -105,7 +123,8 @@ impl Visit {
         let (bucket, prefix, delimiter) = (self.record.bucket.clone(), self.prefix.clone(), None);
         let after = self.after.clone();
         if self.record.rules().mode().is_some() {
-            return CatalogRequest::ListVersions(VersionQuery { bucket, prefix, delimiter, after, limit });
+            let list = OriginRequest::List(VersionQuery { bucket, prefix, delimiter, after, limit });
+            return if self.asks_for_origins { list.into() } else { list.plain() };
         }
         let after = after.map(|after| after.key);
         CatalogRequest::ListTagged(ListQuery { bucket, prefix, delimiter, after, limit })
@@ -120,16 +139,18 @@ impl Visit {
             written: listed.written,
             content: Some(content),
             status: Status::Current,
+            backdated: None,
         });
         objects.collect()
     }
 
     /// Reads a page of a bucket that keeps versions. A delete marker at its end counts as the only version of its key,
     /// which is checked again when it is removed.
-    pub(super) fn versions(&mut self, page: VersionPage) -> Vec<Candidate> {
+    pub(super) fn versions(&mut self, (page, origins): OriginPage) -> Vec<Candidate> {
         self.goes_on_after(page.next);
         let mut candidates = Vec::new();
         let mut versions = page.versions.into_iter().peekable();
+        let mut origins = origins.into_iter();
         while let Some(listed) = versions.next() {
             let later = self.last.take().filter(|last| last.key == listed.key);
             let has_older = versions.peek().is_some_and(|next| next.key == listed.key);
@@ -139,12 +160,25 @@ impl Visit {
                 // It was deleted before the bucket kept versions, so there is no delete marker.
                 None => self.record.versioning.map(|set| Status::Replaced { since: set.since, newer: 0 }),
             };
+            let way = origins.next().flatten().map(|origin| origin.way);
+            let is_history =
+                |later: &Last| [later.way, way] == [Some(Way::Import); 2] && listed.written <= later.written;
+            let backdated =
+                later.as_ref().filter(|later| later.way.is_some() && !is_history(later)).map(|later| later.version);
             let is_replaced_object = !listed.is_latest && listed.content.is_some();
             let replaced = later.map_or(0, |later| later.replaced) + u32::from(is_replaced_object);
-            self.last = Some(Last { key: listed.key.clone(), written: listed.written, replaced });
+            self.last =
+                Some(Last { key: listed.key.clone(), version: listed.version, way, written: listed.written, replaced });
             if let Some(status) = status {
                 let (version, written, content) = (listed.version, listed.written, listed.content);
-                candidates.push(Candidate { path: self.path(listed.key), version, written, content, status });
+                candidates.push(Candidate {
+                    path: self.path(listed.key),
+                    version,
+                    written,
+                    content,
+                    status,
+                    backdated,
+                });
             }
         }
         candidates
@@ -167,7 +201,7 @@ mod tests {
 
     use super::*;
     use crate::base::checksum::Checksum;
-    use crate::catalog::version_listing::ListedVersion;
+    use crate::catalog::version_listing::{ListedVersion, VersionPage};
     use crate::object::Retention;
     use crate::object::etag::s3::S3ETag;
 
@@ -196,7 +230,9 @@ mod tests {
         let mut from = 0;
         for &end in page_ends.iter().chain([&versions.len()]) {
             let page = VersionPage { versions: (from..end).map(listed).collect(), ..VersionPage::default() };
-            found.extend(visit.versions(page).into_iter().map(|found| (found.version.number(), found.status)));
+            found.extend(
+                visit.versions((page, Vec::new())).into_iter().map(|found| (found.version.number(), found.status)),
+            );
             from = end;
         }
         found

@@ -1,6 +1,7 @@
 //! Decides what an undo does to one key.
 //!
-//! The versions of that time return. An object that has an id never leaves, unless the bucket keeps no old versions.
+//! The versions of that time return. An object that has an id never leaves, unless the bucket keeps no old versions, or one
+//! that returns has the same id from its origin.
 //!
 //! | then the key had | what lies above that now     | the undo                        |
 //! |------------------|------------------------------|---------------------------------|
@@ -18,7 +19,8 @@ use crate::catalog::history::request::{Action, KeyUndo};
 use crate::catalog::history::tables::{Kept, Row};
 use crate::catalog::history::view::before;
 use crate::catalog::removal::Remover;
-use crate::catalog::{VersionRecord, VersionRules, Versioning};
+use crate::catalog::{Stored, VersionRecord, VersionRules, Versioning};
+use crate::object::etag::s3::S3ETag;
 use crate::object::event::Event;
 use crate::object::s3_properties::{ACL, TAGGING};
 use crate::object::{Key, Version};
@@ -66,14 +68,18 @@ impl Plan {
     /// The current object stays.
     pub(super) fn overtaken(live: &[Row], past: Past, rules: VersionRules) -> Self {
         let mut plan = Self::only(Action::Overtaken);
-        plan.return_below(live.iter().map(number).collect(), [past.kept, past.older].concat(), rules);
+        plan.return_below(live.iter(), [past.kept, past.older].concat(), rules);
         plan
     }
 
-    fn return_below(&mut self, mut taken: BTreeSet<Version>, mut older: Vec<Kept>, rules: VersionRules) {
+    fn return_below<'a>(&mut self, live: impl Iterator<Item = &'a Row>, mut older: Vec<Kept>, rules: VersionRules) {
+        let (mut taken, mut ids): (BTreeSet<_>, BTreeSet<_>) = live.map(|row| (number(row), row.id(rules))).unzip();
         older.sort_by_key(|kept| number(&kept.row));
         for kept in older.into_iter().filter(|kept| rules.retention.keeps(1) && !kept.row.is_null(rules)) {
-            if Some(&number(&kept.row)) < taken.last() && taken.insert(number(&kept.row)) {
+            if Some(&number(&kept.row)) < taken.last()
+                && ids.insert(kept.row.id(rules))
+                && taken.insert(number(&kept.row))
+            {
                 self.becomes_public |= is_public(kept.row.held.record.property(ACL));
                 self.returned.push(kept);
             }
@@ -104,6 +110,10 @@ impl Plan {
         } else if !has_versions && current != wanted.as_ref().map(|wanted| wanted.blob) {
             plan.withdraw(&mut rows, |row| !is_wanted(row));
         }
+        let ids: BTreeMap<_, _> =
+            past.kept.iter().filter_map(|kept| Some((kept.row.id(rules)?, number(&kept.row)))).collect();
+        let is_twin = |row: &Row| row.id(rules).and_then(|id| ids.get(&id)).is_some_and(|other| *other != number(row));
+        plan.withdraw(&mut rows, |row| has_versions && is_twin(row));
         for kept in past.kept.into_iter().filter(|kept| has_versions || is_wanted(&kept.row)) {
             if rows.insert(number(&kept.row), kept.row.clone()).is_some() {
                 return Some(Self::only(Action::Blocked));
@@ -122,7 +132,7 @@ impl Plan {
         if plan.withdrawn.iter().any(is_locked) {
             return Some(Self::only(Action::Blocked));
         }
-        plan.return_below(rows.keys().copied().collect(), past.older, rules);
+        plan.return_below(rows.values(), past.older, rules);
         plan.amend(&rows, &past.amendments, past.to);
 
         let top = rows.pop_last().map(|(_, row)| row);
@@ -184,8 +194,10 @@ impl Plan {
 fn looks_same(one: &VersionRecord, other: &VersionRecord) -> bool {
     let Some((first, second)) = one.stored().zip(other.stored()) else { return false };
     let (ours, theirs) = (first.metadata.properties(), second.metadata.properties());
-    (first.size_bytes, first.s3_tag(), &first.content_type)
-        == (second.size_bytes, second.s3_tag(), &second.content_type)
+    // The tag of an origin is only the word of its writer.
+    let tag = |stored: &Stored| stored.metadata.properties().own_s3_tag().unwrap_or(S3ETag::Checksum(stored.checksum));
+    (first.size_bytes, &first.content_type) == (second.size_bytes, &second.content_type)
+        && [tag(first), first.s3_tag()].contains(&tag(second))
         && first.metadata.iter().eq(second.metadata.iter())
         && ours.headers().eq(theirs.headers())
         && [TAGGING, ACL, crate::object::Properties::ENCRYPTION].iter().all(|name| ours.get(name) == theirs.get(name))

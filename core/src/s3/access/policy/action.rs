@@ -12,7 +12,7 @@ use crate::s3::call::{
 use crate::s3::request::RequestHead;
 
 /// Actions on objects.
-const OF_OBJECTS: [&str; 26] = [
+const OF_OBJECTS: [&str; 28] = [
     "AbortMultipartUpload",
     "BypassGovernanceRetention",
     "DeleteObject",
@@ -39,17 +39,13 @@ const OF_OBJECTS: [&str; 26] = [
     "PutObjectTagging",
     "PutObjectVersionAcl",
     "PutObjectVersionTagging",
+    "ReplicateDelete",
+    "ReplicateObject",
 ];
 
 /// Actions on objects that S3 has, and no call here needs. Policies that were written for Amazon S3 name them.
-const WITHOUT_CALLS: [&str; 6] = [
-    "GetObjectVersionForReplication",
-    "ObjectOwnerOverrideToBucketOwner",
-    "ReplicateDelete",
-    "ReplicateObject",
-    "ReplicateTags",
-    "RestoreObject",
-];
+const WITHOUT_CALLS: [&str; 4] =
+    ["GetObjectVersionForReplication", "ObjectOwnerOverrideToBucketOwner", "ReplicateTags", "RestoreObject"];
 
 /// Actions on a bucket that a policy can allow to everybody. All others are about its settings.
 const OF_BUCKETS: [&str; 6] = [
@@ -144,7 +140,12 @@ impl<'a> Need<'a> {
     /// What the call also needs to get round retentions in governance mode.
     #[must_use]
     pub fn of_bypass(&self) -> Self {
-        Self { actions: [Some("BypassGovernanceRetention"), None], ..self.clone() }
+        self.of_action("BypassGovernanceRetention")
+    }
+
+    /// The need of a further action in the same call.
+    pub(crate) fn of_action(&self, action: &'static str) -> Self {
+        Self { actions: [Some(action), None], ..self.clone() }
     }
 
     /// What a GET or HEAD also needs to show the number of tags, the retention and the legal hold. `None` for other calls.

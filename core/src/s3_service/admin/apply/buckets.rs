@@ -191,6 +191,10 @@ impl Admin<'_> {
     }
 
     fn want(&self, wanted: &mut BucketSettings, name: &str, text: Option<&str>) -> Result<(), Failure> {
+        if name == outbox::REPLICAS {
+            // An export has it, but not the rules from which it follows.
+            return Ok(());
+        }
         let setting = BucketSetting::ALL.iter().copied().find(|setting| setting.name() == name);
         let is_settable = setting
             .map_or([QUOTA, outbox::SETTING, unused_bucket::CREATED.0].contains(&name), |setting| {

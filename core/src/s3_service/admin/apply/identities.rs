@@ -134,7 +134,9 @@ impl Admin<'_> {
         let with_policy = buckets
             .filter(|bucket| bucket.settings.iter().any(|(_, name, _)| name.as_str() == BucketSetting::Policy.name()));
         let names: Vec<_> = new.iter().map(|(_, user)| &user.name).collect();
-        self.check_no_heirs(&names, &with_policy.map(|bucket| &bucket.name).collect()).await.map_err(at_line(*line))
+        let line_of = |name: &KeyId| new.iter().find(|(_, user)| user.name == *name).map_or(*line, |(line, _)| *line);
+        let except = with_policy.map(|bucket| &bucket.name).collect();
+        self.check_no_heirs(&names, &except, |name, refusal| at_line(line_of(name))(refusal)).await
     }
 
     async fn plan_account(&self, account: &DeclaredAccount, planned: &mut Planned<'_>) -> Result<(), Failure> {

@@ -146,7 +146,7 @@ pub(super) const PRESENT_LIVE: &str = concat!(
 );
 
 pub(super) const ADD_EVENT: &str = "
-    INSERT INTO lode.history SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, ran FROM lode.catalog_state";
+    INSERT INTO lode.history SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, ran, $17 FROM lode.catalog_state";
 
 pub(super) const EVENTS_OF_KEY: &str = "
     SELECT * FROM lode.history WHERE bucket = $1 AND created = $2 AND key = $3 AND time > $4 AND (time, sequence) < ($5, $6)

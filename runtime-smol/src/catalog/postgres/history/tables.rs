@@ -10,8 +10,9 @@ use lode_core::catalog::history::{
     BucketId, Clocks, EventQuery, Kept, KeptQuery, Keys, Neighbours, Row, Tables, Usage,
 };
 use lode_core::catalog::listing::Scan;
-use lode_core::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, State, VersionRecord, Versioning};
+use lode_core::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, State, VersionRecord};
 use lode_core::object::event::{Cause, Event, EventKind, Source};
+use lode_core::object::origin::{Origin, OriginId};
 use lode_core::object::{Bucket, Key, ObjectPath, Properties, Version};
 
 use super::statements as sql;
@@ -20,7 +21,7 @@ use crate::catalog::postgres::bind::{self, StateColumns};
 use crate::catalog::postgres::error::DbError;
 use crate::catalog::postgres::row::{Reading, damaged, each};
 use crate::catalog::postgres::session::Statement;
-use crate::catalog::postgres::{bucket, change_log, remove, restore, settings, uploads};
+use crate::catalog::postgres::{bucket, change_log, remove, restore, settings, uploads, versions};
 
 impl At<'_> {
     async fn select<T>(
@@ -102,6 +103,10 @@ impl Tables for At<'_> {
         self.select(select.bind(only.unwrap_or(0)).bind(only.unwrap_or(i64::MAX)), read_row).await
     }
 
+    async fn number_of(&mut self, path: &ObjectPath, id: &OriginId) -> Result<Option<Version>, DbError> {
+        versions::number_of(self.session, path, id).await
+    }
+
     async fn neighbours(&mut self, path: &ObjectPath, version: Version) -> Result<Neighbours, DbError> {
         let row = self.session.row(of_path(sql::NEIGHBOURS, path).bind(bind::version(version))).await?;
         let read = |column| Reading(&row).optional_version(column);
@@ -123,9 +128,7 @@ impl Tables for At<'_> {
     async fn keep(&mut self, Kept { id, row, gone }: &Kept) -> Result<(), DbError> {
         let HeldBlob { path, record, holders, retired } = &row.held;
         let mut columns = StateColumns::from(&record.state);
-        if row.is_null_marker {
-            columns.properties = Some(Properties::default().with_versioning(Some(Versioning::Suspended)).to_string());
-        }
+        columns.properties = columns.properties.or_else(|| Some(row.marker_properties()?.to_string()));
         let keep = of_id(sql::KEEP, id)
             .bind(record.blob.to_string())
             .bind(path.key.as_str())
@@ -195,7 +198,8 @@ impl Tables for At<'_> {
             .bind(&event.cause.key)
             .bind(&event.cause.address)
             .bind(&event.old_value)
-            .bind(event.gone.map(millis));
+            .bind(event.gone.map(millis))
+            .bind(event.origin.as_ref().map(ToString::to_string));
         self.session.rows(add).await.map(drop)
     }
 
@@ -298,9 +302,8 @@ fn read_id(row: &Reading<'_>) -> Result<BucketId, DbError> {
 
 fn read_row(row: &Reading<'_>) -> Result<Row, DbError> {
     let held = row.held_blob()?;
-    let is_null_marker =
-        held.record.state == State::Tombstone && row.properties()?.versioning() == Some(Versioning::Suspended);
-    Ok(Row { held, is_null_marker })
+    let of_marker = if held.record.state == State::Tombstone { row.properties()? } else { Properties::default() };
+    Ok(Row::new(held, &of_marker))
 }
 
 fn read_kind(row: &Reading<'_>) -> Result<EventKind, DbError> {
@@ -319,6 +322,7 @@ fn read_event(row: &Reading<'_>) -> Result<Event, DbError> {
         kind: read_kind(row)?,
         version: row.version("version")?,
         has_id: row.get("has_id")?,
+        origin: row.get::<Option<&str>>("origin")?.and_then(Origin::read),
         content: if is_object { Some((number(row, "size_bytes")?, row.text("s3_tag")?)) } else { None },
         cause: Arc::new(cause),
         old_value: row.get("old_value")?,

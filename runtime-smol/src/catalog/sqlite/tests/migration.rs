@@ -213,7 +213,7 @@ fn a_catalog_is_migrated_only_after_its_backup() {
     std::fs::remove_dir(&backup).unwrap();
 
     std::thread::scope(|scope| (0..4).for_each(|_| _ = scope.spawn(|| assert!(is_there(&open(&file), "a")))));
-    assert_eq!((schema_of(&file), schema_of(&backup)), (12, 5));
+    assert_eq!((schema_of(&file), schema_of(&backup)), (13, 5));
     assert!(is_there(&open(&backup), "a"));
 }
 
@@ -270,7 +270,11 @@ fn there_is_no_way_back_while_a_version_or_garbage_has_a_shard() {
 fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog");
-    let scripts = concat!(include_str!("../schema_12_undo.sql"), include_str!("../schema_11_undo.sql"));
+    let scripts = concat!(
+        include_str!("../schema_13_undo.sql"),
+        include_str!("../schema_12_undo.sql"),
+        include_str!("../schema_11_undo.sql")
+    );
     let undo = || rusqlite::Connection::open(&file).unwrap().execute_batch(scripts);
     let changes = || {
         let all = "SELECT group_concat(subject || ' ' || revision) FROM changes WHERE subject NOT GLOB 'bucket*'";
@@ -285,5 +289,32 @@ fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() 
     write("UPDATE records SET key = 'tokens' WHERE kind = 'identity'");
     assert_eq!((undo(), schema_of(&file), changes()), (Ok(()), 10, "all subjects 1".to_owned()));
     drop(open(&file));
-    assert_eq!((schema_of(&file), changes()), (12, "all subjects 1,identity key ada 7".to_owned()));
+    assert_eq!((schema_of(&file), changes()), (13, "all subjects 1,identity key ada 7".to_owned()));
+}
+
+#[test]
+fn there_is_no_way_back_with_an_origin_or_a_replica() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("catalog");
+    let undo = || rusqlite::Connection::open(&file).unwrap().execute_batch(include_str!("../schema_13_undo.sql"));
+    let write = |sql: &str| super::super::open::for_writing(&file).unwrap().execute_batch(sql).unwrap();
+    for (table, row, reason) in [
+        (
+            "versions",
+            "(bucket, key, version, blob, written, holders, properties) VALUES (1, 'a', 1, x'', 1, '', 'origin=a')",
+            "imported",
+        ),
+        (
+            "uploads",
+            "(id, bucket, key, record, bytes) VALUES ('1', 'b', 'a', '1 7 - object b a | origin=a', 0)",
+            "imported",
+        ),
+        ("bucket_settings", "VALUES (1, 'replicas', 'a')", "still replicated"),
+        ("records", "VALUES ('target', 'target a:replica', '{}')", "still replicated"),
+    ] {
+        write(&format!("INSERT INTO {table} {row}"));
+        assert!(undo().unwrap_err().to_string().contains(reason), "{table}");
+        write(&format!("DELETE FROM {table}"));
+    }
+    assert_eq!((undo(), schema_of(&file)), (Ok(()), 12));
 }

@@ -150,6 +150,7 @@ impl Client {
                 self.set(Facet::Ownership, Value::Off).await;
                 (Facet::BucketAcl, if is_public { Value::On } else { Value::Unset })
             }
+            BucketChange::Copies(action) => return self.act_on_copies(action).await,
             BucketChange::History(action) => return self.act_on_history(action).await,
             BucketChange::Lifecycle(rule) => (Facet::Lifecycle, rule.map_or(Value::Unset, Value::Rule)),
             BucketChange::Policy(policy) => (Facet::Policy, policy.map_or(Value::Unset, Value::Policy)),

@@ -48,7 +48,7 @@ impl Client {
     }
 
     /// Tries something until it is answered for good. Servers refuse it for some seconds after a recovery.
-    async fn repeat(&self, attempt: impl AsyncFn(&Self) -> Option<()>) {
+    pub(super) async fn repeat(&self, attempt: impl AsyncFn(&Self) -> Option<()>) {
         let mut client = self.clone();
         for _ in 0..2 * ATTEMPTS {
             if attempt(&client).await.is_some() {
@@ -60,7 +60,7 @@ impl Client {
     }
 
     /// The status and the body, unless the outcome is unknown.
-    async fn ask(&self, request: Sent) -> Option<(u16, Json)> {
+    pub(super) async fn ask(&self, request: Sent) -> Option<(u16, Json)> {
         if let Some(Received::S3(response)) = self.send(request).await
             && response.status < 500
         {
@@ -70,11 +70,11 @@ impl Client {
         None
     }
 
-    async fn administer(&self, method: &'static str, call: &str) -> Option<(u16, Json)> {
-        self.ask(Sent::Admin(method, format!("/-/admin/{call}"))).await
+    pub(super) async fn administer(&self, method: &'static str, call: &str) -> Option<(u16, Json)> {
+        self.ask(Sent::Admin(method, format!("/-/admin/{call}"), String::new())).await
     }
 
-    fn complain(&self, checker: &'static str, text: String) {
+    pub(super) fn complain(&self, checker: &'static str, text: String) {
         self.records.findings.borrow_mut().push((checker, self.servers[0], text));
     }
 

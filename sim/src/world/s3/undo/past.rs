@@ -23,7 +23,7 @@ pub(in crate::world::s3) struct Look {
 }
 
 impl Look {
-    pub(super) fn of(record: &VersionRecord) -> Option<Self> {
+    pub(in crate::world::s3) fn of(record: &VersionRecord) -> Option<Self> {
         let State::Object(stored) = &record.state else { return None };
         let stamp = stored.metadata.iter().find_map(|(_, stamp)| stamp.parse().ok());
         let tags = stored.metadata.properties().get("s3-tagging").map(str::to_owned);

@@ -1,5 +1,5 @@
-//! Checks the certificate of PostgreSQL. Unlike the verifier of rustls, it can leave out the name (`verify-ca`), and it
-//! accepts a self-signed certificate that is itself among the roots. libpq does both.
+//! Checks the certificate of PostgreSQL or of another store. Unlike the verifier of rustls, it can leave out the name
+//! (`verify-ca`), and it accepts a self-signed certificate that is itself among the roots. libpq does both.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -9,7 +9,7 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
 #[derive(Debug)]
-pub(super) struct Verifier {
+pub(crate) struct Verifier {
     trusted: Vec<CertificateDer<'static>>,
     roots: RootCertStore,
     checks_name: bool,
@@ -18,7 +18,7 @@ pub(super) struct Verifier {
 
 impl Verifier {
     /// Certificates in `trusted` that cannot be understood vouch for nobody.
-    pub(super) fn new(
+    pub(crate) fn new(
         trusted: Vec<CertificateDer<'static>>,
         checks_name: bool,
         algorithms: WebPkiSupportedAlgorithms,

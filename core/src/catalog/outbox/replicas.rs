@@ -1,0 +1,307 @@
+//! The queues of [replicas](crate::auth::replica).
+//!
+//! The text of an entry is a digest of its key in 16 hexadecimal digits, and then its [`Change`] as a JSON array. Catalogs have an
+//! index of these digests.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::{Backlog, Entry, OutboxAnswer, Tables, notice, ranges_of};
+use crate::auth::identity::Name;
+use crate::auth::replica::{Replica, Standing};
+use crate::auth::target::TargetId;
+use crate::base::time::WallTime;
+use crate::catalog::{BucketSettings, history};
+use crate::object::Bucket;
+use crate::object::event::{Event, EventKind};
+use crate::object::origin::Site;
+
+/// The setting with the [feeds](Feed) of a bucket.
+pub const REPLICAS: &str = "replicas";
+
+/// What commits and reads must know of a rule.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Feed {
+    pub id: TargetId,
+    pub prefix: String,
+    /// That of the target, if it is a Lode.
+    pub site: Option<Site>,
+}
+
+/// The queues of one replica.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Lane {
+    /// What commits have added.
+    Changes,
+    /// The keys in which a scan has found a difference. The scan waits for room, so none is dropped.
+    Found,
+    /// One entry for each key that has failed.
+    Failed,
+}
+
+/// What has happened to a key.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Change {
+    pub key: String,
+    pub is_written: bool,
+    pub is_deleted: bool,
+    /// The ids of the versions whose tags or locks have changed, and of those that were removed.
+    pub changed: BTreeSet<String>,
+    pub removed: BTreeSet<String>,
+    /// About how much there is to copy.
+    pub bytes: u64,
+    /// Whether more may have happened. A scan finds that out when the key no longer fails.
+    pub needs_scan: bool,
+    /// Why the key has failed.
+    pub error: Option<String>,
+}
+
+/// What one snapshot of the catalog says about a replica and one of its keys.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Sight {
+    pub catalog: u64,
+    pub is_stale: bool,
+    pub may_lack_objects: bool,
+    /// The text of its [`Standing`].
+    pub record: Option<String>,
+    /// For each [`Lane`], the sequence of some entry of the key.
+    pub entries: [Option<u64>; 3],
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ReplicaRequest {
+    /// Reads the first entries from this sequence on.
+    Read {
+        lane: Lane,
+        from: u64,
+        limit: usize,
+    },
+    Look {
+        key: String,
+    },
+    /// Removes entries, and adds others: as failed if they have an error, and else as found. Those with the sequence 0 get one.
+    Settle {
+        done: Vec<(Lane, u64)>,
+        new: Vec<(u64, WallTime, Change)>,
+    },
+    /// Empties the queues, unless the replica has a standing.
+    Clear,
+}
+
+/// What an API server has last found out about a replica.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReplicaReport {
+    pub id: TargetId,
+    /// `None` if a recovery could not decrypt it.
+    pub rule: Option<Arc<Replica>>,
+    pub standing: Standing,
+    /// For each [`Lane`].
+    pub backlogs: [Option<Backlog>; 3],
+    /// Whether it lacks its rule or its bucket.
+    pub is_stopped: bool,
+    /// Why it does not get on.
+    pub error: Option<String>,
+    /// When this was read, by the clock of the catalog.
+    pub time: WallTime,
+}
+
+impl Feed {
+    #[must_use]
+    pub fn all_of(settings: &BucketSettings) -> Vec<Self> {
+        let all: Option<Vec<[String; 3]>> = settings.get(REPLICAS).and_then(|text| serde_json::from_str(text).ok());
+        let read =
+            |[id, prefix, site]: [String; 3]| Some(Self { id: TargetId::read(&id)?, prefix, site: Site::read(&site) });
+        all.into_iter().flatten().filter_map(read).collect()
+    }
+
+    pub(crate) fn text_of(all: &[Self]) -> Option<String> {
+        let site = |feed: &Self| feed.site.map(|site| site.to_string()).unwrap_or_default();
+        let fields: Vec<_> = all.iter().map(|feed| (feed.id.to_string(), &feed.prefix, site(feed))).collect();
+        serde_json::to_string(&fields).ok().filter(|_| !all.is_empty())
+    }
+
+    pub(super) async fn tell<T: Tables>(&self, tables: &mut T, event: &Event) -> Result<(), T::Error> {
+        let mut change = Change { key: event.path.key.as_str().into(), ..Change::default() };
+        let id = || [event.version_id().unwrap_or_else(|| "null".into())].into();
+        match notice::kind_of(event) {
+            _ if !change.key.starts_with(&self.prefix) => return Ok(()),
+            EventKind::Acl => return Ok(()),
+            EventKind::Written | EventKind::Returned => {
+                (change.is_written, change.bytes) = (true, event.content.map_or(0, |(bytes, _)| bytes));
+                // It may be an old version, and have other tags than its copy.
+                if event.kind == EventKind::Returned {
+                    change.changed = id();
+                }
+            }
+            EventKind::Deleted | EventKind::Marked => change.is_deleted = true,
+            EventKind::Removed => change.removed = id(),
+            EventKind::Tagged | EventKind::Untagged | EventKind::Retention | EventKind::LegalHold => {
+                change.changed = id()
+            }
+        }
+        tables.enqueue(&Lane::Changes.queue(&self.id), change.entry(event.sequence, event.time)).await
+    }
+}
+
+impl Lane {
+    pub const ALL: [Self; 3] = [Self::Changes, Self::Found, Self::Failed];
+
+    pub(super) fn queue(self, id: &TargetId) -> String {
+        format!("{id} {}", ["changes", "found", "failed"][self as usize])
+    }
+
+    pub(super) fn of_queue(queue: &str) -> Option<(TargetId, Self)> {
+        let id = TargetId::read(queue.split_once(' ')?.0)?;
+        Self::ALL.into_iter().find(|lane| lane.queue(&id) == queue).map(|lane| (id, lane))
+    }
+}
+
+fn digest(key: &str) -> String {
+    Site::of("", key).to_string()
+}
+
+impl Change {
+    /// `None` if the entry is damaged.
+    #[must_use]
+    pub fn of(entry: &Entry) -> Option<Self> {
+        let (key, is_written, is_deleted, changed, removed, bytes, needs_scan, error) =
+            serde_json::from_str(entry.notice.get(16..)?).ok()?;
+        Some(Self { key, is_written, is_deleted, changed, removed, bytes, needs_scan, error })
+    }
+
+    fn entry(&self, sequence: u64, time: WallTime) -> Entry {
+        let Self { key, is_written, is_deleted, changed, removed, bytes, needs_scan, error } = self;
+        let fields = serde_json::to_string(&(key, is_written, is_deleted, changed, removed, bytes, needs_scan, error));
+        Entry { sequence, time, notice: digest(key) + &fields.unwrap_or_default() }
+    }
+
+    /// Adds another change of the same key, without its error.
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.is_written |= other.is_written;
+        self.is_deleted |= other.is_deleted;
+        self.needs_scan |= other.needs_scan;
+        self.changed.extend(other.changed);
+        self.removed.extend(other.removed);
+        (self.key, self.bytes) = (other.key, self.bytes.max(other.bytes));
+    }
+}
+
+impl Sight {
+    pub(crate) fn standing(&self) -> Option<Standing> {
+        Standing::of_json(&self.record.as_ref()?.parse().ok()?)
+    }
+}
+
+async fn look<T: Tables>(tables: &mut T, id: &TargetId, key: &str) -> Result<Sight, T::Error> {
+    tables.sight(&Name::Progress(id.clone()).to_string(), &Lane::ALL.map(|lane| lane.queue(id)), &digest(key)).await
+}
+
+pub(super) async fn answer<T: history::Tables>(
+    tables: &mut T,
+    id: &TargetId,
+    request: &ReplicaRequest,
+) -> Result<OutboxAnswer, T::Error> {
+    match request {
+        ReplicaRequest::Read { lane, from, limit } => {
+            return Ok(OutboxAnswer::Entries(tables.queued(&lane.queue(id), *from, *limit).await?));
+        }
+        ReplicaRequest::Look { key } => return Ok(OutboxAnswer::Sight(look(tables, id, key).await?.into())),
+        ReplicaRequest::Settle { done, new } => {
+            for lane in Lane::ALL {
+                let sequences = done.iter().filter(|(of, _)| *of == lane).map(|(_, sequence)| *sequence);
+                tables.dequeue(&lane.queue(id), &ranges_of(sequences.collect())).await?;
+            }
+            for (mut sequence, mut time, mut change) in new.iter().cloned() {
+                let queue = if change.error.is_some() { Lane::Failed } else { Lane::Found }.queue(id);
+                if change.error.is_some()
+                    && let [.., Some(earlier)] = look(tables, id, &change.key).await?.entries
+                    && let Some(entry) = tables.queued(&queue, earlier, 1).await?.pop()
+                    && let Some(known) = Change::of(&entry).filter(|known| known.key == change.key)
+                {
+                    change.merge(known);
+                    (sequence, time) = (entry.sequence, entry.time);
+                    tables.dequeue(&queue, &[(sequence, sequence)]).await?;
+                } else if sequence == 0 {
+                    sequence = tables.next_sequence().await?;
+                }
+                tables.enqueue(&queue, change.entry(sequence, time)).await?;
+            }
+        }
+        ReplicaRequest::Clear => {
+            if look(tables, id, "").await?.record.is_none() {
+                for lane in Lane::ALL {
+                    tables.dequeue(&lane.queue(id), &[(0, i64::MAX.unsigned_abs())]).await?;
+                }
+            }
+        }
+    }
+    Ok(OutboxAnswer::Done)
+}
+
+impl ReplicaReport {
+    #[must_use]
+    pub const fn bucket(&self) -> &Bucket {
+        &self.standing.bucket
+    }
+
+    #[must_use]
+    pub fn url(&self) -> &str {
+        &self.standing.url
+    }
+
+    pub(crate) fn count(&self, lane: Lane) -> u64 {
+        self.backlogs[lane as usize].map_or(0, |backlog| backlog.events)
+    }
+
+    /// How many changes wait, without the keys that have failed.
+    #[must_use]
+    pub fn waiting(&self) -> u64 {
+        self.count(Lane::Changes) + self.count(Lane::Found)
+    }
+
+    /// How many keys have failed.
+    #[must_use]
+    pub fn failed(&self) -> u64 {
+        self.count(Lane::Failed)
+    }
+
+    #[must_use]
+    pub const fn held_removals(&self) -> u64 {
+        self.standing.held
+    }
+
+    #[must_use]
+    pub fn is_scanning(&self) -> bool {
+        self.standing.open_since().is_some()
+    }
+
+    pub(crate) fn oldest(&self) -> Option<WallTime> {
+        self.backlogs.iter().flatten().map(|backlog| backlog.oldest).chain(self.standing.open_since()).min()
+    }
+
+    /// The age of the oldest change, failed key or open scan.
+    #[must_use]
+    pub fn lag_seconds(&self) -> u64 {
+        self.oldest().map_or(0, |oldest| self.time.as_millis().saturating_sub(oldest.as_millis()) / 1000)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn any_change_can_be_stored_and_found(key in "(?s).{1,9}\\x00?", id in ".{1,5}", is_written: bool, bytes: u64) {
+            let change = Change { key, is_written, removed: [id.clone()].into(), bytes, error: Some(id), ..Change::default() };
+            let entry = change.entry(1, WallTime::EPOCH);
+            prop_assert!(!entry.notice.contains('\0') && entry.notice[..16] == digest(&change.key));
+            prop_assert_eq!(Change::of(&entry), Some(change));
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! The queries that tell [origins](crate::catalog::origins).
+
+use alloc::vec::Vec;
+
+use super::{Answer, Query};
+use crate::catalog::listing::ListQuery;
+use crate::catalog::origins::{ObjectPage, OriginAnswer, OriginPage, OriginRequest, Wanted, WithOrigin};
+use crate::catalog::upkeep::UpkeepAnswer;
+use crate::catalog::version_listing::{ListedVersion, VersionQuery, WhichVersion};
+use crate::catalog::{CatalogAnswer, CatalogFailure};
+use crate::object::ObjectPath;
+use crate::object::origin::OriginId;
+
+/// A page of versions and delete markers; `None` if there is no such bucket.
+pub fn list(query: VersionQuery) -> Query<Option<OriginPage>> {
+    query!(
+        OriginRequest::List(query),
+        CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Listed(page))) => Some(*page),
+        CatalogAnswer::ListedVersions(page) => page.map(|page| {
+            let origins = alloc::vec![None; page.versions.len()];
+            (page, origins)
+        }),
+    )
+}
+
+/// A page of objects; `None` if there is no such bucket.
+pub fn list_objects(query: ListQuery) -> Query<Option<ObjectPage>> {
+    query!(
+        OriginRequest::Objects(query),
+        CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Objects(page))) => Some(*page),
+        CatalogAnswer::ListedTagged(page) => page.map(|page| (page, Vec::new())),
+    )
+}
+
+/// One version as S3 shows it.
+pub fn find(path: ObjectPath, which: WhichVersion) -> Query<Option<WithOrigin<ListedVersion>>> {
+    one(path, Wanted::Which(which))
+}
+
+/// The version that clients know by this id: `null`, that of an origin, or a number of this store.
+pub fn find_id(path: ObjectPath, id: OriginId) -> Query<Option<WithOrigin<ListedVersion>>> {
+    one(path, if id.is_null() { Wanted::Which(WhichVersion::Null) } else { Wanted::Id(id) })
+}
+
+fn one(path: ObjectPath, wanted: Wanted) -> Query<Option<WithOrigin<ListedVersion>>> {
+    query!(
+        OriginRequest::Find(path, wanted),
+        CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Found(found))) => Some(*found),
+        CatalogAnswer::FoundVersion(found) => found.map(|found| (found, None)),
+        // The catalog of another program has no origins.
+        CatalogAnswer::Done => None,
+    )
+}

@@ -1,0 +1,365 @@
+//! Moves buckets in: the plan, the order of the steps, the rounds, and the verdict.
+//!
+//! An import keeps no state. Each round finds its work by comparing, so it can be killed at any moment.
+
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::settings::{self, Note, Run, State};
+use super::users::{self, Unzip};
+use super::{Difference, Mirror, Mode, Pass, Rules, Tally, measure};
+use crate::object::Bucket;
+use crate::s3::client::{Credentials, Error, Remote, Store};
+
+/// A source that is in use never stands still, so a run ends after this many rounds.
+const MAX_ROUNDS: u32 = 3;
+
+/// A round that has copied for this long is followed by another one, which catches up.
+const LONG_ROUND: Duration = Duration::from_secs(60);
+
+/// The pause after the first round with failures. It grows with each round.
+const RETRY: Duration = Duration::from_secs(2);
+
+pub struct Import {
+    pub source: Store,
+    pub target: Store,
+    /// The name of each bucket there, and its name here. Empty for all that the source has at the start of a round.
+    pub buckets: Vec<(String, String)>,
+    /// The key for the source, and the reader of its export. `None` leaves the users out.
+    pub users: Option<(Option<Credentials>, Unzip)>,
+    pub options: Options,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Options {
+    pub checks_etags: bool,
+    pub at_a_time: usize,
+    /// Takes the place of [`Rules::part_bytes`].
+    pub part_bytes: Option<u64>,
+    /// Whether this is the last run, which turns lifecycle rules on.
+    pub finishes: bool,
+    /// Whether more than a tenth of a bucket may be removed without a question.
+    pub removes_any: bool,
+    /// Whether the target has an encryption key.
+    pub can_encrypt: bool,
+}
+
+/// Learns what happens, and answers for the operator. Buckets have the names that they have here.
+pub trait Watcher: Send {
+    /// A pass over a bucket begins.
+    fn begins(&mut self, _bucket: &str, _mode: Mode) {}
+
+    /// The total of this pass so far.
+    fn advances(&mut self, _tally: &Tally) {}
+
+    /// This pass has found a difference, and leaves it.
+    fn difference(&mut self, _bucket: &str, _difference: &Difference) {}
+
+    /// Whether more than a tenth of this bucket may go.
+    fn allows_removals(&mut self, _bucket: &str, _tally: &Tally) -> bool {
+        false
+    }
+
+    /// Whether [`Import::follow`] goes on after this round.
+    fn goes_on(&mut self, _round: &Result<Report, Error>) -> bool {
+        true
+    }
+}
+
+impl Watcher for () {}
+
+#[derive(Debug, Clone, Default)]
+pub struct Report {
+    pub buckets: Vec<Outcome>,
+    /// About users, and the store as a whole.
+    pub notes: Vec<Note>,
+}
+
+/// What has come of one bucket.
+#[derive(Debug, Clone, Default)]
+pub struct Outcome {
+    pub source: String,
+    pub target: String,
+    pub tally: Tally,
+    pub notes: Vec<Note>,
+    /// Why the work on it has ended early.
+    pub error: Option<Error>,
+    /// Whether removals wait for the operator, because they are more than a tenth.
+    pub is_held: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Plan,
+    Copy { is_thorough: bool },
+    Compare,
+}
+
+/// An error of one bucket is in its [`Outcome`]. These functions fail only if the source does not list its buckets.
+impl Import {
+    /// Tells what a run would do, and changes nothing.
+    pub async fn plan(&self, watcher: &mut dyn Watcher) -> Result<Report, Error> {
+        self.all(Step::Plan, watcher).await
+    }
+
+    /// Carries over what differs, once.
+    pub async fn round(&self, watcher: &mut dyn Watcher) -> Result<Report, Error> {
+        self.all(Step::Copy { is_thorough: true }, watcher).await
+    }
+
+    /// Copies, and then compares. The report has the work of all rounds, and the differences that are left.
+    pub async fn run(&self, watcher: &mut dyn Watcher) -> Result<Report, Error> {
+        let (clock, mut done) = (self.target.transport(), Report::default());
+        for number in 1..=MAX_ROUNDS {
+            let began = clock.time_of_day();
+            let round = self.round(watcher).await?;
+            let has_failed = round.buckets.iter().any(Outcome::is_worth_retrying);
+            let is_behind = round.total().copied > 0 && clock.time_of_day() > began + LONG_ROUND;
+            done = round.after(done);
+            if number == MAX_ROUNDS || done.is_held() || !(has_failed || is_behind) {
+                break;
+            }
+            clock.sleep(RETRY * number).await;
+        }
+        let mut report = self.all(Step::Compare, watcher).await?;
+        for bucket in report.buckets.iter_mut().filter(|bucket| bucket.differences() > 0) {
+            // A comparison sees that something is missing, but not why.
+            if let Some(copy) = done.buckets.iter().find(|copy| copy.target == bucket.target) {
+                (bucket.error, bucket.is_held) = (copy.error.clone().or(bucket.error.take()), copy.is_held);
+                explain(&mut bucket.notes, &copy.notes);
+            }
+        }
+        explain(&mut report.notes, &done.notes);
+        report.notes.extend(self.only_here(&report).await);
+        Ok(report.after(done))
+    }
+
+    /// Repeats rounds, whatever fails, until removals are held or the watcher ends it. Returns the last one.
+    pub async fn follow(&self, pause: Duration, watcher: &mut dyn Watcher) -> Result<Report, Error> {
+        loop {
+            // A request for each version in each round would be too dear. The last run makes them.
+            let round = self.all(Step::Copy { is_thorough: false }, watcher).await;
+            if !watcher.goes_on(&round) || round.as_ref().is_ok_and(Report::is_held) {
+                return round;
+            }
+            self.target.transport().sleep(pause).await;
+        }
+    }
+
+    async fn all(&self, step: Step, watcher: &mut dyn Watcher) -> Result<Report, Error> {
+        let (mut names, mut report) = (self.buckets.clone(), Report::default());
+        if names.is_empty() {
+            names.extend(self.source.buckets().await?.into_iter().map(|name| (name.clone(), name)));
+        }
+        if let Some((key, unzip)) = &self.users {
+            let changes = matches!(step, Step::Copy { .. });
+            let carried = Box::pin(users::carry(&self.source, key.as_ref(), &self.target, *unzip, changes)).await;
+            report.notes =
+                carried.unwrap_or_else(|error| [note("the users", State::Differs, &error.to_string())].into());
+        }
+        for (source, target) in names {
+            let mut outcome = Outcome { source, target, ..Outcome::default() };
+            outcome.error = Box::pin(self.bucket(step, &mut outcome, watcher)).await.err();
+            if outcome.tally.encrypted > 0 && !self.options.can_encrypt {
+                let subject = format!("{} encrypted versions in {}", outcome.tally.encrypted, outcome.source);
+                let remedy = "they cannot come until this server is started with --encryption-key";
+                outcome.notes.push(note(&subject, State::Remark, remedy));
+            }
+            report.buckets.push(outcome);
+        }
+        Ok(report)
+    }
+
+    async fn bucket(&self, step: Step, outcome: &mut Outcome, watcher: &mut dyn Watcher) -> Result<(), Error> {
+        let name = &outcome.target.clone();
+        let source = self.source.open(&outcome.source).await?;
+        let mut target = self.open_target(&source, name).await?;
+        let carry =
+            |changes, finishes| Box::pin(settings::carry(&source, &self.target, name, Run { changes, finishes }));
+        let changes = matches!(step, Step::Copy { .. });
+        outcome.notes = carry(changes, step == Step::Plan && self.options.finishes).await?;
+        if changes {
+            target = self.open_target(&source, name).await?;
+        }
+        let Some(target) = target else {
+            if step != Step::Plan {
+                return Err(Error::refused(404, "NoSuchBucket", "the bucket is not here yet"));
+            }
+            watcher.begins(name, Mode::Plan);
+            let mut tell = |tally: &Tally, found: &[Difference]| tell(watcher, name, tally, found);
+            outcome.tally = measure(&source, &mut tell).await?;
+            return Ok(());
+        };
+        let Options { checks_etags, at_a_time, part_bytes, .. } = self.options;
+        let usual = Rules::import(&source);
+        let rules = Rules { checks_etags, at_a_time, part_bytes: part_bytes.unwrap_or(usual.part_bytes), ..usual };
+        let mirror = Mirror::new(source.clone(), target, rules);
+        let (mode, is_thorough) = match step {
+            Step::Plan => (Mode::Plan, false),
+            Step::Copy { is_thorough } => (Mode::Copy, is_thorough),
+            Step::Compare => (Mode::Compare, true),
+        };
+        let is_settled = outcome.pass(&mirror, Pass { is_thorough, removals: 0, ..Pass::new(mode) }, watcher).await?;
+        let (removals, asks) = (outcome.tally.removals, outcome.tally.removes_too_much() && !self.options.removes_any);
+        match step {
+            Step::Plan => outcome.is_held = asks,
+            Step::Copy { .. } if asks && !watcher.allows_removals(name, &outcome.tally) => outcome.is_held = true,
+            // The number keeps this pass from removing more than was agreed.
+            Step::Copy { .. } if removals > 0 => {
+                outcome.pass(&mirror, Pass { removals, ..Pass::new(Mode::Copy) }, watcher).await?;
+            }
+            // Lifecycle rules come last: they would expire versions under the comparison, or in half a history.
+            Step::Compare if self.options.finishes && is_settled => outcome.notes = carry(true, true).await?,
+            Step::Compare if self.options.finishes => {
+                let remedy =
+                    "it is not finished, since not all is here: stop the source's clients, and repeat the command";
+                outcome.notes.push(note(&format!("the import of {name}"), State::Remark, remedy));
+            }
+            Step::Copy { .. } | Step::Compare => {}
+        }
+        Ok(())
+    }
+
+    /// `None` if the bucket is not here yet. Fails if it cannot take this source.
+    async fn open_target(&self, source: &Remote, name: &str) -> Result<Option<Remote>, Error> {
+        if let Err(error) = name.parse::<Bucket>() {
+            let message = format!("{error}; give it another name with --bucket {}=NAME", source.name);
+            return Err(Error::refused(400, "InvalidBucketName", &message));
+        }
+        match self.target.open(name).await {
+            Err(error) if error.status == 404 => Ok(None),
+            Ok(target) if target.site.is_none() => {
+                Err(Error::refused(400, "OldRelease", "this server is of an earlier release: upgrade it first"))
+            }
+            Ok(target) if target.site == source.site => {
+                Err(Error::refused(400, "SameBucket", "the source is this very bucket: check the URL and --server"))
+            }
+            opened => opened.map(Some),
+        }
+    }
+
+    /// A bucket that the source has deleted cannot be told from one that was made here, so both stay.
+    async fn only_here(&self, report: &Report) -> Vec<Note> {
+        let mut names =
+            if self.buckets.is_empty() { self.target.buckets().await.unwrap_or_default() } else { Vec::new() };
+        names.retain(|name| report.buckets.iter().all(|bucket| bucket.target != *name));
+        names
+            .iter()
+            .map(|name| note(&format!("the bucket {name}"), State::Remark, "it is only here, and stays"))
+            .collect()
+    }
+}
+
+impl Report {
+    /// The verdict of [`Import::run`].
+    #[must_use]
+    pub fn is_equal(&self) -> bool {
+        self.differences() == 0
+    }
+
+    /// Versions, settings and users that differ, and buckets that could not be compared.
+    #[must_use]
+    pub fn differences(&self) -> u64 {
+        self.buckets.iter().map(Outcome::differences).sum::<u64>() + differences_in(&self.notes)
+    }
+
+    #[must_use]
+    pub fn is_held(&self) -> bool {
+        self.buckets.iter().any(|bucket| bucket.is_held)
+    }
+
+    /// Whether what is missing fits into this many bytes of objects.
+    #[must_use]
+    pub fn fits(&self, free_bytes: u64) -> bool {
+        self.total().missing_bytes <= free_bytes
+    }
+
+    #[must_use]
+    pub fn total(&self) -> Tally {
+        let mut total = Tally::default();
+        self.buckets.iter().for_each(|bucket| total += bucket.tally);
+        total
+    }
+
+    /// Adds the work of earlier rounds.
+    fn after(mut self, earlier: Self) -> Self {
+        let changed = |notes: Vec<Note>| notes.into_iter().filter(|note| note.state == State::Changed);
+        self.notes.extend(changed(earlier.notes));
+        for before in earlier.buckets {
+            if let Some(bucket) = self.buckets.iter_mut().find(|bucket| bucket.target == before.target) {
+                bucket.tally += work_in(&before.tally);
+                bucket.notes.extend(changed(before.notes));
+            }
+        }
+        self
+    }
+}
+
+impl Outcome {
+    #[must_use]
+    pub fn differences(&self) -> u64 {
+        self.tally.differences + differences_in(&self.notes) + u64::from(self.error.is_some())
+    }
+
+    fn is_worth_retrying(&self) -> bool {
+        self.tally.failures > 0 || self.error.as_ref().is_some_and(Error::is_transient)
+    }
+
+    /// Returns whether nothing is left that a copy would mend. The work of a pass that fails counts, too.
+    async fn pass(&mut self, mirror: &Mirror, pass: Pass, watcher: &mut dyn Watcher) -> Result<bool, Error> {
+        let (mut so_far, mut is_settled) = (Tally::default(), true);
+        watcher.begins(&self.target, pass.mode);
+        let mut each = |tally: &Tally, found: &[Difference]| {
+            so_far = *tally;
+            is_settled &= !found.iter().any(|difference| difference.kind.is_pending());
+            tell(watcher, &self.target, tally, found);
+        };
+        let passed = Box::pin(mirror.pass(&pass, &mut each)).await;
+        self.tally = work_in(&self.tally);
+        self.tally += passed.as_ref().map_or(so_far, |(tally, _)| *tally);
+        passed.map(|(tally, _)| is_settled && tally.failures == 0)
+    }
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            checks_etags: true,
+            at_a_time: 16,
+            part_bytes: None,
+            finishes: false,
+            removes_any: false,
+            can_encrypt: true,
+        }
+    }
+}
+
+fn tell(watcher: &mut dyn Watcher, bucket: &str, tally: &Tally, found: &[Difference]) {
+    watcher.advances(tally);
+    found.iter().for_each(|difference| watcher.difference(bucket, difference));
+}
+
+/// Replaces each note that something is pending by the refusal that it has got.
+fn explain(notes: &mut [Note], tried: &[Note]) {
+    for note in notes.iter_mut().filter(|note| note.state == State::Pending) {
+        if let Some(refusal) = tried.iter().find(|one| one.state == State::Differs && one.subject == note.subject) {
+            note.clone_from(refusal);
+        }
+    }
+}
+
+/// The counts that add up over passes.
+fn work_in(&Tally { copied, copied_bytes, changed, removed, unverified, .. }: &Tally) -> Tally {
+    Tally { copied, copied_bytes, changed, removed, unverified, ..Tally::default() }
+}
+
+fn differences_in(notes: &[Note]) -> u64 {
+    notes.iter().map(|note| u64::from(note.state.is_difference())).sum()
+}
+
+fn note(subject: &str, state: State, text: &str) -> Note {
+    Note { subject: subject.into(), state, text: text.into() }
+}

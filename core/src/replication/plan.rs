@@ -1,0 +1,267 @@
+//! Decides what makes the history of one key at the target equal to that at the source.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::vec::Vec;
+
+use super::{Difference, Kind, News, Rules};
+use crate::catalog::Versioning;
+use crate::object::origin::{OriginId, Way};
+use crate::s3::client::Listed;
+
+const NULL: &str = "null";
+
+/// How the id of a delete marker begins that the source does not have.
+const DELETED: &str = "deleted";
+
+/// All that the decision depends on, besides the histories.
+#[derive(Clone, Copy)]
+pub(super) struct Planner<'a> {
+    pub(super) rules: &'a Rules,
+    pub(super) news: &'a News,
+    pub(super) source_has_versions: bool,
+    pub(super) target_versioning: Option<Versioning>,
+    /// Otherwise the target gives its own ids, and its delete markers have no origin.
+    pub(super) keeps_origins: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Plan<'a> {
+    /// Versions of the source, in order, with the id that each gets.
+    pub(super) appends: Vec<(&'a Listed, Option<OriginId>)>,
+    /// Objects of the source with their copies.
+    pub(super) pairs: Vec<(&'a Listed, &'a Listed)>,
+    /// Oldest first, so that none uncovers what is to go.
+    pub(super) removals: Vec<Removal<'a>>,
+    /// What stays different.
+    pub(super) differences: Vec<Difference>,
+}
+
+/// A version at the target whose original seems to be gone.
+#[derive(Debug)]
+pub(super) enum Removal<'a> {
+    /// It goes for good. The source knew it by `id`.
+    Version { copy: &'a Listed, id: &'a str },
+    /// It is current, and gets a plain DELETE. A marker gets this id.
+    Object { copy: &'a Listed, marker: Option<OriginId> },
+}
+
+impl Plan<'_> {
+    pub(super) const fn is_idle(&self) -> bool {
+        self.appends.is_empty() && self.removals.is_empty() && self.differences.is_empty()
+    }
+}
+
+impl Removal<'_> {
+    pub(super) const fn copy(&self) -> &Listed {
+        match self {
+            Self::Version { copy, .. } | Self::Object { copy, .. } => copy,
+        }
+    }
+}
+
+impl Planner<'_> {
+    /// Otherwise only the current object counts, and each write is an ordinary one.
+    pub(super) fn copies_history(&self) -> bool {
+        let appends = |versioning| versioning == Versioning::Enabled || self.keeps_origins;
+        self.source_has_versions && self.target_versioning.is_some_and(appends)
+    }
+
+    pub(super) fn plan<'a>(&self, source: &'a [Listed], target: &'a [Listed]) -> Plan<'a> {
+        let mut plan = Plan::default();
+        let mut source: Vec<_> = source.iter().filter(|version| self.rules.deletes || !version.is_marker).collect();
+        if self.copies_history() {
+            self.plan_history(&source, target, &mut plan);
+        } else {
+            self.plan_current(source.pop(), target, &mut plan);
+        }
+        self.leave_out_impossible(&mut plan);
+        plan
+    }
+
+    fn plan_history<'a>(&self, source: &[&'a Listed], target: &'a [Listed], plan: &mut Plan<'a>) {
+        let places: BTreeMap<_, _> = source.iter().enumerate().map(|(at, one)| (one.id.as_str(), at)).collect();
+        let (mut copied, mut next, mut newest_stray) = (BTreeSet::new(), 0, None);
+        for copy in target {
+            let named = [copy.id.as_str(), origin_id(copy), source_id(copy)].map(|id| places.get(id).copied());
+            let found = named.into_iter().flatten().find(|at| self.is_copy(copy, source[*at]));
+            let found = found.or_else(|| source.get(next).filter(|one| self.looks_like(copy, one)).map(|_| next));
+            if self.is_import() && found.is_none() && !self.is_ours(copy) {
+                *plan = Plan { differences: alloc::vec![stranger(copy)], ..Plan::default() };
+                return;
+            }
+            // An id cannot be imported twice.
+            if let Some(at) = found.or(named[0].filter(|_| self.is_import() && copy.id != NULL)) {
+                if self.is_import() && (found.is_none() || at < next) {
+                    plan.differences.push(Kind::Unequal.of(copy));
+                } else if !copy.is_marker {
+                    plan.pairs.push((source[at], copy));
+                }
+                copied.insert(at);
+                next = next.max(at + 1);
+            } else {
+                newest_stray = newest_stray.max(Some(copy.time));
+                let id = self.removable_id(copy).filter(|id| !places.contains_key(id));
+                plan.removals.extend(id.map(|id| Removal::Version { copy, id }));
+            }
+        }
+        let (earlier, later) = source.split_at(next);
+        for (at, version) in earlier.iter().enumerate() {
+            if !copied.contains(&at) && (self.keeps_origins || !version.is_marker) {
+                plan.differences.push(if version.needs_client_key { Kind::CLIENT_KEY } else { Kind::Gap }.of(version));
+            }
+        }
+        if let Some(first) = later.first().filter(|first| self.is_import() && Some(first.time) < newest_stray) {
+            plan.differences.push(Kind::NewerAtTarget.of(first));
+            return;
+        }
+        let (taken, mut is_deleted) = (ids_of(target), target.last().is_none_or(|last| last.is_marker));
+        for version in later {
+            // Stores differ in whether a DELETE of nothing leaves a marker.
+            if self.keeps_origins || !(version.is_marker && is_deleted) {
+                plan.appends.push((version, self.id_for(&version.id, &taken)));
+            }
+            is_deleted = version.is_marker;
+        }
+        if !self.is_import() && plan.appends.is_empty() && plan.removals.is_empty() {
+            self.plan_current(source.last().copied(), target, plan);
+        }
+    }
+
+    /// Makes the current objects equal, and removes no version.
+    fn plan_current<'a>(&self, latest: Option<&'a Listed>, target: &'a [Listed], plan: &mut Plan<'a>) {
+        let (object, last) = (latest.filter(|latest| !latest.is_marker), target.last());
+        let has_history = self.copies_history();
+        let id_for = |id: &str| has_history.then(|| self.id_for(id, &ids_of(target))).flatten();
+        // Without an origin, only the event tells of a write that has changed nothing but metadata.
+        let trusts_looks = has_history || !self.news.is_written;
+        match (object, last) {
+            (Some(object), Some(copy))
+                if self.is_copy(copy, object) || (trusts_looks && self.looks_like(copy, object)) =>
+            {
+                plan.pairs.extend((!has_history).then_some((object, copy)));
+            }
+            (Some(object), Some(last)) if self.must_stay(last, object) => {
+                plan.differences.push(if self.is_ours(last) { Kind::NewerAtTarget.of(object) } else { stranger(last) });
+            }
+            (Some(object), _) => plan.appends.push((object, id_for(&object.id))),
+            (None, Some(copy)) if !copy.is_marker && self.rules.deletes => {
+                if self.is_ours(copy) || self.news.is_deleted || !self.news.removed.is_empty() {
+                    plan.removals.push(Removal::Object { copy, marker: id_for(DELETED) });
+                } else {
+                    plan.differences.push(stranger(copy));
+                }
+            }
+            (None, _) => {}
+        }
+    }
+
+    /// Whether `object` must not replace the last version at the target.
+    fn must_stay(&self, last: &Listed, object: &Listed) -> bool {
+        let is_newer = !last.is_marker && last.time > object.time;
+        match self.rules.way {
+            Way::Import => is_newer || !self.is_ours(last),
+            // Clients may have used the second site while this one was down.
+            Way::Replica => {
+                let would_be_lost = self.target_versioning != Some(Versioning::Enabled) && !self.copies_history();
+                is_newer && would_be_lost && last.origin.is_none() && !self.news.is_written
+            }
+        }
+    }
+
+    /// An import stops at such a version. A replica goes on, because it would lose all later changes otherwise.
+    fn leave_out_impossible(&self, plan: &mut Plan<'_>) {
+        let mut has_stopped = false;
+        plan.appends.retain(|(version, id)| {
+            let kind = if version.needs_client_key {
+                Kind::CLIENT_KEY
+            } else if has_stopped {
+                Kind::Impossible("an older version of its key cannot be copied; remove that one at the source")
+            } else if id.is_none() && self.is_import() && self.copies_history() {
+                Kind::Impossible("its id has more than 200 characters, or some that Lode cannot keep")
+            } else {
+                return true;
+            };
+            has_stopped = self.is_import();
+            plan.differences.push(kind.of(version));
+            false
+        });
+    }
+
+    /// Whether they are the same version. After the way home, the "copy" is the older of the two.
+    pub(super) fn is_copy(&self, copy: &Listed, original: &Listed) -> bool {
+        if (copy.is_marker, copy.size_bytes) != (original.is_marker, original.size_bytes) {
+            return false;
+        }
+        let is_twin = (&copy.id, copy.time, &copy.etag) == (&original.id, original.time, &original.etag);
+        let Some(origin) = &copy.origin else { return is_twin };
+        let is_same_write = if self.is_ours(copy) && origin.number.is_some() {
+            // A recovery of the source can change times. Each write of the version `null` has another number.
+            let is_named = original.id != NULL && origin.id.is_some();
+            is_named || (origin.number, origin.time) == (original.number, original.time)
+        } else if is_twin {
+            return true;
+        } else {
+            origin.time == original.time
+        };
+        let has_id = origin.id.is_none() || [origin_id(copy), source_id(copy)].contains(&original.id.as_str());
+        is_same_write && has_id && origin.etag == original.etag.parse().ok()
+    }
+
+    /// For what has no origin at a foreign target: markers, copies of other programs, and objects with too much metadata.
+    fn looks_like(&self, copy: &Listed, original: &Listed) -> bool {
+        let looks = |version: &Listed| (version.is_marker, version.size_bytes);
+        !self.keeps_origins && copy.origin.is_none() && looks(copy) == looks(original) && copy.etag == original.etag
+    }
+
+    /// The id that the source must deny before this version is removed. `None` if it stays in any case.
+    fn removable_id<'a>(&self, copy: &'a Listed) -> Option<&'a str> {
+        if !self.rules.removes_versions {
+            return None;
+        }
+        let id = if self.is_import() { origin_id(copy) } else { source_id(copy) };
+        let origin = copy.origin.as_ref()?;
+        // A target with versions keeps what a source without them has replaced.
+        let was_version = (origin.id.is_some() || copy.id == NULL) && (self.is_import() || id != DELETED);
+        (was_version && (self.is_ours(copy) || (self.keeps_origins && self.news.removed.contains(id)))).then_some(id)
+    }
+
+    /// A replica replaces nothing, so it gets `ID~N` if its id is taken. A number of the target would be the source's next id.
+    fn id_for(&self, id: &str, taken: &BTreeSet<&str>) -> Option<OriginId> {
+        if self.is_import() || !self.keeps_origins || (id != DELETED && !taken.contains(id)) {
+            return OriginId::read(id);
+        }
+        let mut ids = (1..=taken.len() + 1).map(|count| format!("{id}~{count}"));
+        OriginId::read(&ids.find(|id| !taken.contains(id.as_str()))?)
+    }
+
+    fn is_ours(&self, copy: &Listed) -> bool {
+        copy.origin.as_ref().is_some_and(|origin| origin.site == self.rules.site)
+    }
+
+    fn is_import(&self) -> bool {
+        self.rules.way == Way::Import
+    }
+}
+
+fn ids_of(history: &[Listed]) -> BTreeSet<&str> {
+    history.iter().map(|version| version.id.as_str()).collect()
+}
+
+fn origin_id(copy: &Listed) -> &str {
+    copy.origin.as_ref().and_then(|origin| origin.id.as_ref()).map_or(NULL, OriginId::as_str)
+}
+
+/// The id without what [`Planner::id_for`] has added.
+fn source_id(copy: &Listed) -> &str {
+    let id = origin_id(copy);
+    let is_replica = copy.origin.as_ref().is_some_and(|origin| origin.way == Way::Replica);
+    id.rsplit_once('~').filter(|_| is_replica).map_or(id, |(id, _)| id)
+}
+
+fn stranger(version: &Listed) -> Difference {
+    if version.origin.is_some() { Kind::OtherSource } else { Kind::WrittenAtTarget }.of(version)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,103 @@
+use alloc::string::ToString as _;
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::base::time::WallTime;
+use crate::object::origin::{Origin, Site};
+
+fn version(number: usize, id: &str, is_marker: bool) -> Listed {
+    Listed {
+        key: "k".into(),
+        id: id.into(),
+        time: WallTime::from_millis(number as u64),
+        is_marker,
+        size_bytes: 0,
+        etag: if is_marker { "".into() } else { format!("{:032}", number % 2) },
+        number: None,
+        origin: None,
+        attributes: None,
+        needs_client_key: false,
+        is_encrypted: false,
+        is_archived: false,
+    }
+}
+
+/// Carries out plans as a target with versioning would, until nothing is left to do.
+fn settle(planner: Planner<'_>, source: &[Listed], target: &mut Vec<Listed>, ids: &mut usize) {
+    for _ in 0..3 {
+        let before = target.clone();
+        let Plan { mut appends, removals, .. } = planner.plan(source, &before);
+        if appends.is_empty() && removals.is_empty() {
+            return;
+        }
+        let deletion = version(0, "", true);
+        for removal in removals {
+            match removal {
+                Removal::Version { copy, .. } => target.retain(|version| version != copy),
+                Removal::Object { marker, .. } => appends.push((&deletion, marker)),
+            }
+        }
+        for (original, id) in appends {
+            *ids += 1;
+            let shown =
+                id.as_ref().filter(|_| planner.keeps_origins).map_or(format!("t{ids}"), |id| id.as_str().into());
+            target.retain(|version| !(planner.is_import() && shown == NULL && version.id == NULL));
+            assert!(!ids_of(target).contains(shown.as_str()));
+            let Rules { way, site, .. } = *planner.rules;
+            let (time, etag) = (original.time, original.etag.parse().ok());
+            let origin = Some(Origin { way, site, number: None, time, etag, was_kms: false, id });
+            let origin = origin.filter(|_| planner.keeps_origins || !original.is_marker);
+            target.push(Listed { id: shown, origin, ..original.clone() });
+        }
+    }
+    panic!("the plans do not end: {source:?} {target:?}");
+}
+
+proptest! {
+    #[test]
+    fn the_target_follows_the_source(
+        steps in prop::collection::vec((0..6_u8, any::<usize>(), any::<bool>()), 1..30),
+        (is_import, is_lode, removes) in any::<(bool, bool, bool)>(),
+    ) {
+        let way = if is_import { Way::Import } else { Way::Replica };
+        let rules = Rules { way, removes_versions: removes || is_import, ..Rules::replica(Site::of("a", "b")) };
+        let planner = Planner {
+            rules: &rules,
+            news: &News::default(),
+            source_has_versions: true,
+            target_versioning: Some(Versioning::Enabled),
+            keeps_origins: is_lode || is_import,
+        };
+        let (mut source, mut target, mut ids) = (Vec::<Listed>::new(), Vec::new(), 0);
+        for (number, (step, which, copies)) in steps.into_iter().enumerate() {
+            match step {
+                0..=2 => source.push(version(number, &number.to_string(), step == 2)),
+                3 => {
+                    source.retain(|version| version.id != NULL);
+                    source.push(version(number, NULL, which % 3 == 0));
+                }
+                _ if source.is_empty() => {}
+                _ => _ = source.remove(which % source.len()),
+            }
+            if !copies {
+                continue;
+            }
+            let before = target.clone();
+            settle(planner, &source, &mut target, &mut ids);
+            let current = |history: &[Listed]| history.last().filter(|last| !last.is_marker).map(|last| last.time);
+            prop_assert_eq!(current(&source), current(&target));
+            prop_assert!(rules.removes_versions || target.starts_with(&before));
+            for object in source.iter().filter(|version| !version.is_marker) {
+                prop_assert!(target.iter().any(|copy| !copy.is_marker && copy.time == object.time));
+            }
+            if is_import {
+                let shown: Vec<_> = target.iter().map(|copy| Listed { origin: None, ..copy.clone() }).collect();
+                prop_assert_eq!(&shown, &source);
+                let written_here = [before, alloc::vec![version(0, "own", false)]].concat();
+                let plan = planner.plan(&source, &written_here);
+                prop_assert!(plan.appends.is_empty() && plan.removals.is_empty() && plan.pairs.is_empty());
+            }
+        }
+    }
+}

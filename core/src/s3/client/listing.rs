@@ -1,0 +1,140 @@
+//! Reads a page of versions, or of plain objects.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use roxmltree::Node;
+
+use super::document::{all, invalid, is_escaped, key, text, value};
+use super::{Attributes, Error, Headers};
+use crate::base::time::WallTime;
+use crate::object::Version;
+use crate::object::origin::Origin;
+use crate::s3::tags::Tags;
+use crate::s3::timestamp::Timestamp;
+
+/// A version or a delete marker.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Listed {
+    pub key: String,
+    /// `null` if it has none.
+    pub id: String,
+    pub time: WallTime,
+    pub is_marker: bool,
+    pub size_bytes: u64,
+    /// Without quotes, and in lower case if it is hexadecimal.
+    pub etag: String,
+    /// Only a Lode tells the number and the origin.
+    pub number: Option<Version>,
+    pub origin: Option<Origin>,
+    /// Only a Lode or a MinIO tells this and the next two, and only on request.
+    pub attributes: Option<Attributes>,
+    pub needs_client_key: bool,
+    pub is_encrypted: bool,
+    /// Whether it must be restored before it can be read.
+    pub is_archived: bool,
+}
+
+/// Where a listing goes on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Cursor {
+    pub(super) key: Option<String>,
+    /// The id of a version, or the token of a listing of objects.
+    pub(super) mark: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Page {
+    /// Sorted by key, and each key's newest first. The last key may go on in the next page.
+    pub versions: Vec<Listed>,
+    pub next: Option<Cursor>,
+}
+
+impl Cursor {
+    #[must_use]
+    pub fn after_key(key: &str) -> Self {
+        Self { key: Some(key.into()), mark: None }
+    }
+}
+
+impl Page {
+    pub(super) fn read(root: Node<'_, '_>, has_versions: bool, after: Option<&Cursor>) -> Result<Self, Error> {
+        let is_escaped = is_escaped(root);
+        let next = match (value(root, "IsTruncated")?, has_versions) {
+            (false, _) => None,
+            (true, false) => Some(Cursor { key: None, mark: Some(key(root, "NextContinuationToken", false)?) }),
+            (true, true) => {
+                let key = key(root, "NextKeyMarker", is_escaped)?;
+                Some(Cursor { key: Some(key), mark: text(root, "NextVersionIdMarker") })
+            }
+        };
+        if next.is_some() && next.as_ref() == after {
+            return Err(Error::broken("its listing does not advance"));
+        }
+        let mut entries = Vec::new();
+        for node in
+            root.children().filter(|node| ["Version", "DeleteMarker", "Contents"].contains(&node.tag_name().name()))
+        {
+            entries.push((Listed::read(node, is_escaped)?, text(node, "IsLatest").is_some_and(|is| is == "true")));
+        }
+        Ok(Self { versions: in_order(entries), next })
+    }
+}
+
+/// Some stores send all markers apart from the versions. Only then do times decide, since they are coarse and can go back.
+fn in_order(mut entries: Vec<(Listed, bool)>) -> Vec<Listed> {
+    let runs: Vec<_> = entries.chunk_by(|one, other| one.0.is_marker == other.0.is_marker).map(<[_]>::len).collect();
+    let is_apart = runs.len() == 2 && entries[0].0.number.is_none();
+    let second = if is_apart { entries.split_off(runs[0]) } else { Vec::new() };
+    let [first, mut second] = [entries, second].map(|mut run| {
+        run.sort_by(|one, other| one.0.key.cmp(&other.0.key));
+        run.into_iter().peekable()
+    });
+    let mut merged = Vec::new();
+    for (listed, is_latest) in first {
+        let is_before =
+            |(other, leads): &(Listed, bool)| (&other.key, is_latest, listed.time) < (&listed.key, *leads, other.time);
+        merged.extend(core::iter::from_fn(|| second.next_if(is_before)).map(|entry| entry.0));
+        merged.push(listed);
+    }
+    merged.extend(second.map(|entry| entry.0));
+    merged
+}
+
+impl Listed {
+    fn read(node: Node<'_, '_>, is_escaped: bool) -> Result<Self, Error> {
+        let is_marker = node.tag_name().name() == "DeleteMarker";
+        let mut etag = String::from(text(node, "ETag").unwrap_or_default().trim().trim_matches('"'));
+        if etag.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-') {
+            etag.make_ascii_lowercase();
+        }
+        let mut headers = Headers::default();
+        for header in all(node, "UserMetadata").flat_map(|metadata| metadata.children()) {
+            headers.push(header.tag_name().name(), header.text().unwrap_or_default());
+        }
+        let has = |name| all(node, name).next().is_some();
+        // A MinIO that is too old for `Internal` may leave the tags out.
+        let tells_all = has("UserMetadata") && (has("LodeNumber") || has("Internal")) && !is_marker;
+        let tags = Tags::of_text(&text(node, "UserTags").unwrap_or_default()).ok().filter(|_| tells_all);
+        let is_restored = all(node, "RestoreStatus").any(|status| text(status, "RestoreExpiryDate").is_some());
+        let is_cold = matches!(text(node, "StorageClass").as_deref(), Some("GLACIER" | "DEEP_ARCHIVE"));
+        Ok(Self {
+            key: key(node, "Key", is_escaped)?,
+            id: text(node, "VersionId").unwrap_or_else(|| "null".into()),
+            time: value::<Timestamp>(node, "LastModified")?.0,
+            is_marker,
+            size_bytes: if is_marker { 0 } else { value(node, "Size")? },
+            etag,
+            number: has("LodeNumber").then(|| value(node, "LodeNumber")).transpose()?,
+            origin: origin(node)?,
+            attributes: tags.and_then(|tags| Attributes::read(&headers, tags.0).ok()),
+            needs_client_key: headers.get("x-amz-server-side-encryption-customer-algorithm").is_some(),
+            is_encrypted: headers.get("x-amz-server-side-encryption").is_some(),
+            is_archived: is_cold && !is_restored,
+        })
+    }
+}
+
+pub(super) fn origin(node: Node<'_, '_>) -> Result<Option<Origin>, Error> {
+    text(node, "LodeOrigin").map(|text| Origin::read(&text).ok_or_else(|| invalid("LodeOrigin"))).transpose()
+}

@@ -1,0 +1,139 @@
+//! The headers with which a copier gives a version its [origin](crate::object::origin), and finds it again.
+
+use alloc::borrow::Cow;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+
+use super::call::{ObjectCall, S3Call, VersionId};
+use super::encryption::{CustomerKey, Encryption, Keeper};
+use super::error::S3Error;
+use super::request::RequestHead;
+use super::upload::{META, UploadHeaders};
+use super::{header_text, kept};
+use crate::object::origin::Origin;
+use crate::object::{Metadata, Properties, Version};
+
+/// The [`Origin`] of a new object, upload or delete marker.
+pub const ORIGIN: &str = "x-lode-origin";
+/// The condition that the latest version of the key has this own number, or that there is `none`.
+pub const AFTER: &str = "x-lode-after";
+/// The own number of a version that was written with [`ORIGIN`] or [`AFTER`].
+pub const NUMBER: &str = "x-lode-number";
+/// With `1`, listings show numbers and origins, and HeadBucket shows [`SITE`] and [`REPLICATES_TO`].
+pub const ORIGINS: &str = "x-lode-origins";
+/// The site of a bucket.
+pub const SITE: &str = "x-lode-site";
+/// The sites that a bucket is replicated to, separated by commas.
+pub const REPLICATES_TO: &str = "x-lode-replicates-to";
+/// The entity tag that was computed here, if the origin has another one.
+pub const CONTENT_ETAG: &str = "x-lode-content-etag";
+/// Whether a version is a replica, or has one.
+pub const REPLICATION_STATUS: &str = "x-amz-replication-status";
+
+/// With a name behind it, the property for metadata that is sent in UTF-8, as its first store sent it. It is empty, unless the
+/// [`Metadata`] has no room for the encoded value.
+pub(super) const IN_UTF8: &str = "s3-utf8-";
+
+/// What a copier adds to a write.
+#[derive(Debug)]
+pub(crate) struct Terms {
+    pub(crate) origin: Option<Origin>,
+    pub(crate) after: Option<After>,
+}
+
+/// The value of [`AFTER`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct After(pub(crate) Option<Version>);
+
+impl Terms {
+    /// `None` for an ordinary write.
+    ///
+    /// # Errors
+    /// If a header is malformed, or this call would not obey it.
+    pub(crate) fn read(head: &RequestHead<'_>, call: &S3Call) -> Result<Option<Self>, S3Error> {
+        let call = if let S3Call::Object { version: None, call, .. } = call { Some(call) } else { None };
+        let origin = head.header(ORIGIN)?.map(|text| {
+            let fits = matches!(call, Some(ObjectCall::Put | ObjectCall::CreateUpload | ObjectCall::Delete));
+            let message = "x-lode-origin is WAY,SITE,NUMBER,MILLISECONDS,ETAG,ID. Only PutObject, CreateMultipartUpload and \
+                           DeleteObject without a version take it.";
+            Origin::read(text).filter(|_| fits).ok_or_else(|| S3Error::argument(ORIGIN, text, message))
+        });
+        let after = head.header(AFTER)?.map(|text| {
+            let fits = matches!(call, Some(ObjectCall::Put | ObjectCall::CompleteUpload { .. } | ObjectCall::Delete));
+            let message = "x-lode-after is the number of a version, or none. Only PutObject, CompleteMultipartUpload and \
+                           DeleteObject without a version take it.";
+            let after = Some(After(text.parse().ok())).filter(|after| fits && (after.0.is_some() || text == "none"));
+            after.ok_or_else(|| S3Error::argument(AFTER, text, message))
+        });
+        let (origin, after) = (origin.transpose()?, after.transpose()?);
+        Ok((origin.is_some() || after.is_some()).then_some(Self { origin, after }))
+    }
+}
+
+/// Whether the request has [`ORIGINS`].
+pub(crate) fn are_wanted(head: &RequestHead<'_>) -> bool {
+    head.values(ORIGINS).any(|value| value == b"1")
+}
+
+impl UploadHeaders {
+    /// Like [`read`](Self::read), for a version that may have an origin.
+    pub(crate) fn read_from(head: &RequestHead<'_>, origin: Option<&Origin>) -> Result<Self, S3Error> {
+        let Some(origin) = origin else { return Self::read(head) };
+        let (in_utf8, headers): (Vec<_>, Vec<_>) = head.headers.iter().copied().partition(|(name, value)| {
+            name.len() > META.len() && name.to_ascii_lowercase().starts_with(META) && !value.is_ascii()
+        });
+        let mut upload = Self::read(&RequestHead { headers: &headers, ..*head })?;
+        let mut properties = Properties::default();
+        for (name, value) in in_utf8 {
+            let name = name.get(META.len()..).unwrap_or_default();
+            let word = header_text::of_metadata(header_text::of_bytes(value.trim_ascii().to_vec()));
+            let left = if upload.metadata.insert(name, &word).is_ok() { "" } else { &word };
+            properties.insert(&format!("{IN_UTF8}{name}"), left).map_err(kept::too_much)?;
+        }
+        properties.set(Properties::ORIGIN, &origin.to_string()).map_err(kept::too_much)?;
+        Ok(Self { metadata: upload.metadata.with_properties(properties), ..upload })
+    }
+}
+
+/// The names and values for the headers `x-amz-meta-*`.
+pub(crate) fn user_metadata(metadata: &Metadata) -> impl Iterator<Item = (&str, Cow<'_, str>)> {
+    let in_utf8 = || metadata.properties().iter().filter_map(|(name, left)| Some((name.strip_prefix(IN_UTF8)?, left)));
+    metadata.iter().chain(in_utf8().filter(|(_, left)| !left.is_empty())).map(move |(name, value)| {
+        let is_decoded = value.starts_with("=?") && in_utf8().any(|(marked, _)| marked == name);
+        (name, if is_decoded { header_text::to_send(value) } else { value.into() })
+    })
+}
+
+impl Encryption {
+    /// Like [`headers`](Self::headers), for a version with these properties. Only `aws:kms` keeps SDKs from checking a download
+    /// against an entity tag that looks like an MD5.
+    pub(crate) fn headers_of(
+        &self,
+        properties: &Properties,
+        client: Option<&CustomerKey>,
+    ) -> impl Iterator<Item = (&'static str, String)> + use<> {
+        let was_kms = self.keeper == Keeper::Operator && properties.origin().is_some_and(|origin| origin.was_kms);
+        self.headers(client).map(move |(name, value)| (name, if was_kms { "aws:kms".into() } else { value }))
+    }
+}
+
+impl VersionId {
+    /// The id that clients see.
+    pub(crate) fn shown(version: Version, is_null: bool, origin: Option<&Origin>) -> Self {
+        let foreign = origin.and_then(Origin::foreign_id).filter(|_| !is_null);
+        foreign.and_then(|id| Self::read(id.as_str()).ok()).unwrap_or_else(|| Self::of(version, is_null))
+    }
+
+    /// Checks an id that no version has.
+    ///
+    /// # Errors
+    /// `InvalidArgument` unless it looks like one of this store, of another one, or of a version that was sent again (`ID~2`).
+    pub(crate) fn check_form(&self) -> Result<(), S3Error> {
+        let id = self.as_str().split('~').next().unwrap_or_default();
+        let is_token = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.+/=".contains(&byte));
+        let is_words = id.bytes().all(|byte| byte.is_ascii_lowercase() || b"-_".contains(&byte)) && id.len() < 32;
+        let is_foreign = is_token && !is_words && (16..=200).contains(&id.len());
+        if is_foreign || id == "null" || id.parse::<Version>().is_ok() { Ok(()) } else { self.number().map(drop) }
+    }
+}

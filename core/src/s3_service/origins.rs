@@ -1,0 +1,101 @@
+//! Writes of copiers: who may give a version an [origin](crate::s3::origin), and what they are told.
+
+use alloc::format;
+use alloc::string::ToString as _;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::auth::Client;
+use super::policy::Details;
+use super::{Login, Reply, Request, Service, answer};
+use crate::catalog::outbox::Feed;
+use crate::http::conditions::Conditions;
+use crate::object::origin::{Origin, OriginId, Site, Way};
+use crate::object::{Bucket, ObjectPath, Version};
+use crate::s3::access::{Need, denied};
+use crate::s3::call::{ObjectCall, S3Call, VersionId};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::origin::{After, REPLICATES_TO, SITE, Terms};
+
+impl Service {
+    /// Gives a service [for one write](Self::for_write) the terms of its request, if the client may set them.
+    pub(super) async fn on_terms(
+        self,
+        (request, client): (&Request<'_>, Client<'_>),
+        call: &S3Call,
+        terms: Terms,
+    ) -> Result<Self, S3Error> {
+        if let (Some(origin), S3Call::Object { path, call, .. }) = (&terms.origin, call) {
+            self.check_copier((request, client), path, call.clone(), origin).await?;
+        }
+        Ok(Self { terms: Some(Arc::new(terms)), ..self })
+    }
+
+    /// Checks the rights that this call needs for its origin, beside those of an ordinary one.
+    pub(super) async fn check_copier(
+        &self,
+        (request, client): (&Request<'_>, Client<'_>),
+        path: &ObjectPath,
+        call: ObjectCall,
+        origin: &Origin,
+    ) -> Result<(), S3Error> {
+        let grants = client.as_grants().filter(|grants| client.0.is_some_and(Login::is_direct) && !grants.adds_only);
+        let grants = grants.ok_or_else(|| {
+            denied("An origin needs a signature of version 4 in a header, by a key that is not only for backups.")
+        })?;
+        let (settings, deletes) = (self.settings(&path.bucket).await?, call == ObjectCall::Delete);
+        let call = S3Call::Object { path: path.clone(), version: None, call };
+        let need = Need::of(&call).ok_or_else(answer::unexpected)?;
+        let (is_import, has_versions) = (origin.way == Way::Import, settings.record.rules().mode().is_some());
+        let skips_default = is_import && !deletes && settings.record.lock.is_some_and(|lock| lock.default.is_some());
+        let context = self.policy_context(request, &request.head, client);
+        let acts_for_root = self.is_root(grants.principal.as_str());
+        let first = if deletes { "ReplicateDelete" } else { "ReplicateObject" };
+        for action in [first].into_iter().chain(skips_default.then_some("PutObjectRetention")) {
+            if !settings.guard().lets_copier(&need.of_action(action), &grants, acts_for_root, &context) {
+                return Err(denied(format!(
+                    "To keep the id and the time of this version, {} needs the right s3:{action}. The root key has it, and a \
+                     policy can give it to a user, or to a key that it names.",
+                    grants.principal
+                )));
+            }
+        }
+        if origin.foreign_id().is_some() && !has_versions {
+            let message = "A version can keep its id only in a bucket with versioning. Enable that first.";
+            return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
+        }
+        // This replaces a version. The key of a replication must not destroy one by calling its write an import.
+        if is_import && has_versions && origin.id.as_ref().is_some_and(OriginId::is_null) {
+            let removal =
+                S3Call::Object { path: path.clone(), version: Some(VersionId::NULL), call: ObjectCall::Delete };
+            self.check_call(request, client, &removal, Details::Head, None).await?;
+        }
+        Ok(())
+    }
+
+    /// The origin in the request of this write.
+    pub(super) fn origin(&self) -> Option<&Origin> {
+        self.terms.as_ref()?.origin.as_ref()
+    }
+
+    /// Adds the condition on the version before this write, if its request has one.
+    pub(super) fn in_order(&self, conditions: Conditions) -> Conditions {
+        match self.terms.as_ref().and_then(|terms| terms.after) {
+            Some(After(latest)) => conditions.only_after(latest),
+            None => conditions,
+        }
+    }
+
+    /// The number of a new version, if its client is a copier.
+    pub(super) fn told_number(&self, version: Version) -> Option<Version> {
+        self.terms.as_ref().map(|_| version)
+    }
+
+    /// Adds to the answer of HeadBucket what a copier needs to avoid circles.
+    pub(super) async fn with_sites(&self, reply: Reply, bucket: &Bucket) -> Result<Reply, S3Error> {
+        let settings = self.current_settings(bucket).await?;
+        let targets: Vec<_> = Feed::all_of(&settings).iter().filter_map(|feed| Some(feed.site?.to_string())).collect();
+        let reply = reply.header(SITE, &Site::own(bucket.as_str(), settings.record.created).to_string());
+        Ok(if targets.is_empty() { reply } else { reply.header(REPLICATES_TO, &targets.join(",")) })
+    }
+}

@@ -1,0 +1,269 @@
+//! Replication: the survey of [replicas](crate::auth::replica), and what clients hear of them.
+//!
+//! All that a target lacks is in one of its [queues](Lane), or ahead of a [scan] that is due or running. So whoever drops entries
+//! asks for a scan first. A [courier] empties the queues.
+
+mod courier;
+mod own_bucket;
+mod scan;
+
+use alloc::collections::BTreeMap;
+use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use serde_json::{Value, json};
+
+pub(super) use self::courier::run;
+use super::{Service, State};
+use crate::auth::access_key::SecretKey;
+use crate::auth::identity::{Identity, Name};
+use crate::auth::replica::{Replica, Standing};
+use crate::auth::target::{DEFAULT_QUEUE_LIMIT, TargetId};
+use crate::catalog::outbox::{Backlogs, Feed, Lane, Queue, REPLICAS, ReplicaReport};
+use crate::catalog::query::{self, outbox};
+use crate::catalog::{BucketRecord, BucketSettings};
+use crate::object::origin::Site;
+use crate::object::{Bucket, ObjectPath, Version};
+use crate::replication::{Mirror, Rules};
+use crate::s3::client::{Credentials, Endpoint, Error, Remote, Store};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::timestamp::Timestamp;
+
+/// How often a record is changed while others change it. Each round has a winner.
+const ATTEMPTS: usize = 20;
+
+/// The value of `x-amz-replication-status` for one version.
+pub(super) struct Status(Option<Version>, &'static str);
+
+impl Status {
+    /// Another version was written after the queues were read.
+    pub(super) fn of(&self, version: Version) -> &'static str {
+        if self.0 == Some(version) { self.1 } else { "PENDING" }
+    }
+}
+
+impl State {
+    /// The replicas, as they were a moment ago.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn replicas(&self) -> &[ReplicaReport] {
+        &self.replicas
+    }
+}
+
+pub(super) fn site_of(record: &BucketRecord) -> Site {
+    Site::own(record.bucket.as_str(), record.created)
+}
+
+impl From<S3Error> for Error {
+    fn from(error: S3Error) -> Self {
+        Self::refused(error.status(), error.code().as_str(), error.message())
+    }
+}
+
+impl Service {
+    /// Makes the reports from the records of all targets and from the queues, which were read after them, and remembers them.
+    pub(super) async fn report_replicas(
+        &self,
+        records: &[(Name, Identity)],
+        queues: &Backlogs,
+        errors: &[(TargetId, String)],
+    ) -> Result<Vec<ReplicaReport>, S3Error> {
+        let rules: BTreeMap<_, _> = rules_in(records).collect();
+        let mut reports = Vec::new();
+        for record in records {
+            let (Name::Progress(id), Identity::Standing(standing)) = record else { continue };
+            let bucket = self.query_directly(query::bucket_records(Some(standing.bucket.clone()))).await?.pop();
+            let stop = match rules.get(id) {
+                None => Some("its key is not in the catalog"),
+                Some(rule) => (bucket.as_ref().map(site_of) != Some(rule.site)).then_some("its bucket was deleted"),
+            };
+            let error = errors.iter().find(|(failed, _)| failed == id).map(|(_, error)| error.as_str());
+            reports.push(ReplicaReport {
+                id: id.clone(),
+                rule: rules.get(id).copied().cloned(),
+                standing: Standing::clone(standing),
+                backlogs: Lane::ALL.map(|lane| queues.replicas.get(&(id.clone(), lane)).copied()),
+                is_stopped: stop.is_some(),
+                error: stop.or(error).map(String::from),
+                time: queues.now,
+            });
+        }
+        if let Some(any) = reports.first() {
+            // A recovered catalog has lost its queues. That shows before a courier has stored it.
+            let catalog = self.query_directly(outbox::look(&any.id, "")).await?.catalog;
+            let recovered = reports.iter_mut().filter(|report| report.standing.catalog != catalog);
+            recovered.for_each(|report| report.standing.start_over(queues.now));
+        }
+        reports.sort_by(|one, other| (one.bucket(), one.url()).cmp(&(other.bucket(), other.url())));
+        self.host.state(|state| state.replicas.clone_from(&reports));
+        Ok(reports)
+    }
+
+    /// Keeps the queues of replicas within their limits.
+    pub(super) async fn bound_replicas(&self, queues: &Backlogs) -> Result<(), S3Error> {
+        for ((id, lane), backlog) in &queues.replicas {
+            let Some(report) = self.replica(id) else {
+                self.query_directly(outbox::clear(id)).await?;
+                continue;
+            };
+            let limit =
+                report.rule.filter(|_| *lane == Lane::Changes).map_or(DEFAULT_QUEUE_LIMIT, |rule| rule.queue_limit);
+            let (queue, mut excess) = (Queue::Replica(id.clone(), *lane), backlog.events.saturating_sub(limit));
+            while excess > 0 {
+                let oldest = self.query_directly(outbox::excess(queue.clone(), limit)).await?;
+                let Some(since) = oldest.iter().map(|(_, time)| *time).min() else { break };
+                excess = excess.saturating_sub(oldest.len() as u64);
+                self.change_standing(id, &|standing| _ = standing.due.get_or_insert(since)).await?;
+                let sequences = oldest.into_iter().map(|(sequence, _)| sequence).collect();
+                self.query_directly(outbox::remove(queue.clone(), sequences)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn replica(&self, id: &TargetId) -> Option<ReplicaReport> {
+        self.host.state(|state| state.replicas.iter().find(|report| report.id == *id).cloned())
+    }
+
+    /// Returns the new standing. It does not wait for the change log, because a recovery starts over anyway.
+    pub(super) async fn change_standing(
+        &self,
+        id: &TargetId,
+        edit: &(dyn Fn(&mut Standing) + Sync),
+    ) -> Result<Standing, S3Error> {
+        for _ in 0..ATTEMPTS {
+            self.rely_on_catalog().await?;
+            let sight = self.query_directly(outbox::look(id, "")).await?;
+            let Some(old) = sight.standing().filter(|_| !sight.is_stale) else { break };
+            let mut new = Standing { catalog: sight.catalog, ..old.clone() };
+            if new.catalog != old.catalog {
+                new.start_over(self.host.time_of_day());
+            }
+            edit(&mut new);
+            let [from, to] = [old, new.clone()].map(|standing| Some(Identity::Standing(standing.into())));
+            if from == to || self.query_directly(query::swap_identity(Name::Progress(id.clone()), from, to)).await? {
+                return Ok(new);
+            }
+        }
+        Err(S3Error::new(ErrorCode::ServiceUnavailable).with_message("The replica or its catalog is being changed."))
+    }
+
+    /// Makes the setting of a bucket agree with its rules. A replica whose feed was missing gets a scan.
+    pub(super) async fn align_feeds(&self, bucket: &Bucket) -> Result<(), S3Error> {
+        for _ in 0..ATTEMPTS {
+            let Some(settings) = self.query(query::bucket_configuration(bucket.clone())).await? else { return Ok(()) };
+            let records = self.query_directly(outbox::targets()).await?;
+            let wanted: Vec<_> = rules_in(&records)
+                .filter(|(_, rule)| rule.site == site_of(&settings.record))
+                .map(|(id, rule)| Feed { id: id.clone(), prefix: rule.prefix.clone(), site: rule.far_site })
+                .collect();
+            let present = Feed::all_of(&settings);
+            if present == wanted {
+                return Ok(());
+            }
+            // The scan is asked for first, in case this server dies. It begins only when its feed is there.
+            for feed in wanted.iter().filter(|feed| !present.contains(feed)) {
+                self.change_standing(&feed.id, &|standing| standing.start_over(self.host.time_of_day())).await?;
+            }
+            self.set_setting_named(bucket, REPLICAS, Feed::text_of(&wanted).as_deref()).await?;
+        }
+        Err(ErrorCode::SlowDown.into())
+    }
+
+    /// The store of a target, and the name of its bucket.
+    pub(super) fn far_store(&self, rule: &Replica) -> Result<(Store, String), String> {
+        let (mut endpoint, bucket) = Endpoint::read(&rule.url)?;
+        endpoint.region = rule.text("region").or(endpoint.region);
+        if let Some(addressing) = rule.text("addressing") {
+            endpoint.addressing = addressing.parse().map_err(|_| "the addressing must be auto, path or virtual")?;
+        }
+        let (id, secret) = rule.text("access_key").zip(rule.text("secret_key")).ok_or("the target's key is missing")?;
+        let key = Credentials { id, secret: SecretKey::new(secret), token: rule.text("token") };
+        Ok((Store::new(self.host.transport_to(rule)?, endpoint, Some(key)), bucket.unwrap_or_default()))
+    }
+
+    /// The engine for a rule, and whether the catalog is whole.
+    pub(super) async fn mirror(&self, id: &TargetId, rule: &Replica, target: Remote) -> Result<(Mirror, bool), Error> {
+        refuse_loop(rule.site, &target).map_err(Error::broken)?;
+        let (source, is_whole) = own_bucket::open(self, id, rule).await?;
+        let mut rules = Rules::replica(rule.site);
+        (rules.prefix, rules.part_bytes) = (rule.prefix.clone(), rule.part_bytes.unwrap_or(rules.part_bytes));
+        (rules.deletes, rules.removes_versions) = (rule.deletes, rule.removes_versions);
+        Ok((Mirror::new(source, target, rules), is_whole))
+    }
+
+    /// The worst status of a version at its replicas, if it has any. It is pending while anything of its key is.
+    pub(super) async fn replication_status(
+        &self,
+        settings: &BucketSettings,
+        path: &ObjectPath,
+        wanted: Option<Version>,
+    ) -> Option<Status> {
+        let (key, mut feeds) = (path.key.as_str(), Feed::all_of(settings));
+        feeds.retain(|feed| key.starts_with(&feed.prefix) && !path.bucket.is_hidden());
+        feeds.first()?;
+        // The version is read first, so that the queues have heard of it.
+        let found = self.query_directly(query::version(path.clone(), None)).await.ok().flatten();
+        let current = found.map(|found| found.record.version);
+        let (version, mut worst) = (wanted.or(current).filter(|_| wanted <= current), None);
+        for Feed { id, .. } in feeds {
+            let Ok(sight) = self.query_directly(outbox::look(&id, key)).await else { return Some(Status(None, "")) };
+            let Some(standing) = sight.standing() else { continue };
+            let is_sure = standing.covers(key) && standing.catalog == sight.catalog && !sight.is_stale;
+            match sight.entries {
+                [.., Some(_)] => return Some(Status(version, "FAILED")),
+                // A target without versions has no old ones.
+                [None, None, None] if is_sure && version != current && !standing.keeps_versions => {}
+                [None, None, None] if is_sure => worst = worst.or(Some("COMPLETED")),
+                _ => worst = Some("PENDING"),
+            }
+        }
+        worst.map(|worst| Status(version, worst))
+    }
+}
+
+fn rules_in(records: &[(Name, Identity)]) -> impl Iterator<Item = (&TargetId, &Arc<Replica>)> {
+    records.iter().filter_map(|record| match record {
+        (Name::Target(id), Identity::Replica(rule)) => Some((id, rule)),
+        (_, _) => None,
+    })
+}
+
+/// Refuses a target from which objects would come back.
+pub(super) fn refuse_loop(own: Site, target: &Remote) -> Result<(), &'static str> {
+    if target.site == Some(own) {
+        Err("the target is this very bucket, or cannot be told from it: name another bucket")
+    } else if target.replicates_to.contains(&own) {
+        Err("the target replicates to this bucket, and only one direction works: run `lode replicate remove` there")
+    } else {
+        Ok(())
+    }
+}
+
+impl ReplicaReport {
+    /// As the calls of administration and `GET /cluster` show it. It has no secret.
+    #[must_use]
+    pub fn to_json(&self) -> Value {
+        let states = [
+            (self.is_stopped, "stopped"),
+            (self.error.is_some() || self.failed() > 0, "failing"),
+            (self.held_removals() > 0, "held"),
+            (self.is_scanning(), "scanning"),
+            (self.waiting() > 0, "copying"),
+        ];
+        let (rule, time) = (self.rule.as_ref(), |time| Timestamp(time).to_string());
+        let (keys, bytes, after) =
+            self.standing.scan.clone().map_or((0, 0, None), |scan| (scan.keys, scan.bytes, scan.after));
+        json!({
+            "id": self.id.to_string(), "bucket": self.bucket().as_str(), "url": self.url(),
+            "prefix": rule.map_or("", |rule| &rule.prefix), "rate": rule.and_then(|rule| rule.rate),
+            "deletes": rule.is_some_and(|rule| rule.deletes), "removes_versions": rule.is_some_and(|rule| rule.removes_versions),
+            "state": states.into_iter().find(|(holds, _)| *holds).map_or("current", |(_, state)| state),
+            "backlog": self.waiting(), "oldest": self.oldest().map(time), "lag_seconds": self.lag_seconds(),
+            "scan": self.standing.open_since().map(|since| json!({ "since": time(since), "keys": keys, "bytes": bytes, "after": after })),
+            "failed": self.failed(), "failures": [], "held_removals": self.held_removals(), "error": self.error,
+        })
+    }
+}

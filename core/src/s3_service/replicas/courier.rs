@@ -1,0 +1,409 @@
+//! Empties the queues of one replica, under the lease that the couriers of events have, too.
+//!
+//! The entries of a key become one job. They stay in the catalog until it has ended. Each queue has workers of its own, and so have
+//! large objects, so none of them holds up the others. The queues are read in circles, which passes over the keys that are busy.
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::mem::take;
+use core::task::Poll;
+use core::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::{Either, poll_fn, select};
+use futures_util::stream::FuturesUnordered;
+
+use super::own_bucket::CHANGED;
+use super::scan;
+use crate::auth::identity::{Identity, Name};
+use crate::auth::replica::{Replica, Scan, Standing};
+use crate::auth::target::TargetId;
+use crate::base::time::{Instant, WallTime};
+use crate::catalog::Versioning;
+use crate::catalog::outbox::{Change, Lane, ReplicaReport};
+use crate::catalog::query::outbox;
+use crate::catalog::records::CourierStep;
+use crate::replication::{Kind, Mirror, News};
+use crate::s3::client::{At, Error, Remote, Store};
+use crate::s3_service::targets::{BACKOFF, Courier, POLL, TURN};
+use crate::s3_service::{BoxFuture, Service};
+
+/// How many entries are read at a time.
+const BATCH: usize = 500;
+
+/// How many keys are copied at a time: of each [`Lane`], and of those that are [`LARGE`].
+const WIDTHS: [usize; 4] = [16, 16, 4, 4];
+const LARGE: usize = 3;
+const LARGE_BYTES: u64 = 16 << 20;
+
+/// A failed key remembers so many ids. A scan finds the others again.
+const MOST_IDS: usize = 1000;
+
+/// How often both buckets are opened to see their settings: at work, and without any.
+const REOPEN: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(300));
+
+/// The longest pause before failed keys are tried again.
+const MAX_RETRY: Duration = Duration::from_secs(60);
+
+/// The pause between two rounds while jobs end.
+const BUSY_POLL: Duration = Duration::from_millis(40);
+
+const PARTIAL: &str = "the last recovery has left out disks, so only new objects are copied";
+
+struct Job {
+    lane: Lane,
+    sequences: Vec<u64>,
+    /// That of its first entry.
+    time: WallTime,
+    change: Change,
+}
+
+/// Both buckets, as they were a moment ago.
+struct Link {
+    mirror: Mirror,
+    /// Otherwise the catalog may lack objects.
+    is_whole: bool,
+    opened: Instant,
+}
+
+/// A job, or a step of the scan, with what has stopped the whole replica.
+type Ended = (Option<Job>, Result<(), Error>);
+
+#[derive(Default)]
+struct Workers<'a> {
+    waiting: [VecDeque<Job>; 4],
+    running: [FuturesUnordered<BoxFuture<'a, Ended>>; 4],
+    scan: FuturesUnordered<BoxFuture<'a, Ended>>,
+    ended: Vec<Ended>,
+}
+
+/// Decides what the workers do.
+struct Dispatcher<'a> {
+    courier: &'a Courier<'a>,
+    /// The rule, with the store and the name of its target. All transfers share the rate of that store.
+    far: Option<(Arc<Replica>, Store, String)>,
+    /// After an error: when to go on, and how long the pause was. The same for failed keys.
+    rest: (Instant, Duration),
+    retry: (Instant, Duration),
+    /// How many deletions have come by events since the last scan began.
+    deletions: u64,
+    turn: Turn,
+}
+
+/// What holds for one lease.
+#[derive(Default)]
+struct Turn {
+    link: Option<Arc<Link>>,
+    /// The keys of all jobs, with their workers.
+    busy: BTreeMap<String, usize>,
+    cursors: [u64; 3],
+    is_scanning: bool,
+    /// Why the scan does not get on, and when to try again.
+    scan_error: Option<(Instant, Error)>,
+}
+
+/// Returns when the replica has gone or stopped.
+pub(in crate::s3_service) fn run(service: &Service, id: TargetId) -> BoxFuture<'_, TargetId> {
+    Box::pin(async move {
+        let (host, courier) = (&service.host, &Courier { service, id, number: service.host.random() });
+        let (mut look, rest) = (host.now(), (host.now(), Duration::ZERO));
+        let mut dispatcher = Dispatcher { courier, far: None, rest, retry: rest, deletions: 0, turn: Turn::default() };
+        while let Some(report) = dispatcher.report() {
+            let (now, first) = (host.now(), outbox::read(&courier.id, Lane::Changes, 0, 1));
+            let has_work = now >= look
+                || report.is_scanning()
+                || report.error.is_some()
+                || report.count(Lane::Found) > 0
+                || (report.failed() > 0 && now >= dispatcher.retry.0)
+                || service.query_directly(first).await.is_ok_and(|entries| !entries.is_empty());
+            if has_work && now >= dispatcher.rest.0 {
+                if courier.lease(CourierStep::Take).await == Ok(true) {
+                    // The lease comes first, so that a server that was frozen sends no more.
+                    if let Either::Right((error, _)) =
+                        select(Box::pin(courier.keep_lease(now)), Box::pin(dispatcher.work())).await
+                    {
+                        _ = courier.lease(CourierStep::Release(error)).await;
+                    }
+                } else {
+                    dispatcher.rest.0 = now + BACKOFF.0;
+                }
+                (look, dispatcher.turn) = (host.now() + REOPEN.1, Turn::default());
+            }
+            host.sleep(POLL).await;
+        }
+        courier.id.clone()
+    })
+}
+
+impl<'a> Dispatcher<'a> {
+    fn report(&self) -> Option<ReplicaReport> {
+        self.courier.service.replica(&self.courier.id).filter(|report| !report.is_stopped)
+    }
+
+    /// Works until nothing more comes, or until nothing gets through. It then returns why.
+    async fn work(&mut self) -> Option<String> {
+        let (courier, host) = (self.courier, &self.courier.service.host);
+        let (mut workers, mut noted, mut active) = (Workers::default(), None, host.now());
+        // A new key or rate holds at once, also for the transfers that are running.
+        let rule = self.report()?.rule;
+        while self.report()?.rule == rule {
+            let (ended, link) = (take(&mut workers.ended), self.turn.link.clone());
+            let pause = if ended.is_empty() { POLL } else { BUSY_POLL };
+            let error = match workers.during(link.as_ref(), Box::pin(self.round(ended))).await {
+                Ok(None) => noted.clone().flatten(),
+                Ok(Some((jobs, scan))) => {
+                    jobs.into_iter().for_each(|job| workers.waiting[job.workers()].push_back(job));
+                    workers.scan.extend(scan);
+                    let partial = self.turn.link.as_ref().filter(|link| !link.is_whole).map(|_| PARTIAL.into());
+                    partial.or(self.turn.scan_error.as_ref().map(|(_, error)| error.to_string()))
+                }
+                Err(error) => {
+                    workers
+                        .waiting
+                        .iter_mut()
+                        .flat_map(take)
+                        .for_each(|job| _ = self.turn.busy.remove(&job.change.key));
+                    (self.turn.link, self.turn.cursors, self.rest) = (None, [0; 3], self.later(self.rest.1, BACKOFF.1));
+                    (error.code != CHANGED).then(|| error.to_string())
+                }
+            };
+            if !self.turn.busy.is_empty() || (self.turn.is_scanning && self.turn.link.is_some()) {
+                active = host.now();
+            } else if self.turn.link.is_none() || (host.now() >= active + TURN && self.turn.scan_error.is_none()) {
+                return error;
+            }
+            let wait = async {
+                if noted.as_ref() != Some(&error) {
+                    noted = courier.lease(CourierStep::Note(error.clone())).await.ok().map(|_| error);
+                }
+                host.sleep(pause).await;
+            };
+            workers.during(self.turn.link.as_ref(), Box::pin(wait)).await;
+        }
+        None
+    }
+
+    /// The end and the length of a pause that is twice as long as the last one.
+    fn later(&self, last: Duration, most: Duration) -> (Instant, Duration) {
+        let pause = (last * 2).clamp(BACKOFF.0, most);
+        (self.courier.service.host.now() + pause, pause)
+    }
+
+    /// Returns new jobs and the next step of the scan, unless it rests.
+    async fn round(&mut self, ended: Vec<Ended>) -> Result<Option<(Vec<Job>, Option<BoxFuture<'a, Ended>>)>, Error> {
+        let Courier { service, id, .. } = self.courier;
+        self.settle(ended).await?;
+        let now = service.host.now();
+        if now < self.rest.0 {
+            return Ok(None);
+        }
+        let mut standing = service.change_standing(id, &|_| ()).await?;
+        let may_scan = !self.turn.is_scanning && self.turn.scan_error.as_ref().is_none_or(|(until, _)| now >= *until);
+        // The scan may have counted removals whose events were still waiting.
+        let is_due = standing.due.is_some() || (1..=self.deletions * 2).contains(&standing.held);
+        if may_scan && is_due && standing.scan.is_none() && self.turn.link.as_ref().is_some_and(|link| link.is_whole) {
+            let since = standing.due.unwrap_or(service.host.time_of_day());
+            service.change_standing(id, &|new| (new.due, new.scan) = (None, Some(Scan::new(since, 0)))).await?;
+            // It must see the rule and the feed that it is meant for.
+            (self.turn.link, self.deletions, self.retry.0) = (None, 0, now);
+        }
+        let link = if let Some(link) = self.turn.link.take().filter(|link| now < link.opened + REOPEN.0) {
+            link
+        } else {
+            let opened = Box::pin(self.open()).await?;
+            standing = opened.1;
+            Arc::new(opened.0)
+        };
+        self.turn.link = Some(Arc::clone(&link));
+        let jobs = self.read().await?;
+        let step = standing.scan.filter(|_| may_scan).map(|scan| -> BoxFuture<'a, _> {
+            Box::pin(async move { (None, scan::step(service, id, &link.mirror, scan).await) })
+        });
+        self.turn.is_scanning |= step.is_some();
+        Ok(Some((jobs, step)))
+    }
+
+    /// Opens both buckets, and asks for a scan if anything has changed on which the last one relied.
+    async fn open(&mut self) -> Result<(Link, Standing), Error> {
+        let Courier { service, id, .. } = self.courier;
+        let Some(Identity::Replica(rule)) = service.identity(&Name::Target(id.clone())).await? else {
+            return Err(Error::refused(409, CHANGED, "the rule was removed"));
+        };
+        service.align_feeds(&rule.bucket).await?;
+        let (store, name) = match self.far.take() {
+            Some((known, store, name)) if known == rule => (store, name),
+            Some(_) | None => service.far_store(&rule).map_err(Error::broken)?,
+        };
+        let (rule, store, name) = self.far.insert((rule, store, name));
+        let (mirror, is_whole) = service.mirror(id, rule, store.open(name).await?).await?;
+        let (Remote { site, versioning, has_locks, .. }, own) = (&mirror.target, mirror.source.versioning.is_some());
+        let keeps_versions = versioning.is_some_and(|mode| mode == Versioning::Enabled || site.is_some());
+        let site = site.map(|site| site.to_string()).unwrap_or_default();
+        let terms = format!("{own} {keeps_versions} {has_locks} {} {} {site}", rule.deletes, rule.removes_versions);
+        let note = |standing: &mut Standing| {
+            if standing.terms != terms || !is_whole {
+                let is_agreed = standing.is_agreed && is_whole;
+                standing.start_over(service.host.time_of_day());
+                (standing.terms, standing.keeps_versions, standing.is_agreed) =
+                    (terms.clone(), keeps_versions, is_agreed);
+            }
+        };
+        Ok((Link { mirror, is_whole, opened: service.host.now() }, service.change_standing(id, &note).await?))
+    }
+
+    /// Makes jobs of the next entries of each queue whose workers have room.
+    async fn read(&mut self) -> Result<Vec<Job>, Error> {
+        let Courier { service, id, .. } = self.courier;
+        let (mut jobs, mut loads, mut taken) = (Vec::new(), [0; 4], BTreeSet::new());
+        self.turn.busy.values().for_each(|workers| loads[*workers] += 1);
+        // Failed keys come first, or one that is written all the time would never get its turn.
+        for lane in Lane::ALL.into_iter().rev() {
+            if loads[lane as usize] > BATCH / 2 || (lane == Lane::Failed && service.host.now() < self.retry.0) {
+                continue;
+            }
+            let entries =
+                service.query_directly(outbox::read(id, lane, self.turn.cursors[lane as usize], BATCH)).await?;
+            self.turn.cursors[lane as usize] = entries.get(BATCH - 1).map_or(0, |last| last.sequence + 1);
+            if lane == Lane::Failed && entries.len() < BATCH {
+                self.retry = self.later(self.retry.1, MAX_RETRY);
+            }
+            let mut keys = BTreeMap::new();
+            for entry in entries {
+                let change = Change::of(&entry).unwrap_or(Change { needs_scan: true, ..Change::default() });
+                let new = Job { lane, sequences: Vec::new(), time: entry.time, change: Change::default() };
+                let job = keys.entry(change.key.clone()).or_insert(new);
+                job.sequences.push(entry.sequence);
+                job.change.merge(change);
+            }
+            let mut found: Vec<_> =
+                keys.into_values().filter(|job| !self.turn.busy.contains_key(&job.change.key)).collect();
+            found.sort_by_key(|job| job.sequences[0]);
+            for job in found {
+                if (job.workers() != LARGE || loads[LARGE] < BATCH) && taken.insert(job.change.key.clone()) {
+                    loads[job.workers()] += 1;
+                    jobs.push(job);
+                }
+            }
+        }
+        self.turn.busy.extend(jobs.iter().map(|job| (job.change.key.clone(), job.workers())));
+        Ok(jobs)
+    }
+
+    /// Removes the entries of jobs that have ended, and keeps those that have failed in their own queue.
+    async fn settle(&mut self, ended: Vec<Ended>) -> Result<(), Error> {
+        let Courier { service, id, .. } = self.courier;
+        let (mut done, mut failed, mut stop, mut since) = (Vec::new(), Vec::new(), Ok(()), None);
+        for (job, outcome) in ended {
+            let Some(Job { lane, sequences, time, change }) = job else {
+                // A page that cannot be listed must not stop the changes.
+                self.turn.link.take_if(|_| outcome.is_err());
+                let error = outcome.err().filter(|error| error.code != CHANGED);
+                (self.turn.is_scanning, self.turn.scan_error) =
+                    (false, error.map(|error| (service.host.now() + TURN, error)));
+                continue;
+            };
+            self.turn.busy.remove(&change.key);
+            if outcome.is_err() {
+                stop = outcome;
+                continue;
+            }
+            done.extend(sequences.iter().map(|sequence| (lane, *sequence)));
+            if change.error.is_none() {
+                since = since.or(change.needs_scan.then_some(time));
+                self.deletions += u64::from(change.is_deleted) + change.removed.len() as u64;
+                self.rest.1 = Duration::ZERO;
+                continue;
+            }
+            if lane != Lane::Failed && self.retry.1 > BACKOFF.0 {
+                self.retry = (self.retry.0.min(service.host.now() + BACKOFF.0), BACKOFF.0);
+            }
+            failed.push((sequences[0], time, change));
+        }
+        if let Some(since) = since {
+            service.change_standing(id, &|standing| _ = standing.due.get_or_insert(since)).await?;
+        }
+        if !done.is_empty() {
+            service.query_directly(outbox::settle(id, done, failed)).await?;
+        }
+        stop
+    }
+}
+
+impl Workers<'_> {
+    /// Lets the jobs run until `other` is ready.
+    async fn during<T>(&mut self, link: Option<&Arc<Link>>, mut other: BoxFuture<'_, T>) -> T {
+        poll_fn(|cx| {
+            for ((waiting, running), width) in self.waiting.iter_mut().zip(&mut self.running).zip(WIDTHS) {
+                loop {
+                    while let Some(link) = link.filter(|_| running.len() < width)
+                        && let Some(mut job) = waiting.pop_front()
+                    {
+                        let link = Arc::clone(link);
+                        running.push(Box::pin(async move {
+                            let outcome = link.copy(&mut job.change).await;
+                            (Some(job), outcome)
+                        }));
+                    }
+                    let Poll::Ready(Some(ended)) = running.poll_next_unpin(cx) else { break };
+                    self.ended.push(ended);
+                }
+            }
+            if let Poll::Ready(ended) = self.scan.poll_next_unpin(cx) {
+                self.ended.extend(ended);
+            }
+            other.as_mut().poll(cx)
+        })
+        .await
+    }
+}
+
+impl Job {
+    fn workers(&self) -> usize {
+        if self.change.bytes >= LARGE_BYTES && self.lane != Lane::Failed { LARGE } else { self.lane as usize }
+    }
+}
+
+impl Link {
+    /// If only this key fails, the change gets the error.
+    async fn copy(&self, change: &mut Change) -> Result<(), Error> {
+        let (Change { key, is_written, is_deleted, changed, removed, .. }, mirror) = (change.clone(), &self.mirror);
+        let news = match (self.is_whole, is_written) {
+            // The entry was damaged.
+            _ if key.is_empty() => return Ok(()),
+            (true, _) => News { is_written, is_deleted, changed, removed },
+            // The target may have the only copy of the current version. The scan that is due does the rest.
+            (false, true) => News { is_written, ..News::default() },
+            (false, false) => return Ok(()),
+        };
+        let mut differences = match mirror.key(&key, &news).await {
+            Ok((_, differences)) => differences,
+            Err(error) => {
+                // A full target may still take smaller objects, and deletions.
+                mirror.source.exists().await?;
+                if error.is_transient() || mirror.target.exists().await.is_err() {
+                    return Err(error);
+                }
+                change.error = Some(error.to_string());
+                Vec::new()
+            }
+        };
+        // Such a removal has an event of its own, or is held back.
+        differences.retain(|difference| difference.kind != Kind::Surplus);
+        if let Some(last) = differences.pop() {
+            let is_foreign = differences.is_empty()
+                && matches!(last.kind, Kind::WrittenAtTarget | Kind::OtherSource)
+                && mirror.source.head(At { key: &key, id: None }, None).await.is_err_and(|error| error.status == 404);
+            change.error = (!is_foreign).then(|| last.kind.to_string());
+            // With this, the next attempt looks at the whole history.
+            change.changed.insert(last.id);
+        }
+        if change.error.is_some() && change.changed.len() + change.removed.len() > MOST_IDS {
+            (change.changed, change.removed, change.needs_scan) = (BTreeSet::new(), BTreeSet::new(), true);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,77 @@
+//! Compares a bucket with its replica page by page, and queues the keys that differ. It copies nothing, so no object holds it up.
+
+use alloc::vec::Vec;
+
+use crate::auth::replica::{Scan, Standing};
+use crate::auth::target::TargetId;
+use crate::catalog::outbox::{Change, Lane};
+use crate::catalog::query::outbox;
+use crate::replication::{Difference, Kind, Mirror, Mode, Pass, Tally};
+use crate::s3::client::Error;
+use crate::s3_service::Service;
+use crate::s3_service::targets::BACKOFF;
+
+/// How many keys a step compares. A little less than a page of a listing, so that it needs no second one.
+const PAGE: u64 = 990;
+
+/// The scan waits while so many of its keys do.
+const MOST_FOUND: usize = 4000;
+
+/// Compares the next page of this scan.
+pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan: Scan) -> Result<(), Error> {
+    while service.query_directly(outbox::read(id, Lane::Found, 0, MOST_FOUND)).await?.len() == MOST_FOUND {
+        service.host.sleep(BACKOFF.0).await;
+    }
+    let pass = Pass { is_thorough: true, after: scan.after.clone(), max_keys: Some(PAGE), ..Pass::new(Mode::Plan) };
+    let (mut next, mut found, mut before) = (scan.clone(), Vec::new(), Tally::default());
+    let mut note = |total: &Tally, differences: &[Difference]| {
+        let removals = total.removals - before.removals;
+        let is_deleted = (1..=next.allowed).contains(&removals);
+        if is_deleted {
+            next.allowed -= removals
+        } else {
+            next.removals += removals
+        }
+        let mut change = Change { is_deleted, bytes: total.missing_bytes - before.missing_bytes, ..Change::default() };
+        for Difference { key, id, kind } in differences {
+            // What only the target has, and not from here, is none of our business.
+            let is_foreign = total.keys == before.keys && matches!(kind, Kind::WrittenAtTarget | Kind::OtherSource);
+            if !is_foreign && (is_deleted || *kind != Kind::Surplus) {
+                change.key.clone_from(key);
+                change.changed.extend((*kind != Kind::Missing).then(|| id.clone()));
+                change.needs_scan |= matches!(kind, Kind::Failed(_));
+            }
+        }
+        found.extend((!change.key.is_empty()).then_some((0, scan.since, change)));
+        before = *total;
+    };
+    let (tally, after) = mirror.pass(&pass, &mut note).await?;
+    next.after = after;
+    next.keys += tally.keys;
+    next.bytes += tally.bytes;
+    next.target_versions += tally.target_versions;
+    service.query_directly(outbox::settle(id, Vec::new(), found)).await?;
+    // Unless somebody has started over meanwhile.
+    service
+        .change_standing(id, &|standing| {
+            if standing.scan.as_ref() == Some(&scan) {
+                advance(standing, &next)
+            }
+        })
+        .await?;
+    Ok(())
+}
+
+fn advance(standing: &mut Standing, scan: &Scan) {
+    let Scan { removals, target_versions, .. } = *scan;
+    let is_too_much = Tally { removals, target_versions, ..Tally::default() }.removes_too_much();
+    if scan.after.is_some() {
+        standing.scan = Some(scan.clone());
+    } else if removals > 0 && (standing.is_agreed || !is_too_much) {
+        // This round is also the scan that may be due.
+        (standing.scan, standing.due, standing.held) = (Some(Scan::new(scan.since, removals)), None, 0);
+        standing.is_agreed = false;
+    } else {
+        (standing.scan, standing.held, standing.is_agreed) = (None, removals, false);
+    }
+}
