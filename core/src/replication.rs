@@ -22,13 +22,14 @@ pub mod settings;
 mod transfer;
 pub mod users;
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 
 pub use self::pass::{Mode, Observer, Pass, measure};
 pub use self::report::{Difference, Kind, Tally};
 use crate::object::origin::{Site, Way};
-use crate::s3::client::{At, Listed, Remote};
+use crate::s3::client::{At, Error, Listed, Remote};
 
 /// The metadata in which a foreign target keeps the origin. So the table of its ids outlives our catalog.
 const ORIGIN_METADATA: &str = "x-amz-meta-lode-origin";
@@ -96,6 +97,16 @@ impl Mirror {
     #[must_use]
     pub fn new(source: Remote, target: Remote, rules: Rules) -> Self {
         Self { source, target, rules, lanes: parts::ExtraLanes::default() }
+    }
+
+    /// Fails if the source is gone, or has begun to keep versions since it was opened.
+    async fn check_source(&self) -> Result<(), Error> {
+        let source = &self.source;
+        if source.versioning.is_some() {
+            return source.exists().await;
+        }
+        let now = Box::pin(source.store().open(&source.name)).await?;
+        now.versioning.map_or(Ok(()), |_| Err(Error::broken("the source has just enabled versioning; try again")))
     }
 
     /// Whether the target is a Lode, which keeps ids and times.

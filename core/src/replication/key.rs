@@ -104,7 +104,7 @@ impl<'a> Visit<'a> {
     /// Reports the error for this key, unless a whole store is gone.
     async fn fail(&mut self, error: Error) -> Result<(), Error> {
         if may_pass(&error) {
-            self.mirror.source.exists().await?;
+            self.mirror.check_source().await?;
             self.mirror.target.exists().await?;
         }
         let kind = transfer::impossibility(&error).unwrap_or(Kind::Failed(error));
@@ -241,7 +241,9 @@ impl<'a> Visit<'a> {
                     headers.push("x-amz-bypass-governance-retention", "true");
                 }
                 // A client may have replaced the version `null` since the listing.
-                if self.planner.keeps_origins && !copy.is_marker {
+                if self.planner.keeps_origins && copy.is_marker {
+                    headers.push("if-none-match", "*");
+                } else if self.planner.keeps_origins {
                     headers.push("if-match", format!("\"{}\"", copy.etag));
                 }
                 target.delete(at(target, copy), headers).await.map(drop)
@@ -255,7 +257,7 @@ impl<'a> Visit<'a> {
         headers.push("range", "bytes=0-0");
         match source.get(At { key: &self.key, id }, headers).await.map(drop) {
             Err(error) if error.status == 404 && matches!(error.code.as_str(), "NoSuchKey" | "NoSuchVersion") => {
-                source.exists().await
+                self.mirror.check_source().await
             }
             // A delete marker and an empty object answer like that.
             Err(error) if !matches!(error.status, 405 | 416) => Err(error),

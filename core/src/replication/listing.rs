@@ -89,8 +89,11 @@ impl<'a> Histories<'a> {
             self.is_unordered = true;
         }
         // Writes between two pages can tear a history, and a version that is left out cannot be put in later.
-        let may_be_torn = page != self.pages.count && self.pages.bucket.versioning.is_some();
-        if may_be_torn { history(self.pages.bucket, key, true, &|_| false).await } else { Ok(found) }
+        if page == self.pages.count || self.pages.bucket.versioning.is_none() {
+            return Ok(found);
+        }
+        let again = history(self.pages.bucket, key, true, &|_| false).await?;
+        Ok(if again.is_empty() { found } else { again })
     }
 }
 

@@ -54,7 +54,7 @@ impl Transfer<'_> {
             Err(error) if !error.is_transient() => return Err(self.get(0..1).await.err().unwrap_or(error)),
             head => head?,
         };
-        self.check_etag(&head)?;
+        self.check_version(&head).await?;
         let count = if let Ok(S3ETag::Parts { count, .. }) = self.version.etag.parse() { count } else { 0 };
         let known = Box::pin(self.original_sizes(count)).await?;
         let is_known = known.is_some();

@@ -69,12 +69,16 @@ impl Planner<'_> {
 
     pub(super) fn plan<'a>(&self, source: &'a [Listed], target: &'a [Listed]) -> Plan<'a> {
         let mut plan = Plan::default();
+        // A marker `null` may have taken the last object with it. If deletions stay here, an older one must not replace its copy.
+        let is_hidden = !self.rules.deletes && source.last().is_some_and(|last| last.is_marker);
+        let newest = target.last().filter(|_| is_hidden).and_then(|last| Some(last.origin.as_ref()?.time));
         let mut source: Vec<_> = source.iter().filter(|version| self.rules.deletes || !version.is_marker).collect();
         if self.copies_history() {
             self.plan_history(&source, target, &mut plan);
         } else {
             self.plan_current(source.pop(), target, &mut plan);
         }
+        plan.appends.retain(|(version, _)| Some(version.time) >= newest);
         self.leave_out_impossible(&mut plan);
         plan
     }

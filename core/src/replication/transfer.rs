@@ -115,7 +115,7 @@ impl<'a> Transfer<'a> {
         headers.0.extend(range.as_ref().map(|range| ("range".into(), format!("bytes={range}"))));
         let response = source.get(at(source, self.version), headers).await?;
         let head = &response.headers;
-        self.check_etag(head)?;
+        self.check_version(head).await?;
         let has_range =
             range.is_none_or(|range| head.get("content-range") == Some(&format!("bytes {range}/{size_bytes}")));
         if !has_range || head.get("content-length").is_some_and(|length| length.parse() != Ok(end - start)) {
@@ -124,7 +124,12 @@ impl<'a> Transfer<'a> {
         Ok(response)
     }
 
-    pub(super) fn check_etag(&self, head: &Headers) -> Result<(), Error> {
+    /// Checks that an answer is about the version that was listed.
+    pub(super) async fn check_version(&self, head: &Headers) -> Result<(), Error> {
+        // It would take the place of the version `null`.
+        if self.mirror.source.versioning.is_none() && head.get("x-amz-version-id").is_some_and(|id| id != "null") {
+            self.mirror.check_source().await?;
+        }
         let (listed, sent) = (&self.version.etag, head.get("etag").unwrap_or_default());
         if listed.is_empty() || sent.trim_start_matches("W/").trim_matches('"').eq_ignore_ascii_case(listed) {
             return Ok(());
