@@ -143,7 +143,7 @@ class Origins(unittest.TestCase):
         s3.put_object(Bucket="site", Key="index.html", origin=origin(""))
         page = self.store.visit("site.localhost/").headers
         self.assertEqual((page["ETag"], page["Last-Modified"]), (f'"{TAG}"', "Mon, 03 Feb 2020 04:05:06 GMT"))
-        with zipfile.ZipFile(io.BytesIO(ask(self.store, bucket="site", prefix="").read())) as archive:
+        with zipfile.ZipFile(io.BytesIO(ask(self.store, bucket="site", folder="").read())) as archive:
             self.assertEqual(archive.getinfo("index.html").date_time[:3], (2020, 2, 3))
         sites = {header(s3.head_bucket(Bucket=name, origins=1), "x-lode-site") for name in ("files", "plain", "files")}
         self.assertEqual([len(site) for site in sites], [16, 16])
