@@ -7,7 +7,7 @@ import unittest
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from harness import ROOT, Store, code_of, policy, signed, until
+from harness import HTTP, ROOT, Store, code_of, policy, signed, until
 from mc import Mc, Minio
 from webhook import Webhook
 
@@ -30,7 +30,13 @@ def for_all(*statements: tuple[Any, ...]) -> Document:
 def rights(url: str, key: Key | None) -> str:
     """A sign for each of the same requests."""
     probes = ["GET data", "GET data/open", "GET data/hidden", "GET data/hidden?versionId=null", "PUT drop/a", "PUT drop/ada/a"]
-    statuses = [signed(method, f"{url}/{path}", key).status for method, path in map(str.split, probes)]
+    statuses = []
+    for method, path in map(str.split, probes):
+        answer = signed(method, f"{url}/{path}", key)
+        statuses.append(answer.status)
+        # MinIO closes the connection after some answers, and does not announce that.
+        if answer.headers.get("Server") == "MinIO":
+            HTTP.clear()
     return "".join({200: "+", 403: "-"}.get(status, f"({status})") for status in statuses)
 
 
@@ -123,7 +129,7 @@ class Moving(unittest.TestCase):
         self.assert_settled("--bucket", "data", "--users")
 
     def test_what_is_refused_stops_nothing_else_and_gives_no_right(self) -> None:
-        self.begin()
+        self.begin(KMS)
         odd = policy(("Allow", "s3:*", "data/*"), ("Deny", "s3:GetObject", "data/hidden"), ("Allow", "s3:PutObject", "drop/*"))
         odd["Statement"][1]["Condition"] = odd["Statement"][2]["Condition"] = OF_LDAP
         self.user("ada", odd)
@@ -147,6 +153,8 @@ class Moving(unittest.TestCase):
         self.assertEqual(self.client.run("admin", "user", "add", "s", "bob", "secret-of-bob\tnow").returncode, 0)
         self.assertIn("user bob differs", self.move(status=1))
         self.assertEqual(rights(self.store.url, key_of("bob")), "------")
+        self.mc("encrypt set sse-s3 s/drop")
+        self.assertRegex(self.move("--dry-run"), "encryption of drop differs.*--encryption-key")
 
     def test_a_namesake_of_the_root_key_gets_none_of_its_rights(self) -> None:
         self.begin(here={"LODE_ROOT_KEY": "ada"})

@@ -252,15 +252,22 @@ impl Job<'_> {
             |quota: Value| ["size", "quota"].iter().find_map(|name| quota[name].as_u64().filter(|bytes| *bytes > 0));
         let get = format!("{path}/get-bucket-quota?bucket={}", self.source.name);
         let there = match ask(self.source.store(), "GET", &get, Value::Null).await {
-            Err(error) if error.code == "XMinioAdminNoSuchQuotaConfiguration" => None,
+            Err(error) if error.code == "XMinioAdminNoSuchQuotaConfiguration" => Some(Value::Null),
             // Only an administrator may ask.
             outcome => self.notes.refusal(State::Remark, outcome)?,
         };
-        let Some(wanted) = there.and_then(bytes) else { return Ok(()) };
+        let Some(wanted) = there.map(bytes) else { return Ok(()) };
         let [get, set] = ["get", "set"].map(|verb| format!("/-/admin/{verb}-bucket-quota?bucket={}", self.name));
-        if self.target.is_some() && bytes(ask(self.here, "GET", &get, Value::Null).await?) == Some(wanted) {
-            return Ok(());
+        let here = match self.target {
+            Some(_) => {
+                self.notes.refusal(State::Remark, ask(self.here, "GET", &get, Value::Null).await)?.and_then(bytes)
+            }
+            None => None,
+        };
+        if wanted.is_none() && here.is_some() {
+            self.keep();
         }
+        let Some(wanted) = wanted.filter(|_| wanted != here) else { return Ok(()) };
         if self.run.finishes && self.run.changes {
             ask(self.here, "PUT", &set, json!({ "size": wanted })).await?;
         }

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use roxmltree::{Document, Node};
 
 use super::{Notes, State, unusable};
+use crate::auth::target::TargetId;
 use crate::catalog::outbox::Rule;
 use crate::s3::body::MAX_XML_BYTES;
 use crate::s3::call::BucketSetting;
@@ -143,6 +144,11 @@ pub fn held_back(rules: &str, here: &str) -> String {
 pub fn events(text: &str, notes: &mut Notes) -> Result<Vec<Rule>, Error> {
     let (document, mut kept) = (parse(text, "NotificationConfiguration")?, Vec::new());
     for (number, rule) in (1..).zip(document.root_element().children().filter(Node::is_element)) {
+        let arn = ["Queue", "Topic", "CloudFunction"].into_iter().find_map(|element| child(rule, element)?.text());
+        if let Some(arn) = arn.filter(|arn| TargetId::of_arn(arn).is_none()) {
+            notes.add(State::Lacking, format!("rule {number} is left out: {arn} is neither a webhook nor AMQP"));
+            continue;
+        }
         match notification::read(
             format!("<NotificationConfiguration>{}</NotificationConfiguration>", written(rule)).as_bytes(),
         ) {
