@@ -100,7 +100,12 @@ impl S3Transport {
         };
         // `send` may send a request twice, which only reads can bear.
         let response = if matches!(method, Method::Get | Method::Head) && length_bytes == 0 {
-            self.client.send(&server, &request).await.map_err(|error| failed(&host, &error))?
+            self.client.send(&server, &request).await.map_err(|error| {
+                if !self.is_https && matches!(error, ClientError::ClosedBeforeAnswer { .. }) {
+                    return Error::broken("it hangs up without an answer: it is down, or needs https://").at(&host);
+                }
+                failed(&host, &error)
+            })?
         } else {
             let upload = self.client.upload(&server, &request, Some(length_bytes)).await;
             self.pour(content, length_bytes, upload.map_err(|error| failed(&host, &error))?, &host).await?

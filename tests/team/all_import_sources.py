@@ -20,7 +20,7 @@ def fill(s3: BaseClient, bucket: str, control: str = "\x02") -> None:
         s3.put_object(Bucket=bucket, Key=key, Body=key.encode(), Tagging="a%20b=c%2Bd&e=", ContentType="text/plain")
     s3.put_object(Bucket=bucket, Key="zipped", Body=gzip.compress(bytes(9000)), ContentEncoding="gzip", ContentType="text/html")
     s3.put_object(Bucket=bucket, Key="named", Body=b"<Error/>", ContentDisposition='inline; filename="é€"', ContentType="text/xml")
-    s3.put_object(Bucket=bucket, Key="odd-name", Metadata={"a!b": "c  d"}, ContentType="text/plain")
+    s3.put_object(Bucket=bucket, Key="odd-name", Body=b"x", Metadata={"a!b": "c  d"}, ContentType="text/plain")
     put_parts(s3, bucket, f"parts{control}", {1: bytes(5 << 20), 2: b"end"}, ContentType="text/plain")
 
 
@@ -50,7 +50,7 @@ class Sources(unittest.TestCase):
         fill(s3, "odd")
         expected, secure = contents(s3, "odd"), minio.url.replace("http", "https")
         self.assertIn("console of MinIO", self.bring(f"http://{console}", status=1))
-        self.assertIn("with http://", self.bring(secure, status=1))
+        self.assertIn("with http://", self.bring(secure, status=4))
 
         minio.kill()
         certificate = home / ".minio/certs/public.crt"
@@ -59,8 +59,8 @@ class Sources(unittest.TestCase):
         minio.is_ready = lambda: f"API: {secure}" in minio.log.read_text()
         minio.start()
         self.assertIn("with https://", self.bring(minio.url, status=1))
-        self.assertIn("--source-ca", self.bring(secure, status=1))
-        self.assertIn("not for the address", self.bring(secure.replace("127.0.0.1", "localhost"), "--source-ca", certificate, status=1))
+        self.assertIn("--source-ca", self.bring(secure, status=4))
+        self.assertIn("not for the address", self.bring(secure.replace("127.0.0.1", "localhost"), "--source-ca", certificate, status=4))
         self.bring(secure, "--source-ca", certificate)
         self.assertEqual(contents(self.store.s3, "odd"), expected)
 
@@ -90,11 +90,11 @@ class Sources(unittest.TestCase):
         old = Store("disk", "--buckets=odd")
         self.addCleanup(old.kill)
         set_versioning(old.s3, "odd")
-        fill(old.s3, "odd")
-        for key in ".", "..", "a/../b", "/", "//a//", " ", "line\r\n":
+        fill(old.s3, "odd", control="")
+        for key in ".", "..", "a/../b", "/", "//a//", " ", "line\r\n\x01":
             old.s3.put_object(Bucket="odd", Key=key, Body=key.encode())
         for path in "", "/odd":
-            self.assertIn("a console", self.bring(old.console + path, status=1))
+            self.assertIn("a console", self.bring(old.console + path, status=4))
         self.bring(old.url)
         self.assertEqual(contents(self.store.s3, "odd"), contents(old.s3, "odd"))
 
