@@ -8,8 +8,10 @@ import os
 import re
 import shutil
 import subprocess
+import time
 from datetime import UTC, datetime, timedelta
 
+import urllib3
 from harness import LODE, ROOT, Store, client, code_of, free_port, scratch, signed, until
 from mc import Mc, Minio
 from replicating import (
@@ -30,6 +32,7 @@ from replicating import (
     report,
 )
 from seaweed import Seaweed
+from services import listens, spawn
 
 ODD_KEYS = ["a b+c", "ü/漢😀", "100%41", "<&>\"'", "q?x=1#y", "dir/deep/er", "dir-", "dir.txt", "~*$,;:@", "x" * 200]
 NUMBERS = itertools.count()
@@ -129,6 +132,16 @@ class ToAnyStore:
                 if versions == (False, True):
                     self.assertIn(b"1", self.far_bodies(), "a target with versions keeps what was replaced")
 
+    def test_empty_folders_come_and_go(self: Pair) -> None:
+        self.begin()
+        for key in ["kept/", "kept/", "gone/"]:
+            self.put(key, b"")
+            await_state(self.here, self.bucket)
+        self.delete("gone/")
+        await_state(self.here, self.bucket)
+        self.assertEqual([one["Key"] for one in self.far.s3.list_objects_v2(Bucket=self.bucket)["Contents"]], ["kept/"])
+        self.replicate("verify")
+
     def test_a_removal_on_request_hits_the_right_version(self: Pair) -> None:
         self.begin("--remove-versions")
         # Only their metadata tells them apart.
@@ -145,7 +158,8 @@ class ToAnyStore:
         self.s3.create_bucket(Bucket=self.bucket, ObjectLockEnabledForBucket=True)
         self.assertIn("which was created", self.add())
         end, place = datetime.now(UTC).replace(microsecond=0) + timedelta(days=1), {"Bucket": self.bucket, "Key": "locked"}
-        self.put("locked", ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=end)
+        # SeaweedFS falls back to this type whenever a lock changes.
+        self.put("locked", ContentType="application/octet-stream", ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=end)
         self.put_parts("large", ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=end)
         self.assert_copied()
         self.s3.put_object_retention(**place, Retention={"Mode": "GOVERNANCE", "RetainUntilDate": end + timedelta(days=1)})
@@ -174,6 +188,9 @@ class ToAnyStore:
     def test_a_kill_and_a_lost_catalog_lose_no_change(self: Pair) -> None:
         self.begin("--rate", "1MiB")
         self.write(0)
+        if not isinstance(self.far, Store):
+            # Only a Lode refuses a PUT of the killed server that ends after its repetition.
+            await_state(self.here, self.bucket)
         self.put_parts("large")
         until("it is being sent", lambda: self.far.s3.list_multipart_uploads(Bucket=self.bucket, Prefix="large").get("Uploads"))
         self.here.kill()
@@ -244,6 +261,9 @@ class ToAStoreWithUsers(ToAnyStore):
         self.assertEqual(identities(self.here, "photos"), before)
         self.write(2)
         self.assert_copied()
+        self.add("--remove-versions", "--wait")
+        self.delete("packed", VersionId=[one[1] for one in before if one[0] == "packed"][1])
+        self.assert_copied()
 
 
 class ToLode(ToAStoreWithUsers, Pair):
@@ -262,6 +282,79 @@ class ToMinio(ToAStoreWithUsers, Pair):
 
 class ToSeaweed(ToAnyStore, Pair):
     new_far = Seaweed
+
+
+class NewerAtTheFarSite(Pair):
+    """Neither side has versions, so what is replaced is lost."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.begin(versions=(False, False))
+        self.put("a", b"old")
+        self.assert_copied(with_history=False)
+
+    def await_next_second(self) -> None:
+        """Listings have whole seconds."""
+        second = int(time.time())
+        until("the next second", lambda: int(time.time()) > second)
+
+    def import_into(self, store: Store) -> None:
+        store.lode("import", f"{self.far.url}/{self.bucket}", "--source-key-file", key_file(), "--yes")
+
+    def write_anew(self) -> None:
+        self.await_next_second()
+        self.put("a", b"new")
+        self.assertEqual(self.far_bodies(), [b"new"])
+
+    def assert_kept(self, *bodies: bytes) -> None:
+        self.assertRegex(self.replicate("resync", "--wait", status=1), r": a: .*newer")
+        self.assertEqual(tuple(one["body"] for one in current(self.far, self.bucket)), bodies)
+
+    def test_an_old_queue_spares_what_clients_have_written_there_since(self) -> None:
+        self.put("b")
+        await_state(self.here, self.bucket)
+        self.far.kill()
+        self.put("a", b"queued")
+        self.delete("b")
+        self.here.kill()
+        self.far.start()
+        self.await_next_second()
+        for key in "ab":
+            self.far.s3.put_object(Bucket=self.bucket, Key=key, Body=b"new")
+        self.here.start()
+        self.replicate("list", "--wait", status=1)
+        self.assert_kept(b"new", b"new")
+
+    def test_a_store_that_is_reset_to_a_snapshot_replaces_nothing(self) -> None:
+        disk, snapshot = self.here.folder / "disk", self.here.folder / "snapshot"
+        self.here.stop()
+        subprocess.run(["cp", "-a", disk, snapshot], check=True)
+        self.here.start()
+        self.write_anew()
+        self.here.stop()
+        shutil.rmtree(disk)
+        snapshot.rename(disk)
+        self.here.start()
+        self.assert_kept(b"new")
+
+    def test_a_stale_spare_replaces_nothing_and_its_imports_do_not_bounce(self) -> None:
+        self.import_into(spare := self.new_store())
+        self.write_anew()
+        self.replicate("remove")
+        self.here = spare
+        self.add()
+        self.assert_kept(b"new")
+
+        def writes(site: Site) -> bytes:
+            return signed("GET", f"{site.url}/{self.bucket}?versions=", headers={"x-lode-origins": "1"}).data
+
+        there, seen_here = writes(self.far), set()
+        self.assertIn(b"<LodeNumber>", there)
+        for _ in range(2):
+            self.import_into(spare)
+            self.assert_copied(with_history=False)
+            seen_here.add(writes(spare))
+        self.assertEqual((writes(self.far), len(seen_here)), (there, 1))
 
 
 class Operating(Pair):
@@ -299,7 +392,7 @@ class Operating(Pair):
             self.put(f"new-{number}")
         until("the queue is cut", lambda: report(self.here, self.bucket)["backlog"] <= 3)
         self.far.start()
-        self.assertIn("9 removals wait", self.replicate("list", "--wait", status=1))
+        self.assertIn("removals held back: 9.", self.replicate("list", "--wait", status=1))
         self.assertEqual(len(listed(self.far, self.bucket)), len(listed(self.here, self.bucket)) + 9)
         self.replicate("resync", "--allow-removals", "--wait")
         self.assert_copied(with_history=False)
@@ -340,6 +433,22 @@ class Operating(Pair):
         self.assertEqual(self.s3.head_object(Bucket=self.bucket, Key="encrypted")["ReplicationStatus"], "FAILED")
         self.assertEqual([one["key"] for one in current(self.far, self.bucket)], ["plain"])
 
+    def test_a_target_with_a_certificate_of_its_own_must_be_trusted(self) -> None:
+        folder, port = scratch(), free_port()
+        make = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=far -keyout key -out crt"
+        make += " -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE"
+        subprocess.run(make.split(), cwd=folder, capture_output=True, check=True)
+        words = [LODE, "server", folder / "disk", f"--address=127.0.0.1:{port}", f"--console-address=127.0.0.1:{free_port()}"]
+        spawn(self, [*words, "--tls-cert", folder / "crt", "--tls-key", folder / "key"], self.here.variables)
+        web = urllib3.PoolManager(ca_certs=folder / "crt", retries=False)
+        until("it is ready", lambda: listens(port) and web.request("GET", f"https://127.0.0.1:{port}/minio/health/cluster").status == 200)
+        create(self.here, self.bucket)
+        self.put("a")
+        add = ["add", f"https://127.0.0.1:{port}", "--target-key-file", str(key_file()), "--wait"]
+        self.assertIn("certificate", self.replicate(*add, status=1))
+        self.replicate(*add, "--target-ca", str(folder / "crt"))
+        self.assertIn("keys: 1,", self.replicate("verify"))
+
     def test_mistakes_are_refused_and_change_nothing(self) -> None:
         create(self.here, self.bucket)
         key = ["--target-key-file", str(key_file())]
@@ -347,7 +456,7 @@ class Operating(Pair):
             self.assertNotIn("hunter2", self.replicate("add", f"{url}/{self.bucket}", *key, status=1))
         self.here.lode("replicate", "add", "missing", self.far.url, *key, status=3)
         self.here.lode("replicate", "add", self.bucket, self.far.url, *key, key=self.here.user("ada", "readwrite"), status=1)
-        self.replicate("add", self.far.url, "--target-key-file", str(scratch() / "missing"), status=2)
+        self.assertIn("cannot read the key", self.replicate("add", self.far.url, "--target-key-file", "missing", status=1))
         for words in ["verify", "resync", "remove", "list --wait"]:
             self.replicate(*words.split(), status=3)
         self.assertEqual(code_of(self.far.s3.head_bucket, Bucket=self.bucket), "404")

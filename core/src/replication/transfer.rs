@@ -140,10 +140,13 @@ impl<'a> Transfer<'a> {
     /// The headers that give the copy all that the original has besides its content.
     pub(super) async fn description(&self, head: &Headers) -> Result<Headers, Error> {
         let (mirror, mut headers) = (self.mirror, Headers::default());
+        let is_foreign_folder = !mirror.keeps_origins() && self.version.key.ends_with('/');
         for (name, value) in &head.0 {
             match name.as_str() {
                 ORIGIN_METADATA => {}
                 ENCRYPTION => headers.push(name, "AES256"),
+                // SeaweedFS leaves a folder with a type out of its listing of versions, and this type says nothing.
+                "content-type" if is_foreign_folder && value.ends_with("/octet-stream") => {}
                 "content-type" | "x-amz-website-redirect-location" => headers.push(name, value),
                 "x-amz-storage-class" if mirror.keeps_origins() && STORAGE_CLASSES.contains(&value.as_str()) => {
                     headers.push(name, value);
@@ -230,7 +233,7 @@ pub(super) async fn md5_of(mut response: Response) -> Result<String, Error> {
     }
 }
 
-fn is_kms(head: &Headers) -> bool {
+pub(super) fn is_kms(head: &Headers) -> bool {
     head.get(ENCRYPTION).is_some_and(|kind| kind.starts_with("aws:kms"))
 }
 

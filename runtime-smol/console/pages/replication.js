@@ -2,7 +2,7 @@
 
 import { admin } from "../lib/admin.js";
 import { h, name, objectName, patch } from "../lib/dom.js";
-import { counted, duration, sentence, size } from "../lib/format.js";
+import { counted, duration, size } from "../lib/format.js";
 import { ask } from "../lib/forms.js";
 import { isOperator, repeat } from "../lib/http.js";
 import { badge, button, card, empty, facts, heading, messageOf, notice, withCode } from "../lib/widgets.js";
@@ -76,7 +76,7 @@ function replicaCard(replica, mayAct, changed) {
       ["Prefix", prefix ? objectName(prefix) : null],
       ["Deletes there", replica.removes_versions ? "Objects and versions" : replica.deletes ? "Objects only" : "Nothing"],
       ["Rate limit", rate ? `${size(rate)}/s` : null],
-      ["Last error", error && withCode(sentence(error))],
+      ["Last error", error && withCode(error)],
     ]),
     failed > 0 && notice("bad", h("strong", {}, `${counted(failed, "key")} could not be copied.`), failures),
     held_removals > 0 && notice("warning", h("p", { class: "actions" }, held, mayAct && button("Carry over", allow, tool))),

@@ -111,7 +111,7 @@ pub(crate) enum Failure {
     Cancelled(String),
     #[error("not all can be undone: some versions are purged, or others are in their way")]
     NotAllUndone,
-    #[error("the target is no exact copy of the bucket")]
+    #[error("the target differs from the bucket")]
     ReplicaDiffers,
     /// The answer of `lode access check`, which has said why.
     #[error("this is denied")]

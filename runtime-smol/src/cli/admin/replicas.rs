@@ -127,7 +127,7 @@ async fn verify(admin: &Admin, replica: &OneReplica, is_quick: bool, output: Out
     let [keys, versions, bytes, different] = sums;
     let mut told = format!("keys: {keys}, versions: {versions} ({}), differences: {different}\n", size(bytes));
     told.extend(
-        can_be_mended.then_some("If `lode replicate list` shows no waiting changes, run `lode replicate resync`.\n"),
+        can_be_mended.then_some("If `lode replicate list` shows no waiting changes, run `lode replicate resync`. After a restore here, `lode import` first.\n"),
     );
     output.done(&told, &json!({ "keys": keys, "versions": versions, "bytes": bytes, "different": different }))?;
     if different == 0 { Ok(()) } else { Err(Failure::ReplicaDiffers) }
@@ -150,8 +150,9 @@ pub(in crate::cli) fn table(replicas: &[Value]) -> String {
             Cell::right(one["failed"].to_string()),
         ]);
         let held = number(&one["held_removals"]);
-        let held = (held > 0)
-            .then(|| format!("{held} removals wait for `lode replicate resync {bucket} {url} --allow-removals`"));
+        let held = (held > 0).then(|| {
+            format!("removals held back: {held}. Agree with `lode replicate resync {bucket} {url} --allow-removals`")
+        });
         let error = one["error"].is_string().then(|| text(&one["error"]));
         let failures = items(&one["failures"]).map(|one| format!("{}: {}", text(&one["key"]), text(&one["error"])));
         for note in [scan(one), held, error].into_iter().flatten().chain(failures) {
