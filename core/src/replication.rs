@@ -8,7 +8,8 @@
 //! 1. Versions only append, oldest first. If one fails, its key stops there.
 //! 2. No listing and no error means "delete". The source must say 404 for that very version, in a bucket that exists.
 //! 3. An import never changes a key that a client has written at the target. The commit checks that, too.
-//! 4. A replica weakens no lock, and loses a version only on request. What is current there is what is current here.
+//! 4. A replica weakens no lock, and loses a version only on request. What is current there is what is current here,
+//!    unless that would cost something newer.
 
 mod attributes;
 pub mod import;
@@ -28,6 +29,7 @@ use alloc::string::String;
 
 pub use self::pass::{Mode, Observer, Pass, measure};
 pub use self::report::{Difference, Kind, Tally};
+use crate::base::time::WallTime;
 use crate::object::origin::{Site, Way};
 use crate::s3::client::{At, Error, Listed, Remote};
 
@@ -44,6 +46,8 @@ pub struct Rules {
     pub prefix: String,
     pub deletes: bool,
     pub removes_versions: bool,
+    /// Whether an import may do that. It cannot tell a lock that the source has lifted from one that was set here.
+    pub weakens_locks: bool,
     /// Whether an entity tag that looks like an MD5 must fit the content.
     pub checks_etags: bool,
     /// How many keys a pass works on.
@@ -55,12 +59,16 @@ pub struct Rules {
 /// What events have told about a key.
 #[derive(Debug, Clone, Default)]
 pub struct News {
+    /// That of the latest event. What a scan has found has none.
+    pub time: Option<WallTime>,
     pub is_written: bool,
     pub is_deleted: bool,
     /// The ids of the versions whose tags or lock have changed.
     pub changed: BTreeSet<String>,
     /// The ids of the versions that were removed.
     pub removed: BTreeSet<String>,
+    /// Whether one of those was imported. Only then can its id mean a version that another site has put there.
+    pub was_imported: bool,
 }
 
 /// Copies one bucket to another. It only reads the source.
@@ -86,6 +94,7 @@ impl Rules {
             prefix: String::new(),
             deletes: true,
             removes_versions: false,
+            weakens_locks: false,
             checks_etags: true,
             at_a_time: 16,
             part_bytes: 5 << 20,

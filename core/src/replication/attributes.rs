@@ -1,21 +1,22 @@
 //! Carries over what can change after a version is written: its tags and its lock.
 
-use super::{Mirror, at};
+use super::{Kind, Mirror, at};
+use crate::base::time::WallTime;
+use crate::catalog::lock::LockMode;
 use crate::object::origin::Way;
 use crate::s3::client::{Attributes, Error, Listed, Remote};
 
 impl Mirror {
     /// What a copy should have that has `copy` now.
     pub(super) fn wanted(&self, original: &Attributes, copy: &Attributes) -> Attributes {
-        let now = self.target.store().transport().time_of_day();
-        let [new, old] = [original, copy].map(|side| side.retention.filter(|(_, until)| *until > now));
+        let [new, old] = [original, copy].map(|side| self.retention(side));
         let (takes_retention, legal_hold) = match self.rules.way {
-            Way::Import => (new != old, original.legal_hold),
-            Way::Replica if self.target.has_locks => {
+            Way::Import if self.rules.weakens_locks => (new != old, original.legal_hold),
+            Way::Import | Way::Replica if self.target.has_locks => {
                 let is_no_weaker = new.is_some_and(|new| old.is_none_or(|old| new.0 >= old.0 && new.1 >= old.1));
                 (is_no_weaker, original.legal_hold || copy.legal_hold)
             }
-            Way::Replica => (false, copy.legal_hold),
+            Way::Import | Way::Replica => (false, copy.legal_hold),
         };
         Attributes {
             tags: original.tags.clone(),
@@ -24,14 +25,42 @@ impl Mirror {
         }
     }
 
-    /// Compares them, and with `mends` makes them equal.
-    pub(super) async fn attributes_differ(&self, original: &Listed, copy: &Listed, mends: bool) -> Result<bool, Error> {
+    /// Why the lock of the copy stays wrong, if it does.
+    pub(super) fn obstacle(&self, original: &Attributes, copy: &Attributes) -> Option<Kind> {
+        let reached = self.wanted(original, copy);
+        let [asked, got] = [original, &reached].map(|side| self.retention(side));
+        let (is_wrong, why) = match self.rules.way {
+            Way::Import => (
+                (asked, original.legal_hold) != (got, reached.legal_hold),
+                "its lock is stronger here; if the source is right, run once with --allow-removals",
+            ),
+            Way::Replica => (
+                asked.is_some_and(|asked| got.is_none_or(|got| got.0 < asked.0 || got.1 < asked.1)),
+                "its retention would weaken the one at the target, in mode or in time; strengthen that one there",
+            ),
+        };
+        (is_wrong && self.target.has_locks).then_some(Kind::Impossible(why))
+    }
+
+    /// `None` if it has ended.
+    fn retention(&self, of: &Attributes) -> Option<(LockMode, WallTime)> {
+        of.retention.filter(|(_, until)| *until > self.target.store().transport().time_of_day())
+    }
+
+    /// Tells whether anything can be carried over, and the [obstacle](Self::obstacle) to the rest. With `mends`, it does so.
+    pub(super) async fn align_attributes(
+        &self,
+        original: &Listed,
+        copy: &Listed,
+        mends: bool,
+    ) -> Result<(bool, Option<Kind>), Error> {
         // The listing of the source may be old by now.
         let new = read(&self.source, original).await?;
         let old = match &copy.attributes {
             Some(old) => old.clone(),
             None => read(&self.target, copy).await?,
         };
+        let obstacle = self.obstacle(&new, &old);
         let (new, at) = (self.wanted(&new, &old), at(&self.target, copy));
         if mends && new.tags != old.tags {
             self.target.set_tags(at, &new.tags).await?;
@@ -40,9 +69,9 @@ impl Mirror {
             self.target.set_legal_hold(at, new.legal_hold).await?;
         }
         if mends && new.retention != old.retention {
-            self.target.set_retention(at, new.retention, self.rules.way == Way::Import).await?;
+            self.target.set_retention(at, new.retention, self.rules.weakens_locks).await?;
         }
-        Ok(new != old)
+        Ok((new != old, obstacle))
     }
 }
 

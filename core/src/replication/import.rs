@@ -8,10 +8,13 @@ use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::key::may_pass;
 use super::settings::{self, Note, Run, State};
+use super::transfer::is_mismatch;
 use super::users::{self, Unzip};
-use super::{Difference, Mirror, Mode, Pass, Rules, Tally, measure};
+use super::{Difference, Kind, Mirror, Mode, Pass, Rules, Tally, measure};
 use crate::object::Bucket;
+use crate::object::origin::Site;
 use crate::s3::client::{Credentials, Error, Remote, Store};
 
 /// A source that is in use never stands still, so a run ends after this many rounds.
@@ -41,7 +44,7 @@ pub struct Options {
     pub part_bytes: Option<u64>,
     /// Whether this is the last run, which turns lifecycle rules on.
     pub finishes: bool,
-    /// Whether more than a tenth of a bucket may be removed without a question.
+    /// Whether more than a tenth of a bucket may be removed without a question, and locks may be weakened.
     pub removes_any: bool,
     /// Whether the target has an encryption key.
     pub can_encrypt: bool,
@@ -89,6 +92,8 @@ pub struct Outcome {
     pub error: Option<Error>,
     /// Whether removals wait for the operator, because they are more than a tenth.
     pub is_held: bool,
+    /// Whether a key has failed for a reason that may pass.
+    had_bad_luck: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -168,6 +173,12 @@ impl Import {
                 let remedy = "they cannot come until this server is started with --encryption-key";
                 outcome.notes.push(note(&subject, State::Remark, remedy));
             }
+            let default = format!("the setting encryption of {}", outcome.target);
+            let is_due = |note: &&mut Note| note.state == State::Pending && note.subject == default;
+            if let Some(due) = outcome.notes.iter_mut().find(is_due).filter(|_| !self.options.can_encrypt) {
+                let remedy = "it cannot come until this server is started with --encryption-key";
+                *due = note(&default, State::Differs, remedy);
+            }
             report.buckets.push(outcome);
         }
         Ok(report)
@@ -193,9 +204,15 @@ impl Import {
             outcome.tally = measure(&source, &mut tell).await?;
             return Ok(());
         };
-        let Options { checks_etags, at_a_time, part_bytes, .. } = self.options;
+        let Options { checks_etags, at_a_time, part_bytes, removes_any: weakens_locks, .. } = self.options;
         let usual = Rules::import(&source);
-        let rules = Rules { checks_etags, at_a_time, part_bytes: part_bytes.unwrap_or(usual.part_bytes), ..usual };
+        let rules = Rules {
+            checks_etags,
+            at_a_time,
+            weakens_locks,
+            part_bytes: part_bytes.unwrap_or(usual.part_bytes),
+            ..usual
+        };
         let mirror = Mirror::new(source.clone(), target, rules);
         let (mode, is_thorough) = match step {
             Step::Plan => (Mode::Plan, false),
@@ -214,8 +231,7 @@ impl Import {
             // Lifecycle rules come last: they would expire versions under the comparison, or in half a history.
             Step::Compare if self.options.finishes && is_settled => outcome.notes = carry(true, true).await?,
             Step::Compare if self.options.finishes => {
-                let remedy =
-                    "it is not finished, since not all is here: stop the source's clients, and repeat the command";
+                let remedy = "it is not finished: repeat --finish when the differences are mended";
                 outcome.notes.push(note(&format!("the import of {name}"), State::Remark, remedy));
             }
             Step::Copy { .. } | Step::Compare => {}
@@ -234,7 +250,8 @@ impl Import {
             Ok(target) if target.site.is_none() => {
                 Err(Error::refused(400, "OldRelease", "this server is of an earlier release: upgrade it first"))
             }
-            Ok(target) if target.site == source.site => {
+            // The bucket `objects` was never created, so it has the same site in every store.
+            Ok(target) if target.site == source.site && target.site != Some(Site::own(name, None)) => {
                 Err(Error::refused(400, "SameBucket", "the source is this very bucket: check the URL and --server"))
             }
             opened => opened.map(Some),
@@ -305,7 +322,7 @@ impl Outcome {
     }
 
     fn is_worth_retrying(&self) -> bool {
-        self.tally.failures > 0 || self.error.as_ref().is_some_and(Error::is_transient)
+        self.had_bad_luck || self.error.as_ref().is_some_and(Error::is_transient)
     }
 
     /// Returns whether nothing is left that a copy would mend. The work of a pass that fails counts, too.
@@ -314,7 +331,10 @@ impl Outcome {
         watcher.begins(&self.target, pass.mode);
         let mut each = |tally: &Tally, found: &[Difference]| {
             so_far = *tally;
-            is_settled &= !found.iter().any(|difference| difference.kind.is_pending());
+            for Difference { kind, .. } in found {
+                is_settled &= !kind.is_pending();
+                self.had_bad_luck |= matches!(kind, Kind::Failed(error) if may_pass(error) && !is_mismatch(error));
+            }
             tell(watcher, &self.target, tally, found);
         };
         let passed = Box::pin(mirror.pass(&pass, &mut each)).await;

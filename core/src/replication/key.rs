@@ -58,7 +58,8 @@ impl<'a> Visit<'a> {
         let planner = Planner {
             rules: &mirror.rules,
             news,
-            source_has_versions: mirror.source.versioning.is_some(),
+            // MinIO keeps no versions of a folder.
+            source_has_versions: mirror.source.versioning.is_some() && (mirror.keeps_origins() || !key.ends_with('/')),
             target_versioning: mirror.target.versioning,
             keeps_origins: mirror.keeps_origins(),
         };
@@ -116,8 +117,13 @@ impl<'a> Visit<'a> {
     async fn sides(&mut self, listed: Option<Sides>, is_in_pass: bool, is_first: bool) -> Result<Sides, Error> {
         let Some(mut sides) = listed else {
             let News { changed, removed, .. } = self.planner.news;
-            let only_appends = !is_in_pass && is_first && changed.is_empty() && removed.is_empty();
-            return self.read(is_in_pass, only_appends).await;
+            if !is_in_pass && is_first && (removed.is_empty() || !self.mirror.rules.removes_versions) {
+                let recent = self.read(false, true).await?;
+                if recent.source.iter().filter(|version| changed.contains(&version.id)).count() == changed.len() {
+                    return Ok(recent);
+                }
+            }
+            return self.read(is_in_pass, false).await;
         };
         self.find_origins(&mut sides.target).await?;
         let plan = self.planner.plan(&sides.source, &sides.target);
@@ -160,7 +166,10 @@ impl<'a> Visit<'a> {
                 continue;
             }
             copy.origin = match target.head(at(target, copy), None).await {
-                Ok(head) => head.get(ORIGIN_METADATA).and_then(Origin::read),
+                Ok(head) => {
+                    copy.is_encrypted = transfer::is_kms(&head);
+                    head.get(ORIGIN_METADATA).and_then(Origin::read)
+                }
                 // It needs the key of a client, so it is none of our copies.
                 Err(error) if error.status == 400 && !error.is_general() && !error.is_transient() => None,
                 Err(error) => return Err(error),
@@ -171,6 +180,11 @@ impl<'a> Visit<'a> {
 
     /// Returns whether versions were removed, which can change the plan.
     async fn work(&mut self, sides: &Sides) -> Result<bool, Error> {
+        if self.mirror.target.confuses(&self.key) {
+            self.differences
+                .extend(sides.source.last().filter(|last| !last.is_marker).map(|last| Kind::CONFUSED.of(last)));
+            return Ok(false);
+        }
         let Plan { appends, pairs, removals, differences } = self.planner.plan(&sides.source, &sides.target);
         let (mirror, copies) = (self.mirror, self.pass.mode == Mode::Copy);
         self.differences = differences;
@@ -178,7 +192,11 @@ impl<'a> Visit<'a> {
         for (version, id) in appends {
             if !copies {
                 self.tally.miss(version);
-                self.differences.push(Kind::Missing.of(version));
+                let is_hidden = self.pass.mode == Mode::Compare
+                    && sides.target.is_empty()
+                    && !mirror.keeps_origins()
+                    && mirror.target.head(At { key: &self.key, id: None }, None).await.is_ok();
+                self.differences.push(if is_hidden { Kind::HIDDEN } else { Kind::Missing }.of(version));
                 continue;
             }
             self.id.clone_from(&version.id);
@@ -197,12 +215,14 @@ impl<'a> Visit<'a> {
         for (original, copy) in pairs {
             self.id.clone_from(&original.id);
             let is_different = match original.attributes.as_ref().zip(copy.attributes.as_ref()) {
-                Some((one, other)) => mirror.wanted(one, other) != *other,
+                Some((one, other)) => mirror.wanted(one, other) != *other || mirror.obstacle(one, other).is_some(),
                 None => self.pass.is_thorough || self.planner.news.changed.contains(&original.id),
             };
-            if is_different && Box::pin(mirror.attributes_differ(original, copy, copies)).await? {
-                self.tally.changed += u64::from(copies);
-                self.differences.extend((!copies).then(|| Kind::Attributes.of(original)));
+            if is_different {
+                let (differ, left) = Box::pin(mirror.align_attributes(original, copy, copies)).await?;
+                self.tally.changed += u64::from(differ && copies);
+                let kind = (differ && !copies).then_some(Kind::Attributes).or(left);
+                self.differences.extend(kind.map(|kind| kind.of(original)));
             }
         }
         let mut has_removed = false;
@@ -267,6 +287,6 @@ impl<'a> Visit<'a> {
 }
 
 /// Whether a new look may help: the stores are in use, so a version can be gone or replaced at any moment.
-fn may_pass(error: &Error) -> bool {
+pub(super) fn may_pass(error: &Error) -> bool {
     error.is_transient() || matches!(error.status, 404 | 405 | 409 | 412 | 416) || transfer::is_mismatch(error)
 }

@@ -158,7 +158,8 @@ impl Transfer<'_> {
                 answer => break answer?,
             }
         };
-        let is_md5 = self.mirror.keeps_origins() || answer.get(ENCRYPTION).is_none();
+        let is_md5 = self.mirror.keeps_origins()
+            || answer.get(ENCRYPTION).is_none_or(|kind| kind == "AES256" && answer.get("server") == Some("AmazonS3"));
         Ok((number, answer.get("etag").unwrap_or_default().into(), is_md5))
     }
 

@@ -3,8 +3,10 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::{Difference, Kind, News, Rules};
+use crate::base::time::WallTime;
 use crate::catalog::Versioning;
 use crate::object::origin::{OriginId, Way};
 use crate::s3::client::Listed;
@@ -146,11 +148,16 @@ impl Planner<'_> {
                 plan.pairs.extend((!has_history).then_some((object, copy)));
             }
             (Some(object), Some(last)) if self.must_stay(last, object) => {
-                plan.differences.push(if self.is_ours(last) { Kind::NewerAtTarget.of(object) } else { stranger(last) });
+                plan.differences.push(if self.is_ours(last) || (!self.is_import() && last.origin.is_some()) {
+                    Kind::NewerAtTarget.of(object)
+                } else {
+                    stranger(last)
+                });
             }
             (Some(object), _) => plan.appends.push((object, id_for(&object.id))),
             (None, Some(copy)) if !copy.is_marker && self.rules.deletes => {
-                if self.is_ours(copy) || self.news.is_deleted || !self.news.removed.is_empty() {
+                let is_told = self.news.is_deleted || !self.news.removed.is_empty();
+                if self.is_ours(copy) || (is_told && Some(time_of(copy)) <= self.news.time) {
                     plan.removals.push(Removal::Object { copy, marker: id_for(DELETED) });
                 } else {
                     plan.differences.push(stranger(copy));
@@ -162,15 +169,19 @@ impl Planner<'_> {
 
     /// Whether `object` must not replace the last version at the target.
     fn must_stay(&self, last: &Listed, object: &Listed) -> bool {
-        let is_newer = !last.is_marker && last.time > object.time;
-        match self.rules.way {
-            Way::Import => is_newer || !self.is_ours(last),
-            // Clients may have used the second site while this one was down.
-            Way::Replica => {
-                let would_be_lost = self.target_versioning != Some(Versioning::Enabled) && !self.copies_history();
-                is_newer && would_be_lost && last.origin.is_none() && !self.news.is_written
-            }
+        let is_newer = !last.is_marker && time_of(last) > object.time;
+        if self.is_import() {
+            return is_newer || !self.is_ours(last);
         }
+        let would_be_lost = self.target_versioning != Some(Versioning::Enabled) && !self.copies_history();
+        let is_at_risk = if self.is_ours(last) {
+            // This store may have been restored from a snapshot.
+            would_be_lost && self.news.time.is_none()
+        } else {
+            // Clients, or another first site, may have written there while this one was down.
+            (would_be_lost || last.origin.is_some()) && Some(time_of(last)) > self.news.time
+        };
+        is_newer && is_at_risk && last.etag != object.etag
     }
 
     /// An import stops at such a version. A replica goes on, because it would lose all later changes otherwise.
@@ -179,6 +190,8 @@ impl Planner<'_> {
         plan.appends.retain(|(version, id)| {
             let kind = if version.needs_client_key {
                 Kind::CLIENT_KEY
+            } else if version.is_archived {
+                Kind::ARCHIVED
             } else if has_stopped {
                 Kind::Impossible("an older version of its key cannot be copied; remove that one at the source")
             } else if id.is_none() && self.is_import() && self.copies_history() {
@@ -198,7 +211,12 @@ impl Planner<'_> {
             return false;
         }
         let is_twin = (&copy.id, copy.time, &copy.etag) == (&original.id, original.time, &original.etag);
-        let Some(origin) = &copy.origin else { return is_twin };
+        let has_come_from_there = original.origin.as_ref().is_some_and(|origin| {
+            origin.id.is_none() && (origin.number, origin.time, &original.etag) == (copy.number, copy.time, &copy.etag)
+        });
+        let Some(origin) = copy.origin.as_ref().filter(|_| !has_come_from_there) else {
+            return is_twin || has_come_from_there;
+        };
         let is_same_write = if self.is_ours(copy) && origin.number.is_some() {
             // A recovery of the source can change times. Each write of the version `null` has another number.
             let is_named = original.id != NULL && origin.id.is_some();
@@ -214,8 +232,11 @@ impl Planner<'_> {
 
     /// For what has no origin at a foreign target: markers, copies of other programs, and objects with too much metadata.
     fn looks_like(&self, copy: &Listed, original: &Listed) -> bool {
+        // With a key server, the entity tag tells nothing.
+        let has_etag =
+            copy.etag == original.etag || (copy.is_encrypted && copy.time + Duration::from_secs(1) > original.time);
         let looks = |version: &Listed| (version.is_marker, version.size_bytes);
-        !self.keeps_origins && copy.origin.is_none() && looks(copy) == looks(original) && copy.etag == original.etag
+        !self.keeps_origins && copy.origin.is_none() && looks(copy) == looks(original) && has_etag
     }
 
     /// The id that the source must deny before this version is removed. `None` if it stays in any case.
@@ -224,10 +245,14 @@ impl Planner<'_> {
             return None;
         }
         let id = if self.is_import() { origin_id(copy) } else { source_id(copy) };
+        // After the way home, this store knows it by the id of the target.
+        if self.news.was_imported && copy.id != NULL && self.news.removed.contains(&copy.id) {
+            return Some(&copy.id);
+        }
         let origin = copy.origin.as_ref()?;
         // A target with versions keeps what a source without them has replaced.
         let was_version = (origin.id.is_some() || copy.id == NULL) && (self.is_import() || id != DELETED);
-        (was_version && (self.is_ours(copy) || (self.keeps_origins && self.news.removed.contains(id)))).then_some(id)
+        (was_version && self.is_ours(copy)).then_some(id)
     }
 
     /// A replica replaces nothing, so it gets `ID~N` if its id is taken. A number of the target would be the source's next id.
@@ -246,6 +271,11 @@ impl Planner<'_> {
     fn is_import(&self) -> bool {
         self.rules.way == Way::Import
     }
+}
+
+/// A foreign target lists the time at which a copy has arrived.
+fn time_of(copy: &Listed) -> WallTime {
+    copy.origin.as_ref().map_or(copy.time, |origin| origin.time)
 }
 
 fn ids_of(history: &[Listed]) -> BTreeSet<&str> {

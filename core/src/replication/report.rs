@@ -93,6 +93,11 @@ impl Tally {
 impl Kind {
     pub(super) const CLIENT_KEY: Self =
         Self::Impossible("it is encrypted with a key that only its client has (SSE-C); copy it with that client");
+    pub(super) const HIDDEN: Self = Self::Impossible(
+        "the target has it but does not list it, so no import finds it; MinIO hides a/b behind an object a",
+    );
+    pub(super) const CONFUSED: Self =
+        Self::Impossible("the target would drop a slash from its key, and so replace another object");
     pub(super) const ARCHIVED: Self = Self::Impossible("it is archived; restore it at the source first");
 
     pub(super) fn of(self, version: &Listed) -> Difference {
@@ -133,7 +138,7 @@ impl fmt::Display for Kind {
             Self::Failed(error) => return error.fmt(f),
             Self::WrittenAtTarget => "a client has written it at the target",
             Self::OtherSource => "the target has it from another source, or from another address of this one",
-            Self::NewerAtTarget => "the target has a newer version than this one",
+            Self::NewerAtTarget => "the target has a newer version, which you may want to save first",
             Self::Gap => "the target lacks it, but has later versions",
             Self::Unequal => "it has another time, ETag or place in the history at the target",
         };

@@ -46,11 +46,15 @@ pub enum Lane {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Change {
     pub key: String,
+    /// That of the latest event. What a scan has found has none.
+    pub latest: Option<WallTime>,
     pub is_written: bool,
     pub is_deleted: bool,
     /// The ids of the versions whose tags or locks have changed, and of those that were removed.
     pub changed: BTreeSet<String>,
     pub removed: BTreeSet<String>,
+    /// Whether a removed one had an origin.
+    pub was_imported: bool,
     /// About how much there is to copy.
     pub bytes: u64,
     /// Whether more may have happened. A scan finds that out when the key no longer fails.
@@ -124,7 +128,7 @@ impl Feed {
     }
 
     pub(super) async fn tell<T: Tables>(&self, tables: &mut T, event: &Event) -> Result<(), T::Error> {
-        let mut change = Change { key: event.path.key.as_str().into(), ..Change::default() };
+        let mut change = Change { key: event.path.key.as_str().into(), latest: Some(event.time), ..Change::default() };
         let id = || [event.version_id().unwrap_or_else(|| "null".into())].into();
         match notice::kind_of(event) {
             _ if !change.key.starts_with(&self.prefix) => return Ok(()),
@@ -137,7 +141,7 @@ impl Feed {
                 }
             }
             EventKind::Deleted | EventKind::Marked => change.is_deleted = true,
-            EventKind::Removed => change.removed = id(),
+            EventKind::Removed => (change.removed, change.was_imported) = (id(), event.origin.is_some()),
             EventKind::Tagged | EventKind::Untagged | EventKind::Retention | EventKind::LegalHold => {
                 change.changed = id()
             }
@@ -167,19 +171,34 @@ impl Change {
     /// `None` if the entry is damaged.
     #[must_use]
     pub fn of(entry: &Entry) -> Option<Self> {
-        let (key, is_written, is_deleted, changed, removed, bytes, needs_scan, error) =
+        let (key, latest, is_written, is_deleted, changed, removed, was_imported, bytes, needs_scan, error) =
             serde_json::from_str(entry.notice.get(16..)?).ok()?;
-        Some(Self { key, is_written, is_deleted, changed, removed, bytes, needs_scan, error })
+        let latest = Option::map(latest, WallTime::from_millis);
+        Some(Self { key, latest, is_written, is_deleted, changed, removed, was_imported, bytes, needs_scan, error })
     }
 
     fn entry(&self, sequence: u64, time: WallTime) -> Entry {
-        let Self { key, is_written, is_deleted, changed, removed, bytes, needs_scan, error } = self;
-        let fields = serde_json::to_string(&(key, is_written, is_deleted, changed, removed, bytes, needs_scan, error));
+        let latest = self.latest.map(WallTime::as_millis);
+        let Self { key, is_written, is_deleted, changed, removed, was_imported, bytes, needs_scan, error, .. } = self;
+        let fields = serde_json::to_string(&(
+            key,
+            latest,
+            is_written,
+            is_deleted,
+            changed,
+            removed,
+            was_imported,
+            bytes,
+            needs_scan,
+            error,
+        ));
         Entry { sequence, time, notice: digest(key) + &fields.unwrap_or_default() }
     }
 
     /// Adds another change of the same key, without its error.
     pub(crate) fn merge(&mut self, other: Self) {
+        self.latest = self.latest.max(other.latest);
+        self.was_imported |= other.was_imported;
         self.is_written |= other.is_written;
         self.is_deleted |= other.is_deleted;
         self.needs_scan |= other.needs_scan;

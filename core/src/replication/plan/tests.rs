@@ -3,7 +3,7 @@ use alloc::string::ToString as _;
 use proptest::prelude::*;
 
 use super::*;
-use crate::base::time::WallTime;
+
 use crate::object::origin::{Origin, Site};
 
 fn version(number: usize, id: &str, is_marker: bool) -> Listed {

@@ -45,6 +45,7 @@ enum Make {
     Lode,
     Minio,
     Amazon,
+    Seaweed,
     Other,
 }
 
@@ -86,6 +87,7 @@ impl Store {
         let make = match server {
             _ if site.is_some() => Make::Lode,
             "AmazonS3" => Make::Amazon,
+            _ if server.starts_with("SeaweedFS") => Make::Seaweed,
             // A proxy replaces the name, but not the hash by which MinIO names its node.
             _ if server.starts_with("MinIO") || crate::base::hex::read::<32>(node).is_some() => Make::Minio,
             _ => Make::Other,
@@ -100,6 +102,12 @@ impl Remote {
     #[must_use]
     pub const fn store(&self) -> &Store {
         &self.store
+    }
+
+    /// Whether the store would take this key for another one, as a file system takes `a//b` for `a/b`.
+    #[must_use]
+    pub fn confuses(&self, key: &str) -> bool {
+        self.make == Make::Seaweed && (key.starts_with('/') || key.contains("//"))
     }
 
     /// Fails with `NoSuchBucket` if it is gone.
@@ -197,7 +205,10 @@ impl Remote {
             self.check_rights(at).await?;
         }
         let mut tags = Vec::new();
-        if head.get("x-amz-tagging-count").map_or(self.make == Make::Other, |count| count != "0") {
+        if head
+            .get("x-amz-tagging-count")
+            .map_or(matches!(self.make, Make::Seaweed | Make::Other), |count| count != "0")
+        {
             match self.ask(self.object("GET", at, Headers::default()).about("tagging")).await {
                 Err(error) if error.is_unsupported() || error.code == "NoSuchTagSet" => {}
                 answer => {

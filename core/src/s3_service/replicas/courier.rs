@@ -370,13 +370,14 @@ impl Job {
 impl Link {
     /// If only this key fails, the change gets the error.
     async fn copy(&self, change: &mut Change) -> Result<(), Error> {
-        let (Change { key, is_written, is_deleted, changed, removed, .. }, mirror) = (change.clone(), &self.mirror);
+        let (Change { key, latest: time, is_written, is_deleted, changed, removed, was_imported, .. }, mirror) =
+            (change.clone(), &self.mirror);
         let news = match (self.is_whole, is_written) {
             // The entry was damaged.
             _ if key.is_empty() => return Ok(()),
-            (true, _) => News { is_written, is_deleted, changed, removed },
+            (true, _) => News { time, is_written, is_deleted, changed, removed, was_imported },
             // The target may have the only copy of the current version. The scan that is due does the rest.
-            (false, true) => News { is_written, ..News::default() },
+            (false, true) => News { time, is_written, ..News::default() },
             (false, false) => return Ok(()),
         };
         let mut differences = match mirror.key(&key, &news).await {
@@ -393,6 +394,8 @@ impl Link {
         };
         // Such a removal has an event of its own, or is held back.
         differences.retain(|difference| difference.kind != Kind::Surplus);
+        // The target may let old versions expire. One that an undo has just brought back was to be copied, though.
+        differences.retain(|found| found.kind != Kind::Gap || (is_written && news.changed.contains(&found.id)));
         if let Some(last) = differences.pop() {
             let is_foreign = differences.is_empty()
                 && matches!(last.kind, Kind::WrittenAtTarget | Kind::OtherSource)

@@ -73,7 +73,7 @@ pub(crate) struct ImportStoreArgs {
     #[arg(long, short)]
     pub(crate) yes: bool,
 
-    /// Carry removals over even if they are more than a tenth of a bucket
+    /// Carry removals over even if they are more than a tenth of a bucket, and weaken locks that are weaker at the source
     #[arg(long, conflicts_with = "follow")]
     pub(crate) allow_removals: bool,
 
