@@ -88,7 +88,11 @@ const RECOVERED_SEEDS: [u64; 25] = [
 /// - A tombstone that an undo had withdrawn came back from an old disk, because a recovery gave its number again.
 /// - The simulator woke a task in the past while its clock stood still.
 /// - A recovery forgot a deletion that a write had followed at once, or numbered a version above a later one that was kept.
-const UNDO_SEEDS: [u64; 7] = [1, 76, 162, 270, 541, 553, 557];
+const UNDO_SEEDS: [u64; 8] = [1, 76, 162, 270, 541, 553, 557, 666];
+
+/// Seeds with a far store, counted from the first such seed. They revealed:
+/// - An API server that ran on through a recovery wrote without a lease, so nobody settled its run when it was killed.
+const COPY_SEEDS: [u64; 2] = [319, 771];
 
 #[test]
 fn seeds_that_once_failed_hold() {
@@ -98,6 +102,7 @@ fn seeds_that_once_failed_hold() {
         .map(draw::without_codes)
         .chain(CODED_SEEDS.into_iter().chain(RECOVERED_SEEDS).map(draw::without_undo))
         .chain(with_undo)
+        .chain(COPY_SEEDS.map(|seed| draw::from_seed(draw::COPY_SEEDS.start + seed)))
     {
         let violations = run::run(&plan, Keep::Nothing).violations;
         assert!(violations.is_empty(), "seed {}: {violations:?}", plan.seed);

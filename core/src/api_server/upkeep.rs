@@ -247,9 +247,10 @@ impl Upkeep {
         self.state.is_registered = true;
     }
 
-    /// The catalog may have lost the registration, so the next write repeats it.
+    /// The catalog may have lost the registration and the lease, so the next write asks for both.
     pub(super) const fn forget_registration(&mut self) {
         self.state.is_registered = false;
+        self.tasks.run.may_lack_lease = true;
     }
 
     /// How many data servers have yet to learn about new versions.

@@ -45,6 +45,8 @@ pub(super) struct Run {
     has_written: bool,
     /// Whether the catalog should have a lease, by the requests before the one in progress.
     had_lease: bool,
+    /// Whether the catalog may have been replaced since the last write began.
+    pub(super) may_lack_lease: bool,
     /// Whether the request in progress, if there is one, takes the lease.
     asking: Option<bool>,
     at: Instant,
@@ -107,6 +109,7 @@ impl Run {
             is_writing: false,
             has_written: false,
             had_lease: false,
+            may_lack_lease: false,
             asking: None,
             at: Instant::START,
             seen: BTreeMap::new(),
@@ -119,7 +122,8 @@ impl Run {
     /// A write is about to begin, and needs the lease.
     pub(super) fn will_write(&mut self) {
         self.has_written = true;
-        if !core::mem::replace(&mut self.is_writing, true) {
+        let may_lack_lease = core::mem::take(&mut self.may_lack_lease);
+        if !core::mem::replace(&mut self.is_writing, true) || may_lack_lease {
             self.at = Instant::START;
         }
     }
