@@ -221,6 +221,7 @@ pub const ALL: &[Scenario] = &[
     copies::TROUBLED,
     copies::RIVAL,
     copies::FULL,
+    copies::NO_DELETES,
     copies::RECOVERED,
     s3::TWICE,
     s3::ABORTED,

@@ -74,9 +74,10 @@ impl Planner<'_> {
         // A marker `null` may have taken the last object with it. If deletions stay here, an older one must not replace its copy.
         let is_hidden = !self.rules.deletes && source.last().is_some_and(|last| last.is_marker);
         let newest = target.last().filter(|_| is_hidden).and_then(|last| Some(last.origin.as_ref()?.time));
+        let has_null = source.iter().any(|version| version.id == NULL);
         let mut source: Vec<_> = source.iter().filter(|version| self.rules.deletes || !version.is_marker).collect();
         if self.copies_history() {
-            self.plan_history(&source, target, &mut plan);
+            self.plan_history(&source, has_null, target, &mut plan);
         } else {
             self.plan_current(source.pop(), target, &mut plan);
         }
@@ -85,7 +86,8 @@ impl Planner<'_> {
         plan
     }
 
-    fn plan_history<'a>(&self, source: &[&'a Listed], target: &'a [Listed], plan: &mut Plan<'a>) {
+    /// `has_null` also counts a marker that `source` leaves out.
+    fn plan_history<'a>(&self, source: &[&'a Listed], has_null: bool, target: &'a [Listed], plan: &mut Plan<'a>) {
         let places: BTreeMap<_, _> = source.iter().enumerate().map(|(at, one)| (one.id.as_str(), at)).collect();
         let (mut copied, mut next, mut newest_stray) = (BTreeSet::new(), 0, None);
         for copy in target {
@@ -107,7 +109,7 @@ impl Planner<'_> {
                 next = next.max(at + 1);
             } else {
                 newest_stray = newest_stray.max(Some(copy.time));
-                let id = self.removable_id(copy).filter(|id| !places.contains_key(id));
+                let id = self.removable_id(copy).filter(|id| !(places.contains_key(id) || (has_null && *id == NULL)));
                 plan.removals.extend(id.map(|id| Removal::Version { copy, id }));
             }
         }

@@ -53,7 +53,7 @@ pub(super) const TROUBLED: Scenario = Scenario {
                 then(
                     story,
                     8 * nth,
-                    [CopyAction::WriteThere(Upload), CopyAction::Trouble { seconds: 7, percent, how }, IMPORT],
+                    [CopyAction::Trouble { seconds: 8, percent, how }, CopyAction::WriteThere(Upload), IMPORT],
                 )
             })
             .plan()
@@ -82,6 +82,21 @@ pub(super) const FULL: Scenario = Scenario {
         Seen::of(run).touched(Point::FaultKill)?;
         Seen::of(run).reached(InnerPoint::ReplicaEqual)
     },
+};
+
+pub(super) const NO_DELETES: Scenario = Scenario {
+    name: "a-replica-without-deletions-keeps-the-last-object",
+    story: "A replica takes removals of versions, but no deletions. A marker replaces the version `null`. Its copy \
+            stays current there, and the key does not fail.",
+    plan: || {
+        use S3Action::{Delete, KeepVersions, Put, SuspendVersions};
+        let rule = CopyAction::Replicate { has_bucket: true, deletes: false, removes_versions: true, queue_limit: 9 };
+        let story = Story::of(1, 3).with_catalog(CatalogSetup::kept_up());
+        let story = then(then(story, 7, [KeepVersions, rule.into(), Put, SuspendVersions, Put]), 20, [Delete]);
+        // The scan of a rule that is added again meets the marker.
+        then(story, 22, [rule]).plan()
+    },
+    expect: |run| Seen::of(run).reached(InnerPoint::ReplicaEqual),
 };
 
 pub(super) const RECOVERED: Scenario = Scenario {

@@ -206,18 +206,22 @@ impl World<'_> {
         let Copies { is_on, ending, .. } = *records.copies.borrow();
         match ending {
             _ if !is_on => return true,
-            None if self.promises_upkeep() && self.history.outside.is_empty() => {
+            None if self.history.outside.is_empty() => {
                 locked(&records.copies.borrow().far).troubles.clear();
-                self.check_blobs();
+                if self.promises_upkeep() {
+                    self.check_blobs();
+                }
+                records.log.borrow_mut().has_lost_blobs |= self.recoveries.has_lacked_blobs;
                 let client = Client { is_last: true, ..self.s3_client(Node::Api(1), 0, BUCKETS[0]) };
-                let last = client.compare_stores(self.plan.replica(), super::keys(self.plan));
+                let replica = self.plan.replica().filter(|_| self.promises_upkeep());
+                let last = client.compare_stores(replica, super::keys(self.plan));
                 records.copies.borrow_mut().ending =
                     Some((self.s3.tasks.spawn(self.last_reader, last), self.now + LONGEST_WAIT));
                 self.s3_goes_on();
                 return false;
             }
             Some((task, until)) if self.s3.tasks.is_running(task) && self.now < until => return false,
-            Some((task, _)) if self.s3.tasks.is_running(task) => {
+            Some((task, _)) if self.s3.tasks.is_running(task) && self.promises_upkeep() => {
                 self.violated("copies_converge", Node::Api(1), "the last comparison does not end".to_owned());
             }
             Some(_) | None => {}

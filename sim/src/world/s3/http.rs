@@ -38,7 +38,7 @@ pub(super) enum Received {
 pub(crate) struct HttpRequest {
     pub(super) method: &'static str,
     pub(super) path: String,
-    /// No name or value needs escaping.
+    /// Only the `@` in the cursor of a listing needs escaping.
     pub(super) query: Vec<(&'static str, String)>,
     pub(super) headers: Vec<(&'static str, String)>,
     pub(super) body: Bytes,
@@ -82,7 +82,7 @@ impl HttpRequest {
     fn query_text(&self) -> String {
         let mut query = self.query.clone();
         query.sort();
-        query.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("&")
+        query.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("&").replace('@', "%40")
     }
 
     /// Adds a signature of version 4 that covers all headers and the body.

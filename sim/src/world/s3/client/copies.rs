@@ -131,6 +131,9 @@ impl Client {
         if let Some(request) = there.iter().chain(forbidden).find(|(method, ..)| !matches!(*method, "GET" | "HEAD")) {
             self.complain("import_spares_clients", format!("it has sent {request:?}"));
         }
+        if !spared.is_empty() && told.0.iter().any(|difference| difference.ends_with("WrittenAtTarget")) {
+            self.hit(InnerPoint::ImportSpared);
+        }
         let Some(report) = report else { return };
         // Nothing shows that a bucket has more than its listing, unless some of that is here.
         let is_deceived = locked(&far).lies > lies && copies().here.is_empty();
@@ -143,13 +146,17 @@ impl Client {
         if copies().changes != changes || copies().recoveries != recoveries || is_deceived {
             return;
         }
+        // Only the log has the origin of a marker. One that was not acknowledged may come back as that of a client.
+        let mut excused = copies().guessed.clone();
+        excused.retain(|key| {
+            self.has_lost_blobs() || copies().here.iter().any(|(line, has_origin)| line.key == *key && !has_origin)
+        });
         match (report.is_equal(), unequal.is_empty()) {
             (true, true) => self.hit(InnerPoint::ImportEqual),
             (true, false) => self.complain("verdicts_are_true", text),
             // Drained or broken disks may leave too few for a write.
             (false, _) if !self.is_last || !is_served => {}
-            (false, false) if unequal.is_subset(&spared) => self.hit(InnerPoint::ImportSpared),
-            (false, false) if self.has_lost_blobs() && unequal.is_subset(&(&spared | &copies().guessed)) => {}
+            (false, false) if unequal.is_subset(&(&spared | &excused)) => {}
             (false, _) => self.complain("copies_converge", text),
         }
     }
