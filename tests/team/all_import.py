@@ -72,7 +72,7 @@ class FromMinio(unittest.TestCase):
             self.old.put_object(Body=chance.randbytes(chance.randrange(100_000)), **at)
         elif roll < 0.93:
             self.old.delete_object(**at)
-        elif versions := listing(self.old, "data"):
+        elif versions := [one for one in listing(self.old, "data") if one[0] == at["Key"]]:
             key, version, *_ = chance.choice(versions)
             self.old.delete_object(Bucket="data", Key=key, VersionId=version)
 
@@ -195,8 +195,12 @@ class FromMinio(unittest.TestCase):
         for mode, year in [("GOVERNANCE", 2098), ("COMPLIANCE", 2100)]:
             retention = {"Mode": mode, "RetainUntilDate": end.replace(year=year)}
             old.put_object_retention(Key=mode, Retention=retention, BypassGovernanceRetention=True, **at)
-        counts = self.importer.run()
-        self.assertEqual([counts[name] for name in ["copied", "changed", "removed"]], [0, 5, 3])
+        self.new.put_object_legal_hold(Key="COMPLIANCE", LegalHold={"Status": "ON"}, **at)
+        counts = self.importer.run(status=1)
+        self.assertEqual([counts[name] for name in ["copied", "changed", "removed"]], [0, 3, 3])
+        self.assertEqual(counts["differing"], ["COMPLIANCE", "GOVERNANCE", "held"], "their locks are stronger here")
+        self.assertEqual(self.new.get_object_legal_hold(Key="COMPLIANCE", **at)["LegalHold"], {"Status": "ON"})
+        self.assertEqual(self.importer.run("--allow-removals")["changed"], 3)
         self.lose_catalog()
         self.assert_equal()
 

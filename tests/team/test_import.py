@@ -1,10 +1,32 @@
 """`lode import` from one Lode into another. all_import.py has MinIO, kills and outages."""
 
 import os
+import threading
 import unittest
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from harness import LIMIT, Store, code_of, until
 from importing import Importer, contents, listing, put_parts, set_versioning
+
+
+class PlainStore(BaseHTTPRequestHandler):
+    """Knows no settings and no versions. Each bucket has one object, whose ETag only looks like an MD5."""
+
+    def do_GET(self) -> None:
+        status, body, etag = 200, "abc", "0" * 32
+        if "list-type" in self.path:
+            size = 1 << 60 if self.path.startswith("/huge") else len(body)
+            body = f"<Key>a</Key><Size>{size}</Size><ETag>{etag}</ETag><LastModified>2020-01-01T00:00:00Z</LastModified>"
+            body = f"<ListBucketResult><IsTruncated>false</IsTruncated><Contents>{body}</Contents></ListBucketResult>"
+        elif "?" in self.path:
+            status, body = 501, "<Error><Code>NotImplemented</Code></Error>"
+        self.send_response_only(status)
+        for header in {"content-length": str(len(body)), "etag": etag, "connection": "close"}.items():
+            self.send_header(*header)
+        self.end_headers()
+        self.wfile.write(body.encode() if self.command == "GET" else b"")
+
+    do_HEAD = do_GET
 
 
 class Import(unittest.TestCase):
@@ -46,12 +68,12 @@ class Import(unittest.TestCase):
         self.assertEqual(new.get_bucket_lifecycle_configuration(**at)["Rules"], [rule])
 
     def test_a_key_that_was_written_here_stays(self) -> None:
-        importer = self.bucket("both", 2)
+        importer = self.bucket("objects", 2)
         importer.run()
-        self.new.s3.put_object(Bucket="both", Key="0", Body=b"here")
-        self.old.s3.put_object(Bucket="both", Key="0", Body=b"there")
+        self.new.s3.put_object(Bucket="objects", Key="0", Body=b"here")
+        self.old.s3.put_object(Bucket="objects", Key="0", Body=b"there")
         self.assertEqual(importer.run(status=1)["differing"], ["0"])
-        self.assertEqual(self.new.s3.get_object(Bucket="both", Key="0")["Body"].read(), b"here")
+        self.assertEqual(self.new.s3.get_object(Bucket="objects", Key="0")["Body"].read(), b"here")
 
     def test_more_than_a_tenth_needs_its_own_yes(self) -> None:
         importer = self.bucket("wiped", 3)
@@ -80,6 +102,17 @@ class Import(unittest.TestCase):
         importer = self.bucket("secret", 1)
         self.old.s3.put_object(Bucket="secret", Key="sealed", Body=b"a", ServerSideEncryption="AES256")
         self.assertRegex(importer.text("--dry-run"), "encrypted.*--encryption-key")
+
+    def test_too_much_data_and_false_etags(self) -> None:
+        server = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), PlainStore))
+        threading.Thread(target=server.serve_forever, args=[0.05]).start()
+        self.addCleanup(server.shutdown)
+        importer = Importer(self, self.new, f"http://127.0.0.1:{server.server_port}")
+        self.assertIn("DOES NOT FIT", importer.text("--bucket", "huge", "--yes", status=1))
+        self.assertEqual(code_of(self.new.s3.head_bucket, Bucket="huge"), "404")
+        importer.text("--bucket", "huge", "--dry-run", "--ignore-space")
+        self.assertIn("--no-etag-check", importer.text("--bucket", "odd", "--yes", status=1))
+        self.assertEqual(importer.run("--bucket", "odd", "--no-etag-check")["unverified"], 1)
 
     def test_mistakes_are_named(self) -> None:
         self.bucket("same", 1)

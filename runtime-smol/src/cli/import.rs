@@ -52,6 +52,10 @@ pub(super) async fn run(args: &ImportStoreArgs, output: Output) -> Result<(), Fa
             can_encrypt: view["api"]["can_encrypt"] != false,
         },
     };
+    if !output.is_json() {
+        let (source, target) = (import.source.endpoint(), import.target.endpoint());
+        output.done(&format!("Plan for importing {source} into {target}:\n"), &Value::Null)?;
+    }
     let watch = Watch::new(args, output, reading);
     smol::future::or(Box::pin(carry_out(&import, args, &view["space"], &watch)), watch.show_progress()).await
 }
@@ -69,7 +73,7 @@ async fn carry_out(
         return Err(failure(first, args));
     }
     let fits = space["free_bytes"].as_u64().is_none_or(|free_bytes| plan.fits(free_bytes));
-    watch.planned(&plan, &report::plan(import, &plan, (space, fits), args.dry_run))?;
+    watch.planned(&plan, &report::plan(&plan, (space, fits), args.dry_run))?;
     if !fits && !args.ignore_space {
         let remedy = "it does not fit: add disks, choose buckets with --bucket, or begin anyway with --ignore-space";
         return Err(Failure::Refused { status: 507, code: "does_not_fit".to_owned(), message: remedy.to_owned() });

@@ -3,7 +3,7 @@
 use std::io;
 
 use lode_core::replication::Tally;
-use lode_core::replication::import::{Import, Outcome, Report};
+use lode_core::replication::import::{Outcome, Report};
 use lode_core::replication::settings::{Note, State};
 use serde_json::{Value, json};
 
@@ -18,9 +18,8 @@ pub(super) const EXAMPLES: usize = 20;
 pub(super) type Told = (String, Value);
 
 /// `space` is that of the server's status, which allows for the redundancy.
-pub(super) fn plan(import: &Import, plan: &Report, (space, fits): (&Value, bool), names_all: bool) -> Told {
-    let mut text = format!("Plan for importing {} into {}:\n", import.source.endpoint(), import.target.endpoint());
-    text += &table(plan, ["TO COPY", "TO REMOVE"], |one| {
+pub(super) fn plan(plan: &Report, (space, fits): (&Value, bool), names_all: bool) -> Told {
+    let mut text = table(plan, ["TO COPY", "TO REMOVE"], |one| {
         [amount(one.tally.missing, one.tally.missing_bytes), one.tally.removals.to_string()]
     });
     text += &remarks(plan, (!names_all).then_some(State::Pending)).concat();
@@ -60,10 +59,10 @@ pub(super) fn work(&Tally { copied, copied_bytes, changed, removed, unverified, 
     )
 }
 
-/// A line for each note and error. Of the notes in the state `routine`, only the first get one.
+/// A line for each note and error. Of the notes without a text in the state `routine`, only the first get one.
 pub(super) fn remarks(report: &Report, routine: Option<State>) -> Vec<String> {
     let notes = report.buckets.iter().flat_map(|bucket| &bucket.notes).chain(&report.notes);
-    let (usual, others): (Vec<_>, Vec<_>) = notes.partition(|note| Some(note.state) == routine);
+    let (usual, others): (Vec<_>, Vec<_>) = notes.partition(|note| Some(note.state) == routine && note.text.is_empty());
     let mut lines: Vec<_> = usual.iter().take(EXAMPLES).map(ToString::to_string).collect();
     lines.extend((usual.len() > EXAMPLES).then(|| format!("… and {} more of these", usual.len() - EXAMPLES)));
     lines.extend(others.iter().map(ToString::to_string));
