@@ -139,7 +139,9 @@ class ToAnyStore:
             await_state(self.here, self.bucket)
         self.delete("gone/")
         await_state(self.here, self.bucket)
-        self.assertEqual([one["Key"] for one in self.far.s3.list_objects_v2(Bucket=self.bucket)["Contents"]], ["kept/"])
+        # ListObjects of SeaweedFS shows a folder in spite of its delete marker, whoever has deleted it.
+        written, deleted = ({one["Key"] for one in listed(self.far, self.bucket, kind)} for kind in ["Versions", "DeleteMarkers"])
+        self.assertEqual(written - deleted, {"kept/"})
         self.replicate("verify")
 
     def test_a_removal_on_request_hits_the_right_version(self: Pair) -> None:
@@ -283,6 +285,14 @@ class ToMinio(ToAStoreWithUsers, Pair):
 class ToSeaweed(ToAnyStore, Pair):
     new_far = Seaweed
 
+    def test_a_key_that_it_would_take_for_another_one_is_not_sent(self) -> None:
+        self.begin(versions=(False, False))
+        self.put("a/b", b"own")
+        await_state(self.here, self.bucket)
+        self.put("a//b", b"other")
+        self.assertIn(": a//b: ", self.replicate("list", "--wait", status=1))
+        self.assertEqual([one["body"] for one in current(self.far, self.bucket)], [b"own"])
+
 
 class NewerAtTheFarSite(Pair):
     """Neither side has versions, so what is replaced is lost."""
@@ -307,7 +317,7 @@ class NewerAtTheFarSite(Pair):
         self.assertEqual(self.far_bodies(), [b"new"])
 
     def assert_kept(self, *bodies: bytes) -> None:
-        self.assertRegex(self.replicate("resync", "--wait", status=1), r": a: .*newer")
+        self.assertRegex(self.replicate("resync", "--wait", status=1), r": a: (the target has a newer version|a client has written it)")
         self.assertEqual(tuple(one["body"] for one in current(self.far, self.bucket)), bodies)
 
     def test_an_old_queue_spares_what_clients_have_written_there_since(self) -> None:
@@ -385,6 +395,9 @@ class Operating(Pair):
         self.write(0)
         self.assert_copied(with_history=False)
         self.far.kill()
+        # Deletions that are under way would outlast a short outage.
+        self.put("new-0")
+        await_state(self.here, self.bucket, "failing")
         for key in ODD_KEYS:
             self.delete(key)
         self.s3.delete_object_tagging(Bucket=self.bucket, Key="empty-0")
