@@ -137,12 +137,33 @@ class Queues(unittest.TestCase):
             self.put("key", body)
         self.await_equality()
 
+    def test_an_old_version_may_go_at_the_target(self) -> None:
+        self.put("key")
+        self.put("key")
+        self.add()
+        self.await_equality()
+        old = {"Bucket": self.bucket, "Key": "key", "VersionId": listed(self.here, self.bucket)[1]["VersionId"]}
+        self.assertEqual(self.here.s3.head_object(**old)["ReplicationStatus"], "COMPLETED")
+        self.far.s3.delete_object(**old)
+        self.here.admin("POST", "resync-replica", bucket=self.bucket)
+        await_state(self.here, self.bucket)
+        self.assertEqual((self.status("key"), self.here.s3.head_object(**old).get("ReplicationStatus")), ("COMPLETED", None))
+
     def test_a_loop_is_refused(self) -> None:
         self.add()
         for store, cause in [(self.here, "this very bucket"), (self.far, "one direction")]:
             status, answer = store.call("PUT", "add-replica", self.rule(url=self.here.url), bucket=self.bucket)
             self.assertEqual(status, 400)
             self.assertIn(cause, answer["Message"])
+
+    def test_the_buckets_objects_of_two_stores_are_told_apart(self) -> None:
+        self.bucket = "objects"
+        status, answer = self.here.call("PUT", "add-replica", self.rule(url=self.here.url), bucket=self.bucket)
+        self.assertEqual(status, 400)
+        self.assertIn("this very bucket", answer["Message"])
+        self.put("key")
+        self.add()
+        self.await_equality()
 
 
 class OnPostgres(Queues):
@@ -185,7 +206,7 @@ class Upkeep(Sites):
         self.assertEqual(current(far, "photos"), current(here, "photos"))
 
     def test_what_expires_here_is_deleted_there(self) -> None:
-        here = self.new_store(LODE_LIFECYCLE_DAY="1s")
+        here = self.new_store("--lifecycle-day", "1s")
         far = self.replicate(here)
         rule = {"Status": "Enabled", "Filter": {"Prefix": "0"}, "Expiration": {"Days": 1}}
         here.s3.put_bucket_lifecycle_configuration(Bucket="photos", LifecycleConfiguration={"Rules": [rule]})

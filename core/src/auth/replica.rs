@@ -44,7 +44,7 @@ pub struct Standing {
     pub catalog: u64,
     /// What decides how objects are copied. A scan is due when this text changes.
     pub terms: String,
-    /// Whether the target keeps old versions.
+    /// Whether the target keeps old versions, and no scan has missed one there.
     pub keeps_versions: bool,
     /// Since when changes may be in no queue. A scan that has begun earlier does not count, but it goes on, so that it ends.
     pub due: Option<WallTime>,

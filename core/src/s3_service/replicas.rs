@@ -33,6 +33,8 @@ use crate::s3::timestamp::Timestamp;
 /// How often a record is changed while others change it. Each round has a winner.
 const ATTEMPTS: usize = 20;
 
+pub(super) const SAME_BUCKET: &str = "the target is this very bucket, so name another one";
+
 /// The value of `x-amz-replication-status` for one version.
 pub(super) struct Status(Option<Version>, &'static str);
 
@@ -214,7 +216,7 @@ impl Service {
             let is_sure = standing.covers(key) && standing.catalog == sight.catalog && !sight.is_stale;
             match sight.entries {
                 [.., Some(_)] => return Some(Status(version, "FAILED")),
-                // A target without versions has no old ones.
+                // Nothing is known about an old version there.
                 [None, None, None] if is_sure && version != current && !standing.keeps_versions => {}
                 [None, None, None] if is_sure => worst = worst.or(Some("COMPLETED")),
                 _ => worst = Some("PENDING"),
@@ -231,10 +233,15 @@ fn rules_in(records: &[(Name, Identity)]) -> impl Iterator<Item = (&TargetId, &A
     })
 }
 
+/// `objects` and the buckets of early releases have no time of creation, so their sites are the same in all stores.
+pub(super) fn unique_site(target: &Remote) -> Option<Site> {
+    target.site.filter(|site| *site != Site::own(&target.name, None))
+}
+
 /// Refuses a target from which objects would come back.
 pub(super) fn refuse_loop(own: Site, target: &Remote) -> Result<(), &'static str> {
-    if target.site == Some(own) {
-        Err("the target is this very bucket, or cannot be told from it: name another bucket")
+    if unique_site(target) == Some(own) {
+        Err(SAME_BUCKET)
     } else if target.replicates_to.contains(&own) {
         Err("the target replicates to this bucket, and only one direction works: run `lode replicate remove` there")
     } else {
@@ -254,15 +261,14 @@ impl ReplicaReport {
             (self.waiting() > 0, "copying"),
         ];
         let (rule, time) = (self.rule.as_ref(), |time| Timestamp(time).to_string());
-        let (keys, bytes, after) =
-            self.standing.scan.clone().map_or((0, 0, None), |scan| (scan.keys, scan.bytes, scan.after));
+        let (keys, bytes) = self.standing.scan.as_ref().map_or((0, 0), |scan| (scan.keys, scan.bytes));
         json!({
             "id": self.id.to_string(), "bucket": self.bucket().as_str(), "url": self.url(),
             "prefix": rule.map_or("", |rule| &rule.prefix), "rate": rule.and_then(|rule| rule.rate),
             "deletes": rule.is_some_and(|rule| rule.deletes), "removes_versions": rule.is_some_and(|rule| rule.removes_versions),
             "state": states.into_iter().find(|(holds, _)| *holds).map_or("current", |(_, state)| state),
             "backlog": self.waiting(), "oldest": self.oldest().map(time), "lag_seconds": self.lag_seconds(),
-            "scan": self.standing.open_since().map(|since| json!({ "since": time(since), "keys": keys, "bytes": bytes, "after": after })),
+            "scan": self.standing.open_since().map(|since| json!({ "since": time(since), "keys": keys, "bytes": bytes })),
             "failed": self.failed(), "failures": [], "held_removals": self.held_removals(), "error": self.error,
         })
     }

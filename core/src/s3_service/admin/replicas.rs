@@ -15,16 +15,17 @@ use crate::auth::identity::{Identity, Name};
 use crate::auth::replica::{Replica, Standing};
 use crate::auth::target::TargetId;
 use crate::catalog::outbox::{Change, Lane, ReplicaReport};
-use crate::catalog::query::outbox;
+use crate::catalog::query::{self, outbox};
 use crate::catalog::records::CourierStep;
 use crate::catalog::{BucketRecord, Versioning};
 use crate::object::Bucket;
 use crate::object::origin::{Origin, Way};
 use crate::replication::{Difference, Mode, Pass, Tally};
 use crate::s3::answer::versioning;
+use crate::s3::call::UploadId;
 use crate::s3::client::{At, Endpoint, Error, Headers, Remote, Store};
 use crate::s3::origin::{AFTER, ORIGIN};
-use crate::s3_service::replicas::{refuse_loop, site_of};
+use crate::s3_service::replicas::{SAME_BUCKET, refuse_loop, site_of, unique_site};
 
 /// The client of the call waits meanwhile.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -71,7 +72,8 @@ impl Admin<'_> {
         let rule = Arc::new(Replica::new(&settings).map_err(invalid)?);
         let rivals =
             others.iter().filter(|other| other.id != id && !other.is_stopped).filter_map(|other| other.rule.as_ref());
-        for other in rivals.filter(|other| other.url == url || (target.site.is_some() && other.far_site == target.site))
+        for other in
+            rivals.filter(|other| other.url == url || (unique_site(&target).is_some() && other.far_site == target.site))
         {
             if other.prefix.starts_with(&rule.prefix) || rule.prefix.starts_with(&other.prefix) {
                 let why = format!(
@@ -138,6 +140,14 @@ impl Admin<'_> {
         }
         let needs = "takes no objects from this key, which needs s3:PutObject, and at a Lode s3:ReplicateObject";
         let upload = target.create_upload(&key, headers.clone()).await.map_err(cannot(needs))?;
+        // Where the sites do not tell two buckets apart, the upload does.
+        if target.site == Some(rule.site)
+            && let Some(id) = UploadId::new(&upload)
+            && self.service.query(query::upload(id)).await?.is_some()
+        {
+            _ = target.abort(&key, &upload).await;
+            return Err(invalid(SAME_BUCKET));
+        }
         // No version has this number, so a Lode writes no delete marker.
         headers.push(AFTER, 1);
         let tries_delete = rule.deletes && (target.site.is_some() || target.versioning.is_none());

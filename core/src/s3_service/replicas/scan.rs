@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use crate::auth::replica::{Scan, Standing};
 use crate::auth::target::TargetId;
-use crate::catalog::outbox::{Change, Lane};
+use crate::catalog::outbox::{Change, Lane, Queue};
 use crate::catalog::query::outbox;
 use crate::replication::{Difference, Kind, Mirror, Mode, Pass, Tally};
 use crate::s3::client::Error;
@@ -14,16 +14,18 @@ use crate::s3_service::targets::BACKOFF;
 /// How many keys a step compares. A little less than a page of a listing, so that it needs no second one.
 const PAGE: u64 = 990;
 
-/// The scan waits while so many of its keys do.
-const MOST_FOUND: usize = 4000;
+/// The scan waits while more of its keys do.
+const MOST_FOUND: u64 = 4000;
 
 /// Compares the next page of this scan.
 pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan: Scan) -> Result<(), Error> {
-    while service.query_directly(outbox::read(id, Lane::Found, 0, MOST_FOUND)).await?.len() == MOST_FOUND {
+    while !service.query_directly(outbox::excess(Queue::Replica(id.clone(), Lane::Found), MOST_FOUND)).await?.is_empty()
+    {
         service.host.sleep(BACKOFF.0).await;
     }
     let pass = Pass { is_thorough: true, after: scan.after.clone(), max_keys: Some(PAGE), ..Pass::new(Mode::Plan) };
     let (mut next, mut found, mut before) = (scan.clone(), Vec::new(), Tally::default());
+    let mut has_gaps = false;
     let mut note = |total: &Tally, differences: &[Difference]| {
         let removals = total.removals - before.removals;
         let is_deleted = (1..=next.allowed).contains(&removals);
@@ -36,7 +38,9 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
         for Difference { key, id, kind } in differences {
             // What only the target has, and not from here, is none of our business.
             let is_foreign = total.keys == before.keys && matches!(kind, Kind::WrittenAtTarget | Kind::OtherSource);
-            if !is_foreign && (is_deleted || *kind != Kind::Surplus) {
+            // The target may let old versions expire, and they cannot be put in again.
+            has_gaps |= *kind == Kind::Gap;
+            if !is_foreign && *kind != Kind::Gap && (is_deleted || *kind != Kind::Surplus) {
                 change.key.clone_from(key);
                 change.changed.extend((*kind != Kind::Missing).then(|| id.clone()));
                 change.needs_scan |= matches!(kind, Kind::Failed(_));
@@ -51,11 +55,12 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
     next.bytes += tally.bytes;
     next.target_versions += tally.target_versions;
     service.query_directly(outbox::settle(id, Vec::new(), found)).await?;
-    // Unless somebody has started over meanwhile.
     service
         .change_standing(id, &|standing| {
+            standing.keeps_versions &= !has_gaps;
+            // Somebody may have started over meanwhile.
             if standing.scan.as_ref() == Some(&scan) {
-                advance(standing, &next)
+                advance(standing, &next);
             }
         })
         .await?;
