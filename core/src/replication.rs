@@ -59,7 +59,7 @@ pub struct Rules {
 /// What events have told about a key.
 #[derive(Debug, Clone, Default)]
 pub struct News {
-    /// That of the latest event. What a scan has found has none.
+    /// That of the latest event. What a scan has found has none, unless events were lost.
     pub time: Option<WallTime>,
     pub is_written: bool,
     pub is_deleted: bool,

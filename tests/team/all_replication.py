@@ -314,7 +314,7 @@ class NewerAtTheFarSite(Pair):
     def write_anew(self) -> None:
         self.await_next_second()
         self.put("a", b"new")
-        self.assertEqual(self.far_bodies(), [b"new"])
+        self.assertIn(b"new", self.far_bodies())
 
     def assert_kept(self, *bodies: bytes) -> None:
         self.assertRegex(self.replicate("resync", "--wait", status=1), r": a: (the target has a newer version|a client has written it)")
@@ -336,6 +336,7 @@ class NewerAtTheFarSite(Pair):
         self.assert_kept(b"new", b"new")
 
     def test_a_store_that_is_reset_to_a_snapshot_replaces_nothing(self) -> None:
+        self.far.s3.put_bucket_versioning(Bucket=self.bucket, VersioningConfiguration={"Status": "Enabled"})
         disk, snapshot = self.here.folder / "disk", self.here.folder / "snapshot"
         self.here.stop()
         subprocess.run(["cp", "-a", disk, snapshot], check=True)
@@ -346,6 +347,11 @@ class NewerAtTheFarSite(Pair):
         snapshot.rename(disk)
         self.here.start()
         self.assert_kept(b"new")
+        self.here.lode("import", self.far.url, f"--bucket={self.bucket}={self.bucket}-newer", "--source-key-file", key_file(), "--yes")
+        self.assertEqual([one["body"] for one in current(self.here, f"{self.bucket}-newer")], [b"new"])
+        self.replicate("resync", "--allow-removals")
+        await_state(self.here, self.bucket)
+        self.assertEqual([one["body"] for one in current(self.far, self.bucket)], [b"old"])
 
     def test_a_stale_spare_replaces_nothing_and_its_imports_do_not_bounce(self) -> None:
         self.import_into(spare := self.new_store())

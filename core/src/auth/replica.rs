@@ -49,6 +49,8 @@ pub struct Standing {
     /// Since when changes may be in no queue. A scan that has begun earlier does not count, but it goes on, so that it ends.
     pub due: Option<WallTime>,
     pub scan: Option<Scan>,
+    /// Whether events were lost since the last scan. If not, a newer copy at the target suggests that this store was restored.
+    pub lacks_events: bool,
     /// How many removals the last scan has held back.
     pub held: u64,
     /// Whether the operator has agreed to all removals of the next scan that ends.
@@ -122,7 +124,23 @@ impl Standing {
     /// That of a replica which has yet to be scanned.
     pub(crate) fn new(rule: &Replica, catalog: u64, now: WallTime) -> Self {
         let (bucket, url, terms, due) = (rule.bucket.clone(), rule.url.clone(), String::new(), Some(now));
-        Self { bucket, url, catalog, terms, keeps_versions: false, due, scan: None, held: 0, is_agreed: false }
+        Self {
+            bucket,
+            url,
+            catalog,
+            terms,
+            keeps_versions: false,
+            due,
+            lacks_events: false,
+            scan: None,
+            held: 0,
+            is_agreed: false,
+        }
+    }
+
+    /// Asks for a scan in the place of events from this time on.
+    pub(crate) fn miss(&mut self, since: WallTime) {
+        (self.due, self.lacks_events) = (self.due.or(Some(since)), true);
     }
 
     /// Since when a scan has been due or running.
@@ -147,7 +165,7 @@ impl Standing {
         json!({
             "kind": "standing", "bucket": self.bucket.to_string(), "url": self.url, "catalog": self.catalog,
             "terms": self.terms, "keeps_versions": self.keeps_versions, "due": self.due.map(WallTime::as_millis),
-            "scan": scan, "held": self.held, "agreed": self.is_agreed,
+            "scan": scan, "held": self.held, "lacks_events": self.lacks_events, "agreed": self.is_agreed,
         })
     }
 
@@ -166,6 +184,7 @@ impl Standing {
             due: optional(&value["due"], time).ok()?,
             scan: optional(&value["scan"], scan).ok()?,
             held: value["held"].as_u64()?,
+            lacks_events: value["lacks_events"].as_bool()?,
             is_agreed: value["agreed"].as_bool()?,
         })
     }

@@ -20,6 +20,7 @@ use super::{Outside, PAGE, RecoveryError};
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Change, Entry, Fact, Subject};
 use crate::catalog::history::{BucketId, HistoryRequest, Kept, Neighbours, Recovered, Row, Whereabouts};
+use crate::catalog::rebuild::LATE;
 use crate::catalog::{HeldBlob, VersionRecord, VersionRules, query};
 use crate::object::event::{Cause, Event, EventKind, Source};
 use crate::object::{BlobId, ObjectPath, Version};
@@ -163,6 +164,13 @@ impl HistoryPlan {
         let (cause, mut removals) = (Cause::of(Source::Recovery), Vec::new());
         plan.second.extend(removed.into_iter().filter(|blob| moves.by_blob.contains_key(blob)).map(Recovered::Dropped));
         let writes = changes.clone();
+        // When the versions were written that one without a label has displaced at once. Its copies may be older than they are.
+        let is_overtaken = |to: &&Whereabouts| {
+            to.neighbours.above.is_some()
+                && to.gone.is_some_and(|gone| gone < to.record.written + LATE && !writes.contains(&gone))
+        };
+        let overtaken: BTreeSet<_> =
+            moves.by_blob.values().map(|one| &one.to).filter(is_overtaken).map(|to| to.record.written).collect();
         let last_move = moves.by_blob.values().map(Move::time).max();
         changes.extend(moves.by_blob.values().map(Move::time));
         changes.extend(moves.by_blob.values().flat_map(|one| &one.to.absences).map(|(_, back)| *back));
@@ -189,11 +197,12 @@ impl HistoryPlan {
             if !is_live {
                 let (arrived, logged) =
                     (moved.map_or(record.written, Move::time), moved.and_then(|moved| moved.to.gone));
-                let next_in = |times: &BTreeSet<WallTime>| times.range((Excluded(arrived), Unbounded)).next().copied();
                 // Without a label it is dated before its commit, so the next move may be that of its predecessor.
-                let next = next_in(&writes)
+                let mut later = writes.range((Excluded(arrived), Unbounded)).copied();
+                let next = later
+                    .find(|time| !overtaken.contains(time) || arrived + LATE < *time)
                     .filter(|_| finding.label().is_none())
-                    .or_else(|| next_in(&changes))
+                    .or_else(|| changes.range((Excluded(arrived), Unbounded)).next().copied())
                     .or(window.deleted.map(|deleted| deleted.time));
                 // Beside old versions it may have outlived other changes. It went after those that the log has.
                 let unlogged =

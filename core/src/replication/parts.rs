@@ -200,8 +200,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn guessed_parts_keep_amazons_limits(size in 1..=(5_u64 << 40), shift in 0..40, count in any::<u16>()) {
-            let size = (size >> shift).max(1);
+        fn guessed_parts_keep_amazons_limits(size in 1..=(5_u64 << 40), shift in 0..40_u32, count in any::<u16>()) {
+            let size = u64::max(size >> shift, 1);
             let sizes = likely_sizes(size, count >> (shift % 16), 5 << 20);
             prop_assert_eq!(sizes.iter().sum::<u64>(), size);
             prop_assert!(sizes.len() <= 10_000 && sizes.iter().all(|size| (1..=5 << 30).contains(size)));

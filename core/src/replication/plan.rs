@@ -150,10 +150,11 @@ impl Planner<'_> {
                 plan.pairs.extend((!has_history).then_some((object, copy)));
             }
             (Some(object), Some(last)) if self.must_stay(last, object) => {
-                plan.differences.push(if self.is_ours(last) || (!self.is_import() && last.origin.is_some()) {
-                    Kind::NewerAtTarget.of(object)
-                } else {
-                    stranger(last)
+                plan.differences.push(match (self.is_ours(last), self.rules.way) {
+                    (true, Way::Replica) => Kind::RolledBack.of(object),
+                    (true, Way::Import) => Kind::NewerAtTarget.of(object),
+                    (false, Way::Replica) if last.origin.is_some() => Kind::NewerAtTarget.of(object),
+                    (false, Way::Import | Way::Replica) => stranger(last),
                 });
             }
             (Some(object), _) => plan.appends.push((object, id_for(&object.id))),
@@ -178,7 +179,7 @@ impl Planner<'_> {
         let would_be_lost = self.target_versioning != Some(Versioning::Enabled) && !self.copies_history();
         let is_at_risk = if self.is_ours(last) {
             // This store may have been restored from a snapshot.
-            would_be_lost && self.news.time.is_none()
+            self.news.time.is_none()
         } else {
             // Clients, or another first site, may have written there while this one was down.
             (would_be_lost || last.origin.is_some()) && Some(time_of(last)) > self.news.time

@@ -66,6 +66,7 @@ pub enum Kind {
     WrittenAtTarget,
     OtherSource,
     NewerAtTarget,
+    RolledBack,
     Gap,
     Unequal,
     Impossible(&'static str),
@@ -113,7 +114,7 @@ impl Kind {
             Self::Surplus => "surplus",
             Self::WrittenAtTarget => "written_at_target",
             Self::OtherSource => "other_source",
-            Self::NewerAtTarget => "newer_at_target",
+            Self::NewerAtTarget | Self::RolledBack => "newer_at_target",
             Self::Gap => "gap",
             Self::Unequal => "unequal",
             Self::Impossible(_) => "impossible",
@@ -134,14 +135,21 @@ impl fmt::Display for Kind {
             Self::Missing => return f.write_str("it is not copied yet"),
             Self::Attributes => return f.write_str("its tags or its lock differ"),
             Self::Surplus => return f.write_str("it is gone at the source, and still at the target"),
-            Self::Impossible(why) => return f.write_str(why),
+            Self::RolledBack => return f.write_str(
+"the target has a newer version from this bucket. After a restore here, import the target under another name; \
+                     if this side is right, run `lode replicate resync` with --allow-removals"),
+Self::Impossible(why) => return f.write_str(why),
             Self::Failed(error) => return error.fmt(f),
             Self::WrittenAtTarget => "a client has written it at the target",
             Self::OtherSource => "the target has it from another source, or from another address of this one",
-            Self::NewerAtTarget => "the target has a newer version, which you may want to save first",
+            Self::NewerAtTarget => "the target has a newer version",
             Self::Gap => "the target lacks it, but has later versions",
             Self::Unequal => "it has another time, ETag or place in the history at the target",
         };
-        write!(f, "{cause}; to make both equal, remove the key with its versions at the target, and copy again")
+        write!(
+            f,
+            "{cause}. To overwrite it, save it, end any replication FROM the receiving bucket, remove the key's versions in that \
+             bucket, and copy again"
+        )
     }
 }

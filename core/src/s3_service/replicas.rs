@@ -117,7 +117,7 @@ impl Service {
                 let oldest = self.query_directly(outbox::excess(queue.clone(), limit)).await?;
                 let Some(since) = oldest.iter().map(|(_, time)| *time).min() else { break };
                 excess = excess.saturating_sub(oldest.len() as u64);
-                self.change_standing(id, &|standing| _ = standing.due.get_or_insert(since)).await?;
+                self.change_standing(id, &|standing| standing.miss(since)).await?;
                 let sequences = oldest.into_iter().map(|(sequence, _)| sequence).collect();
                 self.query_directly(outbox::remove(queue.clone(), sequences)).await?;
             }
@@ -142,6 +142,7 @@ impl Service {
             let mut new = Standing { catalog: sight.catalog, ..old.clone() };
             if new.catalog != old.catalog {
                 new.start_over(self.host.time_of_day());
+                new.lacks_events = true;
             }
             edit(&mut new);
             let [from, to] = [old, new.clone()].map(|standing| Some(Identity::Standing(standing.into())));

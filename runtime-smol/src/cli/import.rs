@@ -104,7 +104,7 @@ fn verdict(report: &Report) -> Result<(), Failure> {
     } else {
         (
             "differs",
-            "the two sides differ, as listed above. If the source is in use, repeat the command or add --follow",
+            "the two sides differ, as listed above. Mend what is named, and repeat the command. For a source in use, add --follow",
         )
     };
     Err(Failure::Refused { status: 409, code: code.to_owned(), message: message.to_owned() })

@@ -46,7 +46,7 @@ pub enum Lane {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Change {
     pub key: String,
-    /// That of the latest event. What a scan has found has none.
+    /// That of the latest event. What a scan has found has none, unless events were lost.
     pub latest: Option<WallTime>,
     pub is_written: bool,
     pub is_deleted: bool,

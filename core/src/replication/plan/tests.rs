@@ -64,7 +64,7 @@ proptest! {
         let rules = Rules { way, removes_versions: removes || is_import, ..Rules::replica(Site::of("a", "b")) };
         let planner = Planner {
             rules: &rules,
-            news: &News::default(),
+            news: &News { time: Some(WallTime::EPOCH), ..News::default() },
             source_has_versions: true,
             target_versioning: Some(Versioning::Enabled),
             keeps_origins: is_lode || is_import,

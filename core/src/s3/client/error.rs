@@ -8,6 +8,8 @@ use super::{Headers, document};
 
 const MAX_MESSAGE_CHARACTERS: usize = 500;
 
+const NO_STORE: &str = "a console, a proxy or a web server answers there, and no S3 store: check the host and the port";
+
 const TRANSIENT: &str =
     "SlowDown RequestTimeout InternalError OperationAborted ConditionalRequestConflict IncompleteBody";
 const GENERAL: &str = "NoSuchBucket InvalidBucketName InvalidAccessKeyId SignatureDoesNotMatch ExpiredToken InvalidToken \
@@ -69,7 +71,7 @@ impl Error {
 
     /// Adds to a denial which right is missing.
     pub(super) fn needing(mut self, right: &str) -> Self {
-        if self.status == 403 && !self.is_general() {
+        if self.status == 403 && !self.is_general() && self.message != NO_STORE {
             self.message = format!("{}: the key needs {right}", self.message.trim_end_matches('.'));
         }
         self
@@ -108,9 +110,7 @@ impl Failure {
                 "it redirects to an address with https://: name that one in the URL".into()
             }
             413 if is_stranger => "a proxy refuses a body of this size: raise its limit".into(),
-            ..500 if is_stranger || is_page => {
-                "a console, a proxy or a web server answers there, and no S3 store: check the host and the port".into()
-            }
+            ..500 if is_stranger || is_page => NO_STORE.into(),
             _ => message.unwrap_or_else(|| "the request has failed".into()),
         };
         let status = match status {

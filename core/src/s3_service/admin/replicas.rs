@@ -14,6 +14,7 @@ use super::{Admin, Failure, member};
 use crate::auth::identity::{Identity, Name};
 use crate::auth::replica::{Replica, Standing};
 use crate::auth::target::TargetId;
+use crate::catalog::listing::ListQuery;
 use crate::catalog::outbox::{Change, Lane, ReplicaReport};
 use crate::catalog::query::{self, outbox};
 use crate::catalog::records::CourierStep;
@@ -152,7 +153,13 @@ impl Admin<'_> {
         headers.push(AFTER, 1);
         let tries_delete = rule.deletes && (target.site.is_some() || target.versioning.is_none());
         let keeps_versions = target.versioning == Some(Versioning::Enabled);
+        let (bucket, prefix) = (rule.bucket.clone(), rule.prefix.clone());
+        let first = self.service.list(ListQuery { bucket, prefix, delimiter: None, after: None, limit: 1 }).await?;
         let warnings = [
+            (
+                !rule.prefix.is_empty() && first.is_none_or(|first| first.page.objects.is_empty()),
+                "No object here begins with this prefix, so nothing is copied now. Check its spelling.",
+            ),
             (
                 has_versions && !keeps_versions,
                 "The target keeps no versions, so it gets only the current ones. Enable versioning there.",
@@ -203,6 +210,7 @@ impl Admin<'_> {
         let start_over = |standing: &mut Standing| {
             standing.start_over(self.now());
             standing.is_agreed = is_agreed;
+            standing.lacks_events |= is_agreed;
         };
         self.service.change_standing(&id, &start_over).await?;
         self.replicas().await.map(|_| json!({ "id": id.to_string() }))

@@ -324,7 +324,7 @@ impl<'a> Dispatcher<'a> {
             failed.push((sequences[0], time, change));
         }
         if let Some(since) = since {
-            service.change_standing(id, &|standing| _ = standing.due.get_or_insert(since)).await?;
+            service.change_standing(id, &|standing| standing.miss(since)).await?;
         }
         if !done.is_empty() {
             service.query_directly(outbox::settle(id, done, failed)).await?;

@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use crate::auth::replica::{Scan, Standing};
 use crate::auth::target::TargetId;
+use crate::base::time::WallTime;
 use crate::catalog::outbox::{Change, Lane, Queue};
 use crate::catalog::query::outbox;
 use crate::replication::{Difference, Kind, Mirror, Mode, Pass, Tally};
@@ -26,6 +27,8 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
     let pass = Pass { is_thorough: true, after: scan.after.clone(), max_keys: Some(PAGE), ..Pass::new(Mode::Plan) };
     let (mut next, mut found, mut before) = (scan.clone(), Vec::new(), Tally::default());
     let mut has_gaps = false;
+    // A lost event may be of any age, so it outweighs nothing that others have written there.
+    let latest = service.change_standing(id, &|_| ()).await?.lacks_events.then_some(WallTime::EPOCH);
     let mut note = |total: &Tally, differences: &[Difference]| {
         let removals = total.removals - before.removals;
         let is_deleted = (1..=next.allowed).contains(&removals);
@@ -34,7 +37,8 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
         } else {
             next.removals += removals
         }
-        let mut change = Change { is_deleted, bytes: total.missing_bytes - before.missing_bytes, ..Change::default() };
+        let mut change =
+            Change { latest, is_deleted, bytes: total.missing_bytes - before.missing_bytes, ..Change::default() };
         for Difference { key, id, kind } in differences {
             // What only the target has, and not from here, is none of our business.
             let is_foreign = total.keys == before.keys && matches!(kind, Kind::WrittenAtTarget | Kind::OtherSource);
@@ -78,5 +82,6 @@ fn advance(standing: &mut Standing, scan: &Scan) {
         standing.is_agreed = false;
     } else {
         (standing.scan, standing.held, standing.is_agreed) = (None, removals, false);
+        standing.lacks_events &= standing.due.is_some() || removals > 0;
     }
 }

@@ -127,7 +127,7 @@ async fn verify(admin: &Admin, replica: &OneReplica, is_quick: bool, output: Out
     let [keys, versions, bytes, different] = sums;
     let mut told = format!("keys: {keys}, versions: {versions} ({}), differences: {different}\n", size(bytes));
     told.extend(
-        can_be_mended.then_some("If `lode replicate list` shows no waiting changes, run `lode replicate resync`. After a restore here, `lode import` first.\n"),
+        can_be_mended.then_some("If `lode replicate list` shows no waiting changes, run `lode replicate resync`. After a restore here, first import the target under another name.\n"),
     );
     output.done(&told, &json!({ "keys": keys, "versions": versions, "bytes": bytes, "different": different }))?;
     if different == 0 { Ok(()) } else { Err(Failure::ReplicaDiffers) }

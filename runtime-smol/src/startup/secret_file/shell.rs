@@ -38,7 +38,7 @@ pub(crate) enum Doubt {
 pub(crate) enum Fault {
     #[error("has a quote that is not closed in this line")]
     OpenQuote,
-    #[error("has more text after its value: remove it, or begin a comment with a space and #")]
+    #[error("has more text after its value: quote a value with spaces, or begin a comment with a space and #")]
     MoreText,
     #[error(
         "refers to a variable or a command, which only a shell can fill in: write the value itself, in single quotes"
