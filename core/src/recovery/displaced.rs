@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use super::finding::Finding;
+use super::history::Moves;
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Entry, Subject};
 use crate::catalog::{VersionRules, Versioning};
@@ -58,12 +59,15 @@ impl Writes {
     }
 }
 
-/// The objects from before the versioning that one of these has replaced, which is marked as the version `null`.
-pub(super) fn early_nulls(living: &BTreeMap<BlobId, &Finding>, rules: VersionRules) -> Vec<BlobId> {
+/// The versions `null` that a later one of these has replaced: objects from before the versioning, and what an undo has returned.
+pub(super) fn replaced_nulls(living: &BTreeMap<BlobId, &Finding>, moves: &Moves, rules: VersionRules) -> Vec<BlobId> {
     let suspended = living.values().filter(|one| mark(one) == Some(Versioning::Suspended) && one.is_readable());
     let last = suspended.map(|one| one.time()).max();
-    let is_early = |one: &Finding| one.properties().is_some() && mark(one).is_none() && is_null(one, rules);
-    living.iter().filter(|(_, one)| Some(one.time()) < last && is_early(one)).map(|(blob, _)| *blob).collect()
+    let is_replaced = |blob: BlobId, one: &Finding| match moves.time_of(blob) {
+        Some(returned) => Some(returned.max(one.time())) < last,
+        None => Some(one.time()) < last && one.properties().is_some() && mark(one).is_none(),
+    };
+    living.iter().filter(|(blob, one)| is_null(one, rules) && is_replaced(**blob, one)).map(|(blob, _)| *blob).collect()
 }
 
 /// The blobs that have the id of their origin in common with another one. A copier repeats a write that has failed, or that a

@@ -109,8 +109,9 @@ impl Moves {
         self.by_blob.values().filter_map(|one| Some((one.to.neighbours.below?, one.to.record.written))).collect()
     }
 
-    pub(super) fn has_entry(&self, blob: BlobId) -> bool {
-        self.by_blob.contains_key(&blob)
+    /// When this version has last moved, if the log tells of it.
+    pub(super) fn time_of(&self, blob: BlobId) -> Option<WallTime> {
+        self.by_blob.get(&blob).map(Move::time)
     }
 
     /// Whether this is a tombstone that clients do not see, and that has gone with a bucket which was then `revived`. If the log has

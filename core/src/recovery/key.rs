@@ -22,7 +22,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::buckets::{BucketPlan, Certainty};
-use super::displaced::{Writes, early_nulls, twins};
+use super::displaced::{Writes, replaced_nulls, twins};
 use super::finding::{Finding, SEPARATOR};
 use super::history::{HistoryPlan, Move, Moves, Outcome};
 use super::{Choices, Survey};
@@ -173,7 +173,7 @@ impl Survey<'_> {
             // With versioning, no write is acknowledged without its label.
             let has_id = || finding.properties().is_some_and(|all| all.awaits_label());
             let was_committed = finding.label().is_some() || (self.is_believed(finding) && !has_id());
-            let is_there = finding.is_readable() || findings.moves.has_entry(blob);
+            let is_there = finding.is_readable() || findings.moves.time_of(blob).is_some();
             if living.contains(&blob) || finding.is_gone || finding.is_unused_manifest() || !was_committed || !is_there
             {
                 continue;
@@ -255,8 +255,7 @@ impl Survey<'_> {
         plan.leave_out(twins(&living, rules), &mut living);
         // Their copies may not be removed yet, or a window keeps them and the log has not told of that.
         if bucket.certainty == Certainty::Logged {
-            let replaced = early_nulls(&living, rules).into_iter().filter(|blob| !findings.moves.has_entry(*blob));
-            plan.leave_out(replaced.collect(), &mut living);
+            plan.leave_out(replaced_nulls(&living, &findings.moves, rules), &mut living);
         }
         let Some(wanted) = &bucket.wanted else { return plan };
         let retention = uploads::retention_of(path, wanted.record.retention);

@@ -82,6 +82,7 @@ impl Planner<'_> {
             self.plan_current(source.pop(), target, &mut plan);
         }
         plan.appends.retain(|(version, _)| Some(version.time) >= newest);
+        plan.differences.retain(|difference| !is_hidden || difference.kind != Kind::RolledBack);
         self.leave_out_impossible(&mut plan);
         plan
     }

@@ -155,8 +155,8 @@ proptest! {
                 Step::DeleteBucket => {
                     for name in 'a'..='c' {
                         let has_versions = store.settings(bucket()).record.rules().mode().is_some();
-store.delete(key(name));
-while let Some(version) = version_of(name, 0).filter(|_| has_versions) {
+                        store.delete(key(name));
+                        while let Some(version) = version_of(name, 0).filter(|_| has_versions) {
                             store.answer(CatalogRequest::RemoveVersion { path: key(name), version });
                         }
                     }

@@ -33,7 +33,7 @@ impl Transport for Script {
         let headers = request.headers.0.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
         let headers: Vec<_> = headers.chain([("host", request.host.as_bytes())]).collect();
         let head = RequestHead { method: request.method, target: request.target.as_bytes(), headers: &headers };
-        let claim = Claim::read(&head, &[], NOW).unwrap().unwrap();
+        let claim = Claim::read_beside_token(&head, &[], NOW).unwrap().unwrap();
         claim.verify(&head, &SigningKey::derive(&SecretKey::new("secret".into()), claim.scope())).unwrap();
         drop(claim);
         let mut asked = self.asked.lock().unwrap();
