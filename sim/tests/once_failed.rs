@@ -55,6 +55,7 @@ const CODED_SEEDS: [u64; 12] =
 /// - A key that was on its way reached an empty catalog, and a retention from the operator was not logged.
 /// - The simulator read no manifests, and read copies that were being removed. It waited for the log of a suspended server.
 /// - A repeated completion gave its version a property that no disk had.
+/// - A backup kept the batches of the log that a checkpoint had removed since.
 const RECOVERED_SEEDS: [u64; 25] = [
     19_063,
     1_663,

@@ -32,7 +32,7 @@ use crate::catalog::history::BucketId;
 use crate::catalog::rebuild::{Guesses, LATE, Rebuild};
 use crate::catalog::settings_copy::Series;
 use crate::catalog::{HeldBlob, Lock, State, VersionRecord, lock, origins, settings_copy, tombstones, uploads};
-use crate::object::{BlobId, Described, ObjectPath, Properties, Retention, Version, VersionLabel};
+use crate::object::{BlobId, Described, ObjectPath, Properties, Retention, Version, VersionLabel, is_log};
 use crate::redundancy::erasure::Holder;
 
 /// Longer than any store is old.
@@ -276,7 +276,9 @@ impl Survey<'_> {
             let (finding, from) = (living[&held.record.blob], held.record.clone());
             if finding.held.is_some() {
                 let later = versions.len() - 1 - at;
-                let is_displaced = Some(at) < last_restored
+                // A checkpoint removes the earlier batches of the log without an entry.
+                let is_displaced = (is_log(path) && later > 0)
+                    || Some(at) < last_restored
                     || !retention.keeps(later)
                     || findings.writes.explain(finding, later, rules);
                 let mut listed = held.holders.iter().chain(&held.retired);

@@ -146,7 +146,7 @@ impl<'a> Transfer<'a> {
                 ORIGIN_METADATA => {}
                 ENCRYPTION => headers.push(name, "AES256"),
                 // SeaweedFS leaves a folder with a type out of its listing of versions, and this type says nothing.
-                "content-type" if is_foreign_folder && value.ends_with("/octet-stream") => {}
+                "content-type" if is_foreign_folder && value.ends_with("octet-stream") => {}
                 "content-type" | "x-amz-website-redirect-location" => headers.push(name, value),
                 "x-amz-storage-class" if mirror.keeps_origins() && STORAGE_CLASSES.contains(&value.as_str()) => {
                     headers.push(name, value);

@@ -104,7 +104,7 @@ Examples:
     lode import http://old:9000 --source-key-file old.key --finish
 
   One bucket from Amazon, under another name:
-    lode import https://s3.amazonaws.com --bucket acme-photos=photos --source-key-file aws.key --rate 50MiB
+    lode import https://s3.amazonaws.com --bucket acme-photos=photos --source-key-file aws.key
 ";
 
 fn trust(file: &str) -> Result<Trust, String> {

@@ -53,7 +53,7 @@ pub(crate) enum ReplicateAction {
         #[command(flatten)]
         replica: OneReplica,
 
-        /// Carry deletions and removals over even if they are more than a tenth of the bucket
+        /// Carry deletions and removals over even if they are more than a tenth of the bucket, and replace newer copies
         #[arg(long)]
         allow_removals: bool,
 

@@ -29,7 +29,8 @@ const OTHER_ROWS: &str = "
     INSERT OR IGNORE INTO uploaders VALUES (1);
     INSERT INTO forgotten VALUES (zeroblob(8), zeroblob(16));
     INSERT INTO forgotten_versions SELECT * FROM forgotten;
-    INSERT INTO listed VALUES (1, printf('%048d', 1), 1, 1, zeroblob(32), 1, NULL, NULL);
+    INSERT INTO listed VALUES (1, printf('%048d', 1), 1, 1, zeroblob(32), 1, NULL, NULL, 0);
+    UPDATE versions SET foreign_id = hex(blob);
     INSERT OR IGNORE INTO bucket_creations VALUES (1, 1, NULL);
     INSERT INTO bucket_settings VALUES (1, 'redundancy', '3');
     INSERT INTO bucket_versioning VALUES (1, 'Enabled', 1);
@@ -39,7 +40,7 @@ const OTHER_ROWS: &str = "
     INSERT INTO unfinished_uploads VALUES ('aa');
     INSERT INTO deleted_buckets VALUES ('former', 1, '');
     INSERT INTO histories (id, bucket, created) VALUES (1, 'former', 1);
-    INSERT INTO events VALUES (1, 5, 1, 'k', 'tagged', 1, 0, NULL, NULL, 'request', '', '', '', NULL, 4, 0);
+    INSERT INTO events VALUES (1, 5, 1, 'k', 'tagged', 1, 0, NULL, NULL, 'request', '', '', '', NULL, 4, 0, NULL);
     INSERT INTO kept VALUES (1, 'k', 1, x'00000000000000000000000000000003', 1, 5, NULL, NULL, NULL, NULL, NULL, '', '', 0);
     INSERT INTO outbox VALUES ('queue', 1, 5, '');
     INSERT INTO listeners VALUES ('former', 'queue', 5);
@@ -142,7 +143,7 @@ fn each_of_500_flipped_bits_is_found_and_none_changes_an_answer() {
         (name.as_str(), random.choice(pages).unwrap() * PAGE_BYTES - from_end, random.usize(..8))
     });
     let in_header = (0..24).chain(28..40).chain(44..92).map(|offset| ("header", offset, offset % 8));
-    let disguises = [("no room", 20, 4), ("schema 8", 63, 2), ("schema 14", 63, 1), ("no page size", 16, 4)];
+    let disguises = [("no room", 20, 4), ("schema 5", 63, 3), ("schema 15", 63, 1), ("no page size", 16, 4)];
     for (name, offset, bit) in in_trees.chain(in_header).chain(disguises) {
         flip(&file, offset, bit);
         let place = format!("{name}: bit {bit} at {offset}");
