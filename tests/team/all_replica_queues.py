@@ -57,7 +57,8 @@ class Queues(unittest.TestCase):
 
     def test_completed_means_that_the_target_has_it(self) -> None:
         self.put("outside")
-        self.assertEqual(self.add(prefix="in/")["warnings"], [])
+        [warning] = self.add(prefix="in/")["warnings"]
+        self.assertIn("No object here begins with this prefix", warning)
         for number in range(8):
             self.put("in/key", b"%d" % number)
             until("it is completed", lambda: self.status("in/key") == "COMPLETED")
