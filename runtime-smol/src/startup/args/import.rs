@@ -58,7 +58,7 @@ pub(crate) struct ImportStoreArgs {
     pub(crate) rate: Option<ByteSize>,
 
     /// How many objects are copied at a time
-    #[arg(long, value_name = "NUMBER", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=256))]
+    #[arg(long, value_name = "NUMBER", default_value_t = 32, value_parser = clap::value_parser!(u16).range(1..=256))]
     pub(crate) concurrency: u16,
 
     /// Do not check content against its ETag, for a store whose ETags only look like MD5s
