@@ -6,8 +6,7 @@
 //! | kept         | -                         | → live           | → garbage                          |
 //!
 //! A [kept](Kept) version is alive for all requests about blobs and parts, and gone for all requests about keys. Each move
-//! is marked for the [change log](super::changes). Tombstones that are no delete markers are kept only if a write
-//! displaces them.
+//! is marked for the [change log](super::changes). Tombstones that are no delete markers are not kept.
 //!
 //! A version was *present* at a time if it was written by then, and was not kept then. The highest present version of each key
 //! makes the view of a bucket, which is read through [`Bucket::at`](crate::object::Bucket::at).

@@ -234,9 +234,8 @@ impl<'a> Watch<'a> {
         matches!(self.change, Change::Version(_, _, EventKind::Removed)) && self.rows.iter().any(|row| self.keeps(row))
     }
 
-    /// A tombstone that a write displaces may be all that tells a recovery when the object before it went.
     fn keeps(&self, row: &Row) -> bool {
-        self.readers.window.is_some() && (matches!(self.change, Change::Commit(_)) || row.matters(self.readers.rules()))
+        self.readers.window.is_some() && row.matters(self.readers.rules())
     }
 
     /// Takes the answer of the catalog's own code. In the one that it returns, kept blobs have no holders to remove them from.
