@@ -186,7 +186,7 @@ impl Commit {
         (self.state == State::Tombstone).then(|| of_marker(rules.replaces_null(), origin))?
     }
 
-    /// Whether this writes a delete marker of which its blob does not tell all. The commit marks that for the change log.
+    /// Whether this writes a delete marker that is `null` or has an origin. Its blob lacks these facts, so the change log gets them.
     #[doc(hidden)]
     #[must_use]
     pub fn logs_marker(&self, rules: VersionRules) -> bool {

@@ -1,6 +1,6 @@
 //! Replication: the survey of [replicas](crate::auth::replica), and what clients hear of them.
 //!
-//! All that a target lacks is in one of its [queues](Lane), or ahead of a [scan] that is due or running. So whoever drops entries
+//! Each change for a target waits in one of its [queues](Lane), or a due or running [scan] will find it. So code that drops entries
 //! asks for a scan first. A [courier] empties the queues.
 
 mod courier;

@@ -85,7 +85,7 @@ pub(crate) struct ImportStoreArgs {
     #[arg(long, conflicts_with = "finish")]
     pub(crate) follow: bool,
 
-    /// Pause between the rounds of --follow, each of which lists both sides
+    /// Pause between the rounds of --follow; each round lists both sides
     #[arg(long, value_name = "DURATION", default_value = "10s", requires = "follow")]
     pub(crate) interval: humantime::Duration,
 
