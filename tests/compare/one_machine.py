@@ -6,6 +6,7 @@ With six disks, each of them survives the loss of any two.
 import json
 import os
 import shutil
+import ssl
 import subprocess
 import sys
 import time
@@ -29,6 +30,16 @@ class Store:
     host: str
     folder: Path
     processes: list[Process]
+    # With TLS, the folder from `make_certificate`.
+    certs: Path | None = None
+
+    @property
+    def origin(self) -> str:
+        return f"{'https' if self.certs else 'http'}://{self.host}:9000"
+
+    @property
+    def url(self) -> str:
+        return f"{self.origin}/{BUCKET}"
 
     def cpu_seconds(self) -> float:
         return sum(process.cpu_seconds() for process in self.processes)
@@ -40,7 +51,9 @@ class Store:
 
     def bench(self, program: Path, operation: str, *arguments: str) -> dict:
         """Runs `lode bench`, and adds the CPU time of the store for one request. A failed request ends this program."""
-        command = [program, "bench", operation, "--json", f"--s3=http://{self.host}:9000/{BUCKET}", *arguments]
+        command = [program, "bench", operation, "--json", f"--s3={self.url}", *arguments]
+        if self.certs:
+            command.append(f"--tls-ca={self.certs}/CAs/ca.crt")
         before = self.cpu_seconds()
         done = subprocess.run(command, capture_output=True, text=True, env={**os.environ, **CLIENT}, check=False)
         if done.returncode:
@@ -49,24 +62,32 @@ class Store:
         return {**result, "cpu_us": (self.cpu_seconds() - before) * 1e6 / result["requests"]}
 
 
-def lode(folder: Path, host: str, disks: int, program: Path, *options: str) -> Store:
+def lode(folder: Path, host: str, disks: int, program: Path, *options: str, certs: Path | None = None) -> Store:
     command = [program, "server", *_disks(folder, disks), *_addresses(host), "--buckets", BUCKET, *options]
+    if certs:
+        command += ["--certs-dir", certs, "--tls-interfaces=s3"]
     process = Process(folder.name, command, folder.parent, {"LODE_ROOT_KEY": KEY, "LODE_ROOT_SECRET": SECRET})
-    _until(process, lambda: _answers(f"http://{host}:9000/-/ready"))
-    return Store("Lode", host, folder, [process])
+    store = Store("Lode", host, folder, [process], certs)
+    _until(process, lambda: _answers(store, "/-/ready"))
+    return store
 
 
-def minio(folder: Path, host: str, disks: int) -> Store:
+def minio(folder: Path, host: str, disks: int, certs: Path | None = None) -> Store:
     """MinIO syncs by default. Only with `CI` does it take several folders on the disk of the system."""
     settings = {"MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": SECRET, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "CI": "on"}
+    # It would scan all objects in the middle of a measurement.
+    settings["MINIO_SCANNER_SPEED"] = "slowest"
     if disks > 1:
         settings["MINIO_STORAGE_CLASS_STANDARD"] = "EC:2"
-    command = [_program("minio"), "server", "--certs-dir", folder / "certs", *_addresses(host), *_disks(folder, disks)]
+    command = [program_of("minio"), "server", "--certs-dir", certs or folder / "certs", *_addresses(host), *_disks(folder, disks)]
     process = Process(folder.name, command, folder.parent, settings)
-    _until(process, lambda: _answers(f"http://{host}:9000/minio/health/cluster"))
-    alias = {"MC_HOST_minio": f"http://{KEY}:{SECRET}@{host}:9000"}
-    tools.run([_program("mc"), "--config-dir", folder.parent / "mc", "mb", f"minio/{BUCKET}"], env={**os.environ, **alias})
-    return Store("MinIO", host, folder, [process])
+    store = Store("MinIO", host, folder, [process], certs)
+    _until(process, lambda: _answers(store, "/minio/health/cluster"))
+    alias = {"MC_HOST_minio": store.origin.replace("//", f"//{KEY}:{SECRET}@")}
+    if certs:
+        alias["SSL_CERT_FILE"] = f"{certs}/CAs/ca.crt"
+    tools.run([program_of("mc"), "--config-dir", folder.parent / "mc", "mb", f"minio/{BUCKET}"], env={**os.environ, **alias})
+    return store
 
 
 def garage(folder: Path, host: str, disks: int) -> Store:
@@ -87,7 +108,7 @@ def garage(folder: Path, host: str, disks: int) -> Store:
             "s3_api.s3_region": "us-east-1",
         }
         (disk / "garage.toml").write_text("".join(f"{name} = {json.dumps(value)}\n" for name, value in settings.items()))
-        nodes.append([_program("garage"), "--config", disk / "garage.toml"])
+        nodes.append([program_of("garage"), "--config", disk / "garage.toml"])
         processes.append(Process(f"{folder.name}-{number}", [*nodes[-1], "server"], folder.parent, {"RUST_LOG": "warn"}))
         processes[-1].wait_until_listening(host, 9100 + number)
     first = nodes[0]
@@ -103,7 +124,21 @@ def garage(folder: Path, host: str, disks: int) -> Store:
     return Store("Garage", host, folder, processes)
 
 
-def _program(name: str) -> Path:
+def make_certificate(parent: Path, host: str) -> Path:
+    """Returns a new folder for `--certs-dir`."""
+    certs = parent / "certs"
+    (certs / "CAs").mkdir(parents=True)
+    new = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+    tools.run([*new, "-subj", "/CN=ca", "-addext", "keyUsage=keyCertSign", "-keyout", "ca.key", "-out", "CAs/ca.crt"], cwd=certs)
+    names = ["-subj", f"/CN={host}", "-addext", f"subjectAltName=IP:{host}", "-addext", "basicConstraints=CA:FALSE"]
+    tools.run([*new, *names, "-CA", "CAs/ca.crt", "-CAkey", "ca.key", "-keyout", "private.key", "-out", "public.crt"], cwd=certs)
+    return certs
+
+
+def program_of(name: str) -> Path:
+    """Installs the program, unless `tests/run --all` or an earlier call has done so."""
+    if (installed := tools.target() / "conda/bin" / name).exists():
+        return installed
     folder = tools.target() / "stores"
     if not (folder / "bin" / name).exists():
         conda = shutil.which("micromamba") or shutil.which("mamba") or shutil.which("conda")
@@ -126,9 +161,10 @@ def _addresses(host: str) -> list[str]:
     return ["--address", f"{host}:9000", "--console-address", f"{host}:9001"]
 
 
-def _answers(url: str) -> bool:
+def _answers(store: Store, path: str) -> bool:
+    trust = ssl.create_default_context(cafile=store.certs / "CAs/ca.crt") if store.certs else None
     try:
-        urllib.request.urlopen(url, timeout=30).close()
+        urllib.request.urlopen(store.origin + path, timeout=30, context=trust).close()
     except OSError:
         return False
     return True

@@ -16,7 +16,8 @@ UNSIGNED = "UNSIGNED-PAYLOAD"
 class S3Client:
     """Sends requests to one bucket over one connection."""
 
-    def __init__(self, bucket_url: str):
+    def __init__(self, bucket_url: str, login: dict = S3_KEY):
+        self.login = login
         url = urlsplit(bucket_url)
         self.host, self.bucket = url.netloc, url.path
         self.connection = http.client.HTTPConnection(self.host, timeout=600)
@@ -45,22 +46,22 @@ class S3Client:
         lines = [method, path, query, *(f"{name}:{signed[name]}" for name in sorted(signed)), "", names, UNSIGNED]
         scope = f"{now[:8]}/us-east-1/s3/aws4_request"
         text = "\n".join(["AWS4-HMAC-SHA256", now, scope, hashlib.sha256("\n".join(lines).encode()).hexdigest()])
-        key = f"AWS4{S3_KEY['AWS_SECRET_ACCESS_KEY']}".encode()
+        key = f"AWS4{self.login['AWS_SECRET_ACCESS_KEY']}".encode()
         for part in scope.split("/"):
             key = hmac.digest(key, part.encode(), "sha256")
         signature = hmac.digest(key, text.encode(), "sha256").hex()
-        credential = f"{S3_KEY['AWS_ACCESS_KEY_ID']}/{scope}"
+        credential = f"{self.login['AWS_ACCESS_KEY_ID']}/{scope}"
         authorization = f"AWS4-HMAC-SHA256 Credential={credential}, SignedHeaders={names}, Signature={signature}"
         return {**headers, **signed, "authorization": authorization}
 
 
-def in_parts(bucket_url: str, key: str, count: int, at_a_time: int, send) -> None:
+def in_parts(bucket_url: str, key: str, count: int, at_a_time: int, send, login: dict = S3_KEY) -> None:
     """Stores an object in parts. `send(client, parameters)` sends one of them and returns its ETag."""
-    client = S3Client(bucket_url)
+    client = S3Client(bucket_url, login)
     upload = element(client.send("POST", key, {"uploads": ""})[1], "UploadId")
 
     def part(number: int) -> str:
-        return send(S3Client(bucket_url), {"partNumber": number, "uploadId": upload})
+        return send(S3Client(bucket_url, login), {"partNumber": number, "uploadId": upload})
 
     with ThreadPoolExecutor(at_a_time) as threads:
         tags = list(threads.map(part, range(1, count + 1)))
