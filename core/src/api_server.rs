@@ -69,6 +69,7 @@ use self::put::Put;
 use self::requests::{ActiveRequest, Completion};
 use self::twins::Twins;
 use self::upkeep::report::{CodingReport, ForeignCopies, Rebalancing, TaskStatus, UpkeepReport};
+use self::upkeep::watched::Watched;
 use self::upkeep::{Tasks, Upkeep, UpkeepContext};
 use crate::base::id::{Incarnation, OperationId, OperationIds, RequestId};
 use crate::base::machine::{Effects, Machine};
@@ -101,7 +102,7 @@ pub struct ApiServer {
     generation: Generation,
     /// When the catalog last had no room for a request.
     catalog_full: Option<Instant>,
-    upkeep: Option<Box<Upkeep>>,
+    upkeep: Option<Watched>,
     /// The earliest deadline of all parts above, computed at the end of each step. Asking every part each time would be
     /// a large share of the cost of a small request.
     deadline: Option<Instant>,
@@ -115,7 +116,7 @@ impl ApiServer {
     /// If the settings are invalid.
     pub fn new(config: ApiConfig, incarnation: Incarnation) -> Result<Self, ConfigError> {
         config.check()?;
-        let upkeep = config.upkeep.as_ref().map(|upkeep| Box::new(Upkeep::new(&config, upkeep)));
+        let upkeep = config.upkeep.as_ref().map(|upkeep| Watched::new(Upkeep::new(&config, upkeep)));
         Ok(Self {
             ids: OperationIds::new(incarnation),
             gate: Gate::new(config.max_direct_asks),
@@ -454,7 +455,7 @@ impl ApiServer {
         self.begin_waiting_writes(now, effects);
         loop {
             // A request that has just gone on may have given the upkeep something to do.
-            if self.upkeep.as_ref().and_then(|upkeep| upkeep.next_deadline()).is_some_and(|at| at <= now) {
+            if self.upkeep.as_mut().and_then(Watched::deadline).is_some_and(|at| at <= now) {
                 self.keep_up(now, effects, |upkeep, context| upkeep.wake(context));
             }
             let ended = self.locate_queries.wake(now, &self.membership, &mut self.ids, effects);
@@ -483,8 +484,8 @@ impl ApiServer {
         }
     }
 
-    fn earliest_deadline(&self) -> Option<Instant> {
-        let upkeep = self.upkeep.as_ref().and_then(|upkeep| upkeep.next_deadline());
+    fn earliest_deadline(&mut self) -> Option<Instant> {
+        let upkeep = self.upkeep.as_mut().and_then(Watched::deadline);
         let of_work = earliest(self.pending.next_look(&self.membership), self.membership.next_probe());
         let of_work = earliest(of_work, self.waiting_writes.next_deadline());
         earliest(
@@ -522,7 +523,7 @@ impl ApiServer {
             locate_queries: &mut self.locate_queries,
             pending: &mut self.pending,
             second_tries: &mut self.second_tries,
-            upkeep: self.upkeep.as_deref_mut(),
+            upkeep: self.upkeep.as_mut(),
             deferred: &mut self.deferred,
             answered: false,
             counters: &mut self.counters,

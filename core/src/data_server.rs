@@ -34,6 +34,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::Cell;
+use core::time::Duration;
 
 use self::damaged::Damaged;
 use self::holdings::Holdings;
@@ -243,6 +244,13 @@ impl DataServer {
         self
     }
 
+    /// Sets how long ago the unfinished scrub began, so that it makes up for lost time. Call [`scrubbed`](Self::scrubbed) first.
+    #[must_use]
+    pub const fn scrubbing_for(mut self, age: Duration) -> Self {
+        self.scrubber.age = age;
+        self
+    }
+
     /// The state of the current scrub, or the result of the last one.
     #[must_use]
     pub const fn scrub(&self) -> &ScrubReport {
@@ -274,6 +282,7 @@ impl DataServer {
             }
             let first = effects.len();
             self.beat(now, effects);
+            self.scrubber.note_used(self.space.total_bytes.saturating_sub(self.space.free_bytes));
             self.scrubber.wake(now, &mut self.ids, effects);
             self.note_disk_work(now, first, effects);
             assert!(self.next_deadline().is_none_or(|deadline| deadline > now), "a due timer has fired");

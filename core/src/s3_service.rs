@@ -217,6 +217,8 @@ pub struct State {
     manifests: Manifests,
     listeners: listeners::Listeners,
     writers: change_log::Writers,
+    /// How many of the [shared deletions](Host::deletions_at_a_time) are in use.
+    borrowed_deletions: usize,
     running: history_expiry::Running,
     has_kept: undo::HasKept,
     targets: targets::Targets,

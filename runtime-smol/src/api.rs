@@ -223,7 +223,9 @@ impl ApiServerBuilder {
     }
 
     /// Sets how much memory all buffered request bodies together may use ([`ApiConfig::held_body_bytes`]). The default
-    /// is 256 MiB. When it is used up, further bodies are streamed instead, and cannot be sent to another data server
+    /// is 1/32 of the memory of the machine or container, from 16 MiB to 4 GiB.
+    ///
+    /// When it is used up, further bodies are streamed instead, and cannot be sent to another data server
     /// if one fails. Reads that need parity may use four times as much, and at least 64 MiB.
     #[must_use]
     pub const fn held_memory(mut self, bytes: u64) -> Self {
@@ -548,7 +550,7 @@ impl ApiServer {
             audit: None,
             proxies: TrustedProxies::default(),
             encryption: None,
-            held_memory_bytes: buffered::DEFAULT_BYTES,
+            held_memory_bytes: buffered::default_bytes(),
             directory: Directory::default(),
             local: LocalDisks::default(),
             expected_disks: Vec::new(),

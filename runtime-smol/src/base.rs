@@ -7,12 +7,16 @@ pub mod admin_body;
 pub(crate) mod chunks;
 pub(crate) mod clock;
 pub(crate) mod codec;
+pub(crate) mod crc;
 pub(crate) mod digesting;
 pub(crate) mod driver;
 pub(crate) mod encryption;
 pub(crate) mod flood_log;
 pub mod liveness;
+#[doc(hidden)]
+pub mod machine;
 pub(crate) mod mailbox;
+pub(crate) mod md5;
 #[doc(hidden)]
 pub mod poller;
 pub mod shutdown;

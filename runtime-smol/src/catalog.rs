@@ -64,6 +64,12 @@ pub trait Catalog: Send + Sync + 'static {
         false
     }
 
+    /// Whether it runs in this process, so that a thousand requests at a time keep nobody waiting for a connection.
+    #[doc(hidden)]
+    fn is_local(&self) -> bool {
+        false
+    }
+
     /// What the operator should change about the database, although it works.
     fn advice(&self) -> Option<&'static str> {
         None

@@ -9,7 +9,7 @@
 //!   [`Written::commit`] returns. A deletion is durable before [`BlobStore::delete`] returns. Replacing a blob is one
 //!   atomic step.
 //! - [`BlobStream`] checks each block against its checksum before it hands out any byte of it.
-//! - The store keeps 5 to 10 bytes in memory for each blob.
+//! - The store keeps 5 to 15 bytes in memory for each blob.
 //! - A disk that hangs does not block the thread that writes, reads or deletes a blob of up to 64 KiB with a description.
 //!   Nor does it block the one that opens or deletes any other blob id. The exception is the first read that misses the
 //!   cache: the kernel may make it wait if the queue of the device is full.
@@ -77,11 +77,14 @@ use rustix::io::Errno;
 use smol::lock::RwLock;
 
 pub use self::checksums::WantedDigests;
+pub(crate) use self::direct::{Batch, Loan};
 pub use self::error::{Damage, Doing, StoreError};
 pub use self::layout::{OpenReport, missing_mount, resolved};
 pub(crate) use self::packed::MAX_BODY_BYTES as MAX_PACKED_BYTES;
+pub(crate) use self::reader::CachedRange;
 pub use self::reader::{BlobReader, BlobStream};
 pub use self::sync::FolderSyncCounts;
+pub(crate) use self::writer::SHORT_BODY_BYTES;
 pub use self::writer::{BlobWriter, Written};
 
 #[cfg(test)]
@@ -178,7 +181,8 @@ impl BlobStore {
     }
 
     /// Like [`begin`](Self::begin), but also stores `notes` with the blob. If the blob has a description and its name
-    /// is a blob id, it is packed, or stored in the `blobs` tree if it has more than 64 KiB.
+    /// is a blob id, it is packed, or stored in the `blobs` tree if it has more than 260 KiB. While memory is
+    /// short, that limit is 64 KiB.
     ///
     /// # Errors
     /// As for [`begin`](Self::begin).
@@ -198,7 +202,7 @@ impl BlobStore {
         self.shared.kept_free_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Opens a blob for reading. Returns `None` if there is no such blob. A body of up to 64 KiB is read immediately.
+    /// Opens a blob for reading. Returns `None` if there is no such blob. A packed or small body is read immediately.
     ///
     /// # Errors
     /// As for [`look_up`](Self::look_up).
@@ -228,6 +232,27 @@ impl BlobStore {
             }
         }
         Ok(false)
+    }
+
+    /// Like [`delete`](Self::delete) for each blob. Those that are only packed share one sync.
+    pub(crate) async fn delete_many(&self, blobs: &[BlobId]) -> Vec<Result<bool, StoreError>> {
+        /// Files share the syncs of their folders, but readers wait for the same threads.
+        const FILES_AT_A_TIME: usize = 64;
+        let Shared { packed, files, changing_form, .. } = &*self.shared;
+        let same_form = changing_form.read().await;
+        let is_plain = !self.is_failing() && !packed.has_unsynced_removals.load(Ordering::Acquire);
+        let (mut places, others): (Vec<_>, Vec<_>) = (0..blobs.len())
+            .partition(|at| is_plain && packed.find(blobs[*at]).is_some() && !files.may_have(blobs[*at]));
+        let together: Vec<_> = places.iter().map(|at| blobs[*at]).collect();
+        let mut outcomes =
+            if together.is_empty() { Vec::new() } else { self.appender.orders.delete_many(&together).await };
+        drop(same_form);
+        for some in others.chunks(FILES_AT_A_TIME) {
+            let names: Vec<_> = some.iter().map(|at| blobs[*at].name()).collect();
+            outcomes.extend(futures::future::join_all(names.iter().map(|name| self.delete(name))).await);
+        }
+        places.extend(others);
+        std::collections::BTreeMap::from_iter(places.into_iter().zip(outcomes)).into_values().collect()
     }
 
     /// Whether the server is being drained, as last saved by [`keep_draining`](Self::keep_draining).
@@ -263,6 +288,12 @@ impl BlobStore {
                 space.free_bytes.saturating_sub(self.shared.packed.checkpoint_room.load(Ordering::Relaxed));
             if self.is_failing() { Err(StoreError::Failing) } else { Ok(Space { free_bytes, ..space }) }
         }))
+    }
+
+    /// Whether the blob with this id and length can be opened, and its first chunk read, on a thread that must not block.
+    pub(crate) fn reads_without_blocking(&self, name: &ObjectName, size_bytes: u64) -> bool {
+        size_bytes <= format::BLOCK_BYTES
+            || BlobId::of_name(name).is_some_and(|blob| self.shared.packed.find(blob).is_some())
     }
 
     /// Runs work that may block on a thread of this store.

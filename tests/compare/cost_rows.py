@@ -108,6 +108,7 @@ MEDIUM = (Row("put-1m", "PUT 1 MiB", Objects.put), Row("first-get-1m", "first GE
 LARGE = (
     Row("put-64m", "PUT 64 MiB", Objects.put),
     Row("first-get-64m", "first GET 64 MiB", Objects.get, is_cold=True),
+    Row("second-get-64m", "second GET 64 MiB", Objects.get),
     Row("later-get-64m", "later GET 64 MiB", lambda objects: objects.get(times=3), is_cached=True),
 )
 SERIES = (

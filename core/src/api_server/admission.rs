@@ -51,7 +51,7 @@ impl ApiServer {
 
     /// Carries out what the catalog has said about the owners of disks. This must come before any held write begins.
     pub(super) fn follow_owners(&mut self, now: Instant, effects: &mut Effects<ApiEffect>) {
-        let Some(upkeep) = &mut self.upkeep else { return };
+        let Some(upkeep) = self.upkeep.as_mut().filter(|upkeep| upkeep.state.ownership.needs_action()) else { return };
         let has_unclaimed = upkeep.state.ownership.has_unclaimed();
         for (server, admission) in upkeep.state.ownership.take_changes() {
             match admission {

@@ -10,6 +10,7 @@ use super::messages::{ApiEffect, ApiResponse};
 use super::pending::{Owner, Pending, SecondTries};
 use super::readiness::unready_reason;
 use super::upkeep::Upkeep;
+use super::upkeep::watched::Watched;
 use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, OperationIds, RequestId};
 use crate::base::machine::Effects;
@@ -30,7 +31,7 @@ pub(super) struct Context<'a> {
     pub(super) locate_queries: &'a mut LocateQueries,
     pub(super) pending: &'a mut Pending,
     pub(super) second_tries: &'a mut SecondTries,
-    pub(super) upkeep: Option<&'a mut Upkeep>,
+    pub(super) upkeep: Option<&'a mut Watched>,
     pub(super) deferred: &'a mut Deferred,
     pub(super) answered: bool,
     pub(super) counters: &'a mut ApiCounters,
@@ -83,7 +84,7 @@ impl Context<'_> {
             return Some(of_catalog);
         }
         // Without data servers the catalog is never compared with them, so waiting would not help.
-        let copies = Upkeep::usually_wanted(self.upkeep.as_deref(), self.config.copies).copies;
+        let copies = Upkeep::usually_wanted(self.upkeep.as_deref().map(|upkeep| &**upkeep), self.config.copies).copies;
         let of_servers = unready_reason(self.now, self.config, copies, self.membership);
         Some(of_servers.filter(|refusal| matches!(refusal, Refusal::Distrusted { .. })).unwrap_or(of_catalog))
     }

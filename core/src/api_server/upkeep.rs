@@ -4,7 +4,7 @@
 //! server sees of them.
 //!
 //! A blob that lacks copies is a `job` in the `queue`. Its `repair` follows its [`need`], or a `plan` if it has shards. That runs
-//! in a `batch`, at a limited [`pace`], and avoids servers on which copies time out (`backoff`).
+//! in a `batch`, at a limited [`pace`] or `yielding` to clients, and avoids servers on which copies time out (`backoff`).
 //!
 //! The `throttle` makes the tasks rest, so that clients come first. Every API server that has a catalog schedules all of them,
 //! and `leases` keep it from repeating the long passes of others. A blob is claimed in the catalog before it is repaired, and
@@ -54,7 +54,11 @@ mod tasks;
 mod telling;
 mod throttle;
 mod tombstones;
+pub(super) mod watched;
 mod writes;
+mod yielding;
+
+use core::time::Duration;
 
 use self::catalog_check::Verdict;
 pub(super) use self::context::UpkeepContext;
@@ -107,7 +111,7 @@ impl Upkeep {
             under_repair: self.state.queue.under_way(),
             waiting: self.state.queue.waiting(),
             bytes_to_copy,
-            time_left: self.state.pace.time_for(bytes_to_copy).max(at_their_speed),
+            time_left: self.least_time_for(bytes_to_copy).max(at_their_speed),
             counters: self.state.counters,
             set_aside: sweep.set_aside(),
             lifecycle: lifecycles.last(),
@@ -124,15 +128,17 @@ impl Upkeep {
 
     /// A client begins to read or write an object.
     pub(super) fn request_begins(&mut self, now: Instant, request: RequestId) {
-        let Tasks { check, repairs, rebalance, sweep, collection, .. } = &self.tasks;
-        self.state.throttle.request_begins(now, request, || {
-            let is_collecting = sweep.is_working() || collection.is_working();
-            check.is_working() || repairs.is_in_pass() || rebalance.is_working() || is_collecting
-        });
+        self.state.throttle.request_begins(now, request, || self.tasks.is_in_step());
     }
 
     pub(super) fn request_ends(&mut self, now: Instant, request: RequestId) {
-        self.state.throttle.request_ends(now, request);
+        self.state.throttle.request_ends(now, request, || self.tasks.is_in_step());
+    }
+
+    /// How long the rate makes these bytes take, if they have one.
+    fn least_time_for(&self, bytes: u64) -> Duration {
+        let is_paced = self.state.config.has_repair_rate() || !self.state.queue.has_repairs();
+        if is_paced { self.state.pace.time_for(bytes) } else { Duration::ZERO }
     }
 
     /// What the repairs have yet to do.
@@ -144,7 +150,7 @@ impl Upkeep {
         let is_all = counted.is_some() || !check.may_find_more();
         let (blobs, bytes) = counted.unwrap_or(queued);
         let time = repairs.time_for(blobs, &self.state.config).filter(|_| is_all);
-        Backlog { blobs, bytes, time: time.map(|time| time.max(self.state.pace.time_for(bytes))) }
+        Backlog { blobs, bytes, time: time.map(|time| time.max(self.least_time_for(bytes))) }
     }
 
     /// How many disks, machines or zones must fail at least for a blob to be lost. `None` before the first count, and

@@ -60,6 +60,7 @@ pub enum LeaseRequest {
     Take {
         task: String,
         by: Incarnation,
+        /// Zero only finds out whether another run has a lease of up to a minute.
         lasting: Duration,
         /// A hash of what the run knows about the data servers.
         view: u64,

@@ -25,7 +25,7 @@ pub const DEFAULT_ASK_DIRECTLY_AFTER: Duration = Duration::from_millis(250);
 
 /// The default period between scrubs: a data server reads everything on its disk and checks it.
 pub const DEFAULT_SCRUB_EVERY: Duration = Duration::from_secs(7 * 24 * 3600);
-/// The default read rate of a scrub, in bytes per second: a tenth of what a slow disk delivers.
+/// The read rate of a scrub that has time, in bytes per second: a tenth of what a slow disk delivers.
 pub const DEFAULT_SCRUB_RATE_BYTES: u64 = 20 << 20;
 
 /// The periods on which API servers and data servers must agree.
@@ -205,7 +205,7 @@ pub struct DataConfig {
     pub reserve_bytes: u64,
     /// The period between scrubs, which read everything on the disk to find damaged data. `None` turns them off.
     pub scrub_every: Option<Duration>,
-    /// The read rate of a scrub in bytes per second; zero means unlimited.
+    /// The read rate of a scrub in bytes per second; zero means unlimited. See also [`NO_SCRUB_RATE`](Self::NO_SCRUB_RATE).
     pub scrub_rate_bytes: u64,
     /// The zone of the server, announced in heartbeats. Copies of a blob go to different zones.
     pub zone: Option<Zone>,
@@ -214,6 +214,10 @@ pub struct DataConfig {
 }
 
 impl DataConfig {
+    /// The default of [`scrub_rate_bytes`](Self::scrub_rate_bytes). A scrub reads at [`DEFAULT_SCRUB_RATE_BYTES`], or as much
+    /// faster as it must to end within its period. That period then runs from one beginning to the next.
+    pub const NO_SCRUB_RATE: u64 = u64::MAX - 1;
+
     /// The part of the reserve that no object may take. The rest lets a disk become full before it refuses small writes.
     #[must_use]
     pub const fn kept_free_bytes(&self) -> u64 {
@@ -245,7 +249,7 @@ impl Default for DataConfig {
             max_damaged: 100_000,
             reserve_bytes: 1 << 20,
             scrub_every: Some(DEFAULT_SCRUB_EVERY),
-            scrub_rate_bytes: DEFAULT_SCRUB_RATE_BYTES,
+            scrub_rate_bytes: Self::NO_SCRUB_RATE,
             zone: None,
             software: SoftwareVersion::of_this_crate(),
         }

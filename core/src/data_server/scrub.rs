@@ -13,18 +13,22 @@
 //!
 //! Files are read in a fixed order, one list of them at a time. The position is stored, so that a scrub continues there
 //! after a restart. After each part, the scrub pauses for as long as the part takes at the configured rate. A scrub
-//! that a client requested makes no pauses.
+//! that a client requested makes no pauses. Without a configured rate, a `schedule` cuts the pauses short.
+
+mod schedule;
 
 use alloc::collections::VecDeque;
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use self::schedule::Schedule;
 use super::messages::{DataEffect, DiskFailure};
 pub use super::messages::{SCRUB_FOLDERS, ScrubPart, ScrubPlace, ScrubRecord, ScrubReport};
 use crate::base::id::{OperationId, OperationIds};
 use crate::base::machine::Effects;
 use crate::base::time::Instant;
+use crate::cluster::config::{DEFAULT_SCRUB_RATE_BYTES, DataConfig};
 use crate::object::BlobId;
 
 /// Maximum number of files found at a time.
@@ -51,6 +55,11 @@ pub struct Scrubber {
     due: Option<Instant>,
     /// Whether to pause between parts.
     is_paced: bool,
+    /// Only a regular scrub without a configured rate has one.
+    schedule: Option<Schedule>,
+    /// How long before the start of the server the unfinished scrub began.
+    pub(super) age: Duration,
+    used_bytes: u64,
     files: VecDeque<ScrubPlace>,
     /// The place after which the next list of files begins.
     after: Option<ScrubPlace>,
@@ -81,9 +90,20 @@ impl Scrubber {
             state: State::Resting,
             due,
             is_paced: true,
+            schedule: None,
+            age: Duration::ZERO,
+            used_bytes: 0,
             files: VecDeque::new(),
             after,
             report: ScrubReport::default(),
+        }
+    }
+
+    /// Notes how many bytes are in use on the disk. With [`DataConfig::NO_SCRUB_RATE`], the rate follows from that.
+    pub const fn note_used(&mut self, bytes: u64) {
+        // What is deleted during a scrub may have been read already.
+        if bytes > self.used_bytes || !self.report.running {
+            self.used_bytes = bytes;
         }
     }
 
@@ -164,7 +184,15 @@ impl Scrubber {
             Err(failure) => (0, None, self.failed(&failure)),
         };
         self.report.bytes += bytes;
-        let until = if self.is_paced { now + self.pause(bytes) } else { now };
+        let mut until = if self.is_paced { now + self.pause(bytes) } else { now };
+        if let Some(schedule) = &mut self.schedule {
+            until = schedule.latest(self.report.bytes, self.used_bytes).clamp(now, until);
+            if next.is_none() && schedule.take_keep(now) {
+                effects.push(DataEffect::KeepScrub {
+                    record: ScrubRecord::UnderWay { after: self.files.front().cloned() },
+                });
+            }
+        }
         match next {
             Some(from) => self.state = State::Pausing { until, from },
             None => self.next_file(until, ids, effects),
@@ -174,6 +202,9 @@ impl Scrubber {
 
     fn start(&mut self, now: Instant, is_paced: bool, ids: &mut OperationIds, effects: &mut Effects<DataEffect>) {
         self.is_paced = is_paced;
+        let (age, is_scheduled) =
+            (core::mem::take(&mut self.age), is_paced && self.rate_bytes == DataConfig::NO_SCRUB_RATE);
+        self.schedule = self.every.filter(|_| is_scheduled).map(|every| Schedule::new(now, every, age));
         self.files.clear();
         self.report = ScrubReport { running: true, began: Some(now), ..ScrubReport::default() };
         self.find(ids, effects);
@@ -241,18 +272,21 @@ impl Scrubber {
     fn end(&mut self, now: Instant, effects: &mut Effects<DataEffect>) {
         self.state = State::Resting;
         self.after = None;
-        self.due = self.every.map(|every| now + every);
+        let ago = self.schedule.take().map_or(Duration::ZERO, |schedule| schedule.spent(now));
+        self.due = self.every.map(|every| now + every.saturating_sub(ago));
         self.report.running = false;
         self.report.ended = Some(now);
-        effects.push(DataEffect::KeepScrub { record: ScrubRecord::Ended { ago: Duration::ZERO } });
+        effects.push(DataEffect::KeepScrub { record: ScrubRecord::Ended { ago } });
     }
 
     fn pause(&self, bytes: u64) -> Duration {
-        if self.rate_bytes == 0 {
-            return Duration::ZERO;
-        }
+        let rate_bytes = match self.rate_bytes {
+            0 => return Duration::ZERO,
+            DataConfig::NO_SCRUB_RATE => DEFAULT_SCRUB_RATE_BYTES,
+            rate_bytes => rate_bytes,
+        };
         let least_bytes = if self.report.folder == SCRUB_PACKED { LEAST_PACKED_BYTES } else { LEAST_BYTES };
-        let nanos = u128::from(bytes.max(least_bytes)) * 1_000_000_000 / u128::from(self.rate_bytes);
+        let nanos = u128::from(bytes.max(least_bytes)) * 1_000_000_000 / u128::from(rate_bytes);
         Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
     }
 }

@@ -31,6 +31,7 @@
 mod checkpoint;
 mod compaction;
 mod files;
+mod gathering;
 mod index;
 mod labels;
 mod log;
@@ -39,8 +40,9 @@ mod replay;
 mod table;
 
 pub use self::files::{FileError, FileName, Files, SegmentId};
+pub use self::gathering::Gathering;
 pub use self::index::{Index, Place, SharedIndex};
-pub use self::log::{Change, Labeled, Limits, Log, NewBlob};
+pub use self::log::{Change, Labeled, Limits, Log, NewBlob, Scattered};
 pub use self::record::{MAX_PAYLOAD_BYTES, Stored};
 pub use self::table::BlobSet;
 

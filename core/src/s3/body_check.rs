@@ -30,6 +30,22 @@ pub struct BodySums {
     pub checksum: Option<S3Checksum>,
 }
 
+/// The part of a [`BodyCheck`] that waits for an MD5 which is computed elsewhere.
+#[derive(Debug)]
+pub(crate) struct Md5Check {
+    expected: Vec<(S3Checksum, ErrorCode)>,
+}
+
+impl Md5Check {
+    /// # Errors
+    /// `BadDigest` if the request has another MD5.
+    pub(crate) fn finish(self, md5: [u8; 16]) -> Result<(), S3Error> {
+        let computed = S3Checksum::new(ChecksumAlgorithm::Md5, &md5);
+        let wrong = self.expected.iter().find(|(expected, _)| *expected != computed);
+        wrong.map_or(Ok(()), |(expected, code)| Err(mismatch(*code, expected, Some(&computed))))
+    }
+}
+
 impl BodyCheck {
     /// Prepares the checks for this request. Set `needs_md5` for objects and parts, because they get an entity tag.
     ///
@@ -61,6 +77,16 @@ impl BodyCheck {
     pub fn keep(&mut self, algorithm: ChecksumAlgorithm) {
         self.kept = Some(algorithm);
         self.compute(algorithm);
+    }
+
+    /// Stops computing and checking the MD5. Does nothing if none is needed, or if it also serves as the checksum.
+    pub(crate) fn split_off_md5(&mut self) -> Option<Md5Check> {
+        let md5 = ChecksumAlgorithm::Md5;
+        if self.kept == Some(md5) || self.requested.is_some_and(|requested| requested.algorithm() == md5) {
+            return None;
+        }
+        self.hashers.remove(self.hashers.iter().position(|(algorithm, _)| *algorithm == md5)?);
+        Some(Md5Check { expected: self.expected.extract_if(.., |(sum, _)| sum.algorithm() == md5).collect() })
     }
 
     /// Adds the next chunk of content.

@@ -12,7 +12,8 @@ use crc_fast::CrcAlgorithm;
 use sha1::Sha1;
 use sha2::{Digest as _, Sha256};
 
-use self::body_md5::Md5;
+#[doc(hidden)]
+pub use self::body_md5::Md5;
 use super::error::{ErrorCode, S3Error};
 use super::members::is_missing_checksum;
 use super::request::RequestHead;

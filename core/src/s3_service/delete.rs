@@ -1,33 +1,23 @@
-//! Deletes one or many objects, or versions of them.
+//! Deletes an object, or a version of it.
 
-use alloc::borrow::ToOwned as _;
+mod many;
+
 use alloc::boxed::Box;
-use alloc::string::ToString as _;
-use alloc::vec::Vec;
 use core::convert::identity;
 
-use futures_util::future::join_all;
-
-use super::auth::Client;
 use super::complete::check_conditions;
-use super::policy::Details;
-use super::{Action, BoxFuture, Context, Note, Reply, Request, Service, answer};
+use super::{Reply, Service, UnknownOutcome, answer};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::catalog::version_listing::{ListedVersion, WhichVersion};
 use crate::catalog::{State, VersionRecord, Versioning, query};
 use crate::http::conditions::{Access, Conditions, Evaluated};
-use crate::object::{Bucket, ObjectPath, Version};
-use crate::s3::answer::{self as documents, Deletion};
-use crate::s3::body::{DeleteObjects, IfMatch, ObjectToDelete};
-use crate::s3::call::{ObjectCall, S3Call, VersionId};
+use crate::object::{ObjectPath, Version};
+use crate::s3::call::VersionId;
 use crate::s3::conditions::DeleteConditions;
 use crate::s3::error::{ErrorCode, S3Error};
 
 const MAY_LACK_LOCKS: &str = "No version is removed from a bucket with Object Lock now, whether or not it is locked: the catalog \
     was recovered without disks that may know of locks. `lode status` tells the operator what to do.";
-
-/// How many objects of one request are deleted concurrently.
-const AT_A_TIME: usize = 16;
 
 /// How often a deletion by size or time is tried while others replace the object.
 const ATTEMPTS: usize = 5;
@@ -43,6 +33,17 @@ pub(super) struct Deleted {
     has_tombstone: bool,
     /// Its own number, if the client is told that.
     number: Option<Version>,
+    logging: Logging,
+}
+
+/// Whether the change log must be written before a client hears of a deletion.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Logging {
+    #[default]
+    Needless,
+    /// The deletion succeeds even if that fails.
+    Wanted,
+    Needed,
 }
 
 impl Deleted {
@@ -63,13 +64,35 @@ impl Service {
         conditions: (Conditions, DeleteConditions),
         bypasses: bool,
     ) -> Result<Deleted, S3Error> {
+        let deleted = self.delete_unlogged(path, version, conditions, bypasses).await?;
+        self.log_deletions(deleted.logging).await?;
+        Ok(deleted)
+    }
+
+    async fn log_deletions(&self, logging: Logging) -> Result<(), UnknownOutcome> {
+        match logging {
+            Logging::Needless => {}
+            Logging::Wanted => self.try_to_log_changes().await,
+            Logging::Needed => self.log_for_client().await?,
+        }
+        Ok(())
+    }
+
+    async fn delete_unlogged(
+        &self,
+        path: &ObjectPath,
+        version: Option<&VersionId>,
+        conditions: (Conditions, DeleteConditions),
+        bypasses: bool,
+    ) -> Result<Deleted, S3Error> {
         let Some(id) = version else { return self.delete_current(path, conditions, identity).await };
         if *id == VersionId::NULL
             && let Some(deleted) = Box::pin(self.delete_unversioned(path, conditions.clone())).await?
         {
             return Ok(Deleted { version: Some(VersionId::NULL), ..deleted });
         }
-        Box::pin(self.remove(path, id, conditions, bypasses)).await
+        let found = Box::pin(self.find_id(path, id)).await?;
+        Box::pin(self.remove(path, (id, found), conditions, bypasses)).await
     }
 
     /// Where no versions are kept, the version `null` is the object. Deletes that, or returns `None` if the bucket has
@@ -139,9 +162,7 @@ impl Service {
             Err(error) => return Err(error),
         };
         // A tombstone has no place for its origin on the data servers.
-        if origin.is_some() {
-            self.log_for_client().await?;
-        }
+        let mut logging = if origin.is_some() { Logging::Needed } else { Logging::Needless };
         let marker = match mode {
             None => None,
             Some(Versioning::Enabled) => Some(VersionId::shown(version, false, origin)),
@@ -150,29 +171,26 @@ impl Service {
                 let found = self.find_version(&path, WhichVersion::Number(version)).await?;
                 // Only the log tells a recovery that the marker is `null`.
                 if found.as_ref().is_some_and(|found| found.is_null) {
-                    self.try_to_log_changes().await;
+                    logging = logging.max(Logging::Wanted);
                 }
                 found.map(|found| VersionId::of(version, found.is_null))
             }
         };
-        Ok(Deleted { version: None, marker, has_tombstone: true, number: self.told_number(version) })
+        Ok(Deleted { version: None, marker, has_tombstone: true, number: self.told_number(version), logging })
     }
 
-    /// Removes one version permanently.
+    /// Removes permanently the version that was found under this id.
     async fn remove(
         &self,
         path: &ObjectPath,
-        id: &VersionId,
+        (id, found): (&VersionId, Option<ListedVersion>),
         (conditions, expected): (Conditions, DeleteConditions),
         bypasses: bool,
     ) -> Result<Deleted, S3Error> {
-        let gone = || Deleted { version: Some(id.clone()), ..Deleted::default() };
-        let Some(ListedVersion { version, content, .. }) = self.find_id(path, id).await? else {
-            // An earlier attempt of this client may have removed it.
-            if *id != VersionId::NULL {
-                self.log_for_client().await?;
-            }
-            return Ok(gone());
+        // A version that is gone may have been removed by an earlier attempt of this client, so it needs the log, too.
+        let gone = || Deleted { version: Some(id.clone()), logging: Logging::Needed, ..Deleted::default() };
+        let Some(ListedVersion { version, content, .. }) = found else {
+            return Ok(if *id == VersionId::NULL { Deleted { logging: Logging::Needless, ..gone() } } else { gone() });
         };
         if conditions.restrict_writes() || !expected.is_empty() {
             self.check_version(path, version, conditions, expected).await?;
@@ -183,12 +201,7 @@ impl Service {
             VersionOperation::Remove { path: path.clone(), version }
         };
         self.attribute(&mut operation);
-        let removed = answer::granted(self.host.ask(operation).await);
-        // A version that is gone may have been removed by an earlier attempt of this client.
-        if removed.as_ref().err().is_none_or(|error| error.code() == ErrorCode::NoSuchVersion) {
-            self.log_for_client().await?;
-        }
-        match removed {
+        match answer::granted(self.host.ask(operation).await) {
             Err(error) if error.code() == ErrorCode::NoSuchVersion => {
                 self.require_bucket(&path.bucket).await?;
                 Ok(gone())
@@ -222,91 +235,5 @@ impl Service {
             Evaluated::Proceed => expected.check(&found.record),
             Evaluated::PreconditionFailed | Evaluated::NotModified => Err(ErrorCode::PreconditionFailed.into()),
         }
-    }
-
-    pub(super) async fn delete_objects(&self, cx: &mut Context<'_>, bucket: &Bucket) -> Result<Reply, S3Error> {
-        let (named, expected) = DeleteObjects::read_with_conditions(&cx.document().await?)?;
-        let (request, client) = (cx.request, cx.client);
-        // A policy can take a while to decide. Other tasks get their turn between any two decisions.
-        let has_policy = client.grants().is_some() || !self.settings(bucket).await?.guard().is_idle();
-        let mut outcomes = Vec::with_capacity(named.objects.len());
-        for (objects, expected) in named.objects.chunks(AT_A_TIME).zip(expected.chunks(AT_A_TIME)) {
-            let deleted = objects.iter().zip(expected).enumerate().map(async |(place, (object, expected))| {
-                wait_for_turns(if has_policy { place + 1 } else { 0 }, || self.host.yield_now()).await;
-                self.delete_named(request, bucket, object, *expected, client).await
-            });
-            outcomes.extend(join_all(deleted).await);
-        }
-        cx.exchange.note(Note::Deletions(&named.objects, &outcomes));
-        let outcomes = named.objects.iter().map(|object| &object.key).zip(outcomes);
-        Ok(answer::xml(documents::deleted(&named, outcomes)))
-    }
-
-    async fn delete_named(
-        &self,
-        request: &Request<'_>,
-        bucket: &Bucket,
-        object: &ObjectToDelete,
-        expected: DeleteConditions,
-        client: Client<'_>,
-    ) -> Deletion {
-        let path = ObjectPath { bucket: bucket.clone(), key: object.key.clone() };
-        let call = S3Call::Object { path: path.clone(), version: object.version.clone(), call: ObjectCall::Delete };
-        let allowed = self.authorize(request, client.0, Action::of(&call, Details::Head)).await;
-        let delete = async {
-            allowed?;
-            let bypasses = self.bypasses(request, client, &call).await?;
-            self.delete(&path, object.version.as_ref(), (conditions(object.if_match)?, expected), bypasses).await
-        };
-        let deleted = delete.await;
-        match deleted {
-            Ok(Deleted { version, marker, .. }) => Deletion::Deleted { version, marker },
-            Err(error) => Deletion::Failed { version: object.version.clone(), error },
-        }
-    }
-}
-
-/// Lets other tasks go first so many times.
-async fn wait_for_turns<'a>(count: usize, yield_now: impl Fn() -> BoxFuture<'a, ()>) {
-    for _ in 0..count {
-        yield_now().await;
-    }
-}
-
-fn conditions(if_match: Option<IfMatch>) -> Result<Conditions, S3Error> {
-    let tag = match if_match {
-        None => return Ok(Conditions::default()),
-        Some(IfMatch::Never) => return Err(ErrorCode::PreconditionFailed.into()),
-        Some(IfMatch::Any) => "*".to_owned(),
-        Some(IfMatch::Tag(tag)) => tag.to_string(),
-    };
-    Conditions::from_headers([("if-match", tag.as_str())]).map_err(|_| ErrorCode::PreconditionFailed.into())
-}
-
-#[cfg(test)]
-mod tests {
-    use core::cell::Cell;
-    use core::task::Poll;
-
-    use futures_util::FutureExt as _;
-
-    use super::*;
-
-    #[test]
-    fn at_most_one_decision_falls_in_one_turn() {
-        let decided = Cell::new(0);
-        let yield_now = || {
-            let mut turns = [Poll::Pending].into_iter();
-            core::future::poll_fn(move |_| turns.next().unwrap_or(Poll::Ready(()))).boxed()
-        };
-        let mut all = Box::pin(join_all((0..AT_A_TIME).map(async |place| {
-            wait_for_turns(place + 1, yield_now).await;
-            decided.set(decided.get() + 1);
-        })));
-        for turn in 0..AT_A_TIME {
-            assert!((&mut all).now_or_never().is_none());
-            assert_eq!(decided.get(), turn);
-        }
-        assert!(all.now_or_never().is_some());
     }
 }

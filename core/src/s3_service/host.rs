@@ -50,6 +50,13 @@ pub trait Host: Send + Sync {
         false
     }
 
+    /// How many objects each DeleteObjects may delete at a time, and how many more all of them share. Each is a request to the
+    /// machine. The argument says whether they store tombstones on data servers.
+    #[doc(hidden)]
+    fn deletions_at_a_time(&self, _: bool) -> (usize, usize) {
+        (16, 0)
+    }
+
     /// Stores the content of these sources, one after the other, as a new version. An MD5 in the first place of
     /// `algorithms` becomes [`BodySums::md5`]. The next algorithm, which may be MD5 as well, gives [`BodySums::checksum`].
     /// The driver [describes](super::describe_body) the body to the state machine before a copy is complete.

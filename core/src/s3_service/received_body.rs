@@ -8,7 +8,7 @@ use core::ops::RangeInclusive;
 
 use super::RequestBody;
 use crate::http::transfer::BodyFault;
-use crate::s3::body_check::{BodyCheck, BodySums};
+use crate::s3::body_check::{BodyCheck, BodySums, Md5Check};
 use crate::s3::checksum::ChecksumAlgorithm;
 use crate::s3::chunked::ChunkedBody;
 use crate::s3::error::{ErrorCode, S3Error};
@@ -32,6 +32,8 @@ pub struct ReceivedBody {
     chunks: Option<ChunkedBody>,
     form: Option<FileInForm>,
     state: State,
+    /// Is there while the caller owes the MD5.
+    md5_check: Option<Md5Check>,
 }
 
 /// The file in the body, if that is an HTML form.
@@ -69,7 +71,7 @@ impl ReceivedBody {
             Payload::Hashed(_) | Payload::Unsigned => None,
         };
         let declared_bytes = chunks.as_ref().map(ChunkedBody::content_bytes).or(body_bytes);
-        Ok(Self { declared_bytes, taken_bytes: 0, chunks, form: None, state })
+        Ok(Self { declared_bytes, taken_bytes: 0, chunks, form: None, state, md5_check: None })
     }
 
     /// Creates the body for the file in an HTML form. `head` has the headers from the fields of the form.
@@ -83,7 +85,7 @@ impl ReceivedBody {
     ) -> Result<Self, S3Error> {
         let state = State::Coming(Box::new(BodyCheck::new(head, &Payload::Unsigned, true)?));
         let form = Some(FileInForm { file, lengths, buffer: vec![0; FORM_BUFFER_BYTES] });
-        Ok(Self { declared_bytes: None, taken_bytes: 0, chunks: None, form, state })
+        Ok(Self { declared_bytes: None, taken_bytes: 0, chunks: None, form, state, md5_check: None })
     }
 
     /// See [`BodyCheck::keep`].
@@ -91,6 +93,31 @@ impl ReceivedBody {
         if let State::Coming(check) = &mut self.state {
             check.keep(algorithm);
         }
+    }
+
+    /// Leaves the MD5 of all content to the caller, and returns whether that is possible. The caller must then
+    /// [supply](Self::supply_md5) it before it passes on the last chunk. Until then there are no [sums](Self::sums).
+    #[doc(hidden)]
+    pub fn leave_md5_to_caller(&mut self) -> bool {
+        if let (State::Coming(check), None) = (&mut self.state, &self.md5_check) {
+            self.md5_check = check.split_off_md5();
+        }
+        self.md5_check.is_some()
+    }
+
+    /// Takes the MD5 that was left to the caller, once all else is [checked](Self::is_checked).
+    ///
+    /// # Errors
+    /// If it does not match the request. [`refused`](Self::refused) then returns the S3 error.
+    #[doc(hidden)]
+    pub fn supply_md5(&mut self, md5: [u8; 16]) -> Result<(), BodyFault> {
+        if let State::Sound(sums) = &mut self.state
+            && let Some(check) = self.md5_check.take()
+        {
+            sums.md5 = Some(md5);
+            check.finish(md5).map_err(|error| self.refuse(error))?;
+        }
+        Ok(())
     }
 
     /// Length of the content. `None` for the file in a form, and for a body that is sent without a length.
@@ -115,8 +142,8 @@ impl ReceivedBody {
     #[must_use]
     pub const fn sums(&self) -> Option<&BodySums> {
         match &self.state {
-            State::Sound(sums) => Some(sums),
-            State::Coming(_) | State::Refused(_) => None,
+            State::Sound(sums) if self.md5_check.is_none() => Some(sums),
+            State::Sound(_) | State::Coming(_) | State::Refused(_) => None,
         }
     }
 
@@ -136,11 +163,13 @@ impl ReceivedBody {
     /// If the body breaks off or does not match the request. [`refused`](Self::refused) then returns the S3 error.
     pub async fn take(&mut self, from: &mut dyn RequestBody, into: &mut [u8]) -> Result<usize, BodyFault> {
         let taken = self.take_next(from, into).await;
-        taken.map_err(|error| {
-            let reason = error.to_string();
-            self.state = State::Refused(error);
-            BodyFault::Broken { reason }
-        })
+        taken.map_err(|error| self.refuse(error))
+    }
+
+    fn refuse(&mut self, error: S3Error) -> BodyFault {
+        let reason = error.to_string();
+        self.state = State::Refused(error);
+        BodyFault::Broken { reason }
     }
 
     /// Reads the whole content, which is a document.

@@ -15,7 +15,7 @@ struct Folder(RefCell<BTreeMap<FileName, Vec<u8>>>);
 
 /// Each line is a command, a number and some bytes. `p` stores the bytes as a blob, `d` deletes one, `w` writes them over
 /// a segment, `i` adds them to the checkpoint as a frame with a correct checksum, and `r` restarts. All else compacts.
-/// No blob may ever be read with bytes that were not stored for it.
+/// `P` stores a long blob, and `l` labels one. No blob may ever be read with bytes that were not stored for it.
 pub fn segments(data: &[u8]) {
     let (folder, index) = (Folder::default(), RefCell::new(Index::default()));
     let open = |secret| Log::open(&folder, &index, Limits::of_disk(0), secret).expect("damage does not stop a start");
@@ -24,9 +24,11 @@ pub fn segments(data: &[u8]) {
         let [command, number, bytes @ ..] = &line[..line.len().min(4096)] else { continue };
         let blob = BlobId::from_bytes(u128::from(number % 8).to_be_bytes());
         match command {
-            b'p' => {
-                stored.push((blob, bytes));
-                let new = NewBlob { payload: bytes.to_vec(), label: None, written: WallTime::EPOCH, leave_bytes: 0 };
+            b'l' => drop(log.label(blob, "7 1000".parse().expect("it is a label"))),
+            b'p' | b'P' => {
+                let payload = [bytes, &vec![0; if *command == b'P' { 70_000 } else { 0 }]].concat();
+                stored.push((blob, payload.clone()));
+                let new = NewBlob { payload, label: None, written: WallTime::EPOCH, leave_bytes: 0 };
                 log.commit(&[Change { blob, new: Some(new) }]);
             }
             b'd' => drop(log.commit(&[Change { blob, new: None }])),
@@ -44,7 +46,7 @@ pub fn segments(data: &[u8]) {
         }
         for place in index.borrow().after(None) {
             let record = files.read(place.segment.file(), place.offset, place.length).expect("no call fails");
-            assert!(place.verify(&record).is_none_or(|found| stored.contains(&(place.blob, found.payload))));
+            assert!(place.verify(&record).is_none_or(|found| stored.contains(&(place.blob, found.payload.to_vec()))));
         }
     }
 }
@@ -75,7 +77,7 @@ impl Files for &Folder {
     }
 
     fn read(&mut self, file: FileName, offset: u64, length: usize) -> Outcome<Vec<u8>> {
-        self.with(file, |bytes| bytes.iter().skip(size(offset)).take(length).copied().collect())
+        self.with(file, |bytes| bytes[size(offset).min(bytes.len())..(size(offset) + length).min(bytes.len())].to_vec())
     }
 
     fn read_durable(&mut self, file: FileName, offset: u64, length: usize) -> Outcome<Vec<u8>> {

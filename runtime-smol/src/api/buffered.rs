@@ -5,21 +5,28 @@
 //! read nothing from the client in the meantime. After that the body is streamed, like a longer one. It is still
 //! stored, but if a data server fails during the transfer, the client has to send the body again.
 //!
+//! Growing costs copies and fresh pages. So while memory is plentiful, a body that has filled its first buffer gets a recycled
+//! one for its whole length.
+//!
 //! [`MemoryShares`] keeps one client from taking all of the memory.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_io::Timer;
+use bytes::Bytes;
 use lode_core::auth::fair_share::{Client, MemoryShares};
 
-use crate::base::chunks::CHUNK_BYTES;
+use crate::base::chunks::{Buffer, CHUNK_BYTES, batch_memory_bytes};
+use crate::base::machine::Machine;
 
 /// Default limit for all buffered bodies together.
-pub(super) const DEFAULT_BYTES: u64 = 256 << 20;
+pub(super) fn default_bytes() -> u64 {
+    Machine::this().memory_share(32, 16 << 20..=4 << 30) as u64
+}
 
-/// The limit for all reads that decode, beside this one for bodies. It is higher, because a read without memory fails. The
-/// default is enough for 680 reads of 4+2.
+/// The limit for all reads that decode, beside this one for bodies. It is higher, because a read without memory fails. Each
+/// GiB of it is enough for 680 reads of 4+2.
 pub(super) fn decoding_bytes(buffered_bytes: u64) -> u64 {
     buffered_bytes.saturating_mul(4).max(64 << 20)
 }
@@ -37,15 +44,21 @@ const PAUSE_MS: std::ops::Range<u64> = 100..400;
 
 /// The memory budget for the bodies of all requests to one server.
 #[derive(Debug)]
-pub(super) struct BufferMemory(Mutex<MemoryShares>);
+pub(super) struct BufferMemory {
+    shares: Mutex<MemoryShares>,
+    /// Memory is plentiful up to this use.
+    plenty_bytes: usize,
+}
 
 /// The buffer of one body. Dropping it returns its memory to the budget.
 #[derive(Debug)]
 pub(super) struct BufferedBody {
-    memory: Arc<BufferMemory>,
-    client: Option<Client>,
+    /// As much as the buffer is long.
+    reserved: Reserved,
     /// Only the first [`received`](Self::received) bytes contain data.
     bytes: Vec<u8>,
+    /// Takes the place of `bytes`.
+    whole: Option<Buffer>,
     received: usize,
 }
 
@@ -61,11 +74,31 @@ impl Reserved {
     pub(super) const fn bytes(&self) -> usize {
         self.bytes
     }
+
+    /// Nothing of this budget so far.
+    pub(super) const fn empty(memory: Arc<BufferMemory>, client: Option<Client>) -> Self {
+        Self { memory, client, bytes: 0 }
+    }
+
+    /// Takes so much more, and returns whether it was free.
+    pub(super) fn grow(&mut self, bytes: usize) -> bool {
+        let is_granted = self.memory.shares().take(self.client.as_ref(), bytes);
+        self.bytes += if is_granted { bytes } else { 0 };
+        is_granted
+    }
+
+    /// Gives back what it has beyond this.
+    pub(super) fn shrink_to(&mut self, bytes: usize) {
+        if bytes < self.bytes {
+            self.memory.shares().release(self.client.as_ref(), self.bytes - bytes);
+            self.bytes = bytes;
+        }
+    }
 }
 
 impl Drop for Reserved {
     fn drop(&mut self) {
-        self.memory.shares().release(self.client.as_ref(), self.bytes);
+        self.shrink_to(0);
     }
 }
 
@@ -73,7 +106,8 @@ impl BufferMemory {
     /// Creates a budget of this size.
     pub(super) fn new(most_bytes: u64) -> Arc<Self> {
         let most_bytes = usize::try_from(most_bytes).unwrap_or(usize::MAX);
-        Arc::new(Self(Mutex::new(MemoryShares::new(most_bytes))))
+        let plenty_bytes = most_bytes.min(batch_memory_bytes()) / 2;
+        Arc::new(Self { shares: Mutex::new(MemoryShares::new(most_bytes)), plenty_bytes })
     }
 
     /// The number of bytes in use.
@@ -93,19 +127,19 @@ impl BufferMemory {
     }
 
     fn shares(&self) -> MutexGuard<'_, MemoryShares> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shares.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl BufferedBody {
     /// Creates an empty buffer for a body that this client sends, if any does.
     pub(super) const fn new(memory: Arc<BufferMemory>, client: Option<Client>) -> Self {
-        Self { memory, client, bytes: Vec::new(), received: 0 }
+        Self { reserved: Reserved::empty(memory, client), whole: None, bytes: Vec::new(), received: 0 }
     }
 
     /// The received data.
     pub(super) fn bytes(&self) -> &[u8] {
-        self.bytes.get(..self.received).unwrap_or_default()
+        self.whole.as_deref().unwrap_or(&self.bytes).get(..self.received).unwrap_or_default()
     }
 
     /// Waits for a short time until there is space for the next chunk.
@@ -121,40 +155,54 @@ impl BufferedBody {
     /// Returns space for the next chunk, or `None` if there is no memory for it. `left_bytes` is the length of the data
     /// to come, if known.
     pub(super) fn room(&mut self, left_bytes: Option<u64>) -> Option<&mut [u8]> {
-        if self.received == self.bytes.len() {
-            let left = left_bytes.map_or(usize::MAX, |left| usize::try_from(left).unwrap_or(usize::MAX));
-            let growth = self.received.clamp(FIRST_BYTES, MOST_GROWTH_BYTES).min(left.max(1));
-            if !self.memory.shares().take(self.client.as_ref(), growth) {
-                return None;
-            }
-            self.bytes.reserve_exact(growth);
-            self.bytes.resize(self.received + growth, 0);
+        if self.received == self.reserved.bytes {
+            self.grow(left_bytes.map_or(usize::MAX, |left| usize::try_from(left).unwrap_or(usize::MAX)))?;
         }
-        let end = self.bytes.len().min(self.received + CHUNK_BYTES);
-        self.bytes.get_mut(self.received..end)
+        let end = self.reserved.bytes.min(self.received + CHUNK_BYTES);
+        self.whole.as_deref_mut().unwrap_or(&mut self.bytes).get_mut(self.received..end)
+    }
+
+    fn grow(&mut self, left_bytes: usize) -> Option<()> {
+        let memory = &self.reserved.memory;
+        if self.received == FIRST_BYTES
+            && (FIRST_BYTES..=MOST_GROWTH_BYTES).contains(&left_bytes)
+            && memory.taken_bytes() + left_bytes <= memory.plenty_bytes
+            && self.reserved.grow(left_bytes)
+        {
+            let whole = self.whole.insert(Buffer::new(self.reserved.bytes));
+            whole[..FIRST_BYTES].copy_from_slice(&std::mem::take(&mut self.bytes));
+            return Some(());
+        }
+        let growth = self.received.clamp(FIRST_BYTES, MOST_GROWTH_BYTES).min(left_bytes.max(1));
+        self.reserved.grow(growth).then(|| {
+            self.bytes.reserve_exact(self.reserved.bytes - self.bytes.len());
+            self.bytes.extend_from_slice(self.whole.take().as_deref().unwrap_or_default());
+            self.bytes.resize(self.reserved.bytes, 0);
+        })
     }
 
     /// Records that `count` bytes were written to the space.
     pub(super) fn received(&mut self, count: usize) {
-        self.received = (self.received + count).min(self.bytes.len());
+        self.received = (self.received + count).min(self.reserved.bytes);
     }
 
     /// Frees the buffer after its content was sent elsewhere.
     pub(super) fn clear(&mut self) {
-        self.memory.shares().release(self.client.as_ref(), self.bytes.len());
-        (self.bytes, self.received) = (Vec::new(), 0);
+        (self.bytes, self.whole, self.received) = (Vec::new(), None, 0);
+        self.reserved.shrink_to(0);
+    }
+
+    /// Parts the data from its share of the budget. A disk that hangs may keep the data, but must not use up the budget.
+    pub(super) fn into_parts(self) -> (Bytes, Reserved) {
+        let Self { reserved, mut bytes, whole, received } = self;
+        bytes.truncate(received);
+        (whole.map_or_else(|| bytes.into(), |whole| whole.freeze(received)), reserved)
     }
 }
 
 impl AsRef<[u8]> for BufferedBody {
     fn as_ref(&self) -> &[u8] {
         self.bytes()
-    }
-}
-
-impl Drop for BufferedBody {
-    fn drop(&mut self) {
-        self.clear();
     }
 }
 
@@ -169,8 +217,25 @@ mod tests {
     }
 
     #[test]
-    fn memory_grows_with_what_has_come() {
+    fn with_plenty_of_memory_a_body_gets_its_length_in_the_second_step_and_can_still_grow() {
         let memory = BufferMemory::new(u64::MAX);
+        let (mut body, mut expected) = (BufferedBody::new(Arc::clone(&memory), None), Vec::new());
+        for (mark, taken) in [(1, FIRST_BYTES), (2, 200_000), (3, 200_001)] {
+            let room = body.room(Some(200_000 - expected.len() as u64)).unwrap();
+            room.fill(mark);
+            expected.extend_from_slice(room);
+            body.received(CHUNK_BYTES);
+            assert_eq!(memory.taken_bytes(), taken);
+            assert!(body.bytes() == expected);
+        }
+        let (bytes, reserved) = body.into_parts();
+        drop(reserved);
+        assert!(bytes == expected && memory.taken_bytes() == 0);
+    }
+
+    #[test]
+    fn scarce_memory_grows_with_what_has_come() {
+        let memory = BufferMemory::new(1 << 20);
         let mut body = BufferedBody::new(Arc::clone(&memory), None);
         assert_eq!(memory.taken_bytes(), 0);
         for _ in 0..1000 {

@@ -1,5 +1,6 @@
 //! The body of an object that is being stored. Counts the bytes, and checks them against the client's checksums.
 
+use bytes::Bytes;
 use lode_core::http::digest::RequestedDigests;
 use lode_core::http::transfer::BodyFault;
 use lode_core::s3::body_check::BodySums;
@@ -10,6 +11,7 @@ use super::buffered::BufferedBody;
 use super::versions::StoredBody;
 use crate::base::digesting::Digesting;
 use crate::base::encryption::Sealer;
+use crate::base::md5::{self, Md5Stream};
 use crate::http::server::Exchange;
 
 /// The body of a new object, with the number of bytes taken so far.
@@ -19,6 +21,8 @@ pub(crate) struct ClientBody {
     origin: Origin,
     /// Encrypts the body, if it is to be encrypted. The lengths are then those of the encrypted body.
     sealer: Option<Box<Sealer>>,
+    /// Computes the MD5 in place of the origin.
+    md5: Option<Md5Stream>,
 }
 
 /// The source of the body, which also determines how it is checked.
@@ -47,7 +51,7 @@ impl ClientBody {
     }
 
     const fn of(declared_bytes: Option<u64>, origin: Origin) -> Self {
-        Self { declared_bytes, taken_bytes: 0, origin, sealer: None }
+        Self { declared_bytes, taken_bytes: 0, origin, sealer: None, md5: None }
     }
 
     /// The same body, encrypted.
@@ -58,6 +62,30 @@ impl ClientBody {
             sealer.expect(content_bytes);
         }
         Self { declared_bytes, sealer: Some(sealer), ..self }
+    }
+
+    /// Lets the body be hashed together with others, if that is possible and worth it. All its bytes must then go through
+    /// [`digest`](Self::digest).
+    pub(super) fn share_hashing(&mut self) {
+        if let (Origin::S3(body), None, 0) = (&mut self.origin, &self.sealer, self.taken_bytes)
+            && self.declared_bytes.is_none_or(|bytes| bytes >= md5::LEAST_BYTES)
+        {
+            self.md5 = Md5Stream::new().filter(|_| body.leave_md5_to_caller());
+        }
+    }
+
+    /// Hashes the next of the bytes that were taken. Call this before passing them on. The last chunk, which may be empty,
+    /// completes the [`sums`](Self::sums).
+    ///
+    /// # Errors
+    /// If the body does not have the MD5 that the client sent.
+    pub(super) async fn digest(&mut self, chunk: &Bytes) -> Result<(), BodyFault> {
+        let (Origin::S3(body), Some(md5)) = (&mut self.origin, &mut self.md5) else { return Ok(()) };
+        if body.is_checked() && md5.added_bytes() + chunk.len() as u64 == self.taken_bytes {
+            return body.supply_md5(md5.finish(chunk).await);
+        }
+        md5.add(chunk).await;
+        Ok(())
     }
 
     /// The tags of the encrypted body that are to be stored apart, once the whole body was taken.
@@ -109,6 +137,9 @@ impl ClientBody {
             None => self.origin.take(exchange, into).await?,
             Some(sealer) => Box::pin(self.origin.take_encrypted(sealer, exchange, into)).await?,
         };
+        if let Some(md5) = &mut self.md5 {
+            md5.preview(self.taken_bytes, &into[..count]);
+        }
         self.taken_bytes += count as u64;
         Ok(count)
     }

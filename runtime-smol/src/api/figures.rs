@@ -42,6 +42,7 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
         .of_disks(engine.driver.look(disks))
         .of_requests(engine.served.requests())
         .of_readiness(is_ready)
+        .of_lock(engine.driver.busy())
         .gauge("lode_bus_up", "Whether the message bus is connected.", u64::from(bus_up))
         .gauge("lode_data_servers", "Number of known data servers.", members as u64)
         .gauge("lode_data_servers_doubted", "Data servers that failed recently and are used last.", doubted as u64)

@@ -25,13 +25,22 @@ use lode_core::s3_service::{
 
 use super::node::Node;
 use super::versions::{CopiesBody, StoredBody, ask, store};
-use super::{cluster, providers};
+use super::{cluster, providers, slots};
 use crate::base::admin_body;
 use crate::base::clock::time_of_day;
 use crate::base::encryption::random_salt;
 use crate::node::engine::Engine;
 use crate::outbound::S3Transport;
 use crate::tls::Trust;
+
+/// How many objects each DeleteObjects deletes at a time, whatever the others do.
+const OWN_DELETIONS: usize = 16;
+
+/// How many more they share. Other clients queue behind these, so they are some hundredths of a second of work.
+const LOCAL_REMOVALS: usize = 484;
+const LOCAL_TOMBSTONES: usize = 234;
+/// The same if each needs a connection to a data server, or waits for one to the catalog.
+const REMOTE_DELETIONS: usize = 112;
 
 pub(super) struct Server(pub(super) Arc<Engine<Node>>);
 
@@ -69,6 +78,19 @@ impl Host for Server {
 
     fn relies_on_catalog(&self) -> bool {
         self.0.driver.look(|machine, _| machine.relies_on_catalog())
+    }
+
+    fn deletions_at_a_time(&self, stores_tombstones: bool) -> (usize, usize) {
+        let Node { catalog, local, .. } = &self.0.own;
+        let (max_requests, has_local_disks) = self.0.driver.look(|machine, _| {
+            (machine.config().max_requests, machine.membership().members().all(|(server, _)| local.has(server)))
+        });
+        let shared = match (catalog.as_ref().is_some_and(|catalog| catalog.is_local()), stores_tombstones) {
+            (true, false) => LOCAL_REMOVALS,
+            (true, true) if has_local_disks => LOCAL_TOMBSTONES,
+            (true, true) | (false, _) => REMOTE_DELETIONS,
+        };
+        (OWN_DELETIONS, shared.min(slots::shared_deletions(max_requests)))
     }
 
     fn store(

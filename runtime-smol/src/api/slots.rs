@@ -96,11 +96,18 @@ pub(super) fn client_of(exchange: &Exchange) -> Client {
     }
 }
 
+/// The most deletions at a time that all calls of DeleteObjects share.
+pub(super) const fn shared_deletions(max_requests: usize) -> usize {
+    max_requests / 4
+}
+
 /// How many requests the state machine must take beyond `max_requests`, so that it does not refuse one that has a slot.
 /// Besides, each connection at the four addresses may be looking up a key or a bucket.
 pub(super) const fn headroom(max_requests: usize, max_connections: usize) -> usize {
     let of_slots = max_requests.saturating_add(FOR_OPERATORS).saturating_mul(STEPS_AT_A_TIME);
-    (of_slots - max_requests).saturating_add(max_connections.saturating_mul(4))
+    (of_slots - max_requests)
+        .saturating_add(shared_deletions(max_requests))
+        .saturating_add(max_connections.saturating_mul(4))
 }
 
 impl Slots {

@@ -12,7 +12,7 @@ use lode_core::api_server::messages::upkeep::{RecodeOutcome, UpkeepEffect, Upkee
 use lode_core::catalog::stale::Memory;
 use lode_core::http::transfer::CopyOutcome;
 
-use self::batches::{Transfer, remove_many};
+use self::batches::{Transfer, remove_locally, remove_many};
 use self::copy::verify_blob;
 use self::recode::Recode;
 use super::node::Node;
@@ -48,7 +48,11 @@ pub(super) fn carry_out(engine: &Engine<Node>, effect: UpkeepEffect) {
                 UpkeepInput::CopiedMany { copy, outcomes }
             }
             UpkeepEffect::RemoveMany { removal, server, blobs, patience: timeout } => {
-                UpkeepInput::RemovedMany { removal, outcomes: remove_many(client, &server, &blobs, timeout).await }
+                let outcomes = match engine.own.local.find(&server) {
+                    Some(disk) => remove_locally(disk, &blobs, timeout).await,
+                    None => remove_many(client, &server, &blobs, timeout).await,
+                };
+                UpkeepInput::RemovedMany { removal, outcomes }
             }
             UpkeepEffect::Recode { recode, blob, size_bytes, checksum, description, from, to, patience: timeout } => {
                 let (client, local) = (client.clone(), engine.own.local.clone());

@@ -1,14 +1,16 @@
 //! Buffer sizes for streaming bodies, one chunk at a time.
 //!
 //! Large chunks are fastest, so they are used while few bodies are in progress. Once the buffers of all bodies together
-//! take [`SHARED_BYTES`], each new body gets small ones, so that a thousand concurrent transfers fit into little
+//! take [`shared_bytes`], each new body gets small ones, so that a thousand concurrent transfers fit into little
 //! memory.
 
 mod buffer;
+mod huge;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 pub(crate) use self::buffer::{Buffer, PAGE_BYTES};
+use super::machine::Machine;
 
 /// Chunk size for a body that is being stored, in bytes.
 pub(crate) const CHUNK_BYTES: usize = 256 * 1024;
@@ -27,8 +29,17 @@ const FIRST_CHUNK_BYTES: usize = 16 * 1024;
 /// How many chunks may be queued for the slowest server when a body goes to several servers.
 const LEAD_CHUNKS: usize = 2;
 
+/// The memory that uploads may take beyond their need, to be written in large batches. It grows with the processors, since
+/// these decide how many bodies move at full speed. The other limits on buffers are parts of it.
+pub(crate) fn batch_memory_bytes() -> usize {
+    let machine = Machine::this();
+    machine.memory_share(16, 12 << 20..=machine.processors.saturating_mul(48 << 20))
+}
+
 /// Once the buffers of all bodies take this many bytes, new bodies get small chunks.
-const SHARED_BYTES: usize = 32 << 20;
+fn shared_bytes() -> usize {
+    (batch_memory_bytes() / 3).min(64 << 20)
+}
 
 static TAKEN_BYTES: AtomicUsize = AtomicUsize::new(0);
 
@@ -56,7 +67,7 @@ impl ChunkRoom {
     }
 
     fn take(body_bytes: Option<u64>, chunk_bytes: usize, chunks: usize) -> Self {
-        let has_room = TAKEN_BYTES.load(Ordering::Relaxed) < SHARED_BYTES;
+        let has_room = TAKEN_BYTES.load(Ordering::Relaxed) < shared_bytes();
         let step_bytes = if has_room { chunk_bytes } else { SMALL_CHUNK_BYTES };
         let body_bytes = body_bytes.map_or(usize::MAX, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
         let taken_bytes = body_bytes.clamp(1, chunks * step_bytes);
@@ -67,6 +78,11 @@ impl ChunkRoom {
     /// The size of a chunk, regardless of the body's length.
     pub(crate) const fn step_bytes(&self) -> usize {
         self.step_bytes
+    }
+
+    /// Whether there was room for large chunks.
+    pub(crate) const fn is_large(&self) -> bool {
+        self.step_bytes > SMALL_CHUNK_BYTES
     }
 
     /// How many bytes may be queued for the slowest server when a body goes to several servers.
@@ -110,7 +126,7 @@ mod tests {
     #[test]
     fn chunks_are_small_while_many_bodies_are_under_way() {
         assert_eq!(ChunkRoom::of_body(Some(7)).buffer().len(), 7);
-        let many: Vec<_> = (0..=SHARED_BYTES / CHUNK_BYTES).map(|_| ChunkRoom::of_body(None)).collect();
+        let many: Vec<_> = (0..=shared_bytes() / CHUNK_BYTES).map(|_| ChunkRoom::of_body(None)).collect();
         assert_eq!(many[0].step_bytes(), CHUNK_BYTES);
         assert_eq!(ChunkRoom::of_answer(None).step_bytes(), SMALL_CHUNK_BYTES);
         let next = ChunkRoom::of_body(Some(1 << 40));

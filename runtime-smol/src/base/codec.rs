@@ -25,9 +25,18 @@ impl Encoder {
 
     /// The parity cells for the data cells of a stripe. These have one length, which is a multiple of 64.
     pub(crate) fn encode(&mut self, cells: &[&[u8]]) -> Vec<Bytes> {
-        let (data, parity, bytes) = (self.code.data(), self.code.parity(), length_of(self.code, cells.iter().copied()));
+        let bytes = length_of(self.code, cells.iter().copied());
+        let mut made: Vec<_> = (0..self.code.parity()).map(|_| Buffer::new(bytes)).collect();
+        match (cells.len(), &mut made[..]) {
+            (2..=4, [p, q]) => lode_parity::encode(cells, p, q),
+            (_, made) => Self::encode_any(cells, made, bytes),
+        }
+        made.into_iter().map(|cell| cell.freeze(bytes)).collect()
+    }
+
+    fn encode_any(cells: &[&[u8]], made: &mut [Buffer], bytes: usize) {
+        let (data, parity) = (cells.len(), made.len());
         let mut encoder = checked(ReedSolomonEncoder::new(data, parity, SLICE_BYTES));
-        let mut made: Vec<_> = (0..parity).map(|_| Buffer::new(bytes)).collect();
         for first in (0..bytes).step_by(SLICE_BYTES) {
             let slice = first..bytes.min(first + SLICE_BYTES);
             if slice.len() < SLICE_BYTES {
@@ -39,7 +48,6 @@ impl Encoder {
                 cell[slice.clone()].copy_from_slice(part);
             }
         }
-        made.into_iter().map(|cell| cell.freeze(bytes)).collect()
     }
 }
 
@@ -187,6 +195,15 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn two_parity_cells_are_those_of_the_library(data in 2_usize..6, columns in 1_usize..70, seed: u64) {
+            let mut stripe = vec![0; data * columns * 64];
+            fastrand::Rng::with_seed(seed).fill(&mut stripe);
+            let cells: Vec<_> = stripe.chunks(columns * 64).collect();
+            let parity = Encoder::new(Code::new(data, 2).unwrap()).encode(&cells);
+            prop_assert!(parity == reed_solomon_simd::encode(data, 2, &cells).unwrap());
+        }
+
         #[test]
         fn any_code_restores_from_any_shards_in_any_order(data in 2_usize..16, parity in 1_usize..15, size in 1_u64..20_000, seed: u64) {
             let code = Code::new(data, parity.min(16 - data)).unwrap();

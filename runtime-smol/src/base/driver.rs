@@ -12,6 +12,7 @@ use lode_core::base::time::Instant;
 use smol::channel::{Receiver, Sender};
 
 use crate::base::liveness::Liveness;
+use crate::base::mailbox::wake_afterwards;
 
 /// One machine and its clock. Any task may feed inputs. The task that feeds an input also runs the machine, so no
 /// request has to wait for another task to wake up.
@@ -28,6 +29,7 @@ struct State<M: Machine> {
     effects: Effects<M::Effect>,
     /// The time until which the timer sleeps. `None`: the timer sleeps until it is notified.
     armed: Option<Instant>,
+    busy: Duration,
 }
 
 impl<M: Machine> Driver<M> {
@@ -35,7 +37,7 @@ impl<M: Machine> Driver<M> {
     pub(crate) fn new(machine: M) -> Self {
         // Capacity 1 is enough: a second notification that the deadline has changed says nothing new.
         let (earlier_deadline, deadline_changed) = smol::channel::bounded(1);
-        let state = State { machine, effects: Effects::new(), armed: None };
+        let state = State { machine, effects: Effects::new(), armed: None, busy: Duration::ZERO };
         let (liveness, started) = (Liveness::new(), StdInstant::now());
         Self { state: Mutex::new(state), liveness, started, earlier_deadline, deadline_changed }
     }
@@ -47,15 +49,21 @@ impl<M: Machine> Driver<M> {
     /// After a failed assertion the state can no longer be trusted, so all further inputs are dropped. This never panics:
     /// destructors call it, and a panic there would abort the program.
     pub(crate) fn feed(&self, input: M::Input, carry_out: impl FnMut(M::Effect)) {
-        let mut state = self.lock();
-        if !self.has_failed() {
-            let _noted = self.liveness.attempt(|| self.step(&mut state, input, carry_out));
+        let sleeps_too_long = wake_afterwards(|| {
+            let mut state = self.lock();
+            !self.has_failed() && self.liveness.attempt(|| self.step(&mut state, input, carry_out)).unwrap_or(false)
+        });
+        if sleeps_too_long {
+            // If the channel is full, the same notification is already waiting.
+            let _already_told = self.earlier_deadline.try_send(());
         }
     }
 
-    fn step(&self, state: &mut State<M>, input: M::Input, mut carry_out: impl FnMut(M::Effect)) {
-        let State { machine, effects, armed } = state;
-        machine.handle(self.now(), input, effects);
+    /// Returns whether the timer must be notified.
+    fn step(&self, state: &mut State<M>, input: M::Input, mut carry_out: impl FnMut(M::Effect)) -> bool {
+        let State { machine, effects, armed, busy } = state;
+        let now = self.now();
+        machine.handle(now, input, effects);
         for effect in effects.drain() {
             carry_out(effect);
         }
@@ -63,9 +71,14 @@ impl<M: Machine> Driver<M> {
         let sleeps_too_long = next.is_some_and(|next| armed.is_none_or(|armed| next < armed));
         if sleeps_too_long {
             *armed = next;
-            // If the channel is full, the same notification is already waiting.
-            let _already_told = self.earlier_deadline.try_send(());
         }
+        *busy += self.now().saturating_since(now);
+        sleeps_too_long
+    }
+
+    /// How long all inputs so far have held the lock. More processors do not shorten this part of the work.
+    pub(crate) fn busy(&self) -> Duration {
+        self.lock().busy
     }
 
     /// Waits until the machine's next deadline. Only one task may call this, and it must then feed

@@ -3,11 +3,12 @@
 //! The task that reads a client's request owns the connection, so it also carries out the request's effects, one after
 //! the other. The machine sends them to the task through its mailbox.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::Poll;
+use std::task::{Poll, Waker};
 
 use futures::task::AtomicWaker;
 use lode_core::base::id::RequestId;
@@ -21,12 +22,40 @@ const MOST_EFFECTS: usize = 2 * MAX_COPIES;
 /// The queue length that nearly all requests need. The queue grows if more effects come.
 const USUAL_EFFECTS: usize = 1;
 
+/// The mailboxes are divided among this many locks, so that a delivery seldom waits for a request that begins or ends.
+const SHELVES: usize = 32;
+
+type Shelf<E> = BTreeMap<RequestId, Arc<Waiting<E>>>;
+
+thread_local! {
+    /// The tasks that [`wake_afterwards`] will wake. `None` outside of it.
+    static TO_WAKE: RefCell<Option<Vec<Waker>>> = const { RefCell::new(None) };
+}
+
+/// Runs `work`, which must not panic, and only then wakes the tasks to which it has delivered effects. Waking may take a system
+/// call, and the woken thread may take over the processor. Neither should happen while `work` holds a lock.
+pub(crate) fn wake_afterwards<T>(work: impl FnOnce() -> T) -> T {
+    // The variable is gone if a thread drops a request while it ends.
+    let replace = |tasks| TO_WAKE.try_with(|to_wake| to_wake.replace(tasks)).ok().flatten();
+    let outer = replace(Some(Vec::new()));
+    let done = work();
+    replace(outer).into_iter().flatten().for_each(Waker::wake);
+    done
+}
+
+fn wake(task: &AtomicWaker) {
+    let noted = TO_WAKE.try_with(|to_wake| to_wake.borrow_mut().as_mut().map(|tasks| tasks.extend(task.take())));
+    if noted != Ok(Some(())) {
+        task.wake();
+    }
+}
+
 /// The mailboxes of all requests in progress.
 #[derive(Debug)]
 pub(crate) struct Mailboxes<E> {
     next: AtomicU64,
     is_closed: AtomicBool,
-    open: Mutex<BTreeMap<RequestId, Arc<Waiting<E>>>>,
+    open: [Mutex<Shelf<E>>; SHELVES],
 }
 
 /// The mailbox of one request. It closes when dropped.
@@ -47,7 +76,12 @@ struct Waiting<E> {
 
 impl<E> Mailboxes<E> {
     pub(crate) fn new() -> Arc<Self> {
-        Arc::new(Self { next: AtomicU64::new(0), is_closed: AtomicBool::new(false), open: Mutex::new(BTreeMap::new()) })
+        Arc::new(Self { next: AtomicU64::new(0), is_closed: AtomicBool::new(false), open: Default::default() })
+    }
+
+    fn shelf(&self, request: RequestId) -> MutexGuard<'_, Shelf<E>> {
+        let [lowest, ..] = request.0.to_le_bytes();
+        self.open[usize::from(lowest) % SHELVES].lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Opens a mailbox under a new, unique request number.
@@ -55,25 +89,27 @@ impl<E> Mailboxes<E> {
         let request = RequestId(self.next.fetch_add(1, Ordering::Relaxed));
         let waiting =
             Arc::new(Waiting { effects: Mutex::new(VecDeque::with_capacity(USUAL_EFFECTS)), task: AtomicWaker::new() });
-        self.open.lock().unwrap_or_else(PoisonError::into_inner).insert(request, Arc::clone(&waiting));
+        self.shelf(request).insert(request, Arc::clone(&waiting));
         Mailbox { request, waiting, all: Arc::clone(self) }
     }
 
     /// No effect will come any more, because the machine has failed.
     pub(crate) fn close(&self) {
         self.is_closed.store(true, Ordering::SeqCst);
-        self.open.lock().unwrap_or_else(PoisonError::into_inner).values().for_each(|mailbox| mailbox.task.wake());
+        for shelf in &self.open {
+            shelf.lock().unwrap_or_else(PoisonError::into_inner).values().for_each(|mailbox| mailbox.task.wake());
+        }
     }
 
     /// Puts an effect into the mailbox of a request. Drops the effect if the request no longer exists.
     pub(crate) fn deliver(&self, request: RequestId, effect: E) {
-        let mailbox = self.open.lock().unwrap_or_else(PoisonError::into_inner).get(&request).cloned();
+        let mailbox = self.shelf(request).get(&request).cloned();
         if let Some(mailbox) = mailbox {
             let mut effects = mailbox.effects();
             assert!(effects.len() < MOST_EFFECTS, "a request has few effects at a time");
             effects.push_back(effect);
             drop(effects);
-            mailbox.task.wake();
+            wake(&mailbox.task);
         }
     }
 }
@@ -113,7 +149,7 @@ impl<E> Mailbox<E> {
 
 impl<E> Drop for Mailbox<E> {
     fn drop(&mut self) {
-        self.all.open.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.request);
+        self.all.shelf(self.request).remove(&self.request);
     }
 }
 
@@ -133,10 +169,24 @@ mod tests {
     }
 
     #[test]
+    fn a_task_is_woken_only_after_the_work_that_delivers_to_it() {
+        let (all, executor) = (Mailboxes::new(), smol::Executor::new());
+        let mailbox = all.open();
+        let request = mailbox.request();
+        let task = executor.spawn(async move { mailbox.next().await });
+        assert!(executor.try_tick());
+        let ran_early = wake_afterwards(|| {
+            all.deliver(request, "one");
+            executor.try_tick()
+        });
+        assert!(!ran_early && executor.try_tick() && task.is_finished());
+    }
+
+    #[test]
     fn effects_for_a_request_that_is_gone_are_lost() {
         let all = Mailboxes::new();
         let gone = all.open().request();
         all.deliver(gone, "nobody reads this");
-        assert!(all.open.lock().unwrap().is_empty());
+        assert!(all.shelf(gone).is_empty());
     }
 }

@@ -34,6 +34,7 @@ mod change_log;
 mod clearing;
 mod commit;
 mod copies;
+mod deletions;
 mod error;
 mod garbage;
 mod history;
@@ -77,6 +78,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
+use self::deletions::Deletions;
 use self::error::DbError;
 use self::pool::Pool;
 use self::schema::{Opener, SchemaError};
@@ -95,6 +97,7 @@ const ATTEMPT_PAUSE: Duration = Duration::from_secs(1);
 pub struct PostgresCatalog {
     url: PostgresUrl,
     pool: Pool,
+    deletions: Deletions,
     /// Whether the schema has been checked. No request may be sent before that.
     is_open: AtomicBool,
 }
@@ -103,7 +106,7 @@ impl PostgresCatalog {
     /// Creates a catalog that is not open yet: it answers every request with an error that says it is unavailable.
     #[must_use]
     pub fn closed(url: &PostgresUrl) -> Self {
-        Self { url: url.clone(), pool: Pool::new(url), is_open: AtomicBool::new(false) }
+        Self { url: url.clone(), pool: Pool::new(url), deletions: Deletions::new(), is_open: AtomicBool::new(false) }
     }
 
     /// Creates a catalog and [opens](PostgresCatalog::open) it.
@@ -190,7 +193,7 @@ impl PostgresCatalog {
             let reason = self.pool.admission.hindrance().unwrap_or_else(unreached);
             return Asked::Outcome(Err(CatalogFailure::Unavailable { reason }));
         }
-        ask::ask(&self.pool, request, only_in).await
+        self.deletions.ask(&self.pool, request, only_in).await
     }
 
     fn not_opened(&self, error: DbError) -> PostgresError {

@@ -29,6 +29,7 @@ mod error;
 mod export;
 mod failure;
 mod garbage;
+mod gathering;
 mod held;
 mod history;
 mod identity;
@@ -51,6 +52,7 @@ mod seal;
 mod settings;
 mod share;
 mod sizes;
+mod tail;
 mod tombstones;
 mod unfinished;
 mod upkeep;
@@ -63,7 +65,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
@@ -75,8 +76,9 @@ pub use self::unfinished::UnfinishedCatalog;
 use self::place::FileId;
 use self::readers::Readers;
 use self::request::{Way, way_of};
-use self::writer::{Order, Outcome, Writer, WriterThread};
+use self::writer::{Outcome, Writer, WriterThread};
 use super::{Catalog, CatalogUrl};
+use crate::base::machine::Machine;
 
 /// There is a connection for reading for each processor, within these limits. Each has a cache of its own.
 const FEWEST_READERS: usize = 4;
@@ -120,7 +122,7 @@ impl SqliteCatalog {
 
         let file = FileId::at(&real);
         let writer = Writer::new(connection, path, &real, file);
-        let readers = std::thread::available_parallelism().map_or(1, usize::from).clamp(FEWEST_READERS, MOST_READERS);
+        let readers = Machine::this().processors.clamp(FEWEST_READERS, MOST_READERS);
         let readers = Arc::new(Readers::open(real, readers)?);
         let other = |error: std::io::Error| OpenError::Other { path: path.to_owned(), reason: error.to_string() };
         let writer = writer.spawn().map_err(other)?;
@@ -160,15 +162,6 @@ impl SqliteCatalog {
         }
         outcome
     }
-
-    async fn write(&self, request: CatalogRequest) -> Result<CatalogAnswer, CatalogFailure> {
-        let (outcome, told) = oneshot::channel();
-        let ended = "the thread that writes it has ended".to_owned();
-        if self.writer.orders.send(Order { request, outcome }).await.is_err() {
-            return Err(CatalogFailure::Unavailable { reason: ended });
-        }
-        told.await.unwrap_or(Err(CatalogFailure::Unknown { reason: ended }))
-    }
 }
 
 impl Catalog for SqliteCatalog {
@@ -182,13 +175,17 @@ impl Catalog for SqliteCatalog {
                     Some(told) => told,
                     None => self.readers.ask(request).await,
                 },
-                Way::InTurn => self.write(request).await,
+                Way::InTurn => self.writer.write(request).await,
             })
         })
     }
 
     fn write_obstacle(&self) -> BoxFuture<'_, Option<String>> {
         Box::pin(async { self.end().or_else(|| place::if_replaced(&self.path, self.file)) })
+    }
+
+    fn is_local(&self) -> bool {
+        true
     }
 
     fn is_full(&self) -> bool {

@@ -1,8 +1,8 @@
-//! `lode unpack`: takes data folders back to the format without segments.
+//! `lode unpack`: takes data folders back to an earlier format.
 
 use std::path::{Path, PathBuf};
 
-use lode_smol::disk::BlobStore;
+use lode_smol::disk::{BlobStore, StoreError};
 use serde_json::json;
 
 use crate::startup::args::UnpackArgs;
@@ -16,15 +16,30 @@ pub(super) fn run(args: &UnpackArgs, output: Output) -> Result<(), Failure> {
     let (mut blobs, mut kept) = (0_u64, Vec::new());
     let bar = Counting::without_end(output, "unpacking", "blobs");
     for (folder, root) in args.folders.iter().zip(roots) {
-        let unpacked = BlobStore::unpack(&root, |blob| match blob {
+        let mut each = |blob: Result<(), StoreError>| match blob {
             Ok(()) => {
                 blobs += 1;
                 bar.done(blobs);
             }
             Err(error) => bar.remark(&format!("left out: {error}")),
-        });
+        };
+        let unpacked = if args.large {
+            BlobStore::unpack_large(&root, || each(Ok(()))).map(|damaged| {
+                if damaged > 0 {
+                    bar.remark(&format!("damaged copies left out: {damaged}; the next copy check replaces them"));
+                }
+                None
+            })
+        } else {
+            BlobStore::unpack(&root, each)
+        };
         let aside = unpacked.map_err(|error| {
-            Failure::Start(format!("cannot unpack {}, and later folders were not tried: {error}", folder.display()))
+            let is_damaged = args.large && matches!(error, StoreError::Corrupt { .. });
+            let remedy = if is_damaged { "; let `lode scrub` have it replaced, or unpack without --large" } else { "" };
+            Failure::Start(format!(
+                "cannot unpack {}, and later folders were not tried: {error}{remedy}",
+                folder.display()
+            ))
         })?;
         kept.extend(aside.map(|path| path.display().to_string()));
     }

@@ -6,6 +6,7 @@
 //! the same.
 
 mod blob;
+mod removals;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,6 +22,7 @@ use lode_core::cluster::inventory::{CommittedBlob, bundle};
 use lode_core::http::transfer::{CopyOutcome, TransferFailure};
 
 use self::blob::Content;
+pub(super) use self::removals::remove_many;
 use super::maintenance::{QUESTION_BYTES, text};
 use super::node::Node;
 use crate::http::client::{ClientLimits, HttpClient};
@@ -34,7 +36,7 @@ use crate::node::reply::{Misunderstood, Reply};
 use crate::node::request;
 use crate::tls::Trust;
 
-/// How many blobs of one request are stored or removed at a time.
+/// How many blobs of one request are stored at a time.
 const PARALLEL: usize = 64;
 /// How long the source of a pull may stall. Its disk may have to spin up.
 const SOURCE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -56,6 +58,9 @@ pub(super) enum Batch {
 /// What a data server needs for these requests.
 pub(super) struct Batches {
     parallel: usize,
+    removed_at_a_time: usize,
+    /// Held while so many are removed, so that a slow disk still takes the requests of clients.
+    removing: smol::lock::Mutex<()>,
     /// `None` if this server does not pull.
     client: Option<HttpClient>,
     /// Sources, and since when they are avoided.
@@ -79,7 +84,13 @@ pub(super) fn pulling_client(
 impl Batches {
     /// `max_requests` is the limit of the machine. Most of it is left to clients.
     pub(super) fn new(client: Option<HttpClient>, max_requests: usize) -> Self {
-        Self { parallel: (max_requests / 32).clamp(1, PARALLEL), client, avoided: Mutex::default() }
+        Self {
+            parallel: (max_requests / 32).clamp(1, PARALLEL),
+            removed_at_a_time: (max_requests / 4).max(1),
+            removing: smol::lock::Mutex::new(()),
+            client,
+            avoided: Mutex::default(),
+        }
     }
 
     fn avoided(&self) -> MutexGuard<'_, BTreeMap<ServerAddress, Instant>> {
@@ -143,8 +154,8 @@ impl Batch {
                 text(store(engine, &body).await.ok_or_else(malformed)?)
             }
             Self::Remove => {
-                let removals = stream::iter(held_from_text(&body)?).map(|blob| blob::remove(engine, blob));
-                text(removals.buffered(engine.own.batches.parallel).map(|status| format!("{status}\n")).collect().await)
+                let statuses = remove_many(engine, &held_from_text(&body)?).await;
+                text(statuses.iter().map(|status| status.to_string() + "\n").collect())
             }
             Self::Pull => return Ok(Pull::accept(&engine.own.batches, exchange, committed_from_text(&body)?)),
         }))

@@ -15,6 +15,7 @@ pub(super) fn of(engine: &Engine<Node>) -> Figures {
     let is_ready = !engine.driver.has_failed() && engine.driver.look(|machine, _| machine.unready_reason().is_none());
     Figures::default()
         .of_readiness(is_ready)
+        .of_lock(engine.driver.busy())
         .of_requests(engine.served.requests())
         .gauge("lode_accepts_writes", "Whether this server accepts objects.", u64::from(accepts_writes))
         .gauge("lode_free_bytes", "Free space on the disk.", space.free_bytes)

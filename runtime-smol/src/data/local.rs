@@ -35,7 +35,7 @@ use super::receive::{client, describe, disk};
 use super::serve::{Caller, Service, serve};
 use crate::base::chunks::CHUNK_BYTES;
 use crate::base::workers::{Lane, Workers, lane, let_others_go_first};
-use crate::disk::{BlobReader, BlobWriter, MAX_PACKED_BYTES, Written};
+use crate::disk::{Batch, BlobReader, BlobWriter, Loan, MAX_PACKED_BYTES, SHORT_BODY_BYTES, Written};
 use crate::http::deadline::within;
 use crate::node::engine::Engine;
 
@@ -65,7 +65,7 @@ pub(crate) enum Body {
     Empty,
     /// The caller keeps it until it stops waiting. So a request that waits for a hung thread keeps no body.
     /// It comes with its checksum, so that the disk need not hash it.
-    Hashed(Weak<dyn AsRef<[u8]> + Send + Sync>, Checksum),
+    Hashed(Weak<Bytes>, Checksum),
     Streamed(Receiver<Chunk>),
 }
 
@@ -73,6 +73,8 @@ pub(crate) enum Body {
 pub(crate) enum Chunk {
     /// The disk may keep them until more follow. Whole pages of a [`Buffer`](crate::base::chunks::Buffer) need no copy.
     Bytes(Bytes),
+    /// They are written at once. A body that has batches has no other bytes.
+    Batch(Batch, Loan),
     /// The body is complete, and has this checksum. The properties are added to the description of its blob.
     End(Checksum, Properties),
 }
@@ -100,6 +102,11 @@ impl LocalDisks {
         }
     }
 
+    /// Whether this process has started the server.
+    pub(crate) fn has(&self, server: &ServerAddress) -> bool {
+        server.disk().is_some_and(|disk| self.0.read().unwrap_or_else(PoisonError::into_inner).contains_key(&disk))
+    }
+
     /// `None` if the server has to be asked over HTTP.
     pub(crate) fn find(&self, server: &ServerAddress) -> Option<LocalDisk> {
         let (disk, disks) = (server.disk()?, self.0.read().unwrap_or_else(PoisonError::into_inner));
@@ -113,7 +120,11 @@ impl LocalDisk {
     /// Starts a request. `blob_bytes` is the length of the blob that it stores or reads, if that is known.
     pub(crate) fn start(self, operation: DataOperation, body: Body, blob_bytes: Option<u64>) -> Request {
         let is_small = blob_bytes.is_some_and(|bytes| bytes <= MAX_PACKED_BYTES) && !matches!(body, Body::Streamed(_));
-        let may_block = !is_small && !matches!(operation, DataOperation::Delete { .. });
+        let may_block = if let (DataOperation::Get { name, .. }, Some(bytes)) = (&operation, blob_bytes) {
+            !self.engine.own.store.reads_without_blocking(name, bytes)
+        } else {
+            !is_small && !matches!(operation, DataOperation::Delete { .. })
+        };
         let (Self { engine, workers }, operation) = (self, Box::new(operation));
         let (answer, answered) = oneshot::channel();
         // Each request has a handle of the engine.
@@ -162,6 +173,17 @@ impl LocalDisk {
             unreachable!("the response fits the request")
         };
         Ok(held)
+    }
+
+    /// Removes blobs, and returns the status of HTTP for each.
+    ///
+    /// # Errors
+    /// If the server has failed, or does not answer in time.
+    pub(crate) async fn remove_many(self, blobs: &[BlobId], timeout: Duration) -> Result<Vec<u16>, TransferFailure> {
+        // If its machine fails, that must not end the API server.
+        let removing = std::panic::AssertUnwindSafe(super::batches::remove_many(&self.engine, blobs)).catch_unwind();
+        let ended = within(timeout, removing).await.map_err(|_| TransferFailure::TimedOut)?;
+        ended.map_err(|_| TransferFailure::BrokenOff { reason: "it has stopped".to_owned() })
     }
 
     /// Makes a request that moves no blob.
@@ -259,14 +281,25 @@ impl Caller for Local<'_> {
             Body::Empty => {}
             Body::Hashed(held, checksum) => {
                 writer.leave_hashing_to_sender();
-                write(&mut writer, (*held.upgrade().ok_or_else(given_up)?).as_ref(), None).await?;
+                if let Some(turn) = writer.turn_to_share().await {
+                    return Ok(writer.finish_shared(
+                        turn,
+                        Bytes::clone(&*held.upgrade().ok_or_else(given_up)?),
+                        *checksum,
+                    ));
+                }
+                write(&mut writer, &*held.upgrade().ok_or_else(given_up)?).await?;
                 return Ok(writer.finish_hashed(*checksum));
             }
             Body::Streamed(chunks) => {
                 writer.leave_hashing_to_sender();
                 loop {
                     match chunks.recv().await.map_err(|_| given_up())? {
-                        Chunk::Bytes(bytes) => write(&mut writer, &bytes, Some(&bytes)).await?,
+                        Chunk::Bytes(bytes) => write(&mut writer, &bytes).await?,
+                        Chunk::Batch(batch, loan) => {
+                            lane::go_to(Lane::Large).await;
+                            writer.write_batch(batch, loan).await.map_err(disk)?;
+                        }
                         Chunk::End(checksum, added) => return describe(writer.finish_hashed(checksum), &added),
                     }
                 }
@@ -299,13 +332,13 @@ impl Caller for Local<'_> {
     }
 }
 
-async fn write(writer: &mut BlobWriter, bytes: &[u8], owner: Option<&Bytes>) -> Result<(), ReceiveFailure> {
+async fn write(writer: &mut BlobWriter, bytes: &Bytes) -> Result<(), ReceiveFailure> {
     for chunk in bytes.chunks(CHUNK_BYTES) {
-        if chunk.len() as u64 > MAX_PACKED_BYTES {
+        if chunk.len() as u64 > SHORT_BODY_BYTES {
             lane::go_to(Lane::Large).await;
             let_others_go_first().await;
         }
-        writer.write_part(chunk, owner).await.map_err(disk)?;
+        writer.write_part(chunk, Some(bytes)).await.map_err(disk)?;
     }
     Ok(())
 }

@@ -64,7 +64,8 @@ impl Opening {
         store.keep_free(self.config.kept_free_bytes());
         let batches = Batches::new(self.client, self.config.max_requests);
         let machine = Machine::new(self.config, self.address, fresh_incarnation(), space)?;
-        let mut machine = machine.draining(store.is_draining()).scrubbed(store.scrub_record()).measuring_from_start();
+        let machine = machine.scrubbed(store.scrub_record()).scrubbing_for(store.scrub_age());
+        let mut machine = machine.draining(store.is_draining()).measuring_from_start();
         match self.machine.or_else(hardware::machine) {
             Some(name) => {
                 let hardware = Hardware::new(name, self.disk.or_else(|| hardware::disk(&self.root)));

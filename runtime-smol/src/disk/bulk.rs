@@ -1,6 +1,7 @@
 //! Requests about many blobs at once: which of these blobs exist, and which blobs exist at all.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -85,7 +86,9 @@ impl BlobStore {
         let damaged = self.shared.on_pool(move |shared| {
             // The thread that writes the labels must find these records in the cache, because commits wait for it.
             let now = time_of_day();
-            for place in places.iter().filter(|place| !place.is_labeled && place.written + CACHED_FOR < now) {
+            let bypassed_at = WallTime::from_millis(shared.packed.bypassed_at_ms.load(Ordering::Relaxed));
+            let may_be_cold = |place: &Place| place.written + CACHED_FOR < now || place.written <= bypassed_at;
+            for place in places.iter().filter(|place| !place.is_labeled && !place.is_long() && may_be_cold(place)) {
                 drop(shared.read_packed_here(place.blob));
             }
             shared.damaged_among(&places)

@@ -6,6 +6,7 @@ use md5::{Digest as _, Md5};
 use sha2::Sha256;
 
 use super::format::{BLOCK_BYTES, ENTRY_BYTES};
+use crate::base::crc;
 
 /// The digests to compute besides the checksum, because a client wants to compare them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -71,6 +72,15 @@ impl RunningChecksums {
         }
     }
 
+    /// Adds bytes whose sender hashes the body, and has computed the checksums of their blocks.
+    pub(super) fn add_summed(&mut self, bytes: usize, blocks: &[u32]) {
+        assert!(self.size_bytes.is_multiple_of(BLOCK_BYTES), "only the last block is short");
+        self.size_bytes += bytes as u64;
+        let (whole, short) = blocks.split_at(blocks.len() - usize::from(!self.size_bytes.is_multiple_of(BLOCK_BYTES)));
+        self.table.extend(whole.iter().flat_map(|crc| crc.to_le_bytes()));
+        self.block_crc = short.first().copied().unwrap_or(0);
+    }
+
     pub(super) fn finish(mut self, of_sender: Option<Checksum>) -> BodyChecksums {
         let own = self.checksum.as_ref().map(|hasher| Checksum::new(*hasher.finalize().as_bytes()));
         if !self.size_bytes.is_multiple_of(BLOCK_BYTES) {
@@ -91,7 +101,7 @@ impl RunningChecksums {
         while !bytes.is_empty() {
             let missing = BLOCK_BYTES - self.size_bytes % BLOCK_BYTES;
             let (now, later) = bytes.split_at(bytes.len().min(usize::try_from(missing).unwrap_or(usize::MAX)));
-            self.block_crc = crc32c::crc32c_append(self.block_crc, now);
+            self.block_crc = crc::crc32c_append(self.block_crc, now);
             self.size_bytes += now.len() as u64;
             if self.size_bytes.is_multiple_of(BLOCK_BYTES) {
                 self.table.extend_from_slice(&self.block_crc.to_le_bytes());
@@ -126,7 +136,7 @@ impl TablePart {
     pub(super) fn first_bad(&self, first_block: u64, bytes: &[u8]) -> Option<u64> {
         let block_bytes = usize::try_from(BLOCK_BYTES).unwrap_or(usize::MAX);
         let mut numbered = (first_block..).zip(bytes.chunks(block_bytes));
-        numbered.find(|(block, bytes)| self.entry(*block) != Some(crc32c::crc32c(bytes))).map(|(block, _)| block)
+        numbered.find(|(block, bytes)| self.entry(*block) != Some(crc::crc32c(bytes))).map(|(block, _)| block)
     }
 
     fn entry(&self, block: u64) -> Option<u32> {

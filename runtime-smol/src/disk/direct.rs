@@ -5,20 +5,23 @@
 
 use std::io::IoSlice;
 use std::os::fd::{AsFd as _, OwnedFd};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use futures::channel::oneshot;
 use rustix::fs::{OFlags, fcntl_setfl};
 use rustix::io::Errno;
+use smol::lock::{Semaphore, SemaphoreGuard, SemaphoreGuardArc};
 
 use super::file_system::writes_in_place;
+use super::format::BLOCK_BYTES;
 use super::pool::Pool;
-use crate::base::chunks::{Buffer, CHUNK_BYTES, PAGE_BYTES};
+use crate::base::chunks::{Buffer, CHUNK_BYTES, PAGE_BYTES, batch_memory_bytes};
+use crate::base::crc::crc32c;
 use crate::base::system;
 
-/// Shorter bodies go through the page cache. They gain little, and are often read soon.
-pub(super) const DIRECT_FROM_BYTES: u64 = 2 << 20;
+/// Shorter copies go through the page cache. They gain little, and are often read soon.
+pub(super) const DIRECT_FROM_BYTES: u64 = 1 << 20;
 
 /// Batches of 256 KiB take half as much processor time again.
 const BATCH_BYTES: usize = 1 << 20;
@@ -26,18 +29,72 @@ const BATCH_BYTES: usize = 1 << 20;
 /// Shorter chunks are copied, because each may keep a much larger buffer alive.
 const SHARED_FROM_BYTES: usize = 64 * 1024;
 
-/// While a disk has this many large uploads, new ones go through the page cache. That bounds the memory for batches, and lets
-/// the kernel sort the writes.
-pub(super) const MOST_UPLOADS: usize = 12;
+/// While a disk has this many large uploads, new ones go through the page cache. There is memory only for short writes then,
+/// which the kernel should join and sort. This also bounds what a disk keeps while it hangs.
+fn most_uploads() -> usize {
+    batch_memory_bytes() / (2 * BATCH_BYTES)
+}
 
-/// Counts the large uploads of a disk. The store has one clone, and each upload another.
-#[derive(Clone, Default)]
-pub(super) struct LargeUploads(Arc<()>);
+/// Bounds the writers of all disks that gather their own batches. Each has one and a half on average.
+static GATHERING: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(batch_memory_bytes() / (3 * BATCH_BYTES / 2)));
+
+/// Counts the large uploads of a disk. The store has one clone, and each upload to a file another.
+#[derive(Clone)]
+pub(super) struct LargeUploads {
+    files: Arc<()>,
+    packed: Arc<Semaphore>,
+}
+
+impl Default for LargeUploads {
+    fn default() -> Self {
+        Self { files: Arc::default(), packed: Arc::new(Semaphore::new(most_uploads())) }
+    }
+}
+
+impl LargeUploads {
+    /// Waits until the appender may keep one more body.
+    pub(super) async fn turn_to_pack(&self) -> SemaphoreGuardArc {
+        self.packed.acquire_arc().await
+    }
+}
+
+/// Chunks that a sender in this process has gathered for one write. It accounts for their memory.
+#[derive(Default)]
+pub(crate) struct Batch {
+    pub(super) chunks: Vec<Bytes>,
+    /// The checksums of their blocks.
+    pub(super) blocks: Vec<u32>,
+}
+
+/// The disk drops this when it no longer needs a [`Batch`].
+pub(crate) type Loan = oneshot::Sender<()>;
+
+impl Batch {
+    /// Call this while the chunk is in the processor's cache. Only the last chunk of a body may end within a block.
+    pub(crate) fn push(&mut self, chunk: Bytes) {
+        assert!((self.bytes() as u64).is_multiple_of(BLOCK_BYTES), "only the last block is short");
+        self.blocks.extend(chunk.chunks(usize::try_from(BLOCK_BYTES).unwrap_or(usize::MAX)).map(crc32c));
+        self.chunks.push(chunk);
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.chunks.iter().map(Bytes::len).sum()
+    }
+}
+
+/// Who makes the batches of a body.
+#[derive(Clone, Copy)]
+pub(super) enum Batching {
+    BySender,
+    ByWriter,
+}
 
 /// Writes a file from its start.
 pub(super) struct DirectWriter {
     /// A write that hangs keeps its batch, so it counts as an upload until it ends.
     target: Arc<(Arc<OwnedFd>, Arc<LargeUploads>)>,
+    /// `None` if the sender makes the batches.
+    gathering: Option<SemaphoreGuard<'static>>,
     pool: Pool,
     /// Where the batch goes.
     offset: u64,
@@ -49,10 +106,20 @@ pub(super) struct DirectWriter {
 
 impl DirectWriter {
     /// `None` if the file is better written through the page cache.
-    pub(super) fn begin(file: &Arc<OwnedFd>, pool: &Pool, upload: &Arc<LargeUploads>) -> Option<Self> {
-        let has_room = Arc::strong_count(&upload.0) <= 1 + MOST_UPLOADS;
+    pub(super) fn begin(
+        file: &Arc<OwnedFd>,
+        pool: &Pool,
+        upload: &Arc<LargeUploads>,
+        batching: Batching,
+    ) -> Option<Self> {
+        let gathering = match batching {
+            Batching::BySender => None,
+            Batching::ByWriter => Some(GATHERING.try_acquire()?),
+        };
+        let has_room = Arc::strong_count(&upload.files) <= 1 + most_uploads();
         (has_room && writes_in_place(file.as_fd()) && system::bypass_cache(file).is_ok()).then(|| Self {
             target: Arc::new((Arc::clone(file), Arc::clone(upload))),
+            gathering,
             pool: pool.clone(),
             offset: 0,
             batch: Vec::new(),
@@ -93,9 +160,7 @@ impl DirectWriter {
         if rest.len() >= PAGE_BYTES {
             self.batch.push(rest.split_to(rest.len() - rest.len() % PAGE_BYTES));
         }
-        if !self.batch.is_empty() {
-            self.send_batch().await?;
-        }
+        self.send_batch(None).await?;
         self.wait().await?;
         fcntl_setfl(&self.target.0, OFlags::empty())?;
         Ok((self.offset, rest.to_vec()))
@@ -103,19 +168,27 @@ impl DirectWriter {
 
     async fn add(&mut self, pages: Bytes) -> Result<(), Errno> {
         self.batch.push(pages);
-        if self.batch_bytes() >= BATCH_BYTES { self.send_batch().await } else { Ok(()) }
+        if self.gathering.is_some() && self.batch_bytes() >= BATCH_BYTES { self.send_batch(None).await } else { Ok(()) }
     }
 
     fn batch_bytes(&self) -> usize {
         self.batch.iter().map(Bytes::len).sum()
     }
 
-    async fn send_batch(&mut self) -> Result<(), Errno> {
+    /// Begins to write the whole pages that were taken so far.
+    pub(super) async fn send_batch(&mut self, loan: Option<Loan>) -> Result<(), Errno> {
+        if self.batch.is_empty() {
+            return Ok(());
+        }
         self.wait().await?;
         let (target, offset) = (Arc::clone(&self.target), self.offset);
         self.offset += self.batch_bytes() as u64;
         let batch = std::mem::take(&mut self.batch);
-        self.running = Some(self.pool.begin(move || write_batch(&target.0, &batch, offset)));
+        self.running = Some(self.pool.begin(move || {
+            let written = write_batch(&target.0, &batch, offset);
+            drop((batch, loan));
+            written
+        }));
         Ok(())
     }
 
@@ -170,8 +243,9 @@ mod tests {
     #[test]
     fn a_crowded_disk_uses_the_page_cache() {
         let (file, uploads) = (file(), LargeUploads::default());
-        let begins = || DirectWriter::begin(&file, &Pool::default(), &Arc::new(uploads.clone())).is_some();
-        let mut others = vec![uploads.clone(); MOST_UPLOADS];
+        let begins =
+            || DirectWriter::begin(&file, &Pool::default(), &Arc::new(uploads.clone()), Batching::BySender).is_some();
+        let mut others = vec![uploads.clone(); most_uploads()];
         assert!(!begins());
         others.pop();
         assert_eq!(begins(), writes_in_place(file.as_fd()));

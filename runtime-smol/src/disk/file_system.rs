@@ -34,7 +34,7 @@ pub(super) fn tells_of_failures(folder: BorrowedFd<'_>) -> bool {
 }
 
 /// Whether the file system is known to serve cached pages without asking a server or a program.
-fn is_local(file: BorrowedFd<'_>) -> bool {
+pub(super) fn is_local(file: BorrowedFd<'_>) -> bool {
     kind_of(file).is_some_and(|kind| KNOWN.contains(&kind))
 }
 

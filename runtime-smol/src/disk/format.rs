@@ -41,6 +41,7 @@ use lode_core::base::checksum::Checksum;
 use lode_core::object::{BlobId, Description, VersionLabel};
 
 use super::error::Damage;
+use crate::base::crc;
 
 /// The length of a block. Each block has its own checksum.
 pub(super) const BLOCK_BYTES: u64 = 65_536;
@@ -101,11 +102,11 @@ pub(super) fn encode_tail(tail: &Tail, table: &[u8]) -> Vec<u8> {
     let mut bytes = [table, &metadata, &slot::encode(tail.label)].concat();
     let mut checked = tail.size_bytes.to_le_bytes().to_vec();
     checked.extend_from_slice(&u32::try_from(metadata.len()).unwrap_or(u32::MAX).to_le_bytes());
-    checked.extend_from_slice(&crc32c::crc32c(table).to_le_bytes());
+    checked.extend_from_slice(&crc::crc32c(table).to_le_bytes());
     bytes.extend_from_slice(&checked);
-    bytes.extend_from_slice(&crc32c::crc32c_append(crc32c::crc32c(&metadata), &checked).to_le_bytes());
+    bytes.extend_from_slice(&crc::crc32c_append(crc::crc32c(&metadata), &checked).to_le_bytes());
     bytes.extend_from_slice(&VERSION.to_le_bytes());
-    bytes.extend_from_slice(&crc32c::crc32c(&VERSION.to_le_bytes()).to_le_bytes());
+    bytes.extend_from_slice(&crc::crc32c(&VERSION.to_le_bytes()).to_le_bytes());
     bytes.extend_from_slice(MAGIC);
     bytes
 }
@@ -132,7 +133,7 @@ pub(super) fn decode_tail(held: &[u8], file_bytes: u64) -> Result<(Tail, Option<
     let (before_metadata, behind_table) = before_footer.split_at(split);
     let (metadata, slot) = behind_table.split_at(metadata_bytes);
     let in_metadata = TailError::Damaged { at: metadata_at, damage: Damage::Metadata };
-    if crc32c::crc32c_append(crc32c::crc32c(metadata), &footer.checked) != footer.metadata_crc {
+    if crc::crc32c_append(crc::crc32c(metadata), &footer.checked) != footer.metadata_crc {
         return Err(in_metadata);
     }
     let mut tail = metadata::decode(metadata, footer.size_bytes).ok_or(in_metadata)?;
@@ -143,7 +144,7 @@ pub(super) fn decode_tail(held: &[u8], file_bytes: u64) -> Result<(Tail, Option<
         .and_then(|bytes| before_metadata.len().checked_sub(bytes))
         .and_then(|from| before_metadata.get(from..));
     match table {
-        Some(table) if crc32c::crc32c(table) != footer.table_crc => {
+        Some(table) if crc::crc32c(table) != footer.table_crc => {
             Err(TailError::Damaged { at: table_at, damage: Damage::Table })
         }
         Some(_) | None => Ok((tail, table)),
@@ -176,7 +177,7 @@ impl Footer {
         let metadata_crc = take_u32(&mut rest).ok_or(no_footer)?;
         let version = take_u32(&mut rest).ok_or(no_footer)?;
         let version_crc = take_u32(&mut rest).ok_or(no_footer)?;
-        if rest != MAGIC || crc32c::crc32c(&version.to_le_bytes()) != version_crc {
+        if rest != MAGIC || crc::crc32c(&version.to_le_bytes()) != version_crc {
             return Err(no_footer);
         }
         if !(1..=VERSION).contains(&version) {

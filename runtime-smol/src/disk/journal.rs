@@ -22,6 +22,7 @@ use super::error::{Doing, StoreError};
 use super::file_system::sync_folder;
 use super::format::decode_file;
 use super::packed::{Appender, new_blob};
+use crate::base::crc;
 
 /// Length of the part of the head that the checksum covers.
 const CHECKED_BYTES: usize = 25;
@@ -97,7 +98,7 @@ impl<'a> Record<'a> {
         checked.extend_from_slice(&generation.to_le_bytes());
         checked.push(kind);
         checked.extend_from_slice(&self.blob.to_bytes());
-        let crc = crc32c::crc32c_append(crc32c::crc32c(&checked), file);
+        let crc = crc::crc32c_append(crc::crc32c(&checked), file);
         bytes.extend_from_slice(&u32::try_from(file.len()).unwrap_or(u32::MAX).to_le_bytes());
         bytes.extend_from_slice(&crc.to_le_bytes());
         bytes.extend_from_slice(&checked);
@@ -111,7 +112,7 @@ impl<'a> Record<'a> {
         let (crc, rest) = rest.split_first_chunk::<4>()?;
         let length = usize::try_from(u32::from_le_bytes(*length)).ok()?;
         let (checked, behind) = rest.split_at_checked(length.checked_add(CHECKED_BYTES)?)?;
-        if crc32c::crc32c(checked) != u32::from_le_bytes(*crc) {
+        if crc::crc32c(checked) != u32::from_le_bytes(*crc) {
             return None;
         }
         let (generation, rest) = checked.split_first_chunk::<8>()?;

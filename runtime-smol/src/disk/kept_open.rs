@@ -13,11 +13,12 @@ use std::time::{Duration, Instant};
 use lru::LruCache;
 use rustix::process::{Resource, getrlimit};
 
-use super::reader::Described;
+use super::reader::{Described, HELD_BODY_BYTES_MAX};
+use crate::base::machine::Machine;
 
-/// Maximum number of files that are kept open. It is lower if the process may not open many files: we use at most a
-/// sixteenth of its limit.
-const MOST: u64 = 4096;
+/// The most memory for the bodies of the files that are kept open. It is lower on a small machine. We also use at most a
+/// sixteenth of the files that the process may open.
+const MOST_BYTES: usize = 32 << 20;
 
 /// How often we check whether another program has changed a file. That costs more than everything else here.
 const LOOK_EVERY: Duration = if cfg!(test) { Duration::ZERO } else { Duration::from_secs(1) };
@@ -44,7 +45,9 @@ pub(super) struct Seen(u64);
 impl KeptOpen {
     pub(super) fn new() -> Self {
         let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        let most = usize::try_from(MOST.min(files / 16)).ok().and_then(NonZeroUsize::new).unwrap_or(NonZeroUsize::MIN);
+        let fitting = (Machine::this().memory_share(128, 0..=MOST_BYTES) / HELD_BODY_BYTES_MAX) as u64;
+        let most =
+            usize::try_from(fitting.min(files / 16)).ok().and_then(NonZeroUsize::new).unwrap_or(NonZeroUsize::MIN);
         Self { blobs: Mutex::new(LruCache::new(most)), changes: AtomicU64::new(0) }
     }
 

@@ -7,7 +7,7 @@
 //! ROOT/draining                      exists while the server is being drained
 //! ROOT/scrub.json                    the progress of the current scrub, or the end of the last one
 //! ROOT/catalogs/<id>                 the last commits to a catalog; see `disk/catalogs.rs`
-//! ROOT/segments/                     blobs with a description and up to 64 KiB, and their index; see `disk/packed.rs`
+//! ROOT/segments/                     blobs with a description and up to 260 KiB, and their index; see `disk/packed.rs`
 //! ROOT/incoming/<number>             uploads in progress; removed at the start
 //! ROOT/objects/<2 digits>/<digits>   blobs without a description: objects that were stored without a catalog; the file name is
 //!                                    the BLAKE3 of the object's name in hexadecimal, the folder its first 2 digits
@@ -21,8 +21,8 @@
 //! of Lode before this layout stored it.
 //!
 //! Version 1 of the layout had no `blobs`. Versions up to 3 had no `segments`, and version 3 had a journal
-//! (`disk/journal.rs`). A folder of these versions is upgraded when it is opened, and its small files are packed in the
-//! background.
+//! (`disk/journal.rs`). Version 4 packed only up to 64 KiB. A folder of these versions is upgraded when it is opened, and
+//! its small files are packed in the background.
 //!
 //! The server holds its folders open and opens all files relative to them. So a running server does not write into the
 //! mount point after its file system was unmounted. Nor does it create a new store in a mount point whose disk is not
@@ -48,7 +48,9 @@ use lode_core::redundancy::space::Space;
 use rustix::fs::{AtFlags, Mode, OFlags, StatVfs};
 use rustix::io::Errno;
 
-use self::format_file::{Found, LAYOUT_VERSION, UNPACKED_VERSION, check_format, lock, write_format};
+use self::format_file::{
+    Found, LAYOUT_VERSION, SHORT_RECORDS_VERSION, UNPACKED_VERSION, check_format, lock, write_format,
+};
 pub use self::mount::{missing_mount, resolved};
 pub(super) use self::place::{BlobPath, FolderId, Tree};
 use super::error::{Doing, StoreError};
@@ -155,6 +157,11 @@ impl Layout {
     /// The path of that folder.
     pub(super) fn segments_path(&self) -> PathBuf {
         self.root.join(SEGMENTS)
+    }
+
+    /// Marks the folder as one whose segments have no long records.
+    pub(super) fn note_short_records(&self) -> Result<(), StoreError> {
+        write_format(&self.root, SHORT_RECORDS_VERSION)
     }
 
     /// Removes all segments, and marks the folder as one that earlier releases can use.
@@ -288,6 +295,11 @@ impl Layout {
     /// The progress of a scrub.
     pub(super) fn scrub_record(&self) -> ScrubRecord {
         scrubbed::record(&self.root)
+    }
+
+    /// How long ago the unfinished scrub began.
+    pub(super) fn scrub_age(&self) -> std::time::Duration {
+        scrubbed::age(&self.root)
     }
 
     /// Saves the progress of a scrub.

@@ -7,15 +7,18 @@
 
 mod appender;
 mod folder;
+mod long;
+mod long_writes;
 mod migration;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use bytes::Bytes;
 use lode_core::base::time::WallTime;
 use lode_core::data_server::segments::{FileName, Index, NewBlob, Place, SegmentId};
 use lode_core::object::BlobId;
@@ -25,31 +28,46 @@ use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 
 pub(super) use self::appender::Appender;
+pub(super) use self::long::Blockwise;
+use self::long::RecentlySent;
 use super::error::{Damage, Doing, StoreError};
+use super::file_system::writes_in_place;
 use super::format::{Tail, metadata};
 use super::pool::DroppedOnPool;
 use super::positioned::{read_if_cached, read_range};
 use super::{Shared, locked};
 use crate::base::system;
 
-/// The longest body that is packed. With the longest description, it is well below the limit of a record.
-pub(crate) const MAX_BODY_BYTES: u64 = 64 << 10;
+/// The longest body that is packed: a quarter of 1 MiB, and room for the tags of encryption. With the longest description, it
+/// is still below the limit of a record.
+pub(crate) const MAX_BODY_BYTES: u64 = 260 << 10;
 
 /// What readers share with the thread that writes the segments. No lock is held during a system call.
 pub(super) struct Packed {
     index: Mutex<Index>,
     /// The segments that are open for reading.
-    open: Mutex<LruCache<SegmentId, Descriptor>>,
+    open: Mutex<LruCache<(SegmentId, Way), Descriptor>>,
+    recently_sent: RecentlySent,
     /// As of a few seconds ago.
     pub(super) dead_bytes: AtomicU64,
     /// The bytes that uploads leave free for the next checkpoint.
     pub(super) checkpoint_room: AtomicU64,
+    /// When a write last went past the cache, in milliseconds since 1970. It may have evicted the records before it.
+    pub(super) bypassed_at_ms: AtomicU64,
     /// Whether a crash may bring back files that were packed. A deletion must then sync the folder of its blob.
     pub(super) has_unsynced_removals: AtomicBool,
     /// How many reads have missed the cache, and still wait for the disk.
     misses: Arc<AtomicUsize>,
     /// The segments that were logged as removed or cut.
     told_cut: Mutex<BTreeSet<SegmentId>>,
+}
+
+/// How a segment is read.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Way {
+    Cached,
+    /// Past the page cache, if the file system is good at that.
+    Direct,
 }
 
 /// Adds an amount to a counter until it is dropped.
@@ -73,8 +91,13 @@ pub(super) type Descriptor = Arc<DroppedOnPool<OwnedFd>>;
 /// A small blob, read whole and verified.
 pub(super) struct Whole {
     pub(super) tail: Tail,
-    pub(super) body: Vec<u8>,
+    pub(super) body: Bytes,
+    /// Stands in for the body if [`Shared::read_to_send`] has no room for that.
+    pub(super) blockwise: Option<Arc<Blockwise>>,
     pub(super) file: Descriptor,
+    place: Place,
+    /// Where the body begins in its segment.
+    body_at: u64,
 }
 
 impl Packed {
@@ -85,8 +108,10 @@ impl Packed {
         Self {
             index: Mutex::default(),
             open,
+            recently_sent: RecentlySent::new(),
             dead_bytes: AtomicU64::new(0),
             checkpoint_room: AtomicU64::new(0),
+            bypassed_at_ms: AtomicU64::new(0),
             has_unsynced_removals: AtomicBool::new(false),
             misses: Arc::default(),
             told_cut: Mutex::default(),
@@ -101,22 +126,24 @@ impl Packed {
         self.index().find(blob)
     }
 
-    fn opened(&self, segment: SegmentId) -> Option<Descriptor> {
-        locked(&self.open).get(&segment).cloned()
+    fn opened(&self, segment: SegmentId, way: Way) -> Option<Descriptor> {
+        locked(&self.open).get(&(segment, way)).cloned()
     }
 
     /// Closes a segment that was removed, which frees its space. Blocks.
     fn close(&self, segment: SegmentId) {
-        let file = locked(&self.open).pop(&segment);
-        if let Some(file) = file.and_then(Arc::into_inner) {
-            file.drop_here();
+        for way in [Way::Cached, Way::Direct] {
+            let file = locked(&self.open).pop(&(segment, way));
+            if let Some(file) = file.and_then(Arc::into_inner) {
+                file.drop_here();
+            }
         }
     }
 }
 
-/// What the log stores for this blob.
+/// What the log stores for this blob. `body` may be only its last part, for `Orders::commit_parts`.
 pub(super) fn new_blob(mut body: Vec<u8>, tail: &Tail, leave_bytes: u64) -> NewBlob {
-    let (length, metadata) = (u32::try_from(body.len()).unwrap_or(u32::MAX), metadata::encode(tail));
+    let (length, metadata) = (u32::try_from(tail.size_bytes).unwrap_or(u32::MAX), metadata::encode(tail));
     body.reserve_exact(metadata.len() + 4);
     body.extend(metadata);
     body.extend(length.to_le_bytes());
@@ -124,15 +151,13 @@ pub(super) fn new_blob(mut body: Vec<u8>, tail: &Tail, leave_bytes: u64) -> NewB
 }
 
 impl Whole {
-    fn decode(place: &Place, mut record: Vec<u8>, file: Descriptor) -> Option<Self> {
-        let stored = place.verify(&record)?;
+    fn decode(place: &Place, record: &Bytes, file: Descriptor) -> Option<Self> {
+        let stored = place.verify(record)?;
         let (rest, length) = stored.payload.split_last_chunk()?;
         let (body, metadata) = rest.split_at_checked(u32::from_le_bytes(*length).try_into().ok()?)?;
         let tail = Tail { label: stored.label, ..metadata::decode(metadata, body.len() as u64)? };
-        let start = record.len() - stored.payload.len();
-        record.truncate(start + body.len());
-        record.drain(..start);
-        Some(Self { tail, body: record, file })
+        let body_at = place.offset + (body.as_ptr().addr() - record.as_ptr().addr()) as u64;
+        Some(Self { tail, body: record.slice_ref(body), blockwise: None, file, place: *place, body_at })
     }
 }
 
@@ -143,18 +168,23 @@ impl Shared {
     /// miss, all reads go to the pool until the disk has answered.
     pub(super) async fn read_packed(self: &Arc<Self>, blob: BlobId) -> Result<Option<Whole>, StoreError> {
         let Some(place) = self.packed.find(blob) else { return Ok(None) };
+        self.read_place(place).await
+    }
+
+    async fn read_place(self: &Arc<Self>, place: Place) -> Result<Option<Whole>, StoreError> {
         let mut miss = None;
-        if self.packed.misses.load(Ordering::Relaxed) == 0
-            && let Some(file) = self.packed.opened(place.segment)
+        if !place.is_long()
+            && self.packed.misses.load(Ordering::Relaxed) == 0
+            && let Some(file) = self.packed.opened(place.segment, Way::Cached)
         {
             let record = read_if_cached(file.get(), place.offset, place.length);
-            if let Some(whole) = record.and_then(|record| Whole::decode(&place, record, file)) {
+            if let Some(whole) = record.and_then(|record| Whole::decode(&place, &record.into(), file)) {
                 return Ok(Some(whole));
             }
             miss = Some(Counted::new(&self.packed.misses, 1));
         }
         self.on_pool(move |shared| {
-            let read = shared.read_packed_here(blob);
+            let read = shared.read_packed_here(place.blob);
             drop(miss);
             read
         })
@@ -163,30 +193,50 @@ impl Shared {
 
     /// Like [`read_packed`](Self::read_packed), but blocks.
     pub(super) fn read_packed_here(&self, blob: BlobId) -> Result<Option<Whole>, StoreError> {
+        self.read_packed_by(blob, Way::Direct)
+    }
+
+    /// `way` is for a long record. Blocks.
+    fn read_packed_by(&self, blob: BlobId, way: Way) -> Result<Option<Whole>, StoreError> {
         while let Some(place) = self.packed.find(blob) {
-            let read = self
-                .open_segment(place.segment)
-                .and_then(|file| Ok(Whole::decode(&place, read_range(file.get(), place.offset, place.length)?, file)));
-            let (name, at) = (blob.name(), place.offset);
-            return match read {
-                Ok(Some(whole)) => Ok(Some(whole)),
+            match self.read_record(&place, way) {
+                Ok(Some(whole)) => return Ok(Some(whole)),
                 // Compaction has moved it.
-                _ if self.packed.find(blob) != Some(place) => continue,
-                Ok(None) => Err(StoreError::Corrupt { name, at, damage: Damage::Record }),
-                Err(error) => {
-                    self.health.blame_file(Doing::Reading, &self.segment_path(place.segment.file()), error)?;
-                    Err(StoreError::Corrupt { name, at, damage: Damage::Unreadable { error } })
-                }
-            };
+                _ if self.packed.find(blob) != Some(place) => {}
+                read => return Err(self.explain_record(&place, read.err())),
+            }
         }
         Ok(None)
+    }
+
+    fn read_record(&self, place: &Place, way: Way) -> Result<Option<Whole>, Errno> {
+        if !place.is_long() {
+            let file = self.open_segment(place.segment)?;
+            return Ok(Whole::decode(place, &read_range(file.get(), place.offset, place.length)?.into(), file));
+        }
+        let file = self.open_segment_for(place.segment, way)?;
+        match long::read(file.get(), place) {
+            // The sectors of this device are larger than a page.
+            Err(Errno::INVAL) if way == Way::Direct => self.read_record(place, Way::Cached),
+            record => Ok(Whole::decode(place, &record?, file)),
+        }
+    }
+
+    /// What it means that a record could not be read, or without `error`, that it has wrong bytes. Blocks.
+    fn explain_record(&self, place: &Place, error: Option<Errno>) -> StoreError {
+        let corrupt = |damage| StoreError::Corrupt { name: place.blob.name(), at: place.offset, damage };
+        let Some(error) = error else { return corrupt(Damage::Record) };
+        let blamed = self.health.blame_file(Doing::Reading, &self.segment_path(place.segment.file()), error);
+        blamed.err().unwrap_or_else(|| corrupt(Damage::Unreadable { error }))
     }
 
     /// Returns the damaged ones among these blobs. It reads only one of them, which shows that the disk works. For the
     /// others it is enough that their segments reach to their ends. Blocks.
     pub(super) fn damaged_among(&self, places: &[Place]) -> Result<Vec<BlobId>, StoreError> {
         let (mut lengths, mut damaged) = (BTreeMap::new(), Vec::new());
-        let sample = fastrand::choice(places);
+        // A long record would come from the device, for each PUT with a version. The sync of its label shows as much.
+        let gets_label = |place: &Place| place.is_long() && !place.is_labeled && !self.syncer.is_failing();
+        let sample = fastrand::choice(places).filter(|place| !gets_label(place));
         for place in places {
             let length = *lengths.entry(place.segment).or_insert_with(|| self.segment_length(place.segment.file()));
             let is_cut = length.is_ok_and(|length| length < place.offset + place.length as u64);
@@ -207,7 +257,11 @@ impl Shared {
     }
 
     fn open_segment(&self, segment: SegmentId) -> Result<Descriptor, Errno> {
-        if let Some(file) = self.packed.opened(segment) {
+        self.open_segment_for(segment, Way::Cached)
+    }
+
+    fn open_segment_for(&self, segment: SegmentId, way: Way) -> Result<Descriptor, Errno> {
+        if let Some(file) = self.packed.opened(segment, way) {
             return Ok(file);
         }
         // To update the time of access, even a read from the cache would wait for the disk. Only the owner may skip that.
@@ -218,7 +272,10 @@ impl Shared {
         let file = Arc::new(DroppedOnPool::new(opened?, &self.pool));
         // Otherwise even a read from the cache may start read-ahead, and wait for the device.
         let _only_advice = system::stop_reading_ahead(file.get());
-        locked(&self.packed.open).put(segment, Arc::clone(&file));
+        if way == Way::Direct && writes_in_place(file.get().as_fd()) {
+            let _cached_if_refused = system::bypass_cache(file.get());
+        }
+        locked(&self.packed.open).put((segment, way), Arc::clone(&file));
         // Compaction may have removed it just now.
         if self.segment_length(segment.file()) == Ok(0) {
             self.packed.close(segment);

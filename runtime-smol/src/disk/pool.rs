@@ -9,9 +9,14 @@ use futures::channel::oneshot;
 
 use super::error::StoreError;
 use super::locked;
+use crate::base::machine::Machine;
 
-/// Enough to keep the queue of a disk filled, and to let deletions of files share their syncs.
-const MAX_THREADS: usize = 64;
+/// Enough to keep the queue of a disk filled, and to let deletions of files share their syncs. More processors can feed
+/// a deeper queue.
+fn most_threads() -> usize {
+    (8 * Machine::this().processors).clamp(64, 256)
+}
+
 /// A thread ends after this long without work.
 const IDLE: Duration = Duration::from_secs(1);
 
@@ -50,7 +55,7 @@ impl Pool {
     pub(super) fn start(&self, job: impl FnOnce() + Send + 'static) {
         let mut queue = locked(&self.0.0);
         queue.jobs.push_back(Box::new(job));
-        if queue.jobs.len() > queue.idle && queue.threads < MAX_THREADS {
+        if queue.jobs.len() > queue.idle && queue.threads < most_threads() {
             let pool = self.clone();
             match thread::Builder::new().name("lode-files".to_owned()).spawn(move || pool.work()) {
                 Ok(_) => queue.threads += 1,

@@ -5,9 +5,11 @@ use std::ops::DerefMut;
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use rustix::io::Errno;
 
 use super::pool::Pool;
+use crate::base::chunks::{Buffer, PAGE_BYTES};
 use crate::base::system;
 
 /// Fills `buffer` with the bytes at `offset`. Also returns their number, which is lower only at the end of the file.
@@ -68,7 +70,12 @@ pub(super) fn write_at(file: impl AsFd, mut bytes: &[u8], mut offset: u64) -> Re
 /// Reads a range if all of it is in the page cache.
 pub(super) fn read_if_cached(file: &OwnedFd, offset: u64, length: usize) -> Option<Vec<u8>> {
     let mut bytes = vec![0; length];
-    matches!(read_cached(read_now, file, &mut bytes, offset), Ok(Cached::All)).then_some(bytes)
+    fill_if_cached(file, &mut bytes, offset).then_some(bytes)
+}
+
+/// Returns whether the page cache has filled all of the buffer.
+pub(super) fn fill_if_cached(file: &OwnedFd, buffer: &mut [u8], offset: u64) -> bool {
+    matches!(read_cached(read_now, file, buffer, offset), Ok(Cached::All))
 }
 
 /// Reads a range. Returns fewer bytes only at the end of the file. Blocks.
@@ -80,16 +87,18 @@ pub(super) fn read_range(file: &OwnedFd, offset: u64, length: usize) -> Result<V
 }
 
 /// Like [`read_range`], for a file with `O_DIRECT`, which wants the buffer and the range aligned.
+pub(super) fn read_pages(file: &OwnedFd, offset: u64, length: usize) -> Result<Bytes, Errno> {
+    let lead = usize::try_from(offset % PAGE_BYTES as u64).unwrap_or(0);
+    let aligned_length = (lead + length).next_multiple_of(PAGE_BYTES);
+    // A buffer of one page is not aligned.
+    let mut buffer = Buffer::new(aligned_length.max(2 * PAGE_BYTES));
+    let filled = read_blocking(file, &mut buffer[..aligned_length], 0, offset - lead as u64)?;
+    Ok(buffer.freeze(filled.clamp(lead, lead + length)).slice(lead..))
+}
+
+/// Like [`read_pages`], with a copy.
 pub(super) fn read_direct(file: &OwnedFd, offset: u64, length: usize) -> Result<Vec<u8>, Errno> {
-    const ALIGNMENT: usize = 4096;
-    let lead = usize::try_from(offset % ALIGNMENT as u64).unwrap_or(0);
-    let aligned_length = (lead + length).next_multiple_of(ALIGNMENT);
-    let mut bytes = vec![0; aligned_length + ALIGNMENT];
-    let start = bytes.as_ptr().addr().wrapping_neg() % ALIGNMENT;
-    let filled = read_blocking(file, &mut bytes[start..start + aligned_length], 0, offset - lead as u64)?;
-    bytes.truncate(start + filled.clamp(lead, lead + length));
-    bytes.drain(..start + lead);
-    Ok(bytes)
+    read_pages(file, offset, length).map(Vec::from)
 }
 
 enum Cached {

@@ -2,11 +2,14 @@
 //!
 //! Each read checks its own copy. The page cache proves nothing: another program may have filled it again from a disk that rots.
 
+mod cached;
+mod direct;
+
 use std::ops::{DerefMut, Range};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::{Arc, OnceLock};
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 use lode_core::base::name::ObjectName;
 use lode_core::base::time::WallTime;
 use lode_core::cluster::inventory::{CommittedBlob, FullEntry, Notes};
@@ -14,12 +17,13 @@ use lode_core::object::{BlobId, VersionLabel};
 use rustix::fs::{Dev, Stat};
 use rustix::io::Errno;
 
+pub(crate) use self::cached::CachedRange;
 use super::checksums::TablePart;
 use super::error::{Damage, Doing, StoreError};
 use super::format::{BLOCK_BYTES, ENTRY_BYTES, Tail, TailError, VERSION, decode_tail, encode_label, table_bytes};
 use super::health::{Asked, Health};
 use super::layout::{Access, BlobPath};
-use super::packed::{Descriptor, Whole};
+use super::packed::{Blockwise, Descriptor, Whole};
 use super::pool::DroppedOnPool;
 use super::positioned::{read_at, write_at};
 use super::{BlobInfo, Shared};
@@ -32,7 +36,7 @@ const TAIL_BYTES: u64 = 4096;
 /// Files up to this length are read whole when they are opened for reading. That covers bodies of one block.
 const SMALL_FILE_BYTES: u64 = BLOCK_BYTES + TAIL_BYTES;
 /// Bodies up to this length are held in memory while their files are kept open. That takes at most 32 MiB in total.
-const HELD_BODY_BYTES_MAX: usize = 8192;
+pub(super) const HELD_BODY_BYTES_MAX: usize = 8192;
 /// How many entries of the block table of a large blob are held in memory at a time. They cover 256 MiB of the body.
 const TABLE_PART_BLOCKS: u64 = 4096;
 
@@ -44,12 +48,13 @@ enum Form<S, F> {
     File(F),
 }
 
-/// A blob that is in memory and verified.
+/// A blob that was read whole and verified.
 struct Small {
     info: BlobInfo,
     notes: Notes,
     whole_answer: OnceLock<ResponseHead>,
-    body: Vec<u8>,
+    body: Bytes,
+    blockwise: Option<Arc<Blockwise>>,
     file: Descriptor,
 }
 
@@ -57,6 +62,8 @@ struct FileReader {
     blob: Arc<Described>,
     /// The body, if the whole file has been read. It is not verified yet.
     body: Vec<u8>,
+    /// The file again, if this read is to go past the page cache.
+    direct: Option<OwnedFd>,
 }
 
 /// The open file of a blob, and its description.
@@ -69,7 +76,7 @@ pub(super) struct Described {
     /// The response head for requests that read the whole body. It is written when it is first needed.
     whole_answer: OnceLock<ResponseHead>,
     /// The first part of the block table.
-    table: TablePart,
+    table: Arc<TablePart>,
     /// The verified body, if it is short and the file is kept open.
     held_body: OnceLock<Vec<u8>>,
 }
@@ -78,7 +85,9 @@ pub(super) struct Described {
 pub struct BlobStream(Form<SmallStream, FileStream>);
 
 struct SmallStream {
-    body: Vec<u8>,
+    /// The whole body, until it is taken. Then the chunk that is lent.
+    body: Bytes,
+    blockwise: Option<Arc<Blockwise>>,
     left: Range<u64>,
     file: Descriptor,
 }
@@ -86,8 +95,9 @@ struct SmallStream {
 struct FileStream {
     blob: Arc<Described>,
     /// The part of the block table that was needed last, unless that was the first part.
-    later_table: Option<TablePart>,
+    later_table: Option<Arc<TablePart>>,
     room: ChunkRoom,
+    direct: Option<OwnedFd>,
     held: Bytes,
     /// Where `held` starts in the body. This is always the start of a block.
     held_from: u64,
@@ -119,26 +129,25 @@ pub(super) async fn look_up(shared: &Arc<Shared>, name: &ObjectName) -> Result<O
 async fn tail_of(shared: &Arc<Shared>, name: &ObjectName) -> Result<Option<Tail>, StoreError> {
     let in_file = async { Ok(Opened::open(shared, name, TAIL_BYTES).await?.map(|opened| opened.tail)) };
     match BlobId::of_name(name) {
-        Some(blob) => packed_or(shared, blob, |whole| whole.tail, in_file).await,
+        Some(blob) => packed_or(|| shared.read_packed(blob), |whole| whole.tail, in_file).await,
         None => in_file.await,
     }
 }
 
 /// Looks for a blob in the segments, and then with `in_file`.
-async fn packed_or<T>(
-    shared: &Arc<Shared>,
-    blob: BlobId,
+async fn packed_or<T, F: Future<Output = Result<Option<Whole>, StoreError>>>(
+    in_segments: impl Fn() -> F,
     of_packed: fn(Whole) -> T,
     in_file: impl Future<Output = Result<Option<T>, StoreError>>,
 ) -> Result<Option<T>, StoreError> {
-    if let Some(whole) = shared.read_packed(blob).await? {
+    if let Some(whole) = in_segments().await? {
         return Ok(Some(of_packed(whole)));
     }
     if let Some(found) = in_file.await? {
         return Ok(Some(found));
     }
     // Its file may have been packed just now.
-    Ok(shared.read_packed(blob).await?.map(of_packed))
+    Ok(in_segments().await?.map(of_packed))
 }
 
 /// What the end of a blob's file shows.
@@ -227,7 +236,7 @@ impl FileReader {
     async fn open(shared: &Shared, name: &ObjectName) -> Result<Option<Self>, StoreError> {
         let first_file = BlobPath::first_file_of(name);
         if let Some(blob) = shared.kept_open.get(&first_file) {
-            return Ok(Some(Self { blob, body: Vec::new() }));
+            return Ok(Some(Self { blob, body: Vec::new(), direct: None }));
         }
         let seen = shared.kept_open.seen();
         let mut reader = Opened::open(shared, name, SMALL_FILE_BYTES).await?.map(Self::from);
@@ -245,7 +254,7 @@ impl FileReader {
     }
 
     fn is_small_and_sound(&self) -> bool {
-        let Self { blob, body } = self;
+        let Self { blob, body, .. } = self;
         blob.info.size_bytes <= BLOCK_BYTES
             && body.len() as u64 == blob.info.size_bytes
             && blob.table.first_bad(0, body).is_none()
@@ -255,21 +264,30 @@ impl FileReader {
     fn detach(self, shared: &Shared) -> Result<BlobReader, StoreError> {
         let blob = Arc::clone(&self.blob);
         if blob.info.size_bytes > BLOCK_BYTES {
-            return Ok(BlobReader(Form::File(self)));
+            return Ok(BlobReader(Form::File(Self { direct: direct::open(shared, &blob), ..self })));
         }
-        let body = smol::future::block_on(self.stream(0..BLOCK_BYTES).next())?.unwrap_or_default().to_vec();
+        let body = smol::future::block_on(self.stream(0..BLOCK_BYTES).next())?.unwrap_or_default().to_vec().into();
         let failed =
             |error| StoreError::from_io(Doing::Opening, &shared.layout.display_path(&blob.source.path), &error);
         let file = Arc::new(DroppedOnPool::new(blob.source.file.try_clone().map_err(failed)?, &shared.pool));
         let (info, notes) = (blob.info, blob.notes.clone());
-        Ok(BlobReader(Form::Small(Small { info, notes, whole_answer: OnceLock::new(), body, file })))
+        Ok(BlobReader(Form::Small(Small { info, notes, whole_answer: OnceLock::new(), body, blockwise: None, file })))
     }
 
     fn stream(self, range: Range<u64>) -> FileStream {
-        let Self { blob, body } = self;
+        let Self { blob, body, direct } = self;
         let end = range.end.min(blob.info.size_bytes);
         let room = ChunkRoom::of_answer(Some(end.saturating_sub(range.start)));
-        FileStream { blob, later_table: None, room, held: body.into(), held_from: 0, position: range.start, end }
+        FileStream {
+            blob,
+            later_table: None,
+            room,
+            direct,
+            held: body.into(),
+            held_from: 0,
+            position: range.start,
+            end,
+        }
     }
 }
 
@@ -282,12 +300,12 @@ impl BlobReader {
             let reader = smol::future::block_on(FileReader::open(shared, &blob.name()))?;
             reader.map(|reader| reader.detach(shared)).transpose()
         });
-        packed_or(shared, blob, Self::of_packed, in_file).await
+        packed_or(|| shared.read_to_send(blob), Self::of_packed, in_file).await
     }
 
-    fn of_packed(Whole { tail, body, file }: Whole) -> Self {
+    fn of_packed(Whole { tail, body, blockwise, file, .. }: Whole) -> Self {
         let (info, notes) = (BlobInfo::from(&tail), Notes { description: tail.description, label: tail.label });
-        Self(Form::Small(Small { info, notes, whole_answer: OnceLock::new(), body, file }))
+        Self(Form::Small(Small { info, notes, whole_answer: OnceLock::new(), body, blockwise, file }))
     }
 
     /// The size, checksum and time of the blob.
@@ -330,8 +348,8 @@ impl BlobReader {
     #[must_use]
     pub fn stream(self, range: Range<u64>) -> BlobStream {
         BlobStream(match self.0 {
-            Form::Small(Small { info, body, file, .. }) => {
-                Form::Small(SmallStream { body, left: range.start..range.end.min(info.size_bytes), file })
+            Form::Small(Small { info, body, blockwise, file, .. }) => {
+                Form::Small(SmallStream { body, blockwise, left: range.start..range.end.min(info.size_bytes), file })
             }
             Form::File(reader) => Form::File(reader.stream(range)),
         })
@@ -347,8 +365,12 @@ impl From<Opened> for FileReader {
             body.truncate(usize::try_from(info.size_bytes).unwrap_or(usize::MAX));
         }
         let notes = Notes { description: tail.description, label: tail.label };
-        let (whole_answer, held_body) = (OnceLock::new(), OnceLock::new());
-        Self { blob: Arc::new(Described { source, state, info, notes, whole_answer, table, held_body }), body }
+        let (whole_answer, held_body, table) = (OnceLock::new(), OnceLock::new(), Arc::new(table));
+        Self {
+            blob: Arc::new(Described { source, state, info, notes, whole_answer, table, held_body }),
+            body,
+            direct: None,
+        }
     }
 }
 
@@ -370,29 +392,29 @@ impl BlobStream {
     /// disk fails. Calling this again returns the error again.
     pub async fn next(&mut self) -> Result<Option<&[u8]>, StoreError> {
         match &mut self.0 {
-            Form::Small(SmallStream { body, left, .. }) => {
-                let [from, to] = [left.start, left.end].map(|at| usize::try_from(at).unwrap_or(usize::MAX));
-                left.start = left.end;
-                Ok(body.get(from..to).filter(|chunk| !chunk.is_empty()))
+            Form::Small(small) => {
+                let Some(chunk) = small.next().await? else { return Ok(None) };
+                small.body = chunk;
+                Ok(Some(&small.body))
             }
             Form::File(stream) => stream.next().await,
         }
     }
 
-    /// Like [`next`](Self::next), but gives the chunk away.
+    /// Like [`next`](Self::next), but gives the chunk away. It may be up to 1 MiB long.
     pub(crate) async fn next_owned(&mut self) -> Result<Option<Bytes>, StoreError> {
         match &mut self.0 {
-            Form::Small(small) if small.left == (0..small.body.len() as u64) && !small.left.is_empty() => {
-                small.left = 0..0;
-                Ok(Some(std::mem::take(&mut small.body).into()))
-            }
+            Form::Small(small) => small.next().await,
             Form::File(stream) if stream.blob.held_body.get().is_none() => {
+                if let Some(chunk) = stream.next_direct().await {
+                    return Ok(Some(chunk));
+                }
                 let from = stream.position;
                 let Some(length) = stream.next().await?.map(<[u8]>::len) else { return Ok(None) };
                 let first = usize::try_from(from - stream.held_from).unwrap_or(usize::MAX);
                 Ok(Some(std::mem::take(&mut stream.held).slice(first..first + length)))
             }
-            Form::Small(_) | Form::File(_) => Ok(self.next().await?.map(Bytes::copy_from_slice)),
+            Form::File(stream) => Ok(stream.next().await?.map(Bytes::copy_from_slice)),
         }
     }
 
@@ -421,23 +443,34 @@ impl BlobStream {
     }
 }
 
+impl SmallStream {
+    async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
+        if self.left.is_empty() {
+            return Ok(None);
+        }
+        let [from, to] = [self.left.start, self.left.end].map(|at| usize::try_from(at).unwrap_or(usize::MAX));
+        let mut chunk = std::mem::take(&mut self.body);
+        match &self.blockwise {
+            Some(blockwise) => chunk = blockwise.read(from).await?,
+            None => chunk.advance(from),
+        }
+        chunk.truncate(to - from);
+        self.left.start += chunk.len() as u64;
+        Ok(Some(chunk))
+    }
+}
+
 impl FileStream {
     async fn next(&mut self) -> Result<Option<&[u8]>, StoreError> {
         if self.position >= self.end {
             return Ok(None);
         }
-        if let Some(body) = self.blob.held_body.get() {
+        if self.blob.held_body.get().is_some() {
             let [from, to] = [self.position, self.end].map(|at| usize::try_from(at).unwrap_or(usize::MAX));
             self.position = self.end;
-            return Ok(body.get(from..to));
+            return Ok(self.blob.held_body.get().and_then(|body| body.get(from..to)));
         }
-        let size_bytes = self.blob.info.size_bytes;
-        let start = self.position - self.position % BLOCK_BYTES;
-        let stop = self.end.next_multiple_of(BLOCK_BYTES).min(size_bytes).min(start + self.room.step_bytes() as u64);
-        let blocks = start / BLOCK_BYTES..stop.div_ceil(BLOCK_BYTES);
-        if !self.table().covers(&blocks) {
-            self.later_table = Some(self.blob.source.read_table(size_bytes, blocks.start).await?);
-        }
+        let Range { start, end: stop } = self.next_blocks(self.room.step_bytes() as u64).await?;
         if !self.holds(start, stop) {
             // The buffer goes back first, so that it can be used again at once.
             self.held = Bytes::new();
@@ -445,7 +478,7 @@ impl FileStream {
             self.held = self.blob.source.fill(Buffer::new(length), start).await?.freeze(length);
             self.held_from = start;
         }
-        if let Some(block) = self.table().first_bad(blocks.start, self.between(start, stop)) {
+        if let Some(block) = self.table().first_bad(start / BLOCK_BYTES, self.between(start, stop)) {
             return Err(self.blob.source.corrupt(block * BLOCK_BYTES, Damage::Block));
         }
         let (from, to) = (self.position, stop.min(self.end));
@@ -453,7 +486,19 @@ impl FileStream {
         Ok(Some(self.between(from, to)))
     }
 
-    fn table(&self) -> &TablePart {
+    /// Returns where the next blocks are in the body, and loads their checksums.
+    async fn next_blocks(&mut self, most_bytes: u64) -> Result<Range<u64>, StoreError> {
+        let size_bytes = self.blob.info.size_bytes;
+        let start = self.position - self.position % BLOCK_BYTES;
+        let stop = self.end.next_multiple_of(BLOCK_BYTES).min(size_bytes).min(start + most_bytes);
+        let blocks = start / BLOCK_BYTES..stop.div_ceil(BLOCK_BYTES);
+        if !self.table().covers(&blocks) {
+            self.later_table = Some(Arc::new(self.blob.source.read_table(size_bytes, blocks.start).await?));
+        }
+        Ok(start..stop)
+    }
+
+    fn table(&self) -> &Arc<TablePart> {
         self.later_table.as_ref().unwrap_or(&self.blob.table)
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::os::fd::AsFd as _;
+use std::time::Duration;
 
 use lode_core::base::name::ObjectName;
 use lode_core::data_server::scrub::{SCRUB_PACKED, ScrubPart, ScrubPlace, ScrubRecord};
@@ -73,6 +74,11 @@ impl BlobStore {
     #[must_use]
     pub fn scrub_record(&self) -> ScrubRecord {
         self.shared.layout.scrub_record()
+    }
+
+    /// How long ago the unfinished scrub began. Zero if there is none.
+    pub(crate) fn scrub_age(&self) -> Duration {
+        self.shared.layout.scrub_age()
     }
 
     /// Saves the progress of a scrub. If that fails, it only logs a warning.

@@ -6,6 +6,7 @@ mod described;
 mod direct;
 mod full_disk;
 mod kept_open;
+mod long_reads;
 mod migration;
 mod packed;
 mod round_trips;

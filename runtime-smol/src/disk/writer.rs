@@ -21,9 +21,10 @@ use lode_core::data_server::segments::{Change, NewBlob};
 use lode_core::http::digest::ComputedDigests;
 use lode_core::object::{BlobId, Properties, PropertiesError};
 use rustix::io::Errno;
+use smol::lock::SemaphoreGuardArc;
 
 use super::checksums::{BodyChecksums, RunningChecksums, WantedDigests};
-use super::direct::{DIRECT_FROM_BYTES, DirectWriter, LargeUploads};
+use super::direct::{Batch, Batching, DIRECT_FROM_BYTES, DirectWriter, LargeUploads, Loan};
 use super::error::{Doing, StoreError};
 use super::format::{Tail, encode_tail};
 use super::layout::BlobPath;
@@ -31,9 +32,11 @@ use super::packed::{MAX_BODY_BYTES, new_blob};
 use super::positioned::write_at;
 use super::sync::sync_outcome;
 use super::{BlobInfo, BlobStore, Shared};
-use crate::base::chunks::ChunkRoom;
+use crate::base::chunks::{CHUNK_BYTES, ChunkRoom};
 use crate::base::system;
 
+/// A body up to this length is cheap to copy, and to keep in memory however many there are.
+pub(crate) const SHORT_BODY_BYTES: u64 = 64 * 1024;
 /// Chunks of at least this many bytes are written as they come.
 const UNGATHERED_BYTES: usize = 64 * 1024;
 /// If the declared length of a body is at least this many bytes, we reserve its space before we receive it.
@@ -51,6 +54,7 @@ pub struct BlobWriter {
     notes: Notes,
     target: Target,
     checksums: RunningChecksums,
+    declared_bytes: u64,
     room: ChunkRoom,
     gathered: Vec<u8>,
     behind: SyncBehind,
@@ -63,6 +67,8 @@ pub struct Written {
     notes: Notes,
     target: Target,
     checksums: BodyChecksums,
+    /// A body for a segment that is in the memory of its sender.
+    shared: Option<(Bytes, SemaphoreGuardArc)>,
     gathered: Vec<u8>,
     behind: SyncBehind,
     written_at: SystemTime,
@@ -91,9 +97,9 @@ impl BlobWriter {
         }
         let bytes = declared_bytes.unwrap_or(0);
         let packed = BlobId::of_name(name).filter(|_| notes.description.is_some() && bytes <= MAX_BODY_BYTES);
-        let (target, capacity) = match packed {
-            Some(blob) => (Target::Segment(blob), usize::try_from(bytes).unwrap_or(0) + METADATA_BYTES),
-            None => (Target::File(store.temp_file(bytes, &notes).await?), 0),
+        let target = match packed {
+            Some(blob) => Target::Segment(blob),
+            None => Target::File(store.temp_file(bytes, &notes).await?),
         };
         Ok(Self {
             store: store.clone(),
@@ -101,8 +107,9 @@ impl BlobWriter {
             notes,
             target,
             checksums: RunningChecksums::new(wanted),
+            declared_bytes: bytes,
             room: ChunkRoom::of_body(declared_bytes),
-            gathered: Vec::with_capacity(capacity),
+            gathered: Vec::new(),
             behind: SyncBehind::default(),
         })
     }
@@ -124,14 +131,55 @@ impl BlobWriter {
     /// Like [`write`](Self::write). If the bytes are a part of `owner`, the writer may keep that instead of copying them.
     pub(crate) async fn write_part(&mut self, bytes: &[u8], owner: Option<&Bytes>) -> Result<(), StoreError> {
         self.checksums.update(bytes);
-        let length = (self.gathered.len() + bytes.len()) as u64;
-        if matches!(self.target, Target::Segment(_)) && length > MAX_BODY_BYTES {
+        self.store_part(bytes, owner, Batching::ByWriter).await
+    }
+
+    /// Like [`write`](Self::write), for a sender that hashes the body and passes all of it in batches.
+    pub(crate) async fn write_batch(&mut self, batch: Batch, loan: Loan) -> Result<(), StoreError> {
+        self.checksums.add_summed(batch.bytes(), &batch.blocks);
+        for chunk in batch.chunks {
+            self.store_part(&chunk, Some(&chunk), Batching::BySender).await?;
+        }
+        let Target::File(temp) = &mut self.target else { return Ok(()) };
+        let Some(direct) = &mut temp.direct else { return Ok(()) };
+        direct.send_batch(Some(loan)).await.map_err(|error| temp.error(Doing::Writing, error))
+    }
+
+    /// Waits until the body can be [shared](Self::finish_shared). `None` if it is to be written instead.
+    pub(crate) async fn turn_to_share(&self) -> Option<SemaphoreGuardArc> {
+        let is_shared = matches!(self.target, Target::Segment(_)) && self.declared_bytes > SHORT_BODY_BYTES;
+        if is_shared { Some(self.store.shared.large_uploads.turn_to_pack().await) } else { None }
+    }
+
+    /// Takes the whole body, and neither copies nor reads it: a record has its own checksum, and no table of blocks.
+    pub(crate) fn finish_shared(self, turn: SemaphoreGuardArc, body: Bytes, checksum: Checksum) -> Written {
+        let mut written = self.finish_hashed(checksum);
+        written.checksums.size_bytes = body.len() as u64;
+        Written { shared: Some((body, turn)), ..written }
+    }
+
+    async fn store_part(&mut self, bytes: &[u8], owner: Option<&Bytes>, batching: Batching) -> Result<(), StoreError> {
+        if bytes.is_empty() {
+            return Ok(());
+        }
+        let length = self.declared_bytes.max((self.gathered.len() + bytes.len()) as u64);
+        let most_packed = if self.room.step_bytes() < CHUNK_BYTES { SHORT_BODY_BYTES } else { MAX_BODY_BYTES };
+        if matches!(self.target, Target::Segment(_)) && length > most_packed {
             self.target = Target::File(self.store.temp_file(length, &self.notes).await?);
         }
         let Target::File(temp) = &mut self.target else {
+            self.gathered.reserve(usize::try_from(length).unwrap_or(0) + METADATA_BYTES - self.gathered.len());
             self.gathered.extend_from_slice(bytes);
             return Ok(());
         };
+        // A short shard is written in one or two steps, so it needs no reserved space to stay in one piece.
+        let is_short_shard =
+            matches!(batching, Batching::BySender) && (1..PREALLOCATE_BYTES).contains(&self.declared_bytes);
+        let is_first = temp.counted.is_none() && temp.length_bytes == 0 && self.gathered.is_empty();
+        if is_first && (is_short_shard || temp.reserved_bytes >= DIRECT_FROM_BYTES) {
+            let counted = temp.counted.insert(Arc::new(temp.shared.large_uploads.clone()));
+            temp.direct = DirectWriter::begin(&temp.file, &temp.shared.upload_pool, counted, batching).map(Box::new);
+        }
         if let Some(direct) = &mut temp.direct {
             let sent_bytes = direct.write(bytes, owner).await.map(|()| direct.sent_bytes());
             temp.length_bytes = sent_bytes.map_err(|error| temp.error(Doing::Writing, error))?;
@@ -175,7 +223,17 @@ impl BlobWriter {
 
     fn end(self, written_at: SystemTime, of_sender: Option<Checksum>) -> Written {
         let Self { store, name, notes, target, checksums, gathered, behind, .. } = self;
-        Written { store, name, notes, target, checksums: checksums.finish(of_sender), gathered, behind, written_at }
+        Written {
+            store,
+            name,
+            notes,
+            target,
+            checksums: checksums.finish(of_sender),
+            shared: None,
+            gathered,
+            behind,
+            written_at,
+        }
     }
 }
 
@@ -225,7 +283,7 @@ impl Written {
     /// If the disk is full or fails. Nothing is acknowledged then. The old blob is still there, unless the last step
     /// failed, which is syncing the folder: then either blob may be found later.
     pub async fn commit(self) -> Result<BlobInfo, StoreError> {
-        let Self { store, name, notes, target, checksums, gathered, behind, written_at } = self;
+        let Self { store, name, notes, target, checksums, shared, gathered, behind, written_at } = self;
         behind.end().await?;
         let since_epoch = written_at.duration_since(UNIX_EPOCH).unwrap_or_default();
         let leave_bytes = store.leave_bytes(&notes);
@@ -239,7 +297,10 @@ impl Written {
             slot_at: None,
         };
         match target {
-            Target::Segment(blob) => store.commit_packed(blob, new_blob(gathered, &tail, leave_bytes)).await?,
+            Target::Segment(blob) => {
+                let (lead, _turn) = shared.unzip();
+                store.commit_packed(blob, Vec::from_iter(lead), new_blob(gathered, &tail, leave_bytes)).await?;
+            }
             Target::File(mut temp) => {
                 let mut last_bytes = gathered;
                 if let Some(direct) = temp.direct.take() {
@@ -270,20 +331,16 @@ impl BlobStore {
     async fn temp_file(&self, bytes: u64, notes: &Notes) -> Result<TempFile, StoreError> {
         let mut temp = TempFile::create(&self.shared)?;
         temp.reserve(bytes, self.leave_bytes(notes)).await?;
-        if temp.reserved_bytes >= DIRECT_FROM_BYTES {
-            let counted = temp.counted.insert(Arc::new(self.shared.large_uploads.clone()));
-            temp.direct = DirectWriter::begin(&temp.file, &self.shared.upload_pool, counted).map(Box::new);
-        }
         Ok(temp)
     }
 
-    async fn commit_packed(&self, blob: BlobId, new: NewBlob) -> Result<(), StoreError> {
+    async fn commit_packed(&self, blob: BlobId, lead: Vec<Bytes>, new: NewBlob) -> Result<(), StoreError> {
         let change = Change { blob, new: Some(new) };
         if !self.shared.files.may_have(blob) {
-            return self.appender.orders.commit(change).await.map(drop);
+            return self.appender.orders.commit_parts(lead, change).await.map(drop);
         }
         let _same_form = self.shared.changing_form.read().await;
-        self.appender.orders.commit(change).await?;
+        self.appender.orders.commit_parts(lead, change).await?;
         self.remove(BlobPath::of_blob(blob)).await.map(drop)
     }
 

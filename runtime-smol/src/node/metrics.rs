@@ -120,12 +120,21 @@ struct Figure {
 enum Value {
     Counter(u64),
     Gauge(u64),
+    Seconds(f64),
 }
 
 impl Figures {
     /// Adds a value that only grows. Pass `name` without the suffix `_total`, which the encoder adds.
     pub(crate) fn counter(mut self, name: &'static str, help: &'static str, value: u64) -> Self {
         self.figures.push(Figure { name, help, value: Value::Counter(value) });
+        self
+    }
+
+    /// Adds the time for which the server's state machine has held its lock.
+    pub(crate) fn of_lock(mut self, held: std::time::Duration) -> Self {
+        let help =
+            "Time spent on decisions, which one thread makes at a time. At a rate near 1, more processors do not help.";
+        self.figures.push(Figure { name: "lode_deciding_seconds", help, value: Value::Seconds(held.as_secs_f64()) });
         self
     }
 
@@ -294,6 +303,10 @@ impl Collector for Figures {
         for Figure { name, help, value } in &self.figures {
             match *value {
                 Value::Counter(value) => {
+                    let counter = ConstCounter::new(value);
+                    counter.encode(encoder.encode_descriptor(name, help, None, counter.metric_type())?)?;
+                }
+                Value::Seconds(value) => {
                     let counter = ConstCounter::new(value);
                     counter.encode(encoder.encode_descriptor(name, help, None, counter.metric_type())?)?;
                 }

@@ -255,7 +255,6 @@ fn api_server(
     let mut server = ApiServer::builder(console_address, Arc::clone(&settings.bus))
         .config(ApiConfig { copies: settings.copies(store), ..settings.config.clone() })
         .limits(args.bounds.limits())
-        .held_memory(args.held_memory.as_u64())
         .workers(Arc::clone(&process.workers))
         .trusted_proxies(args.proxies.trusted())
         .cluster_key(settings.credentials.clone())
@@ -270,6 +269,9 @@ fn api_server(
         .s3(s3_endpoint(settings, &ports, &root.key))
         .reserved_port(ports.s3)
         .reserved_port(ports.console);
+    if let Some(memory) = args.held_memory {
+        server = server.held_memory(memory.as_u64());
+    }
     for (disk, place) in store.set.disks.iter().filter(|(disk, _)| !store.set.replaced.contains(disk)) {
         server = server.expect_disk(*disk, place.folder.as_ref());
     }

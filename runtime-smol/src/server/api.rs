@@ -99,7 +99,9 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     if let Some(keys) = encryption_keys {
         server = server.encryption_keys(keys);
     }
-    server = server.held_memory(args.held_memory.as_u64());
+    if let Some(memory) = args.held_memory {
+        server = server.held_memory(memory.as_u64());
+    }
     server = server.trusted_proxies(args.proxies.trusted());
     let audit = args.audit_log.as_deref().map(audit_log).transpose()?;
     if let Some(audit) = &audit {
@@ -221,7 +223,11 @@ pub(crate) fn upkeep(args: &UpkeepArgs) -> UpkeepConfig {
     let garbage_age: Duration = *args.garbage_age;
     UpkeepConfig {
         repair_after: *args.repair_after,
-        repair_bytes_per_second: args.repair_rate.as_u64(),
+        repair_bytes_per_second: args.repair_rate.map_or(UpkeepConfig::NO_REPAIR_RATE, |rate| rate.as_u64()),
+        // Rebuilding a shard keeps one processor busy.
+        max_repairs: std::thread::available_parallelism()
+            .map_or(1, usize::from)
+            .clamp(usual.max_repairs, 4 * usual.max_repairs),
         audit_every: *args.audit_every,
         garbage_age,
         set_aside_for: *args.set_aside_for,
@@ -264,7 +270,9 @@ mod tests {
 
     #[test]
     fn the_settings_reach_the_machine() {
-        let usual = ApiConfig { upkeep: Some(UpkeepConfig::default()), ..ApiConfig::default() };
+        let max_repairs = std::thread::available_parallelism().map_or(1, usize::from).clamp(4, 16);
+        let usual =
+            ApiConfig { upkeep: Some(UpkeepConfig { max_repairs, ..UpkeepConfig::default() }), ..ApiConfig::default() };
         assert_eq!(config_of("lode api").unwrap(), usual);
         let config = config_of(
             "lode api --expiry 2s --heartbeat-period 1s --locate-deadline 400ms --ask-directly-after 100ms --held-body 2MiB \

@@ -75,7 +75,7 @@ fn config(args: &DataArgs) -> Result<DataConfig, Failure> {
         max_requests: args.bounds.max_requests,
         reserve_bytes: args.reserve.as_u64(),
         scrub_every: Some(*args.scrub_every).filter(|every| !every.is_zero()),
-        scrub_rate_bytes: args.scrub_rate.as_u64(),
+        scrub_rate_bytes: args.scrub_rate.map_or(DataConfig::NO_SCRUB_RATE, |rate| rate.as_u64()),
         zone: args.zone.clone(),
         ..DataConfig::default()
     };

@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
 
+use bytesize::ByteSize;
 use lode_smol::base::liveness;
+use lode_smol::base::machine::Machine;
 use lode_smol::base::shutdown::Shutdown;
 use lode_smol::base::workers::Workers;
 use lode_smol::bus::{Bus, BusUrl, RabbitBus};
@@ -33,6 +35,8 @@ impl Process {
         liveness::exit_on_failure();
         scheduling::let_others_finish();
         open_files::raise_limit();
+        let Machine { memory, processors } = Machine::this();
+        tracing::debug!(memory = %ByteSize::b(memory), processors, "the default limits follow this machine or container");
         let failed =
             |action: &'static str| move |error| Failure::Local { action, path: PathBuf::from("this process"), error };
         let shutdown = signals::watch().map_err(failed("catch the signals of"))?;

@@ -1,6 +1,6 @@
 //! Draws the servers and their settings. Each setting has its default in many runs, and extreme values in some.
 
-use lode_core::cluster::config::SHORTEST_PERIOD;
+use lode_core::cluster::config::{SHORTEST_PERIOD, UpkeepConfig};
 
 use crate::draw::{Source, Streams};
 use crate::plan::{CatalogSetup, Cluster, Pace, UpkeepSetup};
@@ -146,7 +146,7 @@ fn draw_catalog(source: &mut impl Source, cluster: &mut Cluster) {
 pub(super) fn draw_upkeep(source: &mut impl Source) -> UpkeepSetup {
     UpkeepSetup {
         repair_after_us: source.spread(500_000, 15_000_000),
-        repair_bytes_per_second: source.odds(50 << 20, &[(200, 2 << 20)]),
+        repair_bytes_per_second: source.odds(50 << 20, &[(200, 2 << 20), (500, UpkeepConfig::NO_REPAIR_RATE)]),
         max_repairs: source.odds(4, &[(250, 1)]),
         audit_every_us: source.spread(3_000_000, 30_000_000),
         garbage_age_us: source.spread(5_000_000, 30_000_000),

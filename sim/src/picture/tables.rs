@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use lode_core::cluster::config::UpkeepConfig;
+
 use crate::plan::{CatalogSetup, Cluster, Pace, Plan, UpkeepSetup};
 
 use super::words::{count, escaped, fault, fault_name, grouped, operation, time};
@@ -80,7 +82,13 @@ fn cluster_rows(cluster: &Cluster) -> Vec<(&'static str, String)> {
 fn upkeep_rows(upkeep: &UpkeepSetup) -> Vec<(&'static str, String)> {
     vec![
         ("Copies are replaced when a data server has been gone for", time(upkeep.repair_after_us)),
-        ("Bytes per second that repairs may copy", count(upkeep.repair_bytes_per_second, "byte")),
+        (
+            "Bytes per second that repairs may copy",
+            match upkeep.repair_bytes_per_second {
+                UpkeepConfig::NO_REPAIR_RATE => "-".to_owned(),
+                bytes => count(bytes, "byte"),
+            },
+        ),
         ("Blobs repaired at the same time", upkeep.max_repairs.to_string()),
         ("Time between checks", time(upkeep.audit_every_us)),
         ("Age at which garbage is removed", time(upkeep.garbage_age_us)),

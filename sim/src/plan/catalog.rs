@@ -71,7 +71,7 @@ pub enum Condition {
 pub struct UpkeepSetup {
     /// How long a data server may be gone before new copies of its blobs are made elsewhere.
     pub repair_after_us: u64,
-    /// Maximum copy rate of one API server, in bytes per second.
+    /// Maximum copy rate of one API server, in bytes per second. With [`UpkeepConfig::NO_REPAIR_RATE`], scrubs have no rate either.
     pub repair_bytes_per_second: u64,
     /// Maximum number of batches that one API server repairs at the same time.
     pub max_repairs: u32,
@@ -142,7 +142,8 @@ impl UpkeepSetup {
     pub fn longest(self, api: &ApiConfig, blobs: u64, bytes: u64) -> Duration {
         let rounds = [self.audit_every_us, self.garbage_age_us, self.garbage_every_us, self.claim_lasts_us];
         let pages_us = blobs.saturating_mul(self.page_pause_us + 100_000) / u64::from(self.page.max(1));
-        let copying_us = bytes.saturating_mul(3_000_000) / self.repair_bytes_per_second.max(1);
+        let copying_us = bytes.saturating_mul(3_000_000)
+            / self.repair_bytes_per_second.clamp(1, Self::usual().repair_bytes_per_second);
         let round_us = rounds.iter().sum::<u64>() + self.repair_after_us + pages_us + copying_us;
         4 * (Duration::from_micros(round_us) + api.timing.expiry() + api.short_patience) + LEAST
     }

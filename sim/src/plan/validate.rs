@@ -8,7 +8,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lode_core::cluster::config::{ApiConfig, ConfigError, DataConfig, Timing};
+use lode_core::cluster::config::{ApiConfig, ConfigError, DataConfig, Timing, UpkeepConfig};
 use lode_core::cluster::wire::SoftwareVersion;
 use lode_core::object::Version;
 use lode_core::redundancy::copies::{Copies, MAX_COPIES};
@@ -77,6 +77,8 @@ pub fn api_config(cluster: &Cluster) -> Result<ApiConfig, ConfigError> {
 /// If they contradict each other.
 pub fn data_config(cluster: &Cluster) -> Result<DataConfig, ConfigError> {
     let upkeep = cluster.catalog.and_then(|setup| setup.upkeep);
+    // The operator of a run sets both rates, or none.
+    let has_rates = upkeep.is_none_or(|upkeep| upkeep.repair_bytes_per_second != UpkeepConfig::NO_REPAIR_RATE);
     let config = DataConfig {
         heartbeat_period: Duration::from_micros(cluster.heartbeat_period_us),
         max_requests: bound(cluster.max_requests),
@@ -84,7 +86,7 @@ pub fn data_config(cluster: &Cluster) -> Result<DataConfig, ConfigError> {
         max_damaged: DataConfig::default().max_damaged,
         reserve_bytes: cluster.reserve_bytes,
         scrub_every: upkeep.and_then(|upkeep| upkeep.scrub_every_us).map(Duration::from_micros),
-        scrub_rate_bytes: SCRUB_RATE_BYTES,
+        scrub_rate_bytes: if has_rates { SCRUB_RATE_BYTES } else { DataConfig::NO_SCRUB_RATE },
         zone: None,
         software: SoftwareVersion::of_this_crate(),
     };

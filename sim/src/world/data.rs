@@ -123,14 +123,14 @@ impl World<'_> {
     pub(crate) fn data_starts(&mut self, node: Node) {
         let incarnation = self.fresh_incarnation(node);
         let (config, address) = (self.data_config_of(node), self.address_of(node));
-        let (scrub, hardware) = (self.kept_scrub(node), self.hardware_of(node));
+        let ((scrub, scrub_age), hardware) = (self.kept_scrub(node), self.hardware_of(node));
         let Some(data) = self.data_mut(node) else { return };
         data.disk.temporary.clear();
         data.labels_to_come.clear();
         let (space, draining) = (data.disk.space(), data.disk.draining);
         let machine = DataServer::new(config, address, incarnation, space).ok();
         let machine = machine.map(|machine| hardware.into_iter().fold(machine, DataServer::running_on));
-        data.machine = machine.map(|machine| machine.draining(draining).scrubbed(scrub));
+        data.machine = machine.map(|machine| machine.draining(draining).scrubbed(scrub).scrubbing_for(scrub_age));
         data.tasks.clear();
         (data.beats, data.last_beat, data.bus_came) = (0, None, None);
     }

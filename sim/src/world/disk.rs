@@ -175,7 +175,7 @@ pub(crate) struct Disk {
     pub(crate) draining: bool,
     /// The latest commits to each catalog, as far as the server knows them.
     pub(crate) commits: BTreeMap<CatalogId, Vec<BlobId>>,
-    /// The saved scrub progress, and the time at which it was saved, by the server's wall clock.
+    /// The saved scrub progress, and when that scrub began or ended, by the server's wall clock.
     pub(crate) scrub: Option<(ScrubRecord, i64)>,
 }
 

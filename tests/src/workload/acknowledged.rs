@@ -15,10 +15,18 @@ type Content = Option<String>;
 /// What a client does with its key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
+    /// A text that ends with ` *` and a number stands for so many bytes, in which it is repeated line by line.
     Put(String),
     Delete,
     /// Removes the version with this id.
     Remove(String),
+}
+
+fn body_of(text: &str) -> Vec<u8> {
+    let length = text.rsplit_once(" *").and_then(|(_, length)| length.parse().ok()).unwrap_or(text.len());
+    let mut body = format!("{text}\n").repeat(length / (text.len() + 1) + 1).into_bytes();
+    body.truncate(length);
+    body
 }
 
 /// A key that only this client changes, in a bucket that is open to everybody.
@@ -57,11 +65,11 @@ impl Key {
     pub fn change(&mut self, change: Change) -> bool {
         assert_eq!(self.interrupted, None, "the outcome of the last change is not known");
         let (method, id, body) = match &change {
-            Change::Put(text) => ("PUT", None, text.as_bytes()),
-            Change::Delete => ("DELETE", None, &[][..]),
-            Change::Remove(id) => ("DELETE", Some(id.as_str()), &[][..]),
+            Change::Put(text) => ("PUT", None, body_of(text)),
+            Change::Delete => ("DELETE", None, Vec::new()),
+            Change::Remove(id) => ("DELETE", Some(id.as_str()), Vec::new()),
         };
-        let target = self.target(id);
+        let (target, body) = (self.target(id), body.as_slice());
         let Ok(reply) = http::request(self.server, &Request { method, target: &target, body, ..Request::default() })
         else {
             self.story.push(format!("{change:?} is interrupted"));
@@ -132,7 +140,11 @@ impl Key {
         let reply = http::get(self.server, &self.target(id));
         let is_marker = |reply: &Reply| id.is_some_and(|id| !self.removed.contains(id)) && reply.status() == 405;
         assert!(matches!(reply.status(), 200 | 404) || is_marker(&reply), "{}: {self:?}", reply.text());
-        (reply.status() == 200).then(|| reply.text())
+        (reply.status() == 200).then(|| {
+            let text = reply.text().lines().next().unwrap_or_default().to_owned();
+            assert!(reply.body == body_of(&text), "{text:?} has other bytes: {self:?}");
+            text
+        })
     }
 
     /// The ids that the server lists, the oldest first. No other key may begin with this one.

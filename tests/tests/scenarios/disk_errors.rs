@@ -37,7 +37,7 @@ fn target(number: usize) -> String {
 
 /// Too long to be packed, so that each copy is a file.
 fn body(target: &str) -> Vec<u8> {
-    content::bytes(target, 4000 * target.len())
+    content::bytes(target, 16_000 * target.len())
 }
 
 fn has_three_copies(cluster: &Cluster) -> bool {

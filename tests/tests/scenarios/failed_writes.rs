@@ -43,19 +43,21 @@ fn a_file_that_could_not_be_packed_is_on_the_disk_after_a_restart() {
     wait::until_true(LIMIT, "the file is packed", || folder::files(&root.join("blobs")).is_empty());
     drop(store);
     disk.remount();
-    assert_stored(&open(&root));
+    assert_stored(&open(&root), BODY);
 }
 
 #[test]
 #[ignore = "needs a loop device: tests/run --all"]
 fn a_segment_keeps_what_is_written_after_a_failed_write() {
-    segment_recovers(false);
+    segment_recovers(false, BODY);
+    segment_recovers(false, &BODY.repeat(10_000));
 }
 
 #[test]
 #[ignore = "needs a loop device: tests/run --all"]
 fn a_segment_keeps_what_is_written_after_a_failed_write_and_a_restart() {
-    segment_recovers(true);
+    segment_recovers(true, BODY);
+    segment_recovers(true, &BODY.repeat(10_000));
 }
 
 #[test]
@@ -73,35 +75,35 @@ fn a_disk_that_hangs_blocks_no_thread_that_uses_small_blobs() {
             smol::block_on(poll_once(same.open_blob(&name)));
             smol::block_on(poll_once(same.delete(&name)));
         }
-        ended.send(smol::block_on(poll_once(putting(&same))))
+        ended.send(smol::block_on(poll_once(putting(&same, BODY))))
     });
     let answer = has_ended.recv_timeout(LIMIT);
     disk.go_on();
     assert_eq!((answer, caller.join().is_ok()), (Ok(None), true));
     put(&store).expect("the disk works again");
-    assert_stored(&store);
+    assert_stored(&store, BODY);
 }
 
-fn segment_recovers(restarts: bool) {
+fn segment_recovers(restarts: bool, body: &[u8]) {
     let folder = Scratch::new();
     let (disk, root) = (Ext4::mount(&folder.join("disk")), folder.join("disk/store"));
     // The whole write must go to new blocks. A loop device may report success if only a part of a request fails.
     let mut store = open(&root);
     rustix::fs::syncfs(File::open(&root).expect("the folder opens")).expect("the disk works");
     disk.exhaust_pool();
-    put(&store).expect_err("the segment cannot be written");
+    smol::block_on(putting(&store, body)).expect_err("the segment cannot be written");
     disk.extend_pool();
     // Some kernels report an I/O error instead of a lack of space.
     if restarts || store.is_failing() {
         drop(store);
         store = open(&root);
     }
-    put(&store).expect("the disk works again");
+    smol::block_on(putting(&store, body)).expect("the disk works again");
     // The power is cut.
     drop(store);
     disk.shut_down();
     disk.remount();
-    assert_stored(&open(&root));
+    assert_stored(&open(&root), body);
 }
 
 fn open(root: &Path) -> BlobStore {
@@ -109,19 +111,19 @@ fn open(root: &Path) -> BlobStore {
 }
 
 fn put(store: &BlobStore) -> Result<(), StoreError> {
-    smol::block_on(putting(store))
+    smol::block_on(putting(store, BODY))
 }
 
-async fn putting(store: &BlobStore) -> Result<(), StoreError> {
+async fn putting(store: &BlobStore, body: &[u8]) -> Result<(), StoreError> {
     let notes = Notes { description: Some("object objects a".parse().expect("a description")), label: None };
     let mut writer = store.begin_noted(&BLOB.name(), None, WantedDigests::default(), notes).await?;
-    writer.write(BODY).await?;
+    writer.write(body).await?;
     writer.finish().commit().await.map(drop)
 }
 
-fn assert_stored(store: &BlobStore) {
+fn assert_stored(store: &BlobStore, body: &[u8]) {
     smol::block_on(async {
         let blob = store.open_blob(&BLOB.name()).await.expect("the blob is sound").expect("the blob is there");
-        assert_eq!(blob.stream(0..u64::MAX).next().await, Ok(Some(BODY)));
+        assert_eq!(blob.stream(0..u64::MAX).next().await, Ok(Some(body)));
     });
 }

@@ -137,7 +137,7 @@ pub enum UpkeepEffect {
         to: ServerAddress,
         patience: Duration,
     },
-    /// Remove up to a page of copies from a data server. Completed by [`UpkeepInput::RemovedMany`].
+    /// Remove up to 1,000 copies from a data server. Completed by [`UpkeepInput::RemovedMany`].
     RemoveMany {
         removal: OperationId,
         server: ServerAddress,

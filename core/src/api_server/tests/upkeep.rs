@@ -15,3 +15,4 @@ mod staleness;
 mod stories;
 mod tombstones;
 mod witnesses;
+mod yielding;

@@ -50,6 +50,8 @@ pub(super) struct Batch {
     /// How many of them have failed.
     pub(super) failed: usize,
     pub(super) kind: Kind,
+    /// Whether its transfers wait for bandwidth, and use it up.
+    pub(super) is_paced: bool,
     pub(super) repairs: BTreeMap<BlobId, Repair>,
     sent: BTreeMap<OperationId, Sent>,
     answers: Vec<(Sent, Answer)>,
@@ -72,6 +74,7 @@ impl Batch {
             size: jobs.len(),
             failed: 0,
             kind,
+            is_paced: kind != Kind::Repairs || context.state.config.has_repair_rate(),
             repairs: jobs.into_iter().map(|job| (job.blob.blob, Repair::begin(job, context))).collect(),
             sent: BTreeMap::new(),
             answers: Vec::new(),
@@ -106,7 +109,8 @@ impl Batch {
 
     /// Lets all repairs go on that can, and adds those that end to `ended`.
     pub(super) fn wake(&mut self, ended: &mut Vec<Ended>, context: &mut UpkeepContext<'_>) {
-        context.state.outbox.may_transfer = context.state.pace.free_at() <= context.now;
+        let pace = context.state.pace;
+        context.state.outbox.may_transfer = !self.is_paced || pace.free_at() <= context.now;
         for (sent, answer) in take(&mut self.answers) {
             self.deliver(sent, answer, ended, context);
         }
@@ -115,6 +119,10 @@ impl Batch {
         self.step(&timed, ended, |repair, _| repair.wake(context));
         self.due_at = self.repairs.values().filter_map(Repair::renew_at).min();
         self.needs_bandwidth = self.repairs.values().any(Repair::needs_bandwidth);
+        if !self.is_paced {
+            // Moves and conversions would otherwise wait for days after a fast rebuild.
+            context.state.pace = pace;
+        }
         self.send(context);
     }
 

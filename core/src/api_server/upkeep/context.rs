@@ -217,6 +217,13 @@ impl<'a> UpkeepContext<'a> {
         removal
     }
 
+    /// Starts removing up to `MAX_BLOBS_AT_A_TIME` copies. So many large files can take long.
+    pub(super) fn remove_many(&mut self, task: TaskId, server: ServerAddress, blobs: Vec<BlobId>) -> OperationId {
+        let (removal, patience) = (self.await_for(task), self.config.last_patience());
+        self.effects.push(UpkeepEffect::RemoveMany { removal, server, blobs, patience }.into());
+        removal
+    }
+
     /// The live servers that support the upkeep protocol, ordered by address. Seed nodes do not, and hold no blobs of
     /// versions.
     pub(super) fn servers(&self) -> impl Iterator<Item = (&'a ServerAddress, &'a Member)> {

@@ -4,6 +4,9 @@
 //! The copies of a removed version first wait until the change log tells of the removal. Until then only their labels show that
 //! its number was used, and after the loss of the catalog another version would get it.
 //!
+//! A data server gets one request for all its copies. The catalog then hears that they are gone, so that the garbage collection
+//! does not ask again. A single copy is not worth that transaction.
+//!
 //! | state      | event                           | next                                                    |
 //! |------------|---------------------------------|---------------------------------------------------------|
 //! | resting    | garbage waits, and it is time   | confirming                                              |
@@ -12,7 +15,7 @@
 //! | confirming | the catalog is current          | the copies are removed; resting                         |
 //! | confirming | the catalog is stale, or fails  | the copies are left to the garbage collection; resting  |
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -22,15 +25,27 @@ use super::context::UpkeepContext;
 use super::state::UpkeepState;
 use super::task::{CatalogOutcome, Task};
 use crate::api_server::messages::ApiEffect;
+use crate::api_server::messages::upkeep::UpkeepInput;
 use crate::api_server::pending::TaskId;
+use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
 use crate::catalog::changes::{ChangeRequest, Subject};
 use crate::catalog::{CatalogAnswer, CatalogRequest, Garbage};
+use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
+use crate::http::transfer::RemoveOutcome;
+use crate::object::BlobId;
 use crate::redundancy::erasure::Holder;
 
 /// The least time between two comparisons, so that a busy server makes one for many writes.
 const PAUSE: Duration = Duration::from_millis(20);
+
+/// After many blobs the pause is longer, since more are likely to come, and each round costs each disk a sync.
+const PAUSE_FOR_A_BLOB: Duration = Duration::from_millis(4);
+const LONGEST_PAUSE: Duration = Duration::from_millis(250);
+
+/// How long the answers of data servers wait for each other, so that one transaction records them.
+const NOTE_DELAY: Duration = Duration::from_millis(250);
 
 /// How often the catalog is asked whether removals are logged.
 const LOG_PAUSE: Duration = Duration::from_millis(100);
@@ -49,6 +64,11 @@ pub(super) struct Displaced {
     confirming: Vec<Garbage>,
     rests_until: Instant,
     unlogged: Unlogged,
+    /// The server of each running request, and the ids under which it stores the copies and shards.
+    removals: BTreeMap<OperationId, (ServerAddress, Vec<BlobId>)>,
+    /// What the catalog is told at `note_at`: whole blobs, by their entry in it.
+    gone: BTreeMap<ServerAddress, Vec<BlobId>>,
+    note_at: Option<Instant>,
 }
 
 /// The garbage of removals that may not be in the log yet.
@@ -65,14 +85,23 @@ impl Task for Displaced {
     const ID: TaskId = TaskId("replaced versions");
 
     fn next_deadline(&self, _: &UpkeepState) -> Option<Instant> {
-        earliest(self.next_comparison(), self.unlogged.next_question())
+        earliest(earliest(self.next_comparison(), self.unlogged.next_question()), self.note_at)
     }
 
     /// Begins a comparison if that is due.
     fn wake(&mut self, context: &mut UpkeepContext<'_>) {
         self.unlogged.wake(context);
+        if self.note_at.take_if(|at| *at <= context.now).is_some() {
+            for (server, blobs) in core::mem::take(&mut self.gone) {
+                for blobs in blobs.chunks(MAX_BLOBS_AT_A_TIME) {
+                    context.tell_catalog(CatalogRequest::NoteRemoved { server: server.clone(), blobs: blobs.to_vec() });
+                }
+            }
+        }
         if self.next_comparison().is_some_and(|at| at <= context.now) {
-            (self.confirming, self.rests_until) = (core::mem::take(&mut self.waiting), context.now + PAUSE);
+            self.confirming = core::mem::take(&mut self.waiting);
+            let pause = PAUSE_FOR_A_BLOB * u32::try_from(self.confirming.len()).unwrap_or(u32::MAX);
+            self.rests_until = context.now + pause.clamp(PAUSE, LONGEST_PAUSE);
             context.ask_catalog(Self::ID, context.state.last_commits.to_compare());
         }
     }
@@ -85,11 +114,34 @@ impl Task for Displaced {
         if !matches!(outcome, Ok(CatalogAnswer::Compared(status)) if !status.is_stale) {
             return;
         }
+        let mut held: BTreeMap<ServerAddress, Vec<BlobId>> = BTreeMap::new();
         for Garbage { blob, holders } in garbage {
             for holder in holders.iter().map(Holder::of) {
-                let (removal, name, patience) =
-                    (context.ids.fresh(), holder.stored_id(blob).name(), context.config.short_patience);
-                context.effects.push(ApiEffect::Remove { removal, server: holder.server, name, patience });
+                let stored = holder.stored_id(blob);
+                held.entry(holder.server).or_default().push(stored);
+            }
+        }
+        for (server, blobs) in held {
+            if let [blob] = blobs[..] {
+                let (removal, patience) = (context.ids.fresh(), context.config.short_patience);
+                context.effects.push(ApiEffect::Remove { removal, server, name: blob.name(), patience });
+                continue;
+            }
+            for blobs in blobs.chunks(MAX_BLOBS_AT_A_TIME) {
+                let removal = context.remove_many(Self::ID, server.clone(), blobs.to_vec());
+                self.removals.insert(removal, (server.clone(), blobs.to_vec()));
+            }
+        }
+    }
+
+    fn server_answered(&mut self, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
+        let UpkeepInput::RemovedMany { removal, outcomes } = input else { return };
+        let Some((server, blobs)) = self.removals.remove(&removal) else { return };
+        for ((blob, shard), outcome) in blobs.into_iter().map(BlobId::split_shard).zip(outcomes) {
+            // A copy that is not held may still be on its way, so the collection looks again.
+            if outcome == RemoveOutcome::Removed {
+                self.gone.entry(Holder { server: server.clone(), shard }.entry()).or_default().push(blob);
+                self.note_at.get_or_insert(context.now + NOTE_DELAY);
             }
         }
     }

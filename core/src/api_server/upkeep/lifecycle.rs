@@ -59,8 +59,11 @@ use crate::s3::call::{BucketSetting, UploadId};
 use crate::s3::kept;
 use crate::s3::lifecycle::{Calendar, Lifecycle};
 
-/// How many removals run at the same time.
+/// How many jobs run at the same time.
 const AT_A_TIME: usize = 16;
+
+/// How many removals do, so that they share transactions and syncs. With the default, this is half a page.
+const REMOVALS_AT_A_TIME: usize = 100;
 
 /// After this many removals that failed, a pass ends.
 const MOST_FAILED: u64 = 100;
@@ -271,9 +274,10 @@ impl Lifecycles {
         if pass.done.failed >= MOST_FAILED {
             return self.end_pass(false, context);
         }
-        while pass.running.len() < AT_A_TIME
-            && let Some(job) = pass.waiting.pop_front()
-        {
+        // Most requests are left to clients.
+        let removals = (context.config.max_requests / 32).clamp(AT_A_TIME, REMOVALS_AT_A_TIME);
+        let limit = |job: &Job| if matches!(job, Job::Remove(_)) { removals } else { AT_A_TIME };
+        while let Some(job) = pass.waiting.pop_front_if(|job| pass.running.len() < limit(job)) {
             let id = pass.begin(&job, context);
             pass.running.insert(id, job);
         }

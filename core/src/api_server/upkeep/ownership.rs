@@ -150,6 +150,11 @@ impl Ownership {
         self.has_unclaimed
     }
 
+    /// Whether there may be changes to take, or disks to claim.
+    pub(in crate::api_server) const fn needs_action(&self) -> bool {
+        self.has_news || self.has_unclaimed
+    }
+
     pub(in crate::api_server) const fn claimed(&mut self) {
         self.has_unclaimed = false;
     }

@@ -167,7 +167,7 @@ impl RepairQueue {
 fn take_batch<K: Ord>(queue: &mut BTreeMap<K, RepairJob>, config: &UpkeepConfig) -> Vec<RepairJob> {
     let Some((_, first)) = queue.pop_first() else { return Vec::new() };
     // The other half of a bundle is for names and metadata.
-    let most_bytes = (config.repair_bytes_per_second / BURSTS_PER_SECOND).min(MAX_BUNDLE_BYTES as u64 / 2);
+    let most_bytes = (config.paced_bytes_per_second() / BURSTS_PER_SECOND).min(MAX_BUNDLE_BYTES as u64 / 2);
     let (urgency, mut bytes) = (first.urgency(), first.size_bytes);
     let more = if first.is_small() { config.page - 1 } else { 0 };
     let others = queue.extract_if(.., |_, job| {

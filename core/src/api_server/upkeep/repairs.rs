@@ -11,10 +11,11 @@ use super::job::{Ended, Kind, REPAIRS};
 use super::state::{News, UpkeepState};
 use super::task::{CatalogOutcome, Task};
 use super::throttle::Priority;
+use super::yielding::Yielding;
 use crate::api_server::messages::upkeep::UpkeepInput;
 use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
-use crate::base::time::Instant;
+use crate::base::time::{Instant, earliest};
 use crate::cluster::config::UpkeepConfig;
 
 /// About how many of the latest batches say how long a repair takes.
@@ -28,6 +29,7 @@ const UNHURRIED_LEAD: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, Default)]
 pub(super) struct Repairs {
     batches: Vec<Batch>,
+    yielding: Yielding,
     /// No batch begins before this time.
     resting_until: Instant,
     /// Until when the running moves and conversions need the bandwidth. The pace learns that only when they copy.
@@ -42,7 +44,8 @@ impl Task for Repairs {
     const ID: TaskId = REPAIRS;
 
     fn next_deadline(&self, state: &UpkeepState) -> Option<Instant> {
-        self.batches.iter().filter_map(|batch| batch.next_deadline(state.pace.free_at())).min()
+        let of_batches = self.batches.iter().filter_map(|batch| batch.next_deadline(state.pace.free_at())).min();
+        earliest(of_batches, self.yielding.next_deadline())
     }
 
     fn wake(&mut self, context: &mut UpkeepContext<'_>) {
@@ -50,6 +53,7 @@ impl Task for Repairs {
         let (before, ended) = (changed(context.state), self.advance(context));
         let has_changed_copies = changed(context.state) != before;
         ended.iter().for_each(|ended| context.state.queue.end(ended.blob));
+        self.yielding.wake(context);
         context.tell(News::Repaired { ended, has_changed_copies });
     }
 
@@ -58,7 +62,7 @@ impl Task for Repairs {
     fn next_step(&self, state: &UpkeepState) -> Option<Instant> {
         let (queue, most) = (&state.queue, state.config.max_repairs);
         if queue.waiting_repairs() > 0 {
-            return (self.batches.len() < most).then_some(self.resting_until);
+            return (self.batches.len() < most).then(|| self.resting_until.max(self.yielding.free_at(state)));
         }
         if queue.waiting_moves() + queue.waiting() == 0
             || queue.has_repairs()
@@ -76,12 +80,15 @@ impl Task for Repairs {
             if kind != Kind::Repairs {
                 let time = pace.time_for(jobs.iter().map(|job| job.size_bytes).sum());
                 self.unhurried_until = self.unhurried_until.max(pace.free_at()).max(context.now) + time;
+            } else if self.batches.iter().all(|batch| batch.kind != Kind::Repairs) {
+                self.yielding.burst_begins(context.now, context.state);
             }
             self.batches.push(Batch::begin(kind, jobs, context));
         }
     }
 
     fn catalog_answered(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+        self.yielding.catalog_answered(ask, &outcome, context);
         self.answer(context.now, ask, Answer::Catalogued(outcome));
     }
 
@@ -116,10 +123,12 @@ impl Task for Repairs {
 }
 
 impl Repairs {
-    /// How long this many repairs take, judged by the latest ones. `None` until one has ended.
+    /// How long this many repairs take, judged by the latest ones. `None` until one has ended, and while another server
+    /// does most of them.
     pub(super) fn time_for(&self, blobs: u64, config: &UpkeepConfig) -> Option<Duration> {
         let rounds = blobs.div_ceil(config.max_repairs as u64);
-        Some(self.usual?.saturating_mul(u32::try_from(rounds).unwrap_or(u32::MAX)))
+        let usual = self.usual.filter(|_| !self.yielding.is_deferring())?;
+        Some(usual.saturating_mul(u32::try_from(rounds).unwrap_or(u32::MAX)))
     }
 
     /// Hands an answer to its batch, whose deadline then says when it goes on.
@@ -143,11 +152,15 @@ impl Repairs {
         }
         for batch in self.batches.extract_if(.., |batch| batch.repairs.is_empty()) {
             context.state.throttle.step_ends(now, now - batch.began, Priority::High);
+            let mut rested_at = context.state.throttle.free_at().max(now);
+            if !batch.is_paced {
+                rested_at = rested_at.max(self.yielding.batch_ends(now, batch.failed == batch.size, context.state));
+            }
             if batch.failed >= batch.size.max(FUTILE_SIZE) {
                 self.resting_until = now + FUTILE_PAUSE;
             }
             if batch.kind != Kind::Moves {
-                let with_rest = context.state.throttle.free_at().max(now) - batch.began;
+                let with_rest = if self.yielding.is_deferring() { now } else { rested_at } - batch.began;
                 let took = with_rest / u32::try_from(batch.size).unwrap_or(u32::MAX);
                 context.state.queue.ended += batch.size as u64;
                 self.batches_ended = self.batches_ended.saturating_add(1);

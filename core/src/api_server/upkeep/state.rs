@@ -128,7 +128,7 @@ impl UpkeepState {
             weak_write: None,
             ownership: Ownership::default(),
             settings: KnownSettings::new(first_at),
-            pace: Pace::new(upkeep.repair_bytes_per_second),
+            pace: Pace::new(upkeep.paced_bytes_per_second()),
             throttle: Throttle::default(),
             leases: Leases::default(),
             outbox: Outbox::default(),

@@ -176,6 +176,12 @@ impl Tasks {
         }
     }
 
+    /// Whether a page or a batch is under way.
+    pub(super) fn is_in_step(&self) -> bool {
+        let is_collecting = self.sweep.is_working() || self.collection.is_working();
+        self.check.is_working() || self.repairs.is_in_pass() || self.rebalance.is_working() || is_collecting
+    }
+
     fn trust(&self, state: &UpkeepState) -> CatalogTrust {
         if self.catalog.verdict() != Verdict::Checked || self.staleness.is_stale() {
             return CatalogTrust::None;

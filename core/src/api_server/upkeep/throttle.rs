@@ -4,7 +4,11 @@
 //! Without clients, each task rests on its own, by its [`Priority`]. With clients, all tasks also rest together. How long depends
 //! on how much slower requests are during steps than between them. Both are measured all the time, so a change of the load is
 //! not blamed on the upkeep. If requests suffer, most of the time is rest, and the median request meets no upkeep at all.
+//!
+//! That is not enough if latencies vary much, or if requests are longer than rests. So the rests between bursts of repairs
+//! also grow for as long as most requests are *slow*: a fifth above the median of those that meet no step.
 
+use core::mem::take;
 use core::time::Duration;
 
 use crate::base::id::RequestId;
@@ -16,6 +20,10 @@ const PRESENT_FOR: Duration = Duration::from_secs(1);
 const LONGEST_REST: Duration = Duration::from_secs(2);
 /// The shortest and the longest rest for clients, in per cent of the step. So the upkeep always has a quarter of the time.
 const REST_PERCENT: (u32, u32) = (25, 300);
+/// The longest rest after a burst. So repairs always have a tenth of the time.
+const MOST_BURST_REST_PERCENT: u32 = 900;
+/// Repairs expect clients back for this long after a long request would have ended.
+const EXPECTED_FOR: Duration = Duration::from_secs(2);
 
 /// How soon work must be done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,10 +46,16 @@ pub(super) struct Throttle {
     /// When the common rest ends.
     free_at: Instant,
     clients_until: Instant,
+    expected_until: Instant,
     /// One request at a time is timed, which costs next to nothing.
     sample: Option<Sample>,
     during_steps: Median,
     between_steps: Median,
+    /// How many samples were slow since the last review, and how many were not.
+    slow: u64,
+    quick: u64,
+    /// The rest after a burst that the reviews have found necessary.
+    needed_percent: u32,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -72,20 +86,52 @@ impl Throttle {
     /// A client begins to read or write an object.
     pub(super) fn request_begins(&mut self, now: Instant, request: RequestId, is_during_step: impl FnOnce() -> bool) {
         self.clients_until = now + PRESENT_FOR;
+        let longest = PRESENT_FOR + self.between_steps.0.unwrap_or_default() * 8;
+        self.expected_until = self.expected_until.max(now + longest + EXPECTED_FOR);
         // The client of the sample may be gone, or have a long body.
-        if self.sample.is_none_or(|sample| now - sample.began > PRESENT_FOR) {
-            self.sample = Some(Sample { request, began: now, is_during_step: is_during_step() });
+        if let Some(sample) = self.sample.take_if(|sample| now - sample.began > longest) {
+            self.add(longest, sample.is_during_step);
+        }
+        self.sample.get_or_insert_with(|| Sample { request, began: now, is_during_step: is_during_step() });
+    }
+
+    pub(super) fn request_ends(&mut self, now: Instant, request: RequestId, is_during_step: impl FnOnce() -> bool) {
+        if let Some(sample) = self.sample.take_if(|sample| sample.request == request) {
+            self.add(now - sample.began, sample.is_during_step || is_during_step());
         }
     }
 
-    pub(super) fn request_ends(&mut self, now: Instant, request: RequestId) {
-        if let Some(Sample { began, is_during_step, .. }) = self.sample.take_if(|sample| sample.request == request) {
-            if is_during_step { &mut self.during_steps } else { &mut self.between_steps }.add(now - began);
+    fn add(&mut self, latency: Duration, is_during_step: bool) {
+        // Until a request has met no step, rests must grow.
+        let is_slow = self.between_steps.0.is_none_or(|usual| latency > usual + usual / 5);
+        *if is_slow { &mut self.slow } else { &mut self.quick } += 1;
+        if is_during_step { &mut self.during_steps } else { &mut self.between_steps }.add(latency);
+    }
+
+    /// Until when repairs count on further requests.
+    pub(super) const fn clients_expected_until(&self) -> Instant {
+        self.expected_until
+    }
+
+    /// A burst and its rest are over. Their samples can double the next rest, or halve it. Few samples change it little.
+    pub(super) fn review(&mut self) {
+        let (slow, quick) = (take(&mut self.slow), take(&mut self.quick));
+        let needed = u64::from(self.needed_percent) * (16 + 2 * slow + quick) / (16 + slow + 2 * quick);
+        self.needed_percent = u32::try_from(needed).unwrap_or(u32::MAX).clamp(REST_PERCENT.0, MOST_BURST_REST_PERCENT);
+        // Growth begins at the rest that has just proved too short.
+        if slow > quick {
+            self.needed_percent = self.burst_rest_percent();
         }
+    }
+
+    /// The rest after a burst of repairs, in per cent of the burst.
+    pub(super) fn burst_rest_percent(&self) -> u32 {
+        self.rest_percent().max(self.needed_percent)
     }
 
     /// A step has ended. Returns how long its own task rests.
     pub(super) fn step_ends(&mut self, now: Instant, took: Duration, priority: Priority) -> Duration {
+        self.sample.iter_mut().for_each(|sample| sample.is_during_step = true);
         if now < self.clients_until {
             self.free_at = self.free_at.max(now + (took * self.rest_percent() / 100).min(LONGEST_REST));
         }
@@ -125,7 +171,7 @@ mod tests {
             began = began.or((throttle.free_at() <= *now).then_some(*now));
             let latency = if began.is_some() { during_step } else { USUAL };
             throttle.request_begins(*now, RequestId(number), || began.is_some());
-            throttle.request_ends(*now + latency, RequestId(number));
+            throttle.request_ends(*now + latency, RequestId(number), || false);
             requests.push((latency, began.is_some()));
         }
         requests.sort();

@@ -74,7 +74,7 @@ impl Context<'_> {
 
     fn keep_up(&mut self, what: impl FnOnce(&mut Tasks, &mut UpkeepContext<'_>)) {
         let Self { now, config, ids, membership, pending, effects, upkeep, .. } = self;
-        if let Some(Upkeep { tasks, state }) = upkeep.as_deref_mut() {
+        if let Some(Upkeep { tasks, state }) = upkeep.as_deref_mut().map(|upkeep| &mut **upkeep) {
             what(tasks, &mut UpkeepContext { now: *now, config, ids, membership, pending, effects, state });
         }
     }

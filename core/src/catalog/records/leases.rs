@@ -46,11 +46,12 @@ fn apply(request: &LeaseRequest, now: WallTime, record: &mut Value) -> Option<Ca
     let rival = |by, lasting| holder.filter(|holder| *holder != by && lasts(lasting));
     let answer = match *request {
         LeaseRequest::Take { by, lasting, view, max_age, .. } => {
+            let longest = if lasting.is_zero() { core::time::Duration::from_secs(60) } else { lasting };
             let done = result_of_another(&record["result"], by, now);
             UpkeepAnswer::Lease(
                 match done.filter(|(result, ago)| result.view == view && result.took + *ago < max_age) {
                     Some((result, ago)) => LeaseAnswer::Done { result, ago },
-                    None if rival(by, lasting).is_none() => {
+                    None if rival(by, longest).is_none() => {
                         record["lease"] =
                             json!({ "holder": by.to_string(), "until": (now + lasting).as_millis(), "view": view });
                         LeaseAnswer::Proceed

@@ -18,7 +18,7 @@ pub const DEFAULT_SET_ASIDE: Duration = Duration::from_secs(7 * 24 * 3600);
 pub struct UpkeepConfig {
     /// How long a data server may be gone before its copies are re-created on other servers.
     pub repair_after: Duration,
-    /// Limit for the repair traffic, on average over time.
+    /// Limit for the repair traffic, on average over time, or [`NO_REPAIR_RATE`](Self::NO_REPAIR_RATE).
     pub repair_bytes_per_second: u64,
     /// Limit for repairs at the same time. A batch of small blobs counts as one.
     pub max_repairs: usize,
@@ -50,6 +50,19 @@ pub struct UpkeepConfig {
 }
 
 impl UpkeepConfig {
+    /// The default of [`repair_bytes_per_second`](Self::repair_bytes_per_second). Repairs and drains go as fast as devices and
+    /// clients allow. Rebalancing and conversions are not urgent, and get 50 MiB a second. (`u64::MAX` lifts that limit, too.)
+    pub const NO_REPAIR_RATE: u64 = u64::MAX - 1;
+
+    pub(crate) const fn has_repair_rate(&self) -> bool {
+        self.repair_bytes_per_second != Self::NO_REPAIR_RATE
+    }
+
+    /// The rate of those transfers that have one.
+    pub(crate) const fn paced_bytes_per_second(&self) -> u64 {
+        if self.has_repair_rate() { self.repair_bytes_per_second } else { 50 << 20 }
+    }
+
     /// Sets the length of a day in lifecycle rules. The rules are then carried out about once an hour of such a day, at
     /// least once an hour and at most once a second.
     #[must_use]
@@ -100,7 +113,7 @@ impl Default for UpkeepConfig {
     fn default() -> Self {
         Self {
             repair_after: DEFAULT_REPAIR_AFTER,
-            repair_bytes_per_second: 50 << 20,
+            repair_bytes_per_second: Self::NO_REPAIR_RATE,
             max_repairs: 4,
             max_waiting: 2000,
             audit_every: Duration::from_secs(6 * 3600),

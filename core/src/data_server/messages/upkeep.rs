@@ -94,7 +94,7 @@ pub enum ScrubRecord {
     },
     /// The last scrub has ended.
     Ended {
-        /// How long ago it ended. Zero when the record is stored; the runtime computes it at the next start.
+        /// How much of the period until the next one has passed. At a start, the runtime adds the age of the record.
         ago: Duration,
     },
 }

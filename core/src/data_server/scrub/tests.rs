@@ -202,3 +202,65 @@ proptest! {
         prop_assert_eq!(report.damaged, bench.damaged as u64);
     }
 }
+
+/// Scrubs 2,000 files without a rate. Each takes the disk `reading`. At file `stop`, the server is off for a while. Returns when
+/// the scrub ends and when the next is due, both counted from its beginning.
+fn scheduled(period: Duration, file_bytes: u64, reading: Duration, stop: u16, off: Duration) -> (Duration, Duration) {
+    let start = |record, age| {
+        let mut scrubber = Scrubber { age, ..Scrubber::new(Some(period), DataConfig::NO_SCRUB_RATE, record) };
+        scrubber.note_used(2000 * file_bytes);
+        (scrubber, Instant::START)
+    };
+    let (mut ids, mut effects) = (OperationIds::new(Incarnation::new(1)), Effects::new());
+    let (mut kept, mut age, mut stop) = (ended(period), Duration::ZERO, Some(place(stop)));
+    let ((mut scrubber, mut now), files) = (start(kept.clone(), age), Vec::from_iter((0..2000).map(place)));
+    while scrubber.report.ended.is_none() {
+        now = scrubber.next_deadline().unwrap_or(now);
+        scrubber.wake(now, &mut ids, &mut effects);
+        for effect in effects.drain().collect::<Vec<_>>() {
+            match effect {
+                DataEffect::KeepScrub { record } => kept = record,
+                DataEffect::FindFiles { find, after } => {
+                    let found = files.iter().filter(|place| Some(*place) > after.as_ref()).take(100).cloned();
+                    scrubber.found(now, find, Ok(found.collect()), &mut effects);
+                }
+                DataEffect::ReadPart { place, .. } if Some(&place) == stop.as_ref() => {
+                    (stop, age) = (None, now - Instant::START + off);
+                    (scrubber, now) = start(kept.clone(), age);
+                }
+                DataEffect::ReadPart { read, .. } => {
+                    now = now + reading;
+                    let part = ScrubPart { bytes: file_bytes, more: false };
+                    scrubber.part_read(now, read, Ok(Some(part)), &mut ids, &mut effects);
+                }
+                other => panic!("{other:?}"),
+            }
+        }
+    }
+    (now - Instant::START + age, scrubber.next_deadline().unwrap() - Instant::START + age)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    /// 20 TB in a week, or small blobs whose usual pauses add up to six periods.
+    #[test]
+    fn without_a_rate_it_ends_within_its_period(
+        (period, file_bytes) in prop::sample::select(vec![(WEEK, 10_000_000_000_u64), (Duration::from_secs(1), 100)]),
+        busy_percent in 0_u32..30,
+        stop in 0_u16..2000,
+        off_percent in 0_u32..45,
+    ) {
+        let (took, _) = scheduled(period, file_bytes, period * busy_percent / 200_000, stop, period * off_percent / 100);
+        prop_assert!(period * 4 / 10 < took && took < period, "{took:?}");
+    }
+}
+
+#[test]
+fn a_scrub_makes_up_for_days_off_and_a_small_store_does_not_wait() {
+    let (took, _) = scheduled(WEEK, 10_000_000_000, Duration::from_secs(50), 10, WEEK * 5 / 7);
+    assert!(took < WEEK, "{took:?}");
+    let (took, next) = scheduled(WEEK, DEFAULT_SCRUB_RATE_BYTES, Duration::ZERO, 999, Duration::ZERO);
+    assert!((1900..2050).contains(&took.as_secs()), "{took:?}");
+    assert_eq!(next, WEEK);
+}

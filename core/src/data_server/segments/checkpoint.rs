@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! frame           length of the content 4 | its CRC-32C, inverted 4 | content
-//! first frame     "LodeIdx1" | segment 4 and offset 8 where the replay begins | for each segment:
+//! first frame     "LodeIdx2" | segment 4 and offset 8 where the replay begins | for each segment:
 //!                     number 4 | salt 8 | count of pairs 4 | pairs: another segment 4, tombstones for it 4
 //!                     (the pair 0, 0 says that the segment has gaps)
 //! further frames  ascending entries, as in `table.rs`
@@ -22,7 +22,9 @@ use super::log::Log;
 use super::record::{crc, take};
 use super::table::{self, Entry, Table};
 
-const MAGIC: &[u8] = b"LodeIdx1";
+const MAGIC: &[u8] = b"LodeIdx2";
+/// The same format, but no entry has a label of its own.
+const OLDER_MAGIC: &[u8] = b"LodeIdx1";
 const FRAME_HEAD_BYTES: usize = 8;
 
 /// No segment has this number. A pair with it marks a segment with gaps.
@@ -177,7 +179,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
 
 impl Saved {
     fn decode(first_frame: &[u8]) -> Option<Self> {
-        let rest = &mut first_frame.strip_prefix(MAGIC)?;
+        let rest = &mut first_frame.strip_prefix(MAGIC).or_else(|| first_frame.strip_prefix(OLDER_MAGIC))?;
         let from = (take_u32(rest)?, u64::from_le_bytes(take(rest)?));
         let mut saved = Self { from, last_number: from.0, ..Self::default() };
         while !rest.is_empty() {

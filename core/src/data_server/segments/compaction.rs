@@ -9,6 +9,8 @@
 //! | is nearly full                        | 1/100     |
 //! | has no room for a deletion            | any       |
 //!
+//! Long records can fill a whole disk. So unless it is nearly full, at most seven bytes of them are moved to free one.
+//!
 //! A victim is taken apart from its end. Each step appends what is still needed of the last megabyte, syncs, updates the
 //! index, and only then shortens the victim. So compaction needs room for one step, and not for a segment.
 //!
@@ -29,11 +31,13 @@ use core::time::Duration;
 use super::files::{FileError, FileName, Files, Outcome, SegmentId, if_readable, salvage, size};
 use super::index::SharedIndex;
 use super::log::{Limits, Log};
-use super::record::{Record, scan};
+use super::record::{Record, Stored, scan};
 use crate::base::time::Instant;
 
 const REVIEW_EVERY: Duration = Duration::from_secs(5);
 const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
+/// How many bytes of long records are moved at most to free one, while the disk has room.
+const MOVED_FOR_A_BYTE: u64 = 7;
 
 pub(super) struct Compaction {
     pub(super) review_at: Instant,
@@ -118,6 +122,13 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
             (false, false) => 4,
         };
         self.choose_victims(one_in, if is_idle { 0 } else { self.limits.sector_bytes });
+        self.compaction.waiting.retain(|id| {
+            let segment = &self.segments[&id.number];
+            is_nearly_full || segment.dead_bytes() >= segment.long_bytes / MOVED_FOR_A_BYTE
+        });
+        if is_idle {
+            self.buffer = Vec::new();
+        }
         Ok(())
     }
 
@@ -144,6 +155,28 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
             // A victim that cannot be compacted is dropped, and must not keep anything from being deleted.
             if has_room || matches!(self.compaction_step(), Ok(false)) {
                 break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Compacts all segments of which at least so many percent are dead, before it returns.
+    ///
+    /// # Errors
+    /// If the disk is full or fails.
+    #[doc(hidden)]
+    pub fn compact_now(&mut self, dead_percent: u64) -> Outcome<(), F> {
+        self.cut_suspect()?;
+        self.compaction.waiting.clear();
+        self.open = None;
+        let due = self.segments.values().filter(|segment| 100 * segment.dead_bytes() >= dead_percent * segment.length);
+        for id in due.map(|segment| segment.id).collect::<Vec<_>>() {
+            self.compaction.victim = Some(id);
+            while let Some(victim) = self.compaction.victim.take() {
+                self.shorten(victim)?;
+            }
+            if self.segments.contains_key(&id.number) {
+                return Err(FileError::NoSpace);
             }
         }
         Ok(())
@@ -211,8 +244,16 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
             if record.tombstone.is_some_and(is_needed) {
                 needed.push(Record { stored: None, ..record });
             }
-            if entry.is_some_and(|entry| (entry.segment(), entry.offset()) == (victim.number, offset)) {
-                needed.push(Record { tombstone: Some(victim.number), ..record });
+            let Some(entry) = entry else { continue };
+            if entry.is_at(victim.number, offset) {
+                let stored = record.stored.map(|old| Stored { label: old.label.or(entry.late_label()), ..old });
+                needed.push(Record { tombstone: Some(victim.number), stored, ..Record::of(record.blob) });
+            }
+            if let Some(late) = record.late_label.filter(|late| entry.late_label() == Some(late.label))
+                && entry.is_at(late.segment, late.offset)
+                && (late.segment != victim.number || late.offset < start)
+            {
+                needed.push(record);
             }
         }
         match self.append(&needed, false) {

@@ -65,6 +65,11 @@ pub trait Files {
     fn allocate(&mut self, file: FileName, length: u64) -> Outcome<(), Self>;
     /// Writes all of `bytes` to a file that exists.
     fn write(&mut self, file: FileName, offset: u64, bytes: &[u8]) -> Outcome<(), Self>;
+    /// Like `write`, for parts that follow each other, and end with a sector of 4 KiB. They need not stay in a cache.
+    /// The last part is zeros, and the next records will be written over it.
+    fn write_long(&mut self, file: FileName, offset: u64, parts: &[&[u8]]) -> Outcome<(), Self> {
+        self.write(file, offset, &parts.concat())
+    }
     /// Shortens a file.
     fn truncate(&mut self, file: FileName, length: u64) -> Outcome<(), Self>;
     /// Makes the content and the length of a file durable.

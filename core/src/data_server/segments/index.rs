@@ -4,12 +4,12 @@ use alloc::collections::BTreeMap;
 use core::cell::RefCell;
 
 use super::files::{SegmentId, size};
-use super::record::{Record, Stored, scan};
+use super::record::{Record, SHORT_BYTES, Stored, scan};
 use super::table::{Entry, Table, id_of};
 use crate::base::time::WallTime;
-use crate::object::BlobId;
+use crate::object::{BlobId, VersionLabel};
 
-/// The places of all packed blobs. It is in memory, and takes 5 to 10 bytes for each.
+/// The places of all packed blobs. It is in memory, and takes 5 to 10 bytes for each, or about 15 for a long one.
 #[derive(Debug, Default)]
 pub struct Index {
     pub(super) table: Table,
@@ -44,14 +44,22 @@ pub struct Place {
     pub written: WallTime,
     /// Whether the record is known to have a durable version label.
     pub is_labeled: bool,
+    pub(super) late_label: Option<VersionLabel>,
 }
 
 impl Place {
+    /// Whether the record has more than 68 KiB. It is then usually written past the cache, and labeled without a read.
+    #[must_use]
+    pub const fn is_long(&self) -> bool {
+        self.length as u64 > SHORT_BYTES
+    }
+
     /// Verifies the bytes that were read from this place. Returns `None` if they are not the blob's whole record.
     #[must_use]
     pub fn verify<'a>(&self, bytes: &'a [u8]) -> Option<Stored<'a>> {
         let record = Record::decode(self.segment, self.offset, bytes)?;
-        record.stored.filter(|_| record.blob == self.blob && record.length() == bytes.len() as u64)
+        let stored = record.stored.filter(|_| record.blob == self.blob && record.length() == bytes.len() as u64)?;
+        Some(Stored { label: stored.label.or(self.late_label), ..stored })
     }
 }
 
@@ -89,6 +97,12 @@ impl Index {
     /// Takes note of a durable record. Returns the entry that it makes dead.
     pub(super) fn apply(&mut self, segment: u32, offset: u64, record: &Record<'_>) -> Option<Entry> {
         let id = id_of(record.blob);
+        if let Some(late) = record.late_label {
+            let gets_it = |old: Entry| old.is_at(late.segment, late.offset) && !old.is_labeled();
+            self.table
+                .update(id, |old| old.map(|old| if gets_it(old) { old.with_late_label(late.label) } else { old }));
+            return None;
+        }
         let Some(stored) = record.stored else {
             // Compaction moves tombstones behind later records of their blobs.
             let dies = |entry: &Entry| Some(entry.segment()) <= record.tombstone;
@@ -99,13 +113,14 @@ impl Index {
             position: u64::from(segment) << 32 | offset,
             length_and_label: record.length() << 1 | u64::from(stored.label.is_some()),
             written_ms: stored.written.as_millis(),
+            late: [0; 2],
         })
     }
 
     /// Does nothing if the blob has got another record since it was found.
     pub(super) fn note_label(&mut self, place: &Place) {
         let labeled = |entry: Entry| {
-            let is_there = (entry.segment(), entry.offset()) == (place.segment.number, place.offset);
+            let is_there = entry.is_at(place.segment.number, place.offset);
             Entry { length_and_label: entry.length_and_label | u64::from(is_there), ..entry }
         };
         self.table.update(id_of(place.blob), |old| old.map(labeled));
@@ -119,6 +134,7 @@ impl Index {
             length: size(entry.length()),
             written: WallTime::from_millis(entry.written_ms),
             is_labeled: entry.is_labeled(),
+            late_label: entry.late_label(),
         }
     }
 }

@@ -7,12 +7,15 @@
 //! | trusted      | a sync fails                  | refuse the labels that waited for that sync → doubted  |
 //!
 //! A segment that a start finds is doubted, because a sync of the last run may have failed.
+//!
+//! A long record is not in the cache, so a label in place would cost a read, a write and two seeks. Its label is appended
+//! instead, and the index keeps it for the readers. When compaction moves the blob, it puts the label in place.
 
 use alloc::vec::Vec;
 
 use super::files::{FileError, Files, Outcome, SegmentId};
 use super::index::{Place, SharedIndex};
-use super::log::{Change, Labeled, Log};
+use super::log::{Change, Labeled, Log, Scattered};
 use super::record::{HEAD_BYTES, Head, PAYLOAD_AT, encode_label, label_of};
 use crate::object::{BlobId, VersionLabel};
 
@@ -20,6 +23,8 @@ enum Attempt {
     Over(Labeled),
     /// The label waits for a sync.
     Written(Place),
+    /// The label is to be appended.
+    Late,
 }
 
 impl<F: Files, I: SharedIndex> Log<F, I> {
@@ -40,14 +45,32 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         labels: &[(BlobId, VersionLabel)],
         changes: &[Change],
     ) -> (Vec<Outcome<Labeled, F>>, Vec<Outcome<bool, F>>) {
-        let attempts: Vec<_> = labels.iter().map(|(blob, label)| self.write_label(*blob, *label)).collect();
-        let committed = self.commit(changes);
+        self.label_and_commit_scattered(labels, &Scattered::all(changes))
+    }
+
+    /// Like [`label_and_commit`](Self::label_and_commit).
+    #[doc(hidden)]
+    #[expect(clippy::type_complexity, reason = "two lists of outcomes")]
+    pub fn label_and_commit_scattered(
+        &mut self,
+        labels: &[(BlobId, VersionLabel)],
+        changes: &[Scattered<'_>],
+    ) -> (Vec<Outcome<Labeled, F>>, Vec<Outcome<bool, F>>) {
+        // A label in place needs no space.
+        let has_room = !labels.is_empty() && self.files.free_bytes().is_ok_and(|free| free > self.limits.step_bytes);
+        let attempts: Vec<_> = labels.iter().map(|(blob, label)| self.write_label(*blob, *label, has_room)).collect();
+        let late = labels.iter().zip(&attempts).filter(|(_, attempt)| matches!(attempt, Ok(Attempt::Late)));
+        let late: Vec<_> = late.map(|(label, _)| *label).collect();
+        let (appended, committed) = self.commit_scattered(&late, changes);
         let failure = self.sync_labels().err();
         // Otherwise the failed sync was that of a batch, or of the compaction for a batch on a full disk.
-        let failure = failure.or_else(|| committed.iter().find_map(|outcome| outcome.clone().err()));
+        let failure = failure
+            .or_else(|| appended.clone().err())
+            .or_else(|| committed.iter().find_map(|outcome| outcome.clone().err()));
         let syncs = core::mem::take(&mut self.label_syncs);
         let labeled = attempts.into_iter().map(|attempt| match attempt? {
             Attempt::Over(labeled) => Ok(labeled),
+            Attempt::Late => appended.clone().map(|()| Labeled::Done),
             Attempt::Written(place) if syncs.get(&place.segment) == Some(&Some(true)) => {
                 self.index.with(|index| index.note_label(&place));
                 Ok(Labeled::Done)
@@ -57,10 +80,16 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         (labeled.collect(), committed)
     }
 
-    fn write_label(&mut self, blob: BlobId, label: VersionLabel) -> Outcome<Attempt, F> {
+    fn write_label(&mut self, blob: BlobId, label: VersionLabel, has_room: bool) -> Outcome<Attempt, F> {
         // A refused change must not bring the blob back without its label.
         self.cut_suspect()?;
         let Some(place) = self.index.with(|index| index.find(blob)) else { return Ok(Attempt::Over(Labeled::Missing)) };
+        if place.late_label.is_some() {
+            return Ok(Attempt::Over(Labeled::Done));
+        }
+        if has_room && !place.is_labeled && place.length as u64 > self.limits.short_bytes {
+            return Ok(Attempt::Late);
+        }
         let file = place.segment.file();
         if self.segment(place.segment.number).is_doubted {
             self.files.forget_cache(file)?;

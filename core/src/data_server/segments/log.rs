@@ -2,6 +2,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::ops::{Add, Sub};
 
 use siphasher::sip::SipHasher13;
 
@@ -9,7 +10,7 @@ use super::checkpoint::Checkpoints;
 use super::compaction::Compaction;
 use super::files::{FileError, FileName, Files, Outcome, SegmentId, size};
 use super::index::SharedIndex;
-use super::record::{HEAD_BYTES, MAX_PAYLOAD_BYTES, PAYLOAD_AT, Record, Stored};
+use super::record::{HEAD_BYTES, LateLabel, MAX_PAYLOAD_BYTES, PAYLOAD_AT, Record, SHORT_BYTES, Stored};
 use super::table::{Entry, id_of};
 use crate::base::time::{Instant, WallTime};
 use crate::object::{BlobId, VersionLabel};
@@ -21,7 +22,9 @@ pub struct Limits {
     pub(super) segment_bytes: u64,
     /// The longest record.
     pub(super) record_bytes: u64,
-    /// How much one step of compaction reads. It is at least two records.
+    /// A longer record is a long one.
+    pub(super) short_bytes: u64,
+    /// How much one step of compaction reads. It is more than a record.
     pub(super) step_bytes: u64,
     /// The unit in which a disk fails, and gives out space.
     pub(super) sector_bytes: u64,
@@ -35,8 +38,15 @@ impl Limits {
     pub fn of_disk(total_bytes: u64) -> Self {
         let segment_bytes = (total_bytes / 64).clamp(512 << 10, 64 << 20);
         let record_bytes = (PAYLOAD_AT + MAX_PAYLOAD_BYTES) as u64;
-        let step_bytes = (segment_bytes / 64).max(2 * record_bytes);
-        Self { segment_bytes, record_bytes, step_bytes, sector_bytes: 4096, page_entries: 8192 }
+        let step_bytes = (segment_bytes / 64).max(record_bytes / 3 * 4);
+        Self {
+            segment_bytes,
+            record_bytes,
+            short_bytes: SHORT_BYTES,
+            step_bytes,
+            sector_bytes: 4096,
+            page_entries: 8192,
+        }
     }
 }
 
@@ -60,6 +70,31 @@ pub struct Change {
     pub blob: BlobId,
     /// `None` deletes it.
     pub new: Option<NewBlob>,
+}
+
+/// A change whose payload is in several parts, so that nobody has to join them first.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub struct Scattered<'a> {
+    /// The bytes before [`NewBlob::payload`]. A deletion has none.
+    pub lead: &'a [&'a [u8]],
+    pub change: &'a Change,
+}
+
+impl<'a> Scattered<'a> {
+    pub(super) fn all(changes: &'a [Change]) -> Vec<Self> {
+        changes.iter().map(|change| Self { lead: &[], change }).collect()
+    }
+
+    fn record(&self) -> Record<'a> {
+        let Change { blob, new } = self.change;
+        let stored = new.as_ref().map(|new| Stored { payload: &new.payload, label: new.label, written: new.written });
+        Record { stored, lead: self.lead, ..Record::of(*blob) }
+    }
+
+    fn leave_bytes(&self) -> Option<u64> {
+        self.change.new.as_ref().map(|new| new.leave_bytes)
+    }
 }
 
 /// What came of writing a label.
@@ -89,7 +124,7 @@ pub struct Log<F, I> {
     /// The length of [`FileName::Reserve`].
     pub(super) reserved_bytes: u64,
     secret: u64,
-    buffer: Vec<u8>,
+    pub(super) buffer: Vec<u8>,
 }
 
 pub(super) struct Segment {
@@ -97,7 +132,9 @@ pub(super) struct Segment {
     pub(super) length: u64,
     /// The length of the records that the index points to.
     pub(super) live_bytes: u64,
-    /// How many tombstones it has at most for each other segment that exists.
+    /// The part of that in long records.
+    pub(super) long_bytes: u64,
+    /// How many tombstones it has at most for each other segment that exists. A label counts as two.
     pub(super) tombstones: BTreeMap<u32, u32>,
     /// Whether a part could not be read. Compaction then lowers `length`, but leaves the file as it is.
     pub(super) has_gaps: bool,
@@ -118,7 +155,15 @@ pub(super) struct Open {
 
 impl Segment {
     pub(super) const fn new(id: SegmentId, length: u64) -> Self {
-        Self { id, length, live_bytes: 0, tombstones: BTreeMap::new(), has_gaps: false, is_doubted: false }
+        Self {
+            id,
+            length,
+            live_bytes: 0,
+            long_bytes: 0,
+            tombstones: BTreeMap::new(),
+            has_gaps: false,
+            is_doubted: false,
+        }
     }
 
     /// What compaction would have to write.
@@ -161,17 +206,28 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
     ///
     /// Returns for each change whether its blob was there before. One that failed may yet take effect at the next start.
     pub fn commit(&mut self, changes: &[Change]) -> Vec<Outcome<bool, F>> {
+        self.commit_scattered(&[], &Scattered::all(changes)).1
+    }
+
+    /// The first batch also appends these labels. Returns their outcome, and those of the changes.
+    pub(super) fn commit_scattered(
+        &mut self,
+        mut labels: &[(BlobId, VersionLabel)],
+        changes: &[Scattered<'_>],
+    ) -> (Outcome<(), F>, Vec<Outcome<bool, F>>) {
         self.compaction.is_idle &= changes.is_empty();
-        let mut outcomes = Vec::with_capacity(changes.len());
-        while outcomes.len() < changes.len() {
+        let (mut labeled, mut outcomes) = (None, Vec::with_capacity(changes.len()));
+        while outcomes.len() < changes.len() || !labels.is_empty() {
             let (rest, mut seen) = (&changes[outcomes.len()..], BTreeSet::new());
-            let batch = &rest[..rest.iter().take_while(|change| seen.insert(change.blob)).count()];
-            match self.commit_batch(batch) {
+            let batch = &rest[..rest.iter().take_while(|one| seen.insert(one.change.blob)).count()];
+            let committed = self.commit_batch(core::mem::take(&mut labels), batch);
+            labeled.get_or_insert_with(|| committed.as_ref().map(drop).map_err(Clone::clone));
+            match committed {
                 Ok(done) => outcomes.extend(done),
                 Err(error) => outcomes.extend(batch.iter().map(|_| Err(error.clone()))),
             }
         }
-        outcomes
+        (labeled.unwrap_or(Ok(())), outcomes)
     }
 
     /// Does one short step of a checkpoint and of compaction, if they are due. Returns when to call this again, which is
@@ -207,25 +263,29 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         &mut self.files
     }
 
-    fn commit_batch(&mut self, batch: &[Change]) -> Outcome<Vec<Outcome<bool, F>>, F> {
+    fn commit_batch(
+        &mut self,
+        labels: &[(BlobId, VersionLabel)],
+        batch: &[Scattered<'_>],
+    ) -> Outcome<Vec<Outcome<bool, F>>, F> {
         // Even "it is not there" holds only once a refused batch cannot come back.
         self.cut_suspect()?;
         let mut free_bytes = self.files.free_bytes()?;
-        let urgent = batch.iter().filter_map(|change| change.new.as_ref()).filter(|new| new.leave_bytes == 0);
-        let urgent_bytes: u64 = urgent.map(|new| (PAYLOAD_AT + new.payload.len()) as u64).sum();
+        let urgent = batch.iter().filter(|one| one.leave_bytes() == Some(0));
+        let urgent_bytes: u64 = urgent.map(|one| one.record().length()).sum();
         if urgent_bytes > free_bytes {
             self.make_room(self.wanted_reserve() + urgent_bytes)?;
             free_bytes = self.files.free_bytes()?;
         }
-        let (mut records, mut outcomes) = self.admit(batch, free_bytes);
-        let leave_bytes = batch.iter().filter_map(|change| Some(change.new.as_ref()?.leave_bytes)).max();
+        let (mut records, mut outcomes) = self.admit(labels, batch, free_bytes);
+        let leave_bytes = batch.iter().filter_map(Scattered::leave_bytes).max();
         let may_pad = free_bytes.saturating_sub(leave_bytes.unwrap_or(0)) > self.limits.segment_bytes;
         match self.append(&records, may_pad) {
             Err(FileError::NoSpace) if records.iter().any(|record| record.stored.is_none()) => {
                 // Tombstones must leave enough of the reserve for compaction.
                 self.make_room(self.wanted_reserve() / 4 * 3 + (records.len() * HEAD_BYTES) as u64)?;
-                // Only the deletions go on. Their blobs may have moved by now.
-                (records, outcomes) = self.admit(batch, 0);
+                // Only deletions and labels go on. Their blobs may have moved by now.
+                (records, outcomes) = self.admit(labels, batch, 0);
                 self.append_with_reserve(&records)?;
             }
             appended => appended?,
@@ -234,19 +294,27 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         Ok(outcomes)
     }
 
-    /// The records of the changes that fit, and the answers to give once these are durable.
-    fn admit<'a>(&self, batch: &'a [Change], mut free_bytes: u64) -> (Vec<Record<'a>>, Vec<Outcome<bool, F>>) {
-        let mut records = Vec::with_capacity(batch.len());
-        let outcomes = batch.iter().map(|Change { blob, new }| {
-            let stored =
-                new.as_ref().map(|new| Stored { payload: &new.payload, label: new.label, written: new.written });
-            let record = Record { blob: *blob, tombstone: self.entry(*blob).map(|old| old.segment()), stored };
+    /// The records of the labels and of the changes that fit, and the answers to give once these are durable.
+    fn admit<'a>(
+        &self,
+        labels: &[(BlobId, VersionLabel)],
+        batch: &[Scattered<'a>],
+        mut free_bytes: u64,
+    ) -> (Vec<Record<'a>>, Vec<Outcome<bool, F>>) {
+        let mut records = Vec::with_capacity(labels.len() + batch.len());
+        records.extend(labels.iter().filter_map(|&(blob, label)| {
+            let late =
+                self.entry(blob).map(|entry| LateLabel { segment: entry.segment(), offset: entry.offset(), label })?;
+            Some(Record { late_label: Some(late), ..Record::of(blob) })
+        }));
+        let outcomes = batch.iter().map(|one| {
+            let record = Record { tombstone: self.entry(one.change.blob).map(|old| old.segment()), ..one.record() };
             assert!(record.length() <= self.limits.record_bytes, "the blob is too long to be packed");
-            if let Some(new) = new {
-                let left = free_bytes.checked_sub(record.length()).filter(|left| *left >= new.leave_bytes);
+            if let Some(leave_bytes) = one.leave_bytes() {
+                let left = free_bytes.checked_sub(record.length()).filter(|left| *left >= leave_bytes);
                 free_bytes = left.ok_or(FileError::NoSpace)?;
             }
-            if stored.is_some() || record.tombstone.is_some() {
+            if record.stored.is_some() || record.tombstone.is_some() {
                 records.push(record);
             }
             Ok(record.tombstone.is_some())
@@ -265,44 +333,87 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
             return Ok(());
         }
         let open = self.open_segment()?;
-        self.buffer.clear();
-        for record in records {
-            record.encode(open.id, open.end + self.buffer.len() as u64, &mut self.buffer);
-        }
-        let length = self.buffer.len() as u64;
-        let end = open.end + length;
+        let end = open.end + records.iter().map(Record::length).sum::<u64>();
         assert!(u32::try_from(end).is_ok(), "the batch is too long");
-        // A sync costs less than half if the file has not grown. So it grows by enough for several short batches.
-        let padding = (self.limits.step_bytes / 4).min(open.end).min(self.limits.segment_bytes.saturating_sub(end));
-        if may_pad && end > open.padded_end && 4 * length <= padding {
-            self.buffer.resize(size(length + padding), 0);
-        }
-        let file = open.id.file();
-        if let Err(error) = self.files.write(file, open.end, &self.buffer).and_then(|()| self.sync_segment(open.id)) {
+        let is_long = |record: &Record<'_>| record.length() > self.limits.short_bytes || record.late_label.is_some();
+        // Short blobs must stay in the cache: they are read from there, and labeled in place.
+        let has_short = records.iter().any(|record| record.stored.is_some() && !is_long(record));
+        let written = if !has_short && records.iter().any(is_long) {
+            self.write_long(open, records)
+        } else {
+            self.write_short(open, records, may_pad)
+        };
+        let synced = written.and_then(|padded_end| self.sync_segment(open.id).map(|()| padded_end));
+        let padded_end = synced.inspect_err(|_| {
             self.open = Some(Open { is_suspect: true, ..open });
             let _tried_again_before_the_next_write = self.cut_suspect();
-            return Err(error);
-        }
-        self.open = Some(Open { end, padded_end: open.padded_end.max(open.end + self.buffer.len() as u64), ..open });
+        })?;
+        self.open = Some(Open { end, padded_end: open.padded_end.max(padded_end), ..open });
         self.segment(open.id.number).length = end;
         let mut offset = open.end;
         for record in records {
             if let Some(dead) = self.apply(open.id.number, offset, record) {
-                self.segment(dead.segment()).live_bytes -= dead.length();
+                self.count_live(dead.segment(), dead.length(), Sub::sub);
             }
             if record.stored.is_some() {
-                self.segment(open.id.number).live_bytes += record.length();
+                self.count_live(open.id.number, record.length(), Add::add);
             }
             offset += record.length();
         }
         Ok(())
     }
 
+    /// Returns where the zeros behind the records end.
+    fn write_short(&mut self, open: Open, records: &[Record<'_>], may_pad: bool) -> Outcome<u64, F> {
+        self.buffer.clear();
+        for record in records {
+            record.encode_head(open.id, open.end + self.buffer.len() as u64, &mut self.buffer);
+            record.payload().for_each(|part| self.buffer.extend_from_slice(part));
+        }
+        let length = self.buffer.len() as u64;
+        let end = open.end + length;
+        // A sync costs less than half if the file has not grown. So it grows by enough for several short batches.
+        let padding = (self.limits.step_bytes / 4).min(open.end).min(self.limits.segment_bytes.saturating_sub(end));
+        if may_pad && end > open.padded_end && 4 * length <= padding {
+            self.buffer.resize(size(length + padding), 0);
+        }
+        self.files.write(open.id.file(), open.end, &self.buffer).map(|()| open.end + self.buffer.len() as u64)
+    }
+
+    /// Like [`Self::write_short`], but copies no payload.
+    fn write_long(&mut self, open: Open, records: &[Record<'_>]) -> Outcome<u64, F> {
+        self.buffer.clear();
+        let mut end = open.end;
+        for record in records {
+            record.encode_head(open.id, end, &mut self.buffer);
+            end += record.length();
+        }
+        let padded_end = end.next_multiple_of(self.limits.sector_bytes);
+        self.buffer.resize(self.buffer.len() + size(padded_end - end), 0);
+        let (mut parts, mut rest) = (Vec::with_capacity(4 * records.len()), self.buffer.as_slice());
+        for record in records {
+            parts.extend(rest.split_off(..record.head_bytes()));
+            parts.extend(record.payload());
+        }
+        parts.push(rest);
+        self.files.write_long(open.id.file(), open.end, &parts).map(|()| padded_end)
+    }
+
+    /// Adds a record of this length to the live ones of a segment, or subtracts it.
+    pub(super) fn count_live(&mut self, number: u32, length: u64, count: impl Fn(u64, u64) -> u64) {
+        let long_bytes = if length > self.limits.short_bytes { length } else { 0 };
+        let segment = self.segment(number);
+        segment.live_bytes = count(segment.live_bytes, length);
+        segment.long_bytes = count(segment.long_bytes, long_bytes);
+    }
+
     /// Takes note of a durable record. Returns the entry that it makes dead.
     pub(super) fn apply(&mut self, number: u32, offset: u64, record: &Record<'_>) -> Option<Entry> {
-        if let Some(other) = record.tombstone.filter(|other| *other != number && self.segments.contains_key(other)) {
+        if let Some(other) =
+            record.named_segment().filter(|other| *other != number && self.segments.contains_key(other))
+        {
             let count = self.segment(number).tombstones.entry(other).or_default();
-            *count = count.saturating_add(1);
+            *count = count.saturating_add(1 + u32::from(record.late_label.is_some()));
         }
         // To replay a short record takes longer than to read it.
         self.checkpoints.backlog_bytes += record.length().max(self.limits.sector_bytes / 4);

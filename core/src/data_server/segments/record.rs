@@ -6,6 +6,7 @@
 //!              time of writing, milliseconds since 1970 8 | CRC-32C of the payload 4 | checksum of the head 8
 //!          kind 1: the blob is there; a label and a payload follow
 //!          kind 2: only a tombstone
+//!          kind 3: a label follows. The tombstone and the CRC are instead the segment and the offset of its record
 //! label    20 bytes: version number 8 | its time of writing 8 | CRC-32C of these 16 bytes 4
 //! payload  the driver's bytes
 //! ```
@@ -17,11 +18,13 @@
 //! passes, even if that body is a copy of this very segment.
 //!
 //! The label is known only later. It is zeros at first, and then written in place. A torn label is no damage: the version
-//! is unknown until it is written again.
+//! is unknown until it is written again. A *long* record, of more than 68 KiB, gets a record of kind 3 instead.
+//!
+//! Folders of format 4 have no kind 3, and no record of more than 128 KiB.
 
 use alloc::vec::Vec;
 
-use crc_fast::CrcAlgorithm;
+use crc_fast::{CrcAlgorithm, Digest};
 use siphasher::sip::SipHasher13;
 
 use super::files::{SegmentId, size};
@@ -29,7 +32,10 @@ use crate::base::time::WallTime;
 use crate::object::{BlobId, Version, VersionLabel};
 
 /// The longest payload of a packed blob, in bytes.
-pub const MAX_PAYLOAD_BYTES: usize = (128 << 10) - PAYLOAD_AT;
+pub const MAX_PAYLOAD_BYTES: usize = (288 << 10) - PAYLOAD_AT;
+
+/// Longer records are written past the cache. A body of 64 KiB stays below this with its usual metadata.
+pub(super) const SHORT_BYTES: u64 = 68 << 10;
 
 pub(super) const HEAD_BYTES: usize = 48;
 pub(super) const PAYLOAD_AT: usize = HEAD_BYTES + LABEL_BYTES;
@@ -38,6 +44,7 @@ const LABEL_BYTES: usize = 20;
 const MAGIC: [u8; 3] = [0xf5, b'L', b'd'];
 const BLOB: u8 = 1;
 const TOMBSTONE: u8 = 2;
+const LABEL: u8 = 3;
 
 /// What a segment holds of a blob.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,6 +63,18 @@ pub(super) struct Record<'a> {
     /// The segment of the record that this one replaces or deletes.
     pub(super) tombstone: Option<u32>,
     pub(super) stored: Option<Stored<'a>>,
+    /// The first parts of a payload that is yet to be written. `stored` has the last part.
+    pub(super) lead: &'a [&'a [u8]],
+    /// A record with this has nothing else.
+    pub(super) late_label: Option<LateLabel>,
+}
+
+/// The label of an earlier record, and the place of that one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct LateLabel {
+    pub(super) segment: u32,
+    pub(super) offset: u64,
+    pub(super) label: VersionLabel,
 }
 
 /// A head that matches its checksum.
@@ -84,25 +103,53 @@ impl Head {
 }
 
 impl<'a> Record<'a> {
-    pub(super) fn length(&self) -> u64 {
-        self.stored.map_or(HEAD_BYTES, |stored| PAYLOAD_AT + stored.payload.len()) as u64
+    /// A record that says nothing yet.
+    pub(super) const fn of(blob: BlobId) -> Self {
+        Self { blob, tombstone: None, stored: None, lead: &[], late_label: None }
     }
 
-    /// Appends the record to `bytes`. It is valid only at this offset of this segment.
-    pub(super) fn encode(&self, segment: SegmentId, offset: u64, bytes: &mut Vec<u8>) {
+    pub(super) fn length(&self) -> u64 {
+        (self.head_bytes() + self.payload().map(<[u8]>::len).sum::<usize>()) as u64
+    }
+
+    /// The length of all that comes before the payload.
+    pub(super) const fn head_bytes(&self) -> usize {
+        if self.stored.is_some() || self.late_label.is_some() { PAYLOAD_AT } else { HEAD_BYTES }
+    }
+
+    pub(super) fn payload(&self) -> impl Iterator<Item = &'a [u8]> {
+        self.lead.iter().copied().chain(self.stored.map(|stored| stored.payload))
+    }
+
+    /// Appends all but the payload to `bytes`. The record is valid only at this offset of this segment.
+    pub(super) fn encode_head(&self, segment: SegmentId, offset: u64, bytes: &mut Vec<u8>) {
+        let (kind, crc_or_offset, label) = match (self.stored, self.late_label) {
+            (Some(stored), _) if self.lead.is_empty() => (BLOB, crc(stored.payload).into(), stored.label),
+            (Some(stored), _) => {
+                let mut digest = Digest::new(CrcAlgorithm::Crc32Iscsi);
+                self.payload().for_each(|part| digest.update(part));
+                (BLOB, digest.finalize(), stored.label)
+            }
+            (None, Some(late)) => (LABEL, late.offset, Some(late.label)),
+            (None, None) => (TOMBSTONE, 0, None),
+        };
         let start = bytes.len();
         bytes.extend(MAGIC);
-        bytes.push(if self.stored.is_some() { BLOB } else { TOMBSTONE });
+        bytes.push(kind);
         bytes.extend(&self.length().to_le_bytes()[..4]);
         bytes.extend(self.blob.to_bytes());
-        bytes.extend(self.tombstone.unwrap_or(0).to_le_bytes());
+        bytes.extend(self.named_segment().unwrap_or(0).to_le_bytes());
         bytes.extend(self.stored.map_or(0, |stored| stored.written.as_millis()).to_le_bytes());
-        bytes.extend(self.stored.map_or(0, |stored| crc(stored.payload)).to_le_bytes());
+        bytes.extend(&u64::to_le_bytes(crc_or_offset)[..4]);
         bytes.extend(head_checksum(segment, offset, &bytes[start..]));
-        if let Some(stored) = self.stored {
-            bytes.extend(stored.label.map_or([0; LABEL_BYTES], encode_label));
-            bytes.extend_from_slice(stored.payload);
+        if kind != TOMBSTONE {
+            bytes.extend(label.map_or([0; LABEL_BYTES], encode_label));
         }
+    }
+
+    /// The segment of the record that this one kills or labels.
+    pub(super) fn named_segment(&self) -> Option<u32> {
+        self.late_label.map(|late| late.segment).or(self.tombstone)
     }
 
     /// Decodes the record at the start of `bytes`, if there is a whole one.
@@ -114,9 +161,13 @@ impl<'a> Record<'a> {
                 Some(Stored { payload, label: label_of(bytes), written: head.written })
             }
             TOMBSTONE => None,
+            LABEL => {
+                let late = LateLabel { segment: head.tombstone, offset: head.crc.into(), label: label_of(bytes)? };
+                return Some(Self { late_label: Some(late), ..Self::of(head.blob) });
+            }
             _ => return None,
         };
-        Some(Self { blob: head.blob, tombstone: Some(head.tombstone).filter(|number| *number > 0), stored })
+        Some(Self { tombstone: Some(head.tombstone).filter(|number| *number > 0), stored, ..Self::of(head.blob) })
     }
 }
 

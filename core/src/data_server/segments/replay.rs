@@ -1,6 +1,7 @@
 //! What a start makes of the files.
 
 use alloc::vec::Vec;
+use core::ops::Add;
 
 use super::checkpoint::{GAPS, Saved};
 use super::files::{FileName, Files, Outcome, SegmentId, if_readable, salvage, size};
@@ -38,9 +39,12 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         }
         // The checkpoint may have blobs whose record and tombstone were both compacted away since.
         self.retain(|log, entry| {
-            let segment = log.segments.get_mut(&entry.segment());
-            let segment = segment.filter(|segment| entry.offset() + entry.length() <= segment.length);
-            segment.map(|segment| segment.live_bytes += entry.length()).is_some()
+            let segment = log.segments.get(&entry.segment());
+            let is_there = segment.is_some_and(|segment| entry.offset() + entry.length() <= segment.length);
+            if is_there {
+                log.count_live(entry.segment(), entry.length(), Add::add);
+            }
+            is_there
         });
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! A sorted map from blob ids to three numbers, in a few bytes an entry.
+//! A sorted map from blob ids to a few numbers, in a few bytes an entry.
 //!
 //! An uploader counts its ids up, and its blobs arrive nearly in that order. So an entry differs little from the one
 //! before it, and only the differences are kept, as LEB128 numbers:
@@ -7,13 +7,18 @@
 //! id | position, from the end of the previous record | twice the length, plus 1 with a label | time
 //! ```
 //!
-//! The last three are signed (zigzag). The entries are divided into chunks, and each operation reads one of these.
+//! If the label is in a record of its own, bit 20 of the third is set, and two more follow: the version, and its time from
+//! that of the entry. All but the id are signed (zigzag). The entries are divided into chunks, and each operation reads one.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use crate::object::BlobId;
+use crate::base::time::WallTime;
+use crate::object::{BlobId, Version, VersionLabel};
+
+/// This bit of `length_and_label` is above twice the length of any record.
+const HAS_LATE_LABEL: u64 = 1 << 20;
 
 /// A longer chunk is split. Each costs about 90 bytes beside its entries.
 const CHUNK_BYTES: usize = if cfg!(test) { 160 } else { 768 };
@@ -25,6 +30,8 @@ pub(super) struct Entry {
     pub(super) position: u64,
     pub(super) length_and_label: u64,
     pub(super) written_ms: u64,
+    /// The version, and its time less `written_ms`. Zeros without [`HAS_LATE_LABEL`].
+    pub(super) late: [u64; 2],
 }
 
 #[derive(Debug, Default)]
@@ -63,20 +70,37 @@ impl Entry {
     }
 
     pub(super) const fn length(&self) -> u64 {
-        self.length_and_label >> 1
+        (self.length_and_label & !HAS_LATE_LABEL) >> 1
     }
 
     pub(super) const fn is_labeled(&self) -> bool {
         self.length_and_label & 1 == 1
     }
 
+    pub(super) fn late_label(&self) -> Option<VersionLabel> {
+        let written = WallTime::from_millis(self.written_ms.wrapping_add(self.late[1]));
+        Some(VersionLabel { version: Version::new(self.late[0])?, written })
+    }
+
+    pub(super) fn with_late_label(self, label: VersionLabel) -> Self {
+        let late = [label.version.number(), label.written.as_millis().wrapping_sub(self.written_ms)];
+        Self { length_and_label: self.length_and_label | HAS_LATE_LABEL | 1, late, ..self }
+    }
+
+    pub(super) const fn is_at(&self, segment: u32, offset: u64) -> bool {
+        self.segment() == segment && self.offset() == offset
+    }
+
     fn encode(&self, last: &Self, bytes: &mut Vec<u8>) {
         push_number(bytes, self.id - last.id);
-        for difference in [
+        let differences = [
             self.position.wrapping_sub(last.position.wrapping_add(last.length())),
             self.length_and_label.wrapping_sub(last.length_and_label),
             self.written_ms.wrapping_sub(last.written_ms),
-        ] {
+            self.late[0],
+            self.late[1],
+        ];
+        for difference in &differences[..if self.length_and_label & HAS_LATE_LABEL == 0 { 3 } else { 5 }] {
             push_number(bytes, (difference << 1 ^ (difference >> 63).wrapping_neg()).into());
         }
     }
@@ -139,7 +163,11 @@ impl Iterator for Entries<'_> {
             position: self.added_to(last.position.wrapping_add(last.length()))?,
             length_and_label: self.added_to(last.length_and_label)?,
             written_ms: self.added_to(last.written_ms)?,
+            late: [0; 2],
         };
+        if self.last.length_and_label & HAS_LATE_LABEL != 0 {
+            self.last.late = [self.added_to(0)?, self.added_to(0)?];
+        }
         Some(self.last)
     }
 }
@@ -289,7 +317,8 @@ mod tests {
                 let id = if is_high { u128::MAX - id } else { id };
                 let numbers = numbers.map(|numbers| numbers.map(|number| number >> shift));
                 let new = numbers.map(|[position, length_and_label, written_ms]| {
-                    Entry { id, position, length_and_label, written_ms }
+                    let late = if length_and_label & HAS_LATE_LABEL == 0 { [0; 2] } else { [written_ms, position] };
+                    Entry { id, position, length_and_label, written_ms, late }
                 });
                 let old = match new {
                     Some(entry) => model.insert(id, entry),

@@ -17,8 +17,14 @@ use super::*;
 use crate::base::time::{Instant, WallTime};
 use crate::object::{BlobId, VersionLabel};
 
-const LIMITS: Limits =
-    Limits { segment_bytes: 1500, record_bytes: 256, step_bytes: 512, sector_bytes: SECTOR as u64, page_entries: 4 };
+const LIMITS: Limits = Limits {
+    segment_bytes: 1500,
+    record_bytes: 256,
+    short_bytes: 170,
+    step_bytes: 512,
+    sector_bytes: SECTOR as u64,
+    page_entries: 4,
+};
 const BLOBS: u16 = 14;
 
 #[derive(Debug, Clone)]
@@ -68,6 +74,8 @@ fn change(number: u16, payload: Option<Vec<u8>>) -> Change {
 struct World {
     disk: RefCell<Disk>,
     index: RefCell<Index>,
+    /// As on a small disk, a step of compaction has little more than one record.
+    has_short_steps: bool,
 }
 
 struct Run<'a> {
@@ -99,7 +107,8 @@ impl World {
             }
             let secret = disk.calls as u64;
             drop(disk);
-            if let Ok(log) = Log::open(&self.disk, &self.index, LIMITS, secret) {
+            let limits = if self.has_short_steps { Limits { step_bytes: 320, ..LIMITS } } else { LIMITS };
+            if let Ok(log) = Log::open(&self.disk, &self.index, limits, secret) {
                 return log;
             }
         }
@@ -125,7 +134,7 @@ impl World {
 
     fn durable_label(&self, blob: BlobId) -> Option<VersionLabel> {
         let place = self.index.borrow().find(blob)?;
-        label_of(&self.disk.borrow_mut().read(place.segment.file(), place.offset, place.length, true).ok()?)
+        place.verify(&self.disk.borrow_mut().read(place.segment.file(), place.offset, place.length, true).ok()?)?.label
     }
 }
 
@@ -220,10 +229,11 @@ impl Run<'_> {
 }
 
 fn fail_at_every_call(steps: &[Step], random: u64) {
-    let calls = World::new(random, None).run(steps).world.disk.borrow().calls;
+    let world = |seed, fault| World { has_short_steps: random % 2 == 1, ..World::new(seed, fault) };
+    let calls = world(random, None).run(steps).world.disk.borrow().calls;
     for at in 0..calls {
         for fault in [Fault::Errors(1), Fault::Errors(3), Fault::NoSpace, Fault::Kill, Fault::PowerCut] {
-            World::new(random ^ at as u64, Some((at, fault))).run(steps).check();
+            world(random ^ at as u64, Some((at, fault))).run(steps).check();
         }
     }
 }
@@ -262,7 +272,10 @@ proptest! {
         let mut run = world.run(&steps);
         run.settle();
         let length: u64 = run.log.segments.values().map(|segment| segment.length).sum();
-        prop_assert!(run.log.dead_bytes() * 20 <= length);
+        prop_assert!(run.log.dead_bytes() * 8 <= length);
+        for segment in run.log.segments.values() {
+            prop_assert!(segment.dead_bytes() <= (segment.length / 20).max(segment.long_bytes / 7));
+        }
         prop_assert_eq!(run.log.take_lost(), 0);
         run.check();
         run.commit(&(0..BLOBS).map(|number| (number, None)).collect::<Vec<_>>());
@@ -449,6 +462,54 @@ fn labels_share_the_sync_of_a_batch_and_its_outcome() {
 fn a_label_does_not_complete_a_record_that_a_start_has_found_torn() {
     let steps = [all(0..1, Some(2)), all(0..1, None), Step::Label(0)];
     (0..100).for_each(|random| fail_at_every_call(&steps, random << 8));
+}
+
+#[test]
+fn the_labels_of_long_records_outlive_faults_while_they_and_their_blobs_move() {
+    // The first segment is full, so the labels go to the second, which is compacted first.
+    let labels = Step::Both((0..7).collect(), vec![(20, Some(180))]);
+    let [long, idle] = [all(0..7, Some(180)), Step::Maintain(12)];
+    let steps = [long, labels, Step::Label(20), all(20..21, None), idle.clone(), all(0..3, None), idle];
+    (0..2).for_each(|random| fail_at_every_call(&steps, random));
+}
+
+#[test]
+fn the_label_of_a_long_record_is_appended_unless_the_disk_is_full() {
+    let world = World::default();
+    let mut run = world.run(&[all(0..2, Some(180)), Step::Label(0)]);
+    let in_place = |number| {
+        let place = world.index.borrow().find(blob(number)).unwrap();
+        label_of(&world.disk.borrow_mut().read(place.segment.file(), place.offset, place.length, true).unwrap())
+    };
+    world.disk.borrow_mut().capacity = Some(0);
+    run.step(&Step::Label(1));
+    world.disk.borrow_mut().capacity = None;
+    assert_eq!(run.log.label(blob(0), "8 2000".parse().unwrap()), Ok(Labeled::Done));
+    assert_eq!([in_place(0), in_place(1), world.durable_label(blob(0))], [None, Some(label()), Some(label())]);
+    run.log.compact_now(0).unwrap();
+    assert_eq!(in_place(0), Some(label()));
+    run.check();
+}
+
+#[test]
+fn long_records_move_only_once_an_eighth_is_dead() {
+    let world = World::default();
+    let mut run = world.run(&[all(0..12, Some(180))]);
+    let segments = [0, 1].map(|number| {
+        run.commit(&[(number, None)]);
+        run.settle();
+        world.index.borrow().find(blob(5)).unwrap().segment.number
+    });
+    assert!(segments[0] == 1 && segments[1] > 1, "{segments:?}");
+}
+
+#[test]
+fn a_payload_may_come_in_parts() {
+    for lead in [&[1; 9][..], &[1; 150]] {
+        let (world, change) = (World::default(), &change(1, Some(vec![3])));
+        world.open().label_and_commit_scattered(&[], &[Scattered { lead: &[lead, &[], &[2]], change }]);
+        assert_eq!(world.read(blob(1)), Ok(Some([lead, &[2, 3]].concat())));
+    }
 }
 
 #[test]

@@ -105,6 +105,11 @@ impl Pace {
         Self { is_coded: true, ..Self::new(quorum, lead_bytes, timeout) }
     }
 
+    /// From now on, a copy is behind if so many bytes wait for it.
+    pub const fn set_lead(&mut self, lead_bytes: u64) {
+        self.lead_bytes = lead_bytes;
+    }
+
     /// Call this before a coded body is read, with the numbers of servers that have consented and that have not answered.
     pub fn check_start(&mut self, now: Instant, consented: usize, silent: usize) -> Start {
         self.consents.take_if(|(before, _)| *before != consented);

@@ -4,12 +4,18 @@ use fast_md5::{BLOCK_SIZE, transform};
 
 /// The state between two chunks of a body (RFC 1321).
 #[derive(Debug, Clone)]
-pub(super) struct Md5 {
+pub struct Md5 {
     state: [u32; 4],
     length_bytes: u64,
     /// The first `filled` bytes are the beginning of the next block.
     block: [u8; BLOCK_SIZE],
     filled: usize,
+}
+
+impl Default for Md5 {
+    fn default() -> Self {
+        Self::new()
+    }
 }
 
 impl Md5 {
@@ -18,19 +24,38 @@ impl Md5 {
         Self { state, length_bytes: 0, block: [0; BLOCK_SIZE], filled: 0 }
     }
 
-    pub(super) fn update(&mut self, bytes: &[u8]) {
-        self.length_bytes = self.length_bytes.wrapping_add(bytes.len() as u64);
-        let (head, rest) = bytes.split_at(bytes.len().min((BLOCK_SIZE - self.filled) % BLOCK_SIZE));
-        let (blocks, tail) = rest.as_chunks();
-        self.gather(head);
+    /// Adds the next bytes.
+    pub fn update(&mut self, bytes: &[u8]) {
+        let (blocks, tail) = self.fill_block(bytes).as_chunks();
         // A local variable can stay in registers.
         let mut state = self.state;
         blocks.iter().for_each(|block| transform(&mut state, block));
-        self.state = state;
+        self.advance(blocks.len(), state);
         self.gather(tail);
     }
 
-    pub(super) fn finalize(mut self) -> [u8; 16] {
+    /// Adds bytes up to the next boundary between blocks, and returns the rest.
+    pub fn fill_block<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
+        let (head, rest) = bytes.split_at(bytes.len().min((BLOCK_SIZE - self.filled) % BLOCK_SIZE));
+        self.gather(head);
+        rest
+    }
+
+    /// The words A, B, C and D after the last whole block.
+    #[must_use]
+    pub const fn words(&self) -> [u32; 4] {
+        self.state
+    }
+
+    /// Takes the words that result from this many further blocks. These must begin at a [boundary](Self::fill_block).
+    pub const fn advance(&mut self, blocks: usize, words: [u32; 4]) {
+        self.length_bytes = self.length_bytes.wrapping_add((blocks * BLOCK_SIZE) as u64);
+        self.state = words;
+    }
+
+    /// The digest of all that was added.
+    #[must_use]
+    pub fn finalize(mut self) -> [u8; 16] {
         let bits = self.length_bytes.wrapping_mul(8).to_le_bytes();
         self.update(&[0x80]);
         self.update([0; BLOCK_SIZE].split_at((2 * BLOCK_SIZE - bits.len() - self.filled) % BLOCK_SIZE).0);
@@ -42,6 +67,7 @@ impl Md5 {
     fn gather(&mut self, bytes: &[u8]) {
         self.block.iter_mut().skip(self.filled).zip(bytes).for_each(|(place, byte)| *place = *byte);
         self.filled += bytes.len();
+        self.length_bytes = self.length_bytes.wrapping_add(bytes.len() as u64);
         if self.filled == BLOCK_SIZE {
             transform(&mut self.state, &self.block);
             self.filled = 0;

@@ -18,6 +18,7 @@ use lode_core::object::BlobId;
 
 use super::super::ask::remove_over_http;
 use super::copy::{SYNC_TIMEOUT, copy_blob};
+use crate::data::local::LocalDisk;
 use crate::http::client::HttpClient;
 use crate::node::data_client::failure::{failure_of_status, invalid_response, is_out_of_reach, transfer_failure};
 use crate::node::data_client::{finish, post, read_bundle};
@@ -130,16 +131,28 @@ pub(super) async fn remove_many(
     blobs: &[BlobId],
     timeout: Duration,
 ) -> Vec<RemoveOutcome> {
-    let outcome = |line: &str| match line.parse().ok()? {
-        204 => Some(RemoveOutcome::Removed),
-        404 => Some(RemoveOutcome::NotHeld),
-        status => Some(RemoveOutcome::Failed(TransferFailure::Refused { status })),
-    };
+    let outcome = |line: &str| line.parse().ok().map(removal_of);
     let answer = ask(client, server, post(bundle::REMOVE_TARGET, held_to_text(blobs).as_bytes()), timeout).await;
     match answer.and_then(|answer| lines(&answer, blobs.len(), outcome)) {
         Ok(outcomes) => outcomes,
         Err(UNKNOWN) => remove_each(client, server, blobs, timeout).await,
         Err(failure) => vec![RemoveOutcome::Failed(failure); blobs.len()],
+    }
+}
+
+/// The same on a disk of this process.
+pub(super) async fn remove_locally(disk: LocalDisk, blobs: &[BlobId], timeout: Duration) -> Vec<RemoveOutcome> {
+    match disk.remove_many(blobs, timeout).await {
+        Ok(statuses) => statuses.into_iter().map(removal_of).collect(),
+        Err(failure) => vec![RemoveOutcome::Failed(failure); blobs.len()],
+    }
+}
+
+const fn removal_of(status: u16) -> RemoveOutcome {
+    match status {
+        204 => RemoveOutcome::Removed,
+        404 => RemoveOutcome::NotHeld,
+        status => RemoveOutcome::Failed(TransferFailure::Refused { status }),
     }
 }
 

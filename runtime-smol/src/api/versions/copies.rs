@@ -28,7 +28,7 @@ use super::incoming::Incoming;
 use super::stored_body::StoredBody;
 use super::streams::{End, StreamTerms, Streams};
 use super::striping::StripeRoom;
-use crate::api::buffered::BufferedBody;
+use crate::api::buffered::{BufferedBody, Reserved};
 use crate::api::slots::client_of;
 use crate::base::chunks::ChunkRoom;
 use crate::http::server::Exchange;
@@ -45,7 +45,9 @@ pub(crate) struct CopiesBody {
     body: ClientBody,
     /// What was read and not sent yet.
     beginning: Option<BufferedBody>,
-    /// Whether that is the whole body. `None` while more may be buffered.
+    /// The complete body, until the state machine hears of it.
+    whole: Option<(Bytes, Reserved)>,
+    /// Whether the whole body was read. `None` while more may be buffered.
     is_whole: Option<Result<bool, BodyFault>>,
     /// Whether reading ahead has stopped before the body proved long enough to be coded.
     may_be_short: bool,
@@ -60,6 +62,8 @@ pub(crate) struct CopiesBody {
 /// A complete body in memory.
 struct Buffered {
     bytes: Arc<Bytes>,
+    /// Each upload keeps this, because it may outlive its request.
+    reserved: Arc<Reserved>,
     sent: Sent,
     /// The properties that result from it.
     properties: Properties,
@@ -110,6 +114,7 @@ impl CopiesBody {
         Self {
             body,
             beginning: None,
+            whole: None,
             is_whole: None,
             may_be_short: false,
             held: None,
@@ -162,16 +167,23 @@ impl CopiesBody {
             return is_whole.clone();
         }
         let client = exchange.as_deref().map(client_of);
+        if self.beginning.is_none() {
+            self.body.share_hashing();
+        }
         let beginning = self.beginning.get_or_insert_with(|| BufferedBody::new(Arc::clone(&engine.own.held), client));
-        let is_whole = self.body.hold(exchange, beginning, limit_bytes).await;
+        let mut is_whole = self.body.hold(exchange, beginning, limit_bytes).await;
+        if let Some(whole) = self.beginning.take_if(|_| is_whole == Ok(true)) {
+            let (bytes, _) = self.whole.insert(whole.into_parts());
+            is_whole = self.body.digest(bytes).await.map(|()| true);
+        }
         self.is_whole.insert(is_whole).clone()
     }
 
     /// The buffer has the whole body. Tells the state machine, if this is the first time.
     fn keep_whole(&mut self, engine: &Engine<Node>, request: RequestId) -> &Buffered {
-        if let Some(whole) = self.beginning.take() {
-            let (sent, properties) = (Sent::of(whole.bytes()), self.describe(engine, request));
-            self.held = Some(Buffered { bytes: Arc::new(Bytes::from_owner(whole)), sent, properties });
+        if let Some((whole, reserved)) = self.whole.take() {
+            let (sent, properties) = (Sent::of(&whole), self.describe(engine, request));
+            self.held = Some(Buffered { bytes: Arc::new(whole), reserved: Arc::new(reserved), sent, properties });
             engine.feed(ApiInput::BodyHeld { request });
         }
         self.held.as_ref().unwrap_or_else(|| unreachable!("a whole body is in its buffer until it is held"))
@@ -191,9 +203,10 @@ impl CopiesBody {
             };
             return engine.feed(ApiInput::Uploaded { upload, outcome: failed(failure, false) });
         };
-        let (buffered, sent) = (Arc::clone(&buffered.bytes), buffered.sent);
+        let (buffered, reserved, sent) = (Arc::clone(&buffered.bytes), Arc::clone(&buffered.reserved), buffered.sent);
         engine.spawn(move |engine| async move {
             let outcome = blob.store(&engine.own, &server, Some(&buffered), sent, terms.held_patience).await;
+            drop(reserved);
             engine.feed(ApiInput::Uploaded { upload, outcome });
         });
     }
@@ -204,7 +217,6 @@ impl CopiesBody {
             bytes: self.body.declared_bytes(),
             is_described_behind: self.body.is_summed(),
             asks_first: false,
-            is_tight: false,
             answer_timeout: wanted.terms.streamed_patience,
         };
         let pace = Pace::new(wanted.quorum, room.lead_bytes() as u64, wanted.terms.standstill_patience);
@@ -239,7 +251,7 @@ async fn pass_on(mut incoming: Incoming<'_>, room: &ChunkRoom, streams: &mut Str
         if chunk.len() == step_bytes {
             step_bytes = room.step_bytes().min(2 * step_bytes);
         }
-        streams.give(&[chunk]).await;
+        streams.give(&chunk).await;
     }
     Ok(incoming.sent())
 }

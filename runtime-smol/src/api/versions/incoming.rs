@@ -54,7 +54,10 @@ impl<'a> Incoming<'a> {
         }
         self.checksum.update(&buffer[..filled]);
         // Queues count the length of a chunk, so a short one must not keep a long buffer.
-        Ok(if filled < step_bytes / 2 { Bytes::copy_from_slice(&buffer[..filled]) } else { buffer.freeze(filled) })
+        let chunk =
+            if filled < step_bytes / 2 { Bytes::copy_from_slice(&buffer[..filled]) } else { buffer.freeze(filled) };
+        self.body.digest(&chunk).await?;
+        Ok(chunk)
     }
 
     async fn take(&mut self, into: &mut [u8]) -> Result<usize, BodyFault> {

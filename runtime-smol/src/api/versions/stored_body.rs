@@ -19,11 +19,15 @@ use super::reading::Unreadable;
 use super::sink::Sink;
 use super::source_reading::SourceReading;
 use crate::base::chunks::ChunkRoom;
+use crate::base::workers::let_others_go_first;
 use crate::http::server::BodyWriter;
 use crate::node::engine::Engine;
 
 /// When this much of a source is left, the next one is opened, so that the body does not pause between them.
 const OPEN_NEXT_BYTES: u64 = 1 << 20;
+
+/// Reads from the page cache do not wait. So other tasks get their turn after this many bytes.
+const TURN_BYTES: u64 = 512 * 1024;
 
 /// The concatenated content of several sources, and how much of it was read.
 pub(crate) struct StoredBody {
@@ -32,6 +36,8 @@ pub(crate) struct StoredBody {
     sources: SourceQueue,
     length_bytes: u64,
     taken_bytes: u64,
+    /// How many bytes were taken when other tasks last had their turn.
+    yielded_at: u64,
     /// Never locked: the mutex only makes this type `Sync`, which the running requests are not.
     readings: Mutex<Readings>,
     hashers: Vec<ChecksumHasher>,
@@ -57,6 +63,7 @@ impl StoredBody {
             sources: SourceQueue::new(sources),
             length_bytes,
             taken_bytes: 0,
+            yielded_at: 0,
             readings: Mutex::default(),
             hashers,
             sums: None,
@@ -90,6 +97,10 @@ impl StoredBody {
     /// # Errors
     /// If a version cannot be read completely.
     pub(super) async fn read(&mut self, into: &mut [u8]) -> Result<usize, Unreadable> {
+        if self.taken_bytes - self.yielded_at >= TURN_BYTES {
+            self.yielded_at = self.taken_bytes;
+            let_others_go_first().await;
+        }
         let count = self.read_next(&mut Sink::Buffer(into)).await?;
         let taken = into.get(..count).unwrap_or_default();
         self.hashers.iter_mut().for_each(|hasher| hasher.update(taken));

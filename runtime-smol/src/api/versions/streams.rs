@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::channel::oneshot;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::base::address::ServerAddress;
 use lode_core::base::id::OperationId;
@@ -23,12 +24,17 @@ use super::super::failure::{failure_of_status, transfer_failure};
 use super::super::node::Node;
 use super::copies::CopiesWanted;
 use super::copy::{NewBlob, Sent, failed, local_outcome};
+use super::striping::CELL;
 use super::traffic::Traffic;
 use crate::base::clock::within;
 use crate::data::local::{Body, Chunk, LocalDisk, Request};
+use crate::disk::Batch;
 use crate::http::client::{ClientError, ClientLimits, Upload, UploadState};
 use crate::http::deadline::Deadline;
 use crate::node::engine::Engine;
+
+/// A local disk gets up to so many cells at a time, and writes them with one call. Each handover wakes two threads.
+const BATCH_CELLS: usize = 4;
 
 /// What to send, and under which conditions.
 #[derive(Debug, Clone, Copy)]
@@ -39,8 +45,6 @@ pub(super) struct StreamTerms {
     pub(super) is_described_behind: bool,
     /// Whether each server is asked for its [consent](Streams::with_consent).
     pub(super) asks_first: bool,
-    /// Whether a chunk for a local disk counts as waiting until the disk is done with it.
-    pub(super) is_tight: bool,
     /// Time limit for the response after the end of the body.
     pub(super) answer_timeout: Duration,
 }
@@ -72,6 +76,8 @@ struct Stream {
     /// The index of its shard; 0 for a copy.
     index: usize,
     parts: Sender<Part>,
+    /// The cells that are not queued yet. Only a local disk has this: other servers end a body that pauses.
+    gathered: Option<Batch>,
     counters: Arc<Counters>,
     task: Task<()>,
 }
@@ -89,6 +95,7 @@ struct Counters {
 
 enum Part {
     Piece(Bytes),
+    Batch(Batch),
     End(End),
 }
 
@@ -113,8 +120,10 @@ impl<'a> Streams<'a> {
             let blob = NewBlob::new(name, wanted.description.clone());
             let counters = Arc::new(Counters { traffic: Traffic::of(&server), ..Counters::default() });
             let carrier = Carrier { blob, terms, parts: coming, counters: Arc::clone(&counters), moves: moves.clone() };
-            let task = engine.spawn_owned(move |engine| carrier.run(engine, upload, server))?;
-            Some(Stream { upload, index: shard.map_or(0, Shard::index), parts, counters, task })
+            let disk = engine.own.local.find(&server);
+            let gathered = disk.is_some().then(Batch::default);
+            let task = engine.spawn_owned(move |engine| carrier.run(engine, upload, server, disk))?;
+            Some(Stream { upload, index: shard.map_or(0, Shard::index), parts, gathered, counters, task })
         };
         let streams = wanted.targets.iter().cloned().filter_map(open).collect();
         Self { engine, streams, quorum: wanted.quorum, pace, moved }
@@ -145,21 +154,38 @@ impl<'a> Streams<'a> {
         self.streams.iter().filter(|stream| !stream.has_ended()).count() >= self.quorum
     }
 
-    /// Passes on one chunk for all copies, or one for each shard, after waiting for those that are too far behind.
-    pub(super) async fn give(&mut self, chunks: &[Bytes]) {
+    /// Passes on one chunk for all copies, after waiting for those that are too far behind.
+    pub(super) async fn give(&mut self, chunk: &Bytes) {
         self.wait_for_the_slow().await;
-        for stream in &self.streams {
-            let chunk = chunks[stream.index].clone();
-            stream.counters.waiting_bytes.fetch_add(chunk.len(), Ordering::Relaxed);
-            // A copy that has ended accepts no more data.
-            let _taken = stream.parts.try_send(Part::Piece(chunk));
+        self.streams.iter().for_each(|stream| stream.queue(chunk.len(), Part::Piece(chunk.clone())));
+    }
+
+    /// Takes the next cell of the shard with this index. Call [`make_room`](Self::make_room) between two stripes.
+    pub(super) fn give_cell(&mut self, index: usize, cell: Bytes) {
+        match self.streams.iter_mut().find(|stream| stream.index == index) {
+            Some(Stream { gathered: Some(batch), .. }) => batch.push(cell),
+            Some(stream) => stream.queue(cell.len(), Part::Piece(cell)),
+            None => {}
         }
+    }
+
+    /// With so many stripes, one half is read while the other is sent or written.
+    pub(super) fn useful_stripes(&self) -> usize {
+        if self.streams.iter().any(|stream| stream.gathered.is_some()) { 2 * BATCH_CELLS } else { 2 }
+    }
+
+    /// Waits until fewer than so many stripes are in memory.
+    pub(super) async fn make_room(&mut self, stripes: usize) {
+        self.streams.iter_mut().for_each(|stream| stream.queue_batch(stripes.min(BATCH_CELLS) * CELL));
+        self.pace.set_lead((stripes * CELL) as u64);
+        self.wait_for_the_slow().await;
     }
 
     /// Passes on one end for all copies, or one for each shard. Each then continues on its own and reports its outcome to
     /// the state machine.
     pub(super) fn finish(self, ends: &[End]) {
-        for stream in self.streams {
+        for mut stream in self.streams {
+            stream.queue_batch(1);
             let _taken = stream.parts.try_send(Part::End(ends[stream.index].clone()));
             stream.task.detach();
         }
@@ -180,7 +206,7 @@ impl<'a> Streams<'a> {
     }
 
     /// Waits until no stream is too far behind, and abandons those that take too long.
-    pub(super) async fn wait_for_the_slow(&mut self) {
+    async fn wait_for_the_slow(&mut self) {
         loop {
             self.streams.retain(|stream| !stream.has_ended());
             match self.pace.check(self.engine.driver.now(), self.streams.iter().map(Stream::progress)) {
@@ -199,6 +225,19 @@ impl<'a> Streams<'a> {
 }
 
 impl Stream {
+    fn queue(&self, bytes: usize, part: Part) {
+        self.counters.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
+        // A copy that has ended accepts no more data.
+        let _taken = self.parts.try_send(part);
+    }
+
+    /// Queues the gathered cells if they are at least so long.
+    fn queue_batch(&mut self, least_bytes: usize) {
+        if let Some(batch) = self.gathered.as_mut().filter(|batch| batch.bytes() >= least_bytes).map(std::mem::take) {
+            self.queue(batch.bytes(), Part::Batch(batch));
+        }
+    }
+
     fn has_consented(&self) -> bool {
         self.counters.has_consented.load(Ordering::Relaxed)
     }
@@ -209,7 +248,11 @@ impl Stream {
     }
 
     fn progress(&self) -> Progress {
-        let waiting_bytes = self.counters.waiting_bytes.load(Ordering::Relaxed) as u64;
+        let waiting_bytes = match self.counters.waiting_bytes.load(Ordering::Relaxed) {
+            // Its disk has nothing to do, whatever is gathered.
+            0 => 0,
+            queued => (queued + self.gathered.as_ref().map_or(0, Batch::bytes)) as u64,
+        };
         let sent_bytes = self.counters.sent_bytes.load(Ordering::Relaxed);
         Progress { upload: self.upload, waiting_bytes, sent_bytes, server_bytes: self.counters.traffic.bytes() }
     }
@@ -224,8 +267,8 @@ impl Stream {
 
 impl Carrier {
     /// Sends the queued data to one server, and reports the outcome.
-    async fn run(self, engine: Arc<Engine<Node>>, upload: OperationId, server: ServerAddress) {
-        let carried = match engine.own.local.find(&server) {
+    async fn run(self, engine: Arc<Engine<Node>>, upload: OperationId, server: ServerAddress, disk: Option<LocalDisk>) {
+        let carried = match disk {
             Some(disk) => self.carry_locally(disk).await,
             None => self.carry(&engine, &server).await,
         };
@@ -263,6 +306,7 @@ impl Carrier {
                     UploadState::Open => self.has_passed(chunk.len()),
                     UploadState::Answered => return Err(refused_early(to).await),
                 },
+                Part::Batch(_) => unreachable!("only a local disk gets batches"),
                 Part::End(End { sent, whole, properties }) => {
                     let trailer = (!properties.is_empty()).then(|| format!("{}: {properties}", Notes::PROPERTIES));
                     let answered = to.finish_with(&trailer.unwrap_or_default()).await;
@@ -283,22 +327,18 @@ impl Carrier {
             self.consents();
         }
         loop {
-            match self.parts.recv().await.map_err(|_| cut_short())? {
-                Part::Piece(chunk) => {
-                    let bytes = chunk.len();
-                    to.send(Chunk::Bytes(chunk)).await?;
-                    if self.terms.is_tight {
-                        to.wait_until_ready().await?;
-                    }
-                    self.counters.sent_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-                    self.has_passed(bytes);
-                }
+            let (bytes, passed) = match self.parts.recv().await.map_err(|_| cut_short())? {
+                Part::Piece(chunk) => (chunk.len(), to.send(Chunk::Bytes(chunk)).await),
+                Part::Batch(batch) => (batch.bytes(), to.write(batch).await),
                 Part::End(End { sent, whole, properties }) => {
                     to.send(Chunk::End(sent.checksum, properties)).await?;
                     let answer = to.request.answer(self.terms.answer_timeout).await;
                     return Ok(whole.in_place_of(local_outcome(answer, sent, false)));
                 }
-            }
+            };
+            passed?;
+            self.counters.sent_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+            self.has_passed(bytes);
         }
     }
 
@@ -333,6 +373,15 @@ impl LocalUpload {
             Ok(()) => Ok(()),
             Err(_closed) => Err((&mut self.request).await.err().unwrap_or_else(cut_short)),
         }
+    }
+
+    /// Waits until the disk is done with the batch. If it has failed, a later call says so.
+    async fn write(&mut self, batch: Batch) -> Result<(), TransferFailure> {
+        let (loan, returned) = oneshot::channel();
+        self.send(Chunk::Batch(batch, loan)).await?;
+        // If the request has ended, the batch may lie in the channel for ever.
+        let returned = smol::future::or(async { _ = returned.await }, self.chunks.closed());
+        self.deadline.within(ClientLimits::default().stall, returned).await.map_err(|_| TransferFailure::TimedOut)
     }
 
     /// Waits until the disk asks for more. The channel holds one chunk, so the second empty one fits only then.

@@ -7,38 +7,71 @@ use lode_core::auth::fair_share::Client;
 use lode_core::redundancy::erasure::{CELL_BYTES, Code, Layout};
 
 use crate::api::buffered::{BufferMemory, Reserved};
+use crate::base::chunks::{Buffer, batch_memory_bytes};
 use crate::base::codec::Encoder;
+use crate::base::machine::Machine;
 
 #[allow(clippy::cast_possible_truncation, reason = "a cell fits into memory")]
 pub(super) const CELL: usize = CELL_BYTES as usize;
 
-/// The memory for the stripes of all streamed uploads. It is enough for 150 of them with the code 4+2.
-static MEMORY: LazyLock<Arc<BufferMemory>> = LazyLock::new(|| BufferMemory::new(256 << 20));
+static MEMORY: LazyLock<StripeMemory> = LazyLock::new(|| {
+    // 256 MiB are enough for 150 uploads with the code 4+2.
+    let least_bytes = Machine::this().memory_share(4, 16 << 20..=256 << 20);
+    StripeMemory::new(Machine::this().memory_share(32, least_bytes..=usize::MAX), batch_memory_bytes())
+});
 
-/// Once this much of it is taken, each new upload gets only one stripe. So many uploads keep the disks busy anyway.
-const ROOMY_BELOW_BYTES: usize = 32 << 20;
+/// The memory for the stripes of all streamed uploads.
+struct StripeMemory {
+    /// Each upload needs one stripe.
+    first: Arc<BufferMemory>,
+    /// Further ones make it faster and cheaper.
+    further: Arc<BufferMemory>,
+    /// The uploads divide this evenly. If they are too many, each has only its first stripe.
+    shared_bytes: usize,
+}
 
-/// Otherwise this many stripes are being read or queued, and as many may be on their way into local disks.
-const LEAD_STRIPES: usize = 2;
+impl StripeMemory {
+    fn new(first_bytes: usize, shared_bytes: usize) -> Self {
+        Self {
+            first: BufferMemory::new(first_bytes as u64),
+            further: BufferMemory::new(shared_bytes as u64),
+            shared_bytes,
+        }
+    }
 
-/// The memory for the stripes of one streamed upload.
+    async fn reserve(&'static self, code: Code, client: Option<Client>) -> Option<StripeRoom> {
+        let first = self.first.reserve(client, code.total() * CELL).await?;
+        Some(StripeRoom { memory: self, first, further: Reserved::empty(Arc::clone(&self.further), None) })
+    }
+}
+
+/// The memory for the stripes of one streamed upload, from their reading until they are sent or written.
 pub(super) struct StripeRoom {
-    _reserved: Reserved,
-    /// Whether a stripe must be written before the next one is read.
-    pub(super) is_tight: bool,
+    memory: &'static StripeMemory,
+    first: Reserved,
+    further: Reserved,
 }
 
 impl StripeRoom {
-    /// Waits a short time if there is none.
+    /// Takes room for one stripe. Waits a short time if there is none.
     pub(super) async fn reserve(code: Code, client: Option<Client>) -> Option<Self> {
-        let is_tight = MEMORY.taken_bytes() >= ROOMY_BELOW_BYTES;
-        let stripes = if is_tight { 1 } else { 2 * LEAD_STRIPES };
-        Some(Self { _reserved: MEMORY.reserve(client, stripes * code.total() * CELL).await?, is_tight })
+        MEMORY.reserve(code, client).await
     }
 
-    /// The next stripe is read only while less than this waits for each server.
-    pub(super) const fn lead_bytes(&self) -> usize {
-        if self.is_tight { CELL } else { LEAD_STRIPES * CELL }
+    /// Grows to its present share, as far as that is free. Returns how many stripes the upload may have now: 1 to `wanted`.
+    pub(super) fn claim_share(&mut self, wanted: usize) -> usize {
+        let share = (self.memory.shared_bytes / self.memory.first.taken_bytes()).clamp(1, wanted);
+        while self.stripes() < share && self.further.grow(self.first.bytes()) {}
+        share.min(self.stripes())
+    }
+
+    /// Call this once no more than these stripes are in memory.
+    pub(super) fn shrink_to(&mut self, stripes: usize) {
+        self.further.shrink_to((stripes - 1) * self.first.bytes());
+    }
+
+    const fn stripes(&self) -> usize {
+        1 + self.further.bytes() / self.first.bytes()
     }
 }
 
@@ -47,9 +80,18 @@ pub(super) fn cells_of_chunks(code: Code, chunks: Vec<Bytes>) -> Vec<Bytes> {
     if chunks.len() == code.data() && chunks.iter().all(|chunk| chunk.len() == CELL) {
         return with_parity(code, chunks);
     }
-    let mut stripe = Bytes::from(chunks.concat());
-    drop(chunks);
-    take_stripe(code, &mut stripe)
+    let bytes = code.data() * first_cell_bytes(code, chunks.iter().map(Bytes::len).sum());
+    let (mut stripe, mut filled) = (Buffer::new(bytes), 0);
+    for chunk in chunks {
+        stripe[filled..][..chunk.len()].copy_from_slice(&chunk);
+        filled += chunk.len();
+    }
+    stripe[filled..].fill(0);
+    take_stripe(code, &mut stripe.freeze(bytes))
+}
+
+fn first_cell_bytes(code: Code, body_bytes: usize) -> usize {
+    usize::try_from(Layout::new(code, body_bytes as u64).cell_bytes(0)).unwrap_or(CELL)
 }
 
 /// All shards of a body that is in memory.
@@ -67,7 +109,7 @@ pub(super) fn shards_of(code: Code, mut body: Bytes) -> Vec<Bytes> {
 
 /// Takes the first stripe from the rest of a body, and returns one cell for each shard.
 fn take_stripe(code: Code, rest: &mut Bytes) -> Vec<Bytes> {
-    let cell_bytes = usize::try_from(Layout::new(code, rest.len() as u64).cell_bytes(0)).unwrap_or(CELL);
+    let cell_bytes = first_cell_bytes(code, rest.len());
     let next_cell = |_| {
         if rest.len() >= cell_bytes {
             return rest.split_to(cell_bytes);
@@ -99,6 +141,22 @@ mod tests {
             shards[cell.shard.index()][at(cell.first)..][..bytes.len()].copy_from_slice(bytes);
         }
         with_parity(code, shards.into_iter().map(Bytes::from).collect())
+    }
+
+    #[test]
+    fn early_uploads_make_room_for_later_ones_and_get_it_back() {
+        let memory: &StripeMemory = Box::leak(Box::new(StripeMemory::new(usize::MAX, 8 * 6 * CELL)));
+        let begin = || smol::block_on(memory.reserve(Code::new(4, 2).unwrap(), None)).unwrap();
+        let mut early = begin();
+        assert_eq!((early.claim_share(2), early.claim_share(99)), (2, 8));
+        let mut late = begin();
+        assert_eq!((early.claim_share(8), late.claim_share(8)), (4, 2), "the rest is still in use");
+        early.shrink_to(4);
+        assert_eq!(late.claim_share(8), 4);
+        let crowd = [(); 20].map(|()| begin());
+        assert_eq!(early.claim_share(8), 1);
+        drop((crowd, late));
+        assert_eq!(early.claim_share(8), 8);
     }
 
     #[test]

@@ -6,6 +6,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
+use super::batch_memory_bytes;
+use super::huge::Block;
+
 /// Writes that bypass the page cache need addresses and lengths that are multiples of this.
 pub(crate) const PAGE_BYTES: usize = 4096;
 
@@ -13,7 +16,9 @@ pub(crate) const PAGE_BYTES: usize = 4096;
 const KEPT_FROM_BYTES: usize = 128 * 1024;
 
 /// How much memory the unused buffers may take.
-const SPARE_BYTES: usize = 24 << 20;
+fn spare_bytes() -> usize {
+    batch_memory_bytes() / 4
+}
 
 static SPARE: Mutex<Spare> = Mutex::new(Spare { buffers: VecDeque::new(), bytes: 0 });
 
@@ -28,20 +33,32 @@ struct Spare {
 #[derive(Default)]
 struct Recycled(Vec<u8>);
 
+enum Memory {
+    Heap(Recycled),
+    Huge(Block),
+}
+
+impl Default for Memory {
+    fn default() -> Self {
+        Self::Heap(Recycled::default())
+    }
+}
+
 /// A recycled buffer. If it is longer than a page, it begins at one.
 ///
 /// Reads need that, too. A large vector begins 16 bytes into a page, and on AMD's Zen 3 the kernel takes seven times as long to
 /// copy cached pages to there.
 #[derive(Default)]
 pub(crate) struct Buffer {
-    memory: Recycled,
+    memory: Memory,
     start: usize,
     length: usize,
 }
 
-/// There are few capacities, so that a spare buffer often fits. Each has a page more, for alignment.
+/// There are only four capacities for each doubling, so that a spare buffer often fits. Each has a page more, for alignment.
 fn capacity_for(length: usize) -> Option<usize> {
-    (length >= KEPT_FROM_BYTES).then(|| (length - PAGE_BYTES).next_power_of_two() + PAGE_BYTES)
+    let round_up = |bytes: usize| bytes.next_multiple_of(bytes.next_power_of_two() / 8);
+    (length >= KEPT_FROM_BYTES).then(|| round_up(length - PAGE_BYTES) + PAGE_BYTES)
 }
 
 impl Spare {
@@ -59,7 +76,7 @@ impl Spare {
     fn keep(&mut self, buffer: Vec<u8>) {
         self.bytes += buffer.capacity();
         self.buffers.push_back(buffer);
-        while self.bytes > SPARE_BYTES
+        while self.bytes > spare_bytes()
             && let Some(oldest) = self.buffers.pop_front()
         {
             self.bytes -= oldest.capacity();
@@ -71,9 +88,7 @@ impl Recycled {
     fn new(length: usize) -> Self {
         let Some(capacity) = capacity_for(length) else { return Self(vec![0; length]) };
         let spare = Spare::shared().take(capacity);
-        let mut memory = spare.unwrap_or_else(|| vec![0; capacity]);
-        memory.resize(length, 0);
-        Self(memory)
+        Self(spare.unwrap_or_else(|| vec![0; capacity]))
     }
 }
 
@@ -89,10 +104,13 @@ impl Buffer {
     /// It may hold bytes of another body, so pass on only what you have filled.
     pub(crate) fn new(length: usize) -> Self {
         if length <= PAGE_BYTES {
-            return Self { memory: Recycled::new(length), start: 0, length };
+            return Self { memory: Memory::Heap(Recycled::new(length)), start: 0, length };
+        }
+        if let Some(block) = Block::take(length) {
+            return Self { memory: Memory::Huge(block), start: 0, length };
         }
         let memory = Recycled::new(length + PAGE_BYTES);
-        Self { start: memory.0.as_ptr().addr().wrapping_neg() % PAGE_BYTES, memory, length }
+        Self { start: memory.0.as_ptr().addr().wrapping_neg() % PAGE_BYTES, memory: Memory::Heap(memory), length }
     }
 
     /// Shares the first bytes without copying them.
@@ -102,17 +120,29 @@ impl Buffer {
     }
 }
 
+impl std::fmt::Debug for Buffer {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "a buffer of {} bytes", self.length)
+    }
+}
+
 impl Deref for Buffer {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
-        &self.memory.0[self.start..][..self.length]
+        match &self.memory {
+            Memory::Heap(memory) => &memory.0[self.start..][..self.length],
+            Memory::Huge(block) => &block.bytes[..self.length],
+        }
     }
 }
 
 impl DerefMut for Buffer {
     fn deref_mut(&mut self) -> &mut [u8] {
-        &mut self.memory.0[self.start..][..self.length]
+        match &mut self.memory {
+            Memory::Heap(memory) => &mut memory.0[self.start..][..self.length],
+            Memory::Huge(block) => &mut block.bytes[..self.length],
+        }
     }
 }
 
@@ -130,7 +160,7 @@ mod tests {
 
     #[test]
     fn the_newest_buffers_are_kept_up_to_the_limit() {
-        let (mut spare, third) = (Spare::default(), SPARE_BYTES / 3);
+        let (mut spare, third) = (Spare::default(), spare_bytes() / 3);
         (1..=5).for_each(|mark| spare.keep(vec![mark; third]));
         assert!(spare.take(third / 2).is_none());
         let marks: Vec<_> = std::iter::from_fn(|| spare.take(third)).map(|buffer| buffer[0]).collect();

@@ -25,7 +25,7 @@ pub(crate) fn sync_all(file: impl AsFd) -> Result<()> {
 
 /// Lets reads and writes go past the page cache. `EINVAL` if the file system cannot.
 pub(crate) fn bypass_cache(file: impl AsFd) -> Result<()> {
-    rustix::fs::fcntl_setfl(file, OFlags::DIRECT)
+    rustix::fs::fcntl_setfl(&file, rustix::fs::fcntl_getfl(&file)? | OFlags::DIRECT)
 }
 
 /// Evicts a range from the page cache, except for data that is not on the disk yet. `None` is the rest of the file.

@@ -10,6 +10,7 @@ use lode_core::catalog::removal::Remover;
 use lode_core::catalog::uploads::query_of_uploads;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, records};
 
+use super::deletions::Followers;
 use super::error::DbError;
 use super::limits::{OVERTAKEN_LIMIT, PAUSE, REQUEST_LIMIT, SLOW_WRITE};
 use super::pool::Pool;
@@ -38,12 +39,25 @@ struct Attempts {
     unanswered: Option<String>,
 }
 
-/// Carries out the request. With `only_in`, nothing is sent unless the pool is in that generation.
-pub(super) async fn ask(pool: &Pool, request: CatalogRequest, only_in: Option<u64>) -> Asked {
-    let began = Instant::now();
+/// Carries out a request that has come at `began`. With `only_in`, nothing is sent unless the pool is in that generation.
+/// With `unanswered`, it was sent before, in a group whose outcome is unknown for that reason.
+pub(super) async fn ask(
+    pool: &Pool,
+    request: CatalogRequest,
+    only_in: Option<u64>,
+    (began, mut followers): (Instant, Followers),
+    unanswered: Option<String>,
+) -> Asked {
     let mut attempts = Attempts::default();
+    if let Some(error) = unanswered.map(DbError::Unanswered)
+        && !(began.elapsed() < REQUEST_LIMIT && attempts.go_on_after(&error, &request))
+    {
+        return Asked::Outcome(Err(attempts.failure(error)));
+    }
     loop {
-        let error = match attempt(pool, &request, only_in, &attempts).await {
+        let attempted = attempt(pool, &request, only_in, &attempts, &mut followers).await;
+        followers.tell(attempted.as_ref().err());
+        let error = match attempted {
             Ok(Attempted::Answer(answer)) => return Asked::Outcome(Ok(answer)),
             Ok(Attempted::Fenced(generation)) => {
                 return match attempts.unanswered {
@@ -96,6 +110,7 @@ async fn attempt(
     request: &CatalogRequest,
     only_in: Option<u64>,
     before: &Attempts,
+    followers: &mut Followers,
 ) -> Result<Attempted, DbError> {
     // A comparison writes only once in the life of a stale catalog, and reads must not wait behind writes for it.
     let writes = !matches!(request.profile().effect, Effect::Reads | Effect::Compares);
@@ -107,7 +122,7 @@ async fn attempt(
         return Ok(Attempted::Fenced(generation));
     }
     let sent = Instant::now();
-    let mut answer = change_log::carry_out(&mut lease.session, request, before.overtaken > 0).await;
+    let mut answer = followers.carry_out(&mut lease.session, request, before.overtaken > 0).await;
     // If its wait for the standby is cancelled, PostgreSQL reports a commit as done, with a mere warning. And a second
     // attempt may write nothing because it finds the commit of the first, which the standby may lack.
     if writes && answer.is_ok() && (sent.elapsed() > SLOW_WRITE || before.unanswered.is_some()) {

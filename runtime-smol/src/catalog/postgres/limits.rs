@@ -8,6 +8,9 @@ pub(super) const CONNECTIONS: usize = 16;
 /// How many of them can write at a time. The others are left for reads, even if all commits hang.
 pub(super) const WRITING_CONNECTIONS: usize = 12;
 
+/// How many of those can delete at a time. One request of a client may bring a thousand deletions.
+pub(super) const DELETING_CONNECTIONS: usize = 8;
+
 /// How long a connection stays open while nobody needs it.
 pub(super) const IDLE_LIMIT: Duration = Duration::from_secs(60);
 

@@ -89,6 +89,8 @@ pub(super) struct Session {
     is_kept_open: bool,
     /// See [`nest`](Self::nest).
     is_nested: bool,
+    /// See [`group`](Self::group).
+    is_grouped: bool,
     /// Whether the last transaction that has begun only reads.
     only_reads: bool,
     last_used: Instant,
@@ -135,6 +137,7 @@ impl Session {
             in_transaction: false,
             is_kept_open: false,
             is_nested: false,
+            is_grouped: false,
             only_reads: false,
             last_used: Instant::now(),
             survives_power_cuts,
@@ -204,7 +207,7 @@ impl Session {
     /// Runs a statement as a transaction of its own. Its result is durable, because we wait for the complete answer and
     /// the server sends the end of it after the commit.
     pub(super) async fn write(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, DbError> {
-        if self.in_transaction {
+        if self.in_transaction || self.is_grouped {
             return self.rows(statement).await;
         }
         let answer = within(ANSWER_LIMIT, self.witnessed(statement).fetch_all(&mut self.connection)).await;
@@ -242,6 +245,11 @@ impl Session {
         std::mem::replace(&mut self.is_nested, is_nested)
     }
 
+    /// Set this inside a transaction. Until it is unset, requests see none, and those that they begin are savepoints.
+    pub(super) const fn group(&mut self, is_grouped: bool) {
+        (self.is_grouped, self.in_transaction) = (is_grouped, !is_grouped);
+    }
+
     /// Whether a transaction runs that may write.
     pub(super) const fn is_writing(&self) -> bool {
         self.in_transaction && !self.only_reads
@@ -253,17 +261,23 @@ impl Session {
     }
 
     async fn begin_with(&mut self, only_reads: bool) -> Result<(), DbError> {
-        if self.is_nested {
+        if self.is_nested || (self.is_grouped && self.in_transaction) {
             return Ok(());
         }
         (self.in_transaction, self.only_reads) = (true, only_reads);
         let begin = if only_reads { "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" } else { "BEGIN" };
+        let begin = if self.is_grouped { "SAVEPOINT request" } else { begin };
         self.plain(begin).await?.map_err(|error| DbError::before_the_write(&error))
     }
 
     /// Commits the transaction, if there is one.
     pub(super) async fn commit(&mut self) -> Result<(), DbError> {
         if !self.in_transaction || self.is_kept_open || self.is_nested {
+            return Ok(());
+        }
+        if self.is_grouped {
+            // The savepoint ends with its transaction, which saves a round trip. A rollback goes to the latest one.
+            self.in_transaction = false;
             return Ok(());
         }
         match within(ANSWER_LIMIT, self.connection.execute(sqlx::raw_sql("COMMIT"))).await {
@@ -279,7 +293,8 @@ impl Session {
     /// Rolls back the transaction, if there is one.
     pub(super) async fn roll_back(&mut self) -> Result<(), DbError> {
         if self.in_transaction && !self.is_nested {
-            self.plain("ROLLBACK").await?.map_err(|error| DbError::before_the_write(&error))?;
+            let roll_back = if self.is_grouped { "ROLLBACK TO request" } else { "ROLLBACK" };
+            self.plain(roll_back).await?.map_err(|error| DbError::before_the_write(&error))?;
             self.in_transaction = false;
         }
         Ok(())

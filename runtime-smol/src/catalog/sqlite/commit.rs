@@ -1,7 +1,7 @@
 //! Commits and removes versions. Each function runs inside a transaction.
 //!
-//! Every PUT and DELETE comes through here, so each statement counts. `RETURNING`, triggers and sorting make SQLite set
-//! up a temporary table or journal, which costs more than a second statement.
+//! Every PUT and DELETE comes through here, so each statement counts. `RETURNING`, `OR REPLACE`, triggers and sorting make
+//! SQLite set up a temporary table or journal, which costs more than a second statement.
 
 use std::collections::BTreeSet;
 
@@ -81,8 +81,7 @@ impl<'a> Commits<'a> {
             let nothing = Before { bucket: None, last: None, current: None, blob };
             return Ok(write::decide(commit, nothing).err().unwrap_or(NotWritten::NoSuchBucket).into());
         };
-        let current = read::current(connection, bucket, &commit.path.key)?;
-        let (blob, last_removed) = history(connection, bucket, commit)?;
+        let (current, blob, last_removed) = history(connection, bucket, commit)?;
         let last_current = current.as_ref().map(|record| record.version);
         let before = Before {
             bucket: Some(bucket.retention),
@@ -188,22 +187,25 @@ pub(super) fn remove_version(
     Ok(CatalogAnswer::Removed(garbage))
 }
 
-/// What has become of the blob, and the highest version number of the key that was removed for good. As a rule there is neither,
-/// and one statement tells that.
+/// The current version of the key, what has become of the blob, and the highest version number of the key that was removed for good.
+/// For a new key there is none of them, and one statement tells that.
 fn history(
     connection: &Connection,
     bucket: BucketRow,
     commit: &Commit,
-) -> Result<(Option<BlobOutcome>, Option<Version>)> {
+) -> Result<(Option<VersionRecord>, Option<BlobOutcome>, Option<Version>)> {
     let mut select = connection.prepare_cached(
         "SELECT EXISTS (SELECT 1 FROM versions WHERE blob = ?1) OR EXISTS (SELECT 1 FROM garbage WHERE blob = ?1)
              OR EXISTS (SELECT 1 FROM kept WHERE blob = ?1)
              OR EXISTS (SELECT 1 FROM forgotten WHERE uploader = substr(?1, 1, 8) AND last >= ?1),
-         (SELECT version FROM removed WHERE bucket = ?2 AND key = ?3)",
+         (SELECT version FROM removed WHERE bucket = ?2 AND key = ?3),
+         EXISTS (SELECT 1 FROM versions WHERE bucket = ?2 AND key = ?3)",
     )?;
     let values = params![commit.blob.to_bytes(), bucket.id, commit.path.key.as_str()];
-    let (is_known, last_removed) = select.query_row(values, |row| Ok((row.get(0)?, row::optional(row, 1)?)))?;
-    Ok((if is_known { read::outcome_of_upload(connection, commit.blob)? } else { None }, last_removed))
+    let (is_known, last_removed, has_versions) =
+        select.query_row(values, |row| Ok((row.get(0)?, row::optional(row, 1)?, row.get(2)?)))?;
+    let current = if has_versions { read::current(connection, bucket, &commit.path.key)? } else { None };
+    Ok((current, if is_known { read::outcome_of_upload(connection, commit.blob)? } else { None }, last_removed))
 }
 
 /// Inserts the version, and records that these servers hold copies of its blob.
@@ -269,8 +271,10 @@ pub(super) fn list(
         return delete.execute(params![bucket.id, path.key.as_str()]).map(drop);
     };
     let mut insert = connection.prepare_cached(
-        "INSERT OR REPLACE INTO listed (bucket, key, version, size, checksum, written, s3_tag, storage_class, has_origin)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
+        "INSERT INTO listed (bucket, key, version, size, checksum, written, s3_tag, storage_class, has_origin)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)
+         ON CONFLICT DO UPDATE SET version = ?3, size = ?4, checksum = ?5, written = ?6, s3_tag = ?7, storage_class = ?8,
+             has_origin = ?9",
     )?;
     let properties = stored.metadata.properties();
     insert.execute(params![

@@ -17,6 +17,13 @@ pub(super) struct Progress {
     pub(super) copied: u64,
 }
 
+impl Progress {
+    /// How many frames are still to be copied.
+    pub(super) const fn left(self) -> u64 {
+        self.frames.saturating_sub(self.copied)
+    }
+}
+
 /// Reads the state of the journal. This costs almost nothing.
 pub(super) fn progress(connection: &Connection) -> Result<Progress, rusqlite::Error> {
     let mut pragma = connection.prepare_cached("PRAGMA wal_checkpoint(NOOP)")?;

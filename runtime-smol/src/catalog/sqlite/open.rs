@@ -17,6 +17,7 @@ use super::checkpoint::journal_kept_bytes;
 use super::failure::reason;
 use super::vfs::{self, Seals};
 use super::{OpenError, backup, damage, place};
+use crate::base::machine::Machine;
 
 /// How long to wait for another process that is writing before reporting that the catalog is unavailable.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
@@ -47,8 +48,8 @@ const LATE_COLUMNS: [(&str, &str); 3] = [("versions", "properties"), ("listed", 
 /// How long to wait for another process that may be migrating the catalog.
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Page cache of the writer, in KiB. This is enough for the upper levels of all indexes with some ten million names.
-const WRITER_CACHE_KIB: i64 = 32 << 10;
+/// The usual page cache of the writer. This is enough for the upper levels of all indexes with some ten million names.
+const WRITER_CACHE_BYTES: usize = 32 << 20;
 
 /// Page cache of each reader, in KiB. SQLite empties it after every write, so more would rarely be used.
 const READER_CACHE_KIB: i64 = 2 << 10;
@@ -155,13 +156,20 @@ fn set_up(connection: &Connection, path: &Path) -> Result<(), DbError> {
     connection.pragma_update(None, "synchronous", "full")?;
     connection.pragma_update(None, "foreign_keys", true)?;
     connection.pragma_update(None, "temp_store", "memory")?;
-    connection.pragma_update(None, "cache_size", -WRITER_CACHE_KIB)?;
+    let cache_kib = writer_cache_bytes(Machine::this()) >> 10;
+    connection.pragma_update(None, "cache_size", -cache_kib.cast_signed())?;
     // When the journal restarts, its file is truncated to this size and the rest is returned to the file system.
     let kept_bytes = i64::try_from(journal_kept_bytes(path)).unwrap_or(i64::MAX);
     connection.pragma_update(None, "journal_size_limit", kept_bytes)?;
     // checkpoint.rs runs the checkpoints.
     connection.pragma_update(None, "wal_autocheckpoint", 0)?;
     Ok(keep_statements(connection)?)
+}
+
+/// Less than usual below 1 GiB of memory, and more above 32 GiB. The cache takes memory only as it fills.
+fn writer_cache_bytes(machine: Machine) -> usize {
+    let least = machine.memory_share(32, WRITER_CACHE_BYTES / 8..=WRITER_CACHE_BYTES);
+    machine.memory_share(1024, least..=8 * WRITER_CACHE_BYTES)
 }
 
 /// Caches prepared statements. Without the second setting, SQLite as it is built here plans a statement again for each

@@ -11,6 +11,7 @@
 //! (`open/sealing.rs`), and `VACUUM` by another program removes them all.
 
 use super::open::APPLICATION;
+use crate::base::crc;
 
 /// The size of SQLite's pages, in bytes.
 pub(super) const PAGE_BYTES: usize = 4096;
@@ -76,14 +77,14 @@ const fn balanced(a: u32, b: u32) -> [u32; 4] {
 
 fn checksum(page: &Page, number: u32) -> u32 {
     if number != 1 {
-        return crc32c::crc32c(&page[..CONTENT_BYTES]);
+        return crc::crc32c(&page[..CONTENT_BYTES]);
     }
     // `.backup` and `.restore` of the program `sqlite3` change these fields, and none of them decides what is read: three
     // counters of changes, the version of SQLite, and the kind of journal, whose values 1 and 2 differ in two bits.
     let mut header: [u8; HEADER_BYTES] = std::array::from_fn(|at| page[at]);
     [24..28, 40..44, 92..100].into_iter().for_each(|field| header[field].fill(0));
     header[18..20].iter_mut().filter(|kind| **kind == 1).for_each(|kind| *kind = 2);
-    crc32c::crc32c_append(crc32c::crc32c(&header), &page[HEADER_BYTES..CONTENT_BYTES])
+    crc::crc32c_append(crc::crc32c(&header), &page[HEADER_BYTES..CONTENT_BYTES])
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! A layer between SQLite and its files (<https://sqlite.org/vfs.html>) that [seals](super::seal) the pages that are written,
 //! and checks those that are read. A wrong seal fails the read with `SQLITE_IOERR_DATA`.
 //!
-//! SQLite's own layer opens each file. We put a [`Layer`] behind its data, and replace four of its methods.
+//! SQLite's own layer opens each file. We put a [`Layer`] behind its data, and replace five of its methods.
 //!
 //! After another connection has written, SQLite reads the first page before any other. So each connection knows in time:
 //!
@@ -23,9 +23,11 @@ use rusqlite::{Connection, OpenFlags};
 
 use super::journal::FRAME_HEAD_BYTES;
 use super::seal::{self, Page, SEAL_BYTES};
+use super::tail::Tail;
 
-/// Our own operation for `sqlite3_file_control`. SQLite leaves the numbers above 100 to others.
+/// Our own operations for `sqlite3_file_control`. SQLite leaves the numbers above 100 to others.
 const ASK_IF_SEALED: c_int = 0x4c4f_4445;
+const SYNC: c_int = ASK_IF_SEALED + 1;
 
 /// Which pages a connection seals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,8 +69,16 @@ pub(super) fn reserve_room(connection: &Connection) {
     control(connection, ffi::SQLITE_FCNTL_RESERVE_BYTES, SEAL_BYTES.into());
 }
 
+/// Syncs the file of the catalog. Closing a descriptor of our own would release SQLite's locks.
+pub(super) fn sync_file(connection: &Connection) -> Result<(), rusqlite::Error> {
+    match control(connection, SYNC, ffi::SQLITE_MISUSE) {
+        ffi::SQLITE_OK => Ok(()),
+        code => Err(rusqlite::Error::SqliteFailure(ffi::Error::new(code), None)),
+    }
+}
+
 fn control(connection: &Connection, operation: c_int, mut value: c_int) -> c_int {
-    // SAFETY: The connection is open, and both of our operations take a pointer to an `int`, which they do not keep.
+    // SAFETY: The connection is open, and all of our operations take a pointer to an `int`, which they do not keep.
     unsafe { ffi::sqlite3_file_control(connection.handle(), c"main".as_ptr(), operation, (&raw mut value).cast()) };
     value
 }
@@ -97,6 +107,13 @@ struct Layer {
     frame: Cell<Option<(i64, u32)>>,
 }
 
+impl Layer {
+    /// Runs `work` if this is the journal, and the writer is committing.
+    fn with_tail(&self, work: impl FnOnce(&mut Tail) -> c_int) -> Option<c_int> {
+        self.database.and_then(|_| Tail::here(work))
+    }
+}
+
 /// If this fails, connections fail with "no such vfs".
 fn register(seals: Seals) {
     // SAFETY: A null name asks for the default, which lives as long as the process.
@@ -120,6 +137,18 @@ unsafe fn layers<'a>(file: *mut sqlite3_file) -> (&'a Layer, &'a Layer) {
     unsafe {
         let layer = &*(*file).pMethods.cast::<Layer>();
         (layer, layer.database.map_or(layer, |database| &*database))
+    }
+}
+
+/// Writes data at an offset with SQLite's own layer.
+///
+/// # Safety
+/// As for [`layers`].
+unsafe fn inner_write(file: *mut sqlite3_file) -> impl Fn(&[u8], i64) -> c_int + Copy {
+    // SAFETY: The file is open, and the length is that of `data`.
+    move |data, offset| unsafe {
+        let call = layers(file).0.inner.xWrite.zip(c_int::try_from(data.len()).ok());
+        call.map_or(ffi::SQLITE_MISUSE, |(write, bytes)| write(file, data.as_ptr().cast(), bytes, offset))
     }
 }
 
@@ -147,6 +176,7 @@ unsafe extern "C" fn open(
             iVersion: inner.iVersion.min(2),
             xRead: Some(read),
             xWrite: Some(write),
+            xSync: Some(sync),
             xFileControl: Some(file_control),
             xDeviceCharacteristics: Some(characteristics),
             ..inner
@@ -161,7 +191,10 @@ unsafe extern "C" fn open(
 
 unsafe extern "C" fn read(file: *mut sqlite3_file, buffer: *mut c_void, bytes: c_int, offset: i64) -> c_int {
     // SAFETY: Only files with a layer have this method.
-    let (layer, database) = unsafe { layers(file) };
+    let ((layer, database), write) = unsafe { (layers(file), inner_write(file)) };
+    if let Some(failed) = layer.with_tail(|tail| tail.flush(write)).filter(|code| *code != ffi::SQLITE_OK) {
+        return failed;
+    }
     // SAFETY: These are SQLite's own arguments.
     let code = layer.inner.xRead.map_or(ffi::SQLITE_MISUSE, |read| unsafe { read(file, buffer, bytes, offset) });
     if ![ffi::SQLITE_OK, ffi::SQLITE_IOERR_SHORT_READ].contains(&code) || database.is_in_checkpoint.get() {
@@ -184,13 +217,10 @@ unsafe extern "C" fn write(file: *mut sqlite3_file, buffer: *const c_void, bytes
     // SAFETY: Only files with a layer have this method, and SQLite passes a buffer of that length.
     let ((layer, database), given) =
         unsafe { (layers(file), std::slice::from_raw_parts(buffer.cast::<u8>(), bytes.unsigned_abs() as usize)) };
-    let pass_on = |data: &[u8]| {
-        // SAFETY: These are SQLite's own arguments, and `data` is as long as its buffer.
-        layer
-            .inner
-            .xWrite
-            .map_or(ffi::SQLITE_MISUSE, |write| unsafe { write(file, data.as_ptr().cast(), bytes, offset) })
-    };
+    // SAFETY: As above.
+    let write = unsafe { inner_write(file) };
+    let pass_on =
+        |data: &[u8]| layer.with_tail(|tail| tail.add(data, offset, write)).unwrap_or_else(|| write(data, offset));
     let head_bytes = FRAME_HEAD_BYTES.cast_signed();
     let begun = given.first_chunk().filter(|_| i64::from(bytes) == head_bytes);
     let frame = layer.frame.replace(begun.map(|number| (offset + head_bytes, u32::from_be_bytes(*number))));
@@ -212,6 +242,18 @@ unsafe extern "C" fn write(file: *mut sqlite3_file, buffer: *const c_void, bytes
     seal::sealed(page, number).map_or(ffi::SQLITE_IOERR_DATA, |sealed| pass_on(&sealed))
 }
 
+unsafe extern "C" fn sync(file: *mut sqlite3_file, flags: c_int) -> c_int {
+    // SAFETY: Only files with a layer have this method.
+    let ((layer, _), write) = unsafe { (layers(file), inner_write(file)) };
+    // SAFETY: These are SQLite's own arguments.
+    let pass_on = || layer.inner.xSync.map_or(ffi::SQLITE_MISUSE, |sync| unsafe { sync(file, flags) });
+    let synced = layer.with_tail(|tail| match tail.flush(write) {
+        ffi::SQLITE_OK => tail.sync(pass_on),
+        code => code,
+    });
+    synced.unwrap_or_else(pass_on)
+}
+
 unsafe extern "C" fn file_control(file: *mut sqlite3_file, operation: c_int, argument: *mut c_void) -> c_int {
     // SAFETY: Only files with a layer have this method.
     let (layer, database) = unsafe { layers(file) };
@@ -220,6 +262,8 @@ unsafe extern "C" fn file_control(file: *mut sqlite3_file, operation: c_int, arg
         ffi::SQLITE_FCNTL_CKPT_DONE => database.is_in_checkpoint.set(false),
         // SAFETY: Only `control` asks this, with a pointer to an `int`.
         ASK_IF_SEALED => unsafe { argument.cast::<c_int>().write(database.is_sealed.get().into()) },
+        // SAFETY: As above, and the file is open.
+        SYNC => unsafe { argument.cast::<c_int>().write(sync(file, ffi::SQLITE_SYNC_NORMAL)) },
         _ => {}
     }
     // SAFETY: These are SQLite's own arguments. The inner layer ignores operations that it does not know.

@@ -2,8 +2,10 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures::channel::oneshot;
 use lode_core::catalog::room::may_use_reserve;
@@ -15,10 +17,12 @@ use super::change_log::carry_out;
 use super::checkpoint::{Checkpoints, SYNC_FAILED, has_lost_pages};
 use super::commit::{Commits, as_commit};
 use super::failure::{lack_of_room, reason};
+use super::gathering::Gathering;
 use super::journal::has_surely_forgotten;
 use super::open::check_schema;
 use super::place::FileId;
 use super::room::Reserve;
+use super::tail::Tail;
 use crate::base::clock::time_of_day;
 
 /// Capacity of the writer's queue. When it is full, callers wait for a place in it.
@@ -28,28 +32,39 @@ const MOST_WAITING: usize = 1024;
 const NO_ROOM: &str = "the disk is almost full, or its quota is used up, so no objects are accepted: free some space on the disk that holds the catalog";
 
 /// A transaction accepts no more writes once it has this many rows.
-const ROWS_TOGETHER: usize = 512;
-
-/// A transaction with its sync costs as much processor time as some ten writes. So after one with this many writes, the next one
-/// waits for more, unless it is as large already. Fewer clients than that never wait.
-const BUSY_WRITES: usize = 8;
-
-/// It waits as long as the last transaction took, and at most this long.
-const MAX_COMMIT_DELAY: Duration = Duration::from_millis(1);
+const ROWS_TOGETHER: usize = 2048;
 
 /// The result that the caller receives.
 pub(super) type Outcome = Result<CatalogAnswer, CatalogFailure>;
 
 /// A write in the queue.
 pub(super) struct Order {
-    pub(super) request: CatalogRequest,
-    pub(super) outcome: oneshot::Sender<Outcome>,
+    /// The caller holds it too, so that its thread frees it, and not the writer.
+    request: Arc<CatalogRequest>,
+    outcome: oneshot::Sender<Outcome>,
 }
 
 /// A running [`Writer`].
 pub(super) struct WriterThread {
     pub(super) orders: Sender<Order>,
     thread: Option<JoinHandle<()>>,
+    /// See [`Gathering::wake_at`].
+    wake_at: Arc<AtomicUsize>,
+}
+
+impl WriterThread {
+    pub(super) async fn write(&self, request: CatalogRequest) -> Outcome {
+        let (request, (outcome, told)) = (Arc::new(request), oneshot::channel());
+        let ended = || "the thread that writes it has ended".to_owned();
+        if self.orders.send(Order { request: Arc::clone(&request), outcome }).await.is_err() {
+            return Err(CatalogFailure::Unavailable { reason: ended() });
+        }
+        if let Some(writer) = self.thread.as_ref().filter(|_| self.orders.len() >= self.wake_at.load(Ordering::SeqCst))
+        {
+            writer.thread().unpark();
+        }
+        told.await.unwrap_or_else(|_| Err(CatalogFailure::Unknown { reason: ended() }))
+    }
 }
 
 impl Drop for WriterThread {
@@ -69,6 +84,7 @@ pub(super) struct Writer {
     connection: Connection,
     checkpoints: Checkpoints,
     reserve: Reserve,
+    tail: Tail,
     /// The name that the catalog was opened with. It may be a symbolic link to `path`.
     name: PathBuf,
     path: PathBuf,
@@ -90,8 +106,16 @@ enum Broken {
 
 impl Writer {
     pub(super) fn new(connection: Connection, name: &Path, path: &Path, file: Option<FileId>) -> Self {
-        let (checkpoints, reserve) = (Checkpoints::new(path), Reserve::of(path));
-        Self { connection, checkpoints, reserve, name: name.to_owned(), path: path.to_owned(), file }
+        let (checkpoints, reserve) = (Checkpoints::new(path, file), Reserve::of(path));
+        Self {
+            connection,
+            checkpoints,
+            reserve,
+            tail: Tail::of(path),
+            name: name.to_owned(),
+            path: path.to_owned(),
+            file,
+        }
     }
 
     /// Fails if the file no longer has its name. SQLite would go on writing to it, and all of that would be lost when
@@ -102,16 +126,20 @@ impl Writer {
 
     pub(super) fn spawn(self) -> io::Result<WriterThread> {
         let (orders, waiting) = smol::channel::bounded(MOST_WAITING);
-        let thread = thread::Builder::new().name("catalog".to_owned()).spawn(move || self.run(&waiting))?;
-        Ok(WriterThread { orders, thread: Some(thread) })
+        let gathering = Gathering::default();
+        let wake_at = Arc::clone(&gathering.wake_at);
+        let thread = thread::Builder::new().name("catalog".to_owned()).spawn(move || self.run(&waiting, gathering))?;
+        Ok(WriterThread { orders, thread: Some(thread), wake_at })
     }
 
     /// Blocks until the queue is closed.
-    fn run(mut self, orders: &Receiver<Order>) {
-        let (mut last_writes, mut last_took) = (0, Duration::ZERO);
+    fn run(mut self, orders: &Receiver<Order>, mut gathering: Gathering) {
         while let Ok(first) = orders.recv_blocking() {
-            if last_writes >= BUSY_WRITES && 1 + orders.len() < last_writes {
-                thread::sleep(last_took.min(MAX_COMMIT_DELAY));
+            gathering.wait(|| orders.len());
+            // A failed sync of a checkpoint closes the queue, and the writes in it must not read the lost pages.
+            if orders.is_closed() {
+                tell_all(vec![first], &CatalogFailure::Unavailable { reason: SYNC_FAILED.to_owned() });
+                continue;
             }
             let mut rows = first.request.profile().rows;
             let mut together = vec![first];
@@ -124,27 +152,28 @@ impl Writer {
             // Skip writes whose callers have gone away: they have not been started.
             together.retain(|order| !order.outcome.is_canceled());
             if !together.is_empty() {
-                let (begun, writes) = (Instant::now(), together.len());
-                self.carry_out(together);
-                (last_writes, last_took) = (writes, begun.elapsed());
+                let begun = Instant::now();
+                let done = self.in_one_transaction_with_room(&together);
+                gathering.note(together.len() + orders.len(), begun.elapsed());
+                self.answer(together, done);
                 if self.reserve.is_there() {
-                    self.checkpoints.after_commit(&self.connection);
+                    let orders = orders.clone();
+                    self.checkpoints.after_commit(&self.connection, move || _ = orders.close());
                 } else {
-                    Checkpoints::begin_anew(&self.connection);
+                    self.checkpoints.begin_anew(&self.connection);
                 }
             }
             if has_lost_pages(&self.connection) {
                 orders.close();
-                let waiting = std::iter::from_fn(|| orders.try_recv().ok()).collect();
-                tell_all(waiting, &CatalogFailure::Unavailable { reason: SYNC_FAILED.to_owned() });
             }
         }
+        self.checkpoints.finish(&self.connection);
     }
 
-    /// Runs all writes in one transaction. If that fails, runs each in its own, so that one bad write does not affect
+    /// Answers the writes of a transaction. If that has failed, runs each in its own, so that one bad write does not affect
     /// the others.
-    fn carry_out(&mut self, orders: Vec<Order>) {
-        match self.in_one_transaction_with_room(&orders) {
+    fn answer(&mut self, orders: Vec<Order>, done: Result<Vec<CatalogAnswer>, Broken>) {
+        match done {
             Ok(answers) => {
                 for (order, answer) in orders.into_iter().zip(answers) {
                     tell(order, Ok(answer));
@@ -157,7 +186,9 @@ impl Writer {
                     "a transaction failed; its writes are tried again one by one"
                 );
                 for order in orders {
-                    self.carry_out(vec![order]);
+                    let alone = vec![order];
+                    let done = self.in_one_transaction_with_room(&alone);
+                    self.answer(alone, done);
                 }
             }
             Err(Broken::NoRoom(reason)) => tell_all(orders, &CatalogFailure::Full { reason }),
@@ -183,12 +214,12 @@ impl Writer {
         }
         let mut done = self.in_one_transaction(orders);
         if matches!(done, Err(Broken::NoRoom(_))) {
-            Checkpoints::begin_anew(&self.connection);
+            self.checkpoints.begin_anew(&self.connection);
             done = self.in_one_transaction(orders);
         }
         if matches!(done, Err(Broken::NoRoom(_))) && may_use_reserve && self.reserve.give_up() {
             tracing::warn!("the disk of the catalog is full: until there is space, no objects are accepted");
-            Checkpoints::begin_anew(&self.connection);
+            self.checkpoints.begin_anew(&self.connection);
             done = self.in_one_transaction(orders);
         }
         done
@@ -202,7 +233,7 @@ impl Writer {
         // Dropping the transaction without a commit rolls it back.
         let answers =
             answer_all(&transaction, orders).map_err(|error| Broken::undone(&error, &self.path, Broken::Undone))?;
-        match transaction.commit() {
+        match self.tail.during(|| transaction.commit()) {
             // The file may have been replaced just before the commit.
             Ok(()) => self.check_file().map_err(Broken::Open).map(|()| answers),
             Err(error) if has_surely_forgotten(&self.connection, &self.path) => {
@@ -248,6 +279,7 @@ fn tell_all(orders: Vec<Order>, failure: &CatalogFailure) {
 }
 
 fn tell(order: Order, outcome: Outcome) {
+    drop(order.request);
     // The caller may have stopped waiting, which is fine.
     let _ = order.outcome.send(outcome);
 }

@@ -1,4 +1,4 @@
-//! Reads, stores or removes one blob of a batch, as a request of its own to the machine.
+//! Reads or stores one blob of a batch, as a request of its own to the machine.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -50,12 +50,6 @@ impl Call<'_> {
         self.fault_of_source = Some(outcome);
         client("the source of the copy has failed")
     }
-}
-
-/// Returns the status that a DELETE would get.
-pub(super) async fn remove(engine: &Engine<Node>, blob: BlobId) -> u16 {
-    let call = Call::default().make(engine, DataOperation::Delete { name: blob.name() }).await;
-    call.refusal.map_or(204, |refusal| refusal.status())
 }
 
 /// Appends a small blob to a bundle.

@@ -1,7 +1,8 @@
 //! Hands the bytes of a blob from the threads of its disk to a reader in this process.
 //!
 //! Any read may block while the disk hangs, even one from the page cache, which can start read-ahead. So the reader orders each
-//! chunk from the disk, one ahead.
+//! piece from the disk, one ahead. A piece is a [`CachedRange`], which the reader copies itself. If that fails once, or the reader
+//! is too slow for it, the disk copies the rest.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -14,29 +15,47 @@ use smol::channel::{Receiver, Sender, bounded};
 
 use crate::base::workers::{Lane, lane, let_others_go_first};
 use crate::data::send::disk_failure;
-use crate::disk::{BlobReader, BlobStream};
+use crate::disk::{BlobReader, BlobStream, CachedRange};
 use crate::http::deadline::within;
 
 /// The verified bytes of a blob, as its disk reads them.
 pub(crate) struct LocalBody {
     notes: Box<Notes>,
-    /// What is left of the last chunk that the disk has read.
+    /// What is left of the last chunk that was read.
     chunk: Bytes,
     /// `None` if the first chunk is all.
     link: Option<Box<Link>>,
 }
 
 struct Link {
-    orders: Sender<()>,
-    pieces: Receiver<Result<Bytes, DiskFailure>>,
+    /// At most one order is open.
+    orders: Sender<Order>,
+    pieces: Receiver<Result<(Order, Piece), DiskFailure>>,
+    cached: Option<CachedRange>,
+    /// What follows the last chunk that was read.
+    wanted: Order,
+    is_ordered: bool,
     failure: Option<DiskFailure>,
+}
+
+#[derive(Clone, Copy)]
+struct Order {
+    /// The piece begins this far before the end.
+    remaining_bytes: u64,
+    may_be_cached: bool,
+}
+
+enum Piece {
+    Chunk(Bytes),
+    /// `None` if the disk cannot offer that.
+    Cached(Option<CachedRange>),
 }
 
 /// The disk's end of a [`LocalBody`].
 pub(super) struct Supplier {
     stream: BlobStream,
-    orders: Receiver<()>,
-    pieces: Sender<Result<Bytes, DiskFailure>>,
+    orders: Receiver<Order>,
+    pieces: Sender<Result<(Order, Piece), DiskFailure>>,
 }
 
 impl LocalBody {
@@ -51,7 +70,9 @@ impl LocalBody {
             return Ok((body, None));
         }
         let ((orders, ordered), (supplied, pieces)) = (bounded(1), bounded(1));
-        body.link.insert(Box::new(Link { orders, pieces, failure: None })).order();
+        let wanted = Order { remaining_bytes: stream.remaining_bytes(), may_be_cached: true };
+        let link = Link { orders, pieces, cached: None, wanted, is_ordered: false, failure: None };
+        body.link.insert(Box::new(link)).order();
         Ok((body, Some(Box::new(Supplier { stream, orders: ordered, pieces: supplied }))))
     }
 
@@ -84,40 +105,139 @@ impl LocalBody {
     /// # Errors
     /// If they do not come in time.
     pub(crate) async fn ready(&mut self, timeout: Duration) -> Result<(), TransferFailure> {
-        let Some(link) = self.link.as_mut().filter(|_| self.chunk.is_empty()) else { return Ok(()) };
-        match within(timeout, link.pieces.recv()).await.map_err(|_| TransferFailure::TimedOut)? {
-            Ok(Ok(chunk)) => {
-                self.chunk = chunk;
-                link.order();
-            }
-            Ok(Err(failure)) => link.failure = Some(failure),
-            Err(_closed) => {}
+        if let Some(link) = self.link.as_mut().filter(|_| self.chunk.is_empty()) {
+            self.chunk = link.next(timeout).await?;
+            link.wanted.remaining_bytes -= self.chunk.len() as u64;
+            link.order();
         }
         Ok(())
     }
 }
 
 impl Link {
-    fn order(&self) {
-        let _closed_after_the_last_chunk = self.orders.try_send(());
+    async fn next(&mut self, timeout: Duration) -> Result<Bytes, TransferFailure> {
+        while self.wanted.remaining_bytes > 0 {
+            if let Some(cached) = self.cached.as_mut().filter(|cached| cached.remaining_bytes() > 0) {
+                // Small requests must not wait for this.
+                lane::go_to(Lane::Large).await;
+                if let Some(chunk) = cached.read() {
+                    return Ok(chunk);
+                }
+                (self.cached, self.wanted.may_be_cached) = (None, false);
+            }
+            self.order();
+            let supplied = within(timeout, self.pieces.recv()).await.map_err(|_| TransferFailure::TimedOut)?;
+            self.is_ordered = false;
+            match supplied {
+                // It was to follow a range that we have given up.
+                Ok(Ok((order, _))) if order.remaining_bytes != self.wanted.remaining_bytes => {}
+                Ok(Ok((_, Piece::Chunk(chunk)))) => return Ok(chunk),
+                Ok(Ok((_, Piece::Cached(None)))) => self.wanted.may_be_cached = false,
+                Ok(Ok((_, Piece::Cached(cached)))) => self.cached = cached,
+                Ok(Err(failure)) => self.failure = Some(failure),
+                Err(_closed) => break,
+            }
+        }
+        Ok(Bytes::new())
+    }
+
+    /// Orders the next piece. An order for nothing says that all is read, so it waits until that is true.
+    fn order(&mut self) {
+        let cached_bytes = self.cached.as_ref().map_or(0, CachedRange::remaining_bytes);
+        let remaining_bytes = self.wanted.remaining_bytes - cached_bytes;
+        if !self.is_ordered && (remaining_bytes > 0 || cached_bytes == 0) {
+            self.is_ordered = self.orders.try_send(Order { remaining_bytes, ..self.wanted }).is_ok();
+        }
     }
 }
 
 impl Supplier {
     /// Carries out orders until all is read, or the body is dropped.
     pub(super) async fn run(mut self: Box<Self>) -> Result<(), SendFailure> {
-        while self.stream.remaining_bytes() > 0 {
-            self.orders.recv().await.map_err(|_| SendFailure::Client)?;
-            let chunk = read(&mut self.stream).await;
-            let _reader_may_be_gone = self.pieces.try_send(chunk.clone()).is_ok();
-            chunk.map_err(SendFailure::Disk)?;
-            lane::go_to(Lane::Large).await;
-            let_others_go_first().await;
+        loop {
+            let order = self.orders.recv().await.map_err(|_| SendFailure::Client)?;
+            if order.remaining_bytes == 0 {
+                return Ok(());
+            }
+            self.stream.rewind(order.remaining_bytes);
+            let piece = if order.may_be_cached {
+                Ok(Piece::Cached(self.stream.next_cached().await))
+            } else {
+                lane::go_to(Lane::Large).await;
+                let_others_go_first().await;
+                read(&mut self.stream).await.map(Piece::Chunk)
+            };
+            let failure = piece.as_ref().err().cloned();
+            let _reader_may_be_gone = self.pieces.try_send(piece.map(|piece| (order, piece))).is_ok();
+            if let Some(failure) = failure {
+                return Err(SendFailure::Disk(failure));
+            }
         }
-        Ok(())
     }
 }
 
 async fn read(stream: &mut BlobStream) -> Result<Bytes, DiskFailure> {
     Ok(stream.next_owned().await.map_err(|error| disk_failure(&error))?.unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::File;
+    use std::os::fd::AsRawFd as _;
+    use std::os::unix::fs::FileExt as _;
+
+    use lode_core::base::name::ObjectName;
+
+    use super::*;
+    use crate::base::system;
+    use crate::disk::{BlobStore, WantedDigests};
+
+    const SIZE: usize = (9 << 20) + 777;
+
+    /// Reads a range, and lets `disturb` at the file after the first MiB. Returns how many bytes came, and if they met damage.
+    fn read_through(range: Range<usize>, disturb: fn(&File)) -> (usize, bool) {
+        let (dir, name) = (tempfile::tempdir_in("/var/tmp").unwrap(), ObjectName::from_message("x").unwrap());
+        let (store, content) = (BlobStore::open(dir.path()).unwrap().0, Vec::from_iter(0..251_u8).repeat(SIZE / 250));
+        smol::block_on(async {
+            let mut writer = store.begin(&name, None, WantedDigests::default()).await.unwrap();
+            writer.write(&content[..SIZE]).await.unwrap();
+            writer.finish().commit().await.unwrap();
+            let blob = store.open_blob(&name).await.unwrap().unwrap();
+            let (mut body, supplier) = LocalBody::open(blob, range.start as u64..range.end as u64).await.unwrap();
+            let supplier = supplier.unwrap();
+            let path = format!("/proc/self/fd/{}", supplier.stream.file().as_raw_fd());
+            let mut file = Some(File::options().write(true).open(path).unwrap());
+            let (supplying, mut got) = (smol::spawn(supplier.run()), Vec::new());
+            loop {
+                let chunk = body.next(100_000, Duration::from_secs(99)).await.unwrap();
+                if chunk.is_empty() {
+                    break;
+                }
+                got.extend_from_slice(&chunk);
+                if let Some(file) = file.take_if(|_| got.len() > 1 << 20) {
+                    disturb(&file);
+                }
+            }
+            assert!(content[range].starts_with(&got));
+            assert_eq!(supplying.await.is_err(), body.is_damaged());
+            (got.len(), body.is_damaged())
+        })
+    }
+
+    #[test]
+    fn a_range_may_begin_and_end_inside_a_block() {
+        for range in [70_001..SIZE, 1..5_000_003] {
+            assert_eq!(read_through(range.clone(), |_| {}), (range.len(), false));
+        }
+    }
+
+    #[test]
+    fn pages_that_are_evicted_after_they_were_loaded_are_read_again() {
+        assert_eq!(read_through(0..SIZE, |file| system::evict(file, 0, None).unwrap()), (SIZE, false));
+    }
+
+    #[test]
+    fn pages_that_rot_after_they_were_loaded_are_not_handed_out() {
+        assert_eq!(read_through(0..SIZE, |file| file.write_all_at(b"rot", 3 << 20).unwrap()), (3 << 20, true));
+    }
 }

@@ -4,6 +4,7 @@ use lode_core::base::time::WallTime;
 use lode_core::object::{Version, VersionLabel};
 
 use super::{take, take_u32};
+use crate::base::crc;
 
 /// Length of the slot.
 pub(super) const BYTES: usize = 20;
@@ -16,14 +17,14 @@ pub(super) fn encode(label: Option<VersionLabel>) -> [u8; BYTES] {
         let (number, millis) = checked.split_at_mut(8);
         number.copy_from_slice(&version.number().to_le_bytes());
         millis.copy_from_slice(&written.as_millis().to_le_bytes());
-        crc.copy_from_slice(&crc32c::crc32c(checked).to_le_bytes());
+        crc.copy_from_slice(&crc::crc32c(checked).to_le_bytes());
     }
     slot
 }
 
 /// Decodes a slot. Returns `None` if it was never written, or only in part.
 pub(super) fn decode(mut slot: &[u8]) -> Option<VersionLabel> {
-    let crc = crc32c::crc32c(slot.get(..16)?);
+    let crc = crc::crc32c(slot.get(..16)?);
     let version = Version::new(u64::from_le_bytes(take(&mut slot)?))?;
     let written = WallTime::from_millis(u64::from_le_bytes(take(&mut slot)?));
     (take_u32(&mut slot)? == crc && slot.is_empty()).then_some(VersionLabel { version, written })

@@ -15,7 +15,9 @@ use super::super::file_system::sync_folder;
 use super::place::Tree;
 use crate::base::system;
 
-pub(super) const LAYOUT_VERSION: u32 = 4;
+pub(super) const LAYOUT_VERSION: u32 = 5;
+/// The last version without long records.
+pub(super) const SHORT_RECORDS_VERSION: u32 = 4;
 /// The last version without segments.
 pub(super) const UNPACKED_VERSION: u32 = 3;
 const MAGIC: &str = "lode data server";
@@ -197,10 +199,10 @@ mod tests {
     #[test]
     fn a_layout_of_another_version_is_refused_and_left_alone() {
         let dir = tempfile::tempdir().unwrap();
-        let text = r#"{"magic":"lode data server","layout_version":5,"more":[]}"#;
+        let text = r#"{"magic":"lode data server","layout_version":6,"more":[]}"#;
         fs::write(dir.path().join("lode.json"), text).unwrap();
         let error = Layout::open(dir.path()).err().unwrap();
-        assert!(matches!(error, StoreError::UnknownVersion { found: 5, known: 4, .. }), "{error:?}");
+        assert!(matches!(error, StoreError::UnknownVersion { found: 6, known: 5, .. }), "{error:?}");
         assert!(error.to_string().contains("or a later one"), "{error}");
         assert_eq!(fs::read_to_string(dir.path().join("lode.json")).unwrap(), text);
         assert!(!dir.path().join("objects").exists());
@@ -217,7 +219,7 @@ mod tests {
         assert!(!report.created);
         assert_eq!(check_format(dir.path()), Ok(Found::Older));
         layout.finish_upgrade().unwrap();
-        assert!(fs::read_to_string(&path).unwrap().contains("\"layout_version\": 4"));
+        assert!(fs::read_to_string(&path).unwrap().contains("\"layout_version\": 5"));
         assert_eq!(fs::read_to_string(dir.path().join("objects/07/blob")).unwrap(), "kept");
         assert!(dir.path().join("blobs").is_dir());
     }

@@ -15,8 +15,14 @@ const FILE: &str = "scrub.json";
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Kept {
-    UnderWay { after: Option<Place> },
-    Ended { at_ms: u64 },
+    /// Earlier releases neither write nor read `began_ms`.
+    UnderWay {
+        after: Option<Place>,
+        began_ms: Option<u64>,
+    },
+    Ended {
+        at_ms: u64,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -27,9 +33,8 @@ struct Place {
 
 /// Reads the saved state. If there is none that can be read, we assume that the store was scrubbed when it was created.
 pub(super) fn record(root: &Path) -> ScrubRecord {
-    let kept = fs::read(root.join(FILE)).ok().and_then(|text| serde_json::from_slice(&text).ok());
-    match kept {
-        Some(Kept::UnderWay { after }) => {
+    match read(root) {
+        Some(Kept::UnderWay { after, .. }) => {
             ScrubRecord::UnderWay { after: after.map(|Place { folder, file }| ScrubPlace { folder, file }) }
         }
         Some(Kept::Ended { at_ms }) => ScrubRecord::Ended { ago: since(UNIX_EPOCH + Duration::from_millis(at_ms)) },
@@ -40,17 +45,32 @@ pub(super) fn record(root: &Path) -> ScrubRecord {
     }
 }
 
+/// How long ago the unfinished scrub began. Zero if there is none.
+pub(super) fn age(root: &Path) -> Duration {
+    began_ms(root).map_or(Duration::ZERO, |at_ms| since(UNIX_EPOCH + Duration::from_millis(at_ms)))
+}
+
+fn began_ms(root: &Path) -> Option<u64> {
+    match read(root)? {
+        Kept::UnderWay { began_ms, .. } => began_ms,
+        Kept::Ended { .. } => None,
+    }
+}
+
+fn read(root: &Path) -> Option<Kept> {
+    serde_json::from_slice(&fs::read(root.join(FILE)).ok()?).ok()
+}
+
 /// Saves the state in one step, but without a sync: if it is lost, the scrub is repeated.
 pub(super) fn keep(root: &Path, record: &ScrubRecord) -> Result<(), StoreError> {
+    let time_ms = |ago| u64::try_from(since(UNIX_EPOCH).saturating_sub(ago).as_millis()).unwrap_or(0);
     let kept = match record {
         ScrubRecord::UnderWay { after } => {
             let place = |ScrubPlace { folder, file }: &ScrubPlace| Place { folder: *folder, file: file.clone() };
-            Kept::UnderWay { after: after.as_ref().map(place) }
+            let began_ms = began_ms(root).unwrap_or_else(|| time_ms(Duration::ZERO));
+            Kept::UnderWay { after: after.as_ref().map(place), began_ms: Some(began_ms) }
         }
-        ScrubRecord::Ended { ago } => {
-            let at = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().saturating_sub(*ago);
-            Kept::Ended { at_ms: u64::try_from(at.as_millis()).unwrap_or(0) }
-        }
+        ScrubRecord::Ended { ago } => Kept::Ended { at_ms: time_ms(*ago) },
     };
     let (path, temp) = (root.join(FILE), root.join("scrub.json.new"));
     let text = serde_json::to_vec(&kept).unwrap_or_default();
@@ -65,6 +85,18 @@ fn since(time: SystemTime) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_scrub_keeps_its_age_until_it_ends() {
+        let (dir, under_way) = (tempfile::tempdir().unwrap(), ScrubRecord::UnderWay { after: None });
+        fs::write(dir.path().join(FILE), r#"{"under_way":{"after":null}}"#).unwrap();
+        assert_eq!((record(dir.path()), age(dir.path())), (under_way.clone(), Duration::ZERO));
+        fs::write(dir.path().join(FILE), r#"{"under_way":{"after":null,"began_ms":7}}"#).unwrap();
+        keep(dir.path(), &under_way).unwrap();
+        assert_eq!(began_ms(dir.path()), Some(7));
+        keep(dir.path(), &ScrubRecord::default()).unwrap();
+        assert_eq!(age(dir.path()), Duration::ZERO);
+    }
 
     #[test]
     fn what_was_kept_is_found_again() {

@@ -1,4 +1,5 @@
 //! The thread that writes the segments. All changes and labels that arrive during one sync share the next (group commit).
+//! While it is busy, it also waits a moment for more.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, RandomState};
@@ -8,12 +9,15 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use futures::channel::oneshot;
 use lode_core::cluster::inventory::CommittedBlob;
-use lode_core::data_server::segments::{Change, Labeled, Limits, Log, SegmentId};
+use lode_core::data_server::segments::{Change, Gathering, Labeled, Limits, Log, Scattered, SegmentId};
+use lode_core::object::BlobId;
 
 use super::folder::{Folder, IndexOf, store_error};
 use super::{Counted, migration};
+use crate::base::machine::Machine;
 use crate::disk::Shared;
 use crate::disk::error::{Doing, StoreError};
 
@@ -22,7 +26,9 @@ const BATCH_CHANGES: usize = 1024;
 const BATCH_BYTES: usize = 2 << 20;
 
 /// Further blobs are refused while so many bytes wait, so that a disk that hangs does not use up the memory.
-const QUEUE_BYTES: usize = 64 << 20;
+fn queue_bytes() -> usize {
+    Machine::this().memory_share(64, 64 << 20..=512 << 20)
+}
 
 /// An order has at most this many labels, and a batch takes no further order once it has as many.
 const LABELS_AT_A_TIME: usize = 256;
@@ -52,17 +58,33 @@ struct Joined(Option<JoinHandle<()>>);
 #[derive(Clone)]
 pub(in crate::disk) struct Orders {
     sender: Sender<Order>,
-    queued_bytes: Arc<AtomicUsize>,
+    queued: Queued,
+}
+
+/// The blobs that the thread has not taken yet.
+#[derive(Clone, Default)]
+struct Queued {
+    blobs: Arc<AtomicUsize>,
+    bytes: Arc<AtomicUsize>,
 }
 
 enum Order {
-    Commit(Change, oneshot::Sender<Outcome<bool>>, Counted),
+    Commit(Vec<Bytes>, Change, oneshot::Sender<Outcome<bool>>, [Counted; 2]),
+    Delete(Vec<BlobId>, oneshot::Sender<Vec<Outcome<bool>>>),
     Label(Vec<CommittedBlob>, oneshot::Sender<Vec<Outcome<Labeled>>>),
+}
+
+/// Who waits for the outcomes of changes.
+enum Waiting {
+    One(oneshot::Sender<Outcome<bool>>),
+    Many(usize, oneshot::Sender<Vec<Outcome<bool>>>),
 }
 
 struct Writer {
     shared: Arc<Shared>,
     log: Log<Folder, IndexOf>,
+    queued: Queued,
+    gathering: Gathering,
     began: Instant,
     /// The last failure of compaction or of a checkpoint that was logged.
     told: Option<StoreError>,
@@ -75,16 +97,14 @@ struct Writer {
 impl Appender {
     /// Loads the index, and starts the thread. Blocks.
     pub(in crate::disk) fn start(shared: &Arc<Shared>) -> Outcome<Self> {
-        let limits = Limits::of_disk(shared.readable_space()?.total_bytes);
-        // The keys of this hasher come from the operating system.
-        let secret = RandomState::new().hash_one(());
-        let log = Log::open(Folder::new(shared), IndexOf(Arc::clone(shared)), limits, secret);
-        let log = log.map_err(|error| store_error(shared, error))?;
+        let (log, queued) = (open_log(shared)?, Queued::default());
         shared.layout.stamp();
         let with_gaps = log.segments_with_gaps();
         let writer = Writer {
             shared: Arc::clone(shared),
             log,
+            queued: queued.clone(),
+            gathering: Gathering::default(),
             began: Instant::now(),
             told: None,
             told_gaps: BTreeSet::new(),
@@ -92,12 +112,7 @@ impl Appender {
         };
         let (sender, waiting) = channel();
         let thread = spawn(shared, "lode-segments", move || writer.run(&waiting))?;
-        Ok(Self {
-            orders: Orders { sender, queued_bytes: Arc::default() },
-            with_gaps,
-            packing: None,
-            threads: vec![thread],
-        })
+        Ok(Self { orders: Orders { sender, queued }, with_gaps, packing: None, threads: vec![thread] })
     }
 
     /// Starts to pack the small files of earlier releases.
@@ -108,6 +123,15 @@ impl Appender {
         self.packing = Some(packing);
         Ok(())
     }
+}
+
+/// Loads the index. Blocks.
+pub(super) fn open_log(shared: &Arc<Shared>) -> Outcome<Log<Folder, IndexOf>> {
+    let limits = Limits::of_disk(shared.readable_space()?.total_bytes);
+    // The keys of this hasher come from the operating system.
+    let secret = RandomState::new().hash_one(());
+    let log = Log::open(Folder::new(shared), IndexOf(Arc::clone(shared)), limits, secret);
+    log.map_err(|error| store_error(shared, error))
 }
 
 fn spawn(shared: &Shared, name: &str, work: impl FnOnce() + Send + 'static) -> Outcome<Joined> {
@@ -126,15 +150,36 @@ impl Orders {
     /// Queues a change at once. The future ends when it is durable, and tells whether the blob was packed before.
     /// A full queue refuses blobs, but no deletions.
     pub(in crate::disk) fn commit(&self, change: Change) -> impl Future<Output = Outcome<bool>> + use<> {
+        self.commit_parts(Vec::new(), change)
+    }
+
+    /// Like [`commit`](Self::commit), for a blob whose payload has `lead` before it.
+    pub(in crate::disk) fn commit_parts(
+        &self,
+        lead: Vec<Bytes>,
+        change: Change,
+    ) -> impl Future<Output = Outcome<bool>> + use<> {
         let (done, outcome) = oneshot::channel();
-        let bytes = change.new.as_ref().map_or(0, |new| new.payload.len());
-        if bytes > 0 && self.queued_bytes.load(Ordering::Relaxed) >= QUEUE_BYTES {
+        let bytes = change.new.as_ref().map_or(0, |new| lead.iter().map(Bytes::len).sum::<usize>() + new.payload.len());
+        if bytes > 0 && self.queued.bytes.load(Ordering::Relaxed) >= queue_bytes() {
             drop(done.send(Err(StoreError::Overloaded)));
         } else {
+            let counted = [Counted::new(&self.queued.blobs, bytes.min(1)), Counted::new(&self.queued.bytes, bytes)];
             // An order is dropped without an answer if the store is failing, or the thread has panicked.
-            drop(self.sender.send(Order::Commit(change, done, Counted::new(&self.queued_bytes, bytes))));
+            drop(self.sender.send(Order::Commit(lead, change, done, counted)));
         }
         async { outcome.await.unwrap_or(Err(StoreError::Failing)) }
+    }
+
+    /// Deletes blobs durably, a thousand with one sync. Tells for each whether it was packed.
+    pub(in crate::disk) async fn delete_many(&self, blobs: &[BlobId]) -> Vec<Outcome<bool>> {
+        let mut outcomes = Vec::with_capacity(blobs.len());
+        for blobs in blobs.chunks(BATCH_CHANGES) {
+            let (done, outcome) = oneshot::channel();
+            drop(self.sender.send(Order::Delete(blobs.to_vec(), done)));
+            outcomes.extend(outcome.await.unwrap_or_else(|_| vec![Err(StoreError::Failing); blobs.len()]));
+        }
+        outcomes
     }
 
     /// Writes labels durably, and tells what came of each.
@@ -168,6 +213,10 @@ impl Writer {
             match orders.recv_timeout(maintain_at.saturating_duration_since(Instant::now())) {
                 Ok(_) if self.shared.syncer.is_failing() => {}
                 Ok(first) => {
+                    // It sleeps, because a wait for the channel would wake it for each order.
+                    if self.queued.bytes.load(Ordering::Relaxed) < BATCH_BYTES / 2 {
+                        thread::sleep(self.gathering.wait());
+                    }
                     self.carry_out(std::iter::once(first).chain(orders.try_iter()));
                     has_clients = true;
                     self.unstamped_since.get_or_insert(now);
@@ -182,27 +231,42 @@ impl Writer {
     fn carry_out(&mut self, orders: impl Iterator<Item = Order>) {
         let (mut changes, mut waiting, mut bytes) = (Vec::new(), Vec::new(), 0);
         let (mut labels, mut labeling) = (Vec::new(), Vec::new());
-        for order in orders.take(BATCH_CHANGES) {
+        for order in orders {
             match order {
-                Order::Commit(change, done, _no_longer_queued) => {
-                    bytes += change.new.as_ref().map_or(0, |new| new.payload.len());
-                    changes.push(change);
-                    waiting.push(done);
+                Order::Commit(lead, change, done, [_no_longer_queued, length]) => {
+                    bytes += length.1;
+                    changes.push((lead, change));
+                    waiting.push(Waiting::One(done));
+                }
+                Order::Delete(blobs, done) => {
+                    changes.extend(blobs.iter().map(|&blob| (Vec::new(), Change { blob, new: None })));
+                    waiting.push(Waiting::Many(blobs.len(), done));
                 }
                 Order::Label(blobs, done) => {
                     labels.extend(blobs.iter().map(|one| (one.blob, one.label())));
                     labeling.push((blobs.len(), done));
                 }
             }
-            if bytes >= BATCH_BYTES || labels.len() >= LABELS_AT_A_TIME {
+            if bytes >= BATCH_BYTES || changes.len() >= BATCH_CHANGES || labels.len() >= LABELS_AT_A_TIME {
                 break;
             }
         }
         let failed = |error| store_error(&self.shared, error);
-        let (labeled, committed) = self.log.label_and_commit(&labels, &changes);
-        for (done, outcome) in waiting.into_iter().zip(committed) {
+        let leads: Vec<Vec<&[u8]>> = changes.iter().map(|(lead, _)| lead.iter().map(Bytes::as_ref).collect()).collect();
+        let scattered: Vec<_> =
+            leads.iter().zip(&changes).map(|(lead, (_, change))| Scattered { lead, change }).collect();
+        let began = Instant::now();
+        let (labeled, committed) = self.log.label_and_commit_scattered(&labels, &scattered);
+        // This frees their buffers before the clients need new ones.
+        let blobs = changes.into_iter().filter(|(_, change)| change.new.is_some()).count();
+        self.gathering.note(blobs + self.queued.blobs.load(Ordering::Relaxed), began.elapsed());
+        let mut committed = committed.into_iter().map(|outcome| outcome.map_err(failed));
+        for one in waiting {
             // Sending fails if the caller no longer waits for the answer.
-            drop(done.send(outcome.map_err(failed)));
+            match one {
+                Waiting::One(done) => drop(done.send(committed.next().unwrap_or(Err(StoreError::Failing)))),
+                Waiting::Many(count, done) => drop(done.send(committed.by_ref().take(count).collect())),
+            }
         }
         let mut labeled = labeled.into_iter().map(|outcome| outcome.map_err(failed));
         for (count, done) in labeling {

@@ -9,9 +9,11 @@ use lode_core::data_server::segments::{FileError, FileName, Files, Index, Segmen
 use rustix::fs::{AtFlags, Dir, OFlags};
 use rustix::io::{Errno, retry_on_intr};
 
+use super::long_writes::{LongWrites, write_parts};
 use crate::base::system;
 use crate::disk::Shared;
 use crate::disk::error::{Doing, StoreError, is_damage};
+use crate::disk::file_system::writes_in_place;
 use crate::disk::positioned::{read_direct, read_range, write_at};
 
 /// How many files are open for writing at most. Labels may go to any segment.
@@ -25,6 +27,9 @@ pub(super) struct Folder {
     writable: BTreeMap<FileName, OwnedFd>,
     /// The file that the start is reading. One sync is enough for all of its parts.
     replayed: Option<FileName>,
+    long_writes: LongWrites,
+    /// Whether long records are written past the cache.
+    bypasses_cache: bool,
 }
 
 pub(super) struct IndexOf(pub(super) Arc<Shared>);
@@ -50,12 +55,19 @@ fn file_error(error: StoreError) -> FileError<StoreError> {
 
 impl Folder {
     pub(super) fn new(shared: &Arc<Shared>) -> Self {
-        Self { shared: Arc::clone(shared), writable: BTreeMap::new(), replayed: None }
+        Self {
+            shared: Arc::clone(shared),
+            writable: BTreeMap::new(),
+            replayed: None,
+            long_writes: LongWrites::default(),
+            bypasses_cache: writes_in_place(shared.layout.segments()),
+        }
     }
 
     /// Closes the files that are open for writing. They would prevent remounting the file system read-only.
     pub(super) fn close(&mut self) {
         self.writable.clear();
+        self.long_writes.close();
     }
 
     fn writable(&mut self, file: FileName) -> Result<&OwnedFd, Errno> {
@@ -159,11 +171,24 @@ impl Files for Folder {
     }
 
     fn write(&mut self, file: FileName, offset: u64, bytes: &[u8]) -> Outcome<()> {
+        self.long_writes.forget(file);
         let written = self.writable(file).and_then(|opened| write_at(opened, bytes, offset));
         written.map_err(self.failed(Doing::Writing, file))
     }
 
+    fn write_long(&mut self, file: FileName, offset: u64, parts: &[&[u8]]) -> Outcome<()> {
+        if self.bypasses_cache {
+            match self.long_writes.write(&self.shared, file, offset, parts) {
+                Err(Errno::INVAL) => self.bypasses_cache = false,
+                written => return written.map_err(self.failed(Doing::Writing, file)),
+            }
+        }
+        let written = self.writable(file).and_then(|opened| write_parts(opened, parts, offset));
+        written.map(drop).map_err(self.failed(Doing::Writing, file))
+    }
+
     fn truncate(&mut self, file: FileName, length: u64) -> Outcome<()> {
+        self.long_writes.forget(file);
         let cut = self.writable(file).and_then(|opened| rustix::fs::ftruncate(opened, length));
         cut.map_err(self.failed(Doing::Writing, file))
     }
@@ -189,6 +214,7 @@ impl Files for Folder {
 
     fn remove(&mut self, file: FileName) -> Outcome<()> {
         self.writable.remove(&file);
+        self.long_writes.close();
         match rustix::fs::unlinkat(self.shared.layout.segments(), file.to_string(), AtFlags::empty()) {
             Ok(()) | Err(Errno::NOENT) => {}
             Err(error) => return Err(self.failed(Doing::Removing, file)(error)),

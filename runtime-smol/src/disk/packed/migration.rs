@@ -9,11 +9,12 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use lode_core::data_server::segments::{Change, MAX_PAYLOAD_BYTES};
+use lode_core::data_server::segments::{Change, MAX_PAYLOAD_BYTES, Place};
 use lode_core::object::BlobId;
 use rustix::io::Errno;
 
-use super::appender::Orders;
+use super::appender::{Orders, open_log};
+use super::folder::store_error;
 use super::{MAX_BODY_BYTES, Whole, new_blob};
 use crate::disk::checksums::{RunningChecksums, WantedDigests};
 use crate::disk::error::{Damage, Doing, StoreError, passes};
@@ -24,10 +25,18 @@ use crate::disk::sync::SystemCalls;
 use crate::disk::{BlobStore, Shared};
 
 /// This file in `segments` says that no small files are left. It saves later starts a look at each large one.
-const DONE: &str = "all-packed";
+const DONE: &str = "all-packed-5";
+/// Version 4 of the layout says the same with this file.
+const DONE_IN_VERSION_4: &str = "all-packed";
+/// The longest body that version 4 packs.
+const BODY_BYTES_IN_VERSION_4: usize = 64 << 10;
 
-/// How many files are packed at a time. Deletions wait meanwhile.
+/// How many files, and about how many bytes, are packed at a time. Deletions wait meanwhile.
 const BATCH: usize = 128;
+const BATCH_BYTES: usize = 2 << 20;
+
+/// How many long records get files before their space is given back.
+const UNPACKED_AT_A_TIME: usize = 1024;
 
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 
@@ -79,12 +88,23 @@ fn pack_all(shared: &Shared, orders: &Orders, goes_on_after: impl Fn(Duration) -
 
 fn pack_batch(shared: &Shared, orders: &Orders, batch: &[BlobId]) -> Result<usize, StoreError> {
     // This also brings the files into the cache, so that the lock is held only briefly.
-    let mut small = Vec::new();
+    let (mut small, mut bytes, mut packed) = (Vec::new(), 0, 0);
     for &blob in batch {
-        if shared.packed.find(blob).is_some() || shared.read_small_file(blob)?.is_some() {
+        if shared.packed.find(blob).is_some() {
             small.push(blob);
+        } else if let Some((body, _)) = shared.read_small_file(blob)? {
+            small.push(blob);
+            bytes += body.len();
+        }
+        if bytes >= BATCH_BYTES {
+            packed += pack_together(shared, orders, std::mem::take(&mut small))?;
+            bytes = 0;
         }
     }
+    Ok(packed + pack_together(shared, orders, small)?)
+}
+
+fn pack_together(shared: &Shared, orders: &Orders, small: Vec<BlobId>) -> Result<usize, StoreError> {
     if small.is_empty() {
         return Ok(0);
     }
@@ -130,13 +150,29 @@ impl Shared {
         }
     }
 
-    /// The file is durable only after its folder, or the whole file system, was synced.
-    fn write_file(&self, blob: BlobId, Whole { tail, mut body, .. }: Whole) -> Result<(), StoreError> {
+    /// Makes the next start look for files to pack.
+    fn forget_done(&self) -> Result<(), StoreError> {
+        let markers = [DONE, DONE_IN_VERSION_4].map(|name| self.layout.segments_path().join(name));
+        for done in markers.iter().filter(|done| done.exists()) {
+            fs::remove_file(done).map_err(|error| StoreError::from_io(Doing::Removing, done, &error))?;
+        }
+        self.syncer.sync_segments_folder(&self.layout)
+    }
+
+    fn sync_files(&self) -> Result<(), StoreError> {
+        if self.syncer.can_sync_all() {
+            self.syncer.sync_all(&self.layout)?;
+        }
+        self.syncer.sync_found(&self.layout, &self.layout.blob_folders()?)
+    }
+
+    /// The file is durable only after [`Self::sync_files`].
+    fn write_file(&self, blob: BlobId, Whole { tail, body, .. }: Whole) -> Result<(), StoreError> {
         let path = BlobPath::of_blob(blob);
         let failed = |error| StoreError::from_errno(Doing::Writing, &self.layout.display_path(&path), error);
         let mut checksums = RunningChecksums::new(WantedDigests::default());
         checksums.update(&body);
-        body.extend(encode_tail(&tail, &checksums.finish(None).table));
+        let body = [&body[..], &encode_tail(&tail, &checksums.finish(None).table)].concat();
         self.syncer.make_folder(&self.layout, path.folder)?;
         let (temp, name) = self.layout.create_temp().map_err(failed)?;
         write_at(&temp, &body, 0).map_err(failed)?;
@@ -148,6 +184,41 @@ impl Shared {
 }
 
 impl BlobStore {
+    /// Gives each packed blob of 64 KiB or more a file of its own, so that releases that know version 4 of the layout can use
+    /// the folder again. The space of these blobs is given back as it goes. Blocks. `each` is called for each of them.
+    /// Returns how many smaller blobs were found damaged, and dropped.
+    ///
+    /// # Errors
+    /// As for [`unpack`](Self::unpack), and also if one of these blobs is damaged.
+    pub fn unpack_large(root: &Path, mut each: impl FnMut()) -> Result<u64, StoreError> {
+        let format = root.join("lode.json");
+        fs::metadata(&format).map_err(|error| StoreError::from_io(Doing::Opening, &format, &error))?;
+        let (shared, appender, _) = Self::load(root, Box::new(SystemCalls))?;
+        drop(appender);
+        let (mut log, mut after) = (open_log(&shared)?, None);
+        let failed = |error| store_error(&shared, error);
+        shared.forget_done()?;
+        let is_large = |place: &Place| place.length > BODY_BYTES_IN_VERSION_4;
+        loop {
+            let places: Vec<_> = shared.packed.index().after(after).filter(is_large).take(UNPACKED_AT_A_TIME).collect();
+            let Some(last) = places.last() else { break };
+            after = Some(last.blob);
+            for place in &places {
+                shared.read_packed_here(place.blob)?.map_or(Ok(()), |whole| shared.write_file(place.blob, whole))?;
+                each();
+            }
+            shared.sync_files()?;
+            let deletions: Vec<_> = places.iter().map(|place| Change { blob: place.blob, new: None }).collect();
+            log.commit(&deletions).into_iter().try_for_each(|deleted| deleted.map(drop)).map_err(failed)?;
+            log.compact_now(25).map_err(failed)?;
+        }
+        // Even a dead long record must go: those releases would overlook its tombstone.
+        log.compact_now(0).map_err(failed)?;
+        shared.layout.stamp();
+        shared.layout.note_short_records()?;
+        Ok(log.take_lost())
+    }
+
     /// Gives each packed blob under `root` a file of its own, so that releases without segments can use the folder again
     /// (version 3 of the layout). Blocks. `each` is called for each blob, with an error if it is damaged and left out.
     /// It also gets an error for each segment with gaps. If anything is left out, the segments are kept, and their new
@@ -174,11 +245,8 @@ impl BlobStore {
         for path in damaged {
             each(Err(StoreError::from_errno(Doing::Reading, &path, Errno::IO)));
         }
-        let (done, layout) = (shared.layout.segments_path().join(DONE), &shared.layout);
-        if done.exists() {
-            fs::remove_file(&done).map_err(|error| StoreError::from_io(Doing::Removing, &done, &error))?;
-            shared.syncer.sync_segments_folder(layout)?;
-        }
+        let layout = &shared.layout;
+        shared.forget_done()?;
         let next = |after| shared.packed.index().after(after).next().map(|place| place.blob);
         for blob in std::iter::successors(next(None), |blob| next(Some(*blob))) {
             match shared.read_packed_here(blob) {
@@ -193,10 +261,7 @@ impl BlobStore {
                 }
             }
         }
-        if shared.syncer.can_sync_all() {
-            shared.syncer.sync_all(layout)?;
-        }
-        shared.syncer.sync_found(layout, &layout.blob_folders()?)?;
+        shared.sync_files()?;
         if is_whole { layout.drop_segments().map(|()| None) } else { layout.set_segments_aside().map(Some) }
     }
 }

@@ -25,9 +25,9 @@ fn a_large_blob_says_what_it_is_and_lies_among_the_blobs() {
     let fixture = Fixture::new();
     smol::block_on(async {
         for (number, label) in [(1, None), (2, Some("7 1000"))] {
-            put_noted(&fixture.store, blob(number), &body(70_000), notes(label)).await;
+            put_noted(&fixture.store, blob(number), &body(270_000), notes(label)).await;
             assert_eq!(notes_of(&fixture.store, blob(number)).await, notes(label));
-            assert_eq!(read_all(&fixture.store, &blob(number).name()).await, body(70_000));
+            assert_eq!(read_all(&fixture.store, &blob(number).name()).await, body(270_000));
         }
     });
     assert_eq!(fs::read_dir(fixture.dir.path().join("objects")).unwrap().count(), 0);

@@ -1,4 +1,4 @@
-//! From the files and the journal of version 3 of the layout to segments, and back.
+//! From the files and the journal of earlier versions of the layout to segments, and back.
 
 use smol::block_on;
 
@@ -40,6 +40,32 @@ fn old_files_are_packed_while_they_are_read_and_deleted() {
     let fixture = Fixture { dir, store }.reopened();
     assert!(inventory(&fixture.store).into_iter().eq((1..300).step_by(2).map(blob)));
     assert!((1..300).step_by(2).all(|number| has_label(&fixture.store, number)));
+}
+
+#[test]
+fn only_large_blobs_get_files_for_version_4_and_are_packed_again() {
+    let Fixture { dir, store } = Fixture::new();
+    let blobs = || (0..).zip([200_000, 9, 65_537]);
+    for (number, size) in blobs().chain([(3, 200_000)]) {
+        block_on(put_blob(&store, blob(number), &body(size))).unwrap();
+    }
+    block_on(store.check((0..4).map(committed).collect())).unwrap();
+    assert_eq!(block_on(store.delete(&blob(3).name())), Ok(true));
+    drop(store);
+    let root = dir.path();
+    BlobStore::unpack_large(root, || ()).unwrap();
+    assert!(fs::read_to_string(root.join("lode.json")).unwrap().contains("\"layout_version\": 4"));
+    let has_files = || [0, 1, 2, 3].map(|number| file(root, number).exists());
+    assert_eq!(has_files(), [true, false, true, false]);
+    let segments = fs::read_dir(root.join("segments")).unwrap().flatten().filter(|one| one.file_name() != "reserve");
+    assert!(segments.map(|one| one.metadata().unwrap().len()).sum::<u64>() < 10_000);
+    // The earlier release leaves this.
+    fs::write(root.join("segments/all-packed"), "").unwrap();
+    let (store, _) = BlobStore::open(root).unwrap();
+    wait_until("no file is left", || has_files() == [false; 4]);
+    assert!(blobs().all(|(number, size)| block_on(read_all(&store, &blob(number).name())) == body(size)));
+    let full = block_on(store.full_inventory(None, 100)).unwrap().page.blobs;
+    assert!(full.iter().map(|entry| entry.label).eq([Some(committed(0).label()); 3]));
 }
 
 #[test]

@@ -88,7 +88,7 @@ fn labels_that_wait_together_share_the_sync_of_a_batch() {
 
 #[test]
 fn a_label_is_synced_once_and_does_not_count_if_that_fails() {
-    for size in [9, 70_000] {
+    for size in [9, 270_000] {
         let (Fixture { dir: _dir, store }, syncs) = watched();
         put_all(&store, 0..2, &body(size));
         let label = |number, error| {
@@ -104,11 +104,11 @@ fn a_label_is_synced_once_and_does_not_count_if_that_fails() {
 
 #[test]
 fn what_could_not_be_synced_does_not_come_back() {
-    for error in [Errno::NOSPC, Errno::IO] {
+    for (error, size) in [(Errno::NOSPC, 10_000), (Errno::NOSPC, 100_000), (Errno::IO, 10_000), (Errno::IO, 100_000)] {
         let (fixture, syncs) = watched();
         put_all(&fixture.store, 0..1, b"first");
         *syncs.error.lock().unwrap() = Some(error);
-        block_on(put_blob(&fixture.store, blob(1), &body(10_000))).unwrap_err();
+        block_on(put_blob(&fixture.store, blob(1), &body(size))).unwrap_err();
         *syncs.error.lock().unwrap() = None;
         let failure = (error == Errno::IO).then_some(StoreError::Failing);
         assert_eq!(block_on(put_blob(&fixture.store, blob(0), b"again")).err(), failure);
@@ -119,11 +119,11 @@ fn what_could_not_be_synced_does_not_come_back() {
 }
 
 #[test]
-fn a_blob_is_packed_up_to_64_kib_and_replaces_its_other_form() {
+fn a_blob_is_packed_up_to_260_kib_and_replaces_its_other_form() {
     let (mut fixture, name) = (Fixture::new(), blob(1).name());
-    for size in [0, 65_537, 65_536, 300_000, 10] {
+    for size in [0, 266_241, 266_240, 65_537, 300_000, 10] {
         put_all(&fixture.store, 1..2, &body(size));
-        assert_eq!(fixture.blob_file(1).exists(), size > 65_536);
+        assert_eq!(fixture.blob_file(1).exists(), size > 266_240);
         fixture = fixture.reopened();
         assert!(block_on(read_all(&fixture.store, &name)) == body(size));
         assert_eq!((inventory(&fixture.store).len(), block_on(fixture.store.count()).unwrap().blobs), (1, 1));
@@ -138,7 +138,9 @@ fn a_blob_is_packed_up_to_64_kib_and_replaces_its_other_form() {
 #[test]
 fn pages_have_both_forms_and_labels_outlast_a_restart() {
     let fixture = Fixture::new();
-    (0..20).for_each(|at| put_all(&fixture.store, at..at + 1, &body(if at % 3 == 0 { 70_000 } else { 9 })));
+    (0..20).for_each(|at| {
+        put_all(&fixture.store, at..at + 1, &body([270_000, 100_000, 9][usize::try_from(at % 3).unwrap()]))
+    });
     assert_eq!(block_on(fixture.store.check((0..30).map(committed).collect())).unwrap().held.len(), 20);
     let Fixture { dir: _dir, store } = fixture.reopened();
     assert_eq!(inventory(&store), (0..20).map(blob).collect::<Vec<_>>());
@@ -148,13 +150,34 @@ fn pages_have_both_forms_and_labels_outlast_a_restart() {
     assert_eq!(std::iter::successors(page(None), |last| page(last.last().cloned())).flatten().count(), 20);
 }
 
+/// `/var/tmp` is usually on a file system that takes direct writes.
+#[test]
+fn long_and_short_records_and_their_labels_share_pages() {
+    let fixture = Fixture::below(Path::new("/var/tmp"));
+    let blobs = || (0..).zip([100_000, 9, 262_144, 70_001, 9, 9, 266_240, 5000, 100_000]);
+    for (number, size) in blobs() {
+        put_all(&fixture.store, number..number + 1, &body(size));
+        assert!(block_on(read_all(&fixture.store, &blob(number).name())) == body(size));
+        block_on(fixture.store.check(vec![committed(number)])).unwrap();
+    }
+    let Fixture { dir: _dir, store } = fixture.reopened();
+    assert!(blobs().all(|(number, size)| block_on(read_all(&store, &blob(number).name())) == body(size)));
+    let full = block_on(store.full_inventory(None, 100)).unwrap().page.blobs;
+    assert!(full.iter().map(|entry| entry.label).eq([Some(committed(0).label()); 9]));
+}
+
 #[test]
 fn the_queue_of_a_disk_that_hangs_is_bounded() {
     let (Fixture { dir: _dir, store }, syncs) = watched();
     let mut hanging = syncs.error.lock().unwrap();
-    let refused = (0..1200).find_map(|number| {
-        let new = NewBlob { payload: vec![0; 64 << 10], label: None, written: WallTime::EPOCH, leave_bytes: 0 };
-        store.appender.orders.commit(Change { blob: blob(number), new: Some(new) }).now_or_never()
+    let lead = bytes::Bytes::from(body(256 << 10));
+    let refused = (0..2100).find_map(|number| {
+        let new = NewBlob { payload: vec![0], label: None, written: WallTime::EPOCH, leave_bytes: 0 };
+        store
+            .appender
+            .orders
+            .commit_parts(vec![lead.clone()], Change { blob: blob(number), new: Some(new) })
+            .now_or_never()
     });
     // So that the rest need not be written.
     *hanging = Some(Errno::IO);

@@ -15,7 +15,7 @@ use super::*;
 use crate::disk::Damage;
 
 /// Too long to be packed.
-const FILE_BYTES: usize = 66_000;
+const FILE_BYTES: usize = 270_000;
 
 struct Stored {
     fixture: Fixture,

@@ -201,7 +201,7 @@ pub(super) fn data_config(args: &ServerArgs) -> impl Fn(Space) -> DataConfig + u
             max_requests,
             reserve_bytes: reserve.map_or(usual_reserve, |reserve| reserve.as_u64()),
             scrub_every: Some(*scrub_every).filter(|every| !every.is_zero()),
-            scrub_rate_bytes: scrub_rate.as_u64(),
+            scrub_rate_bytes: scrub_rate.map_or(DataConfig::NO_SCRUB_RATE, |rate| rate.as_u64()),
             zone: zone.clone(),
             ..DataConfig::default()
         }

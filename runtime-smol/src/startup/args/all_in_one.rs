@@ -124,8 +124,9 @@ pub(crate) struct ServerArgs {
     /// Memory for uploads of up to 1 MiB, which are buffered until they are stored
     ///
     /// Reads that need parity may take four times as much.
-    #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "256MiB", help_heading = "Bounds")]
-    pub(crate) held_memory: ByteSize,
+    /// [default: 1/32 of the memory of the machine or container, from 16MiB to 4GiB]
+    #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Bounds")]
+    pub(crate) held_memory: Option<ByteSize>,
 
     /// File to which one line of JSON is added for each request of a client; - for standard output [default: none]
     #[arg(long, value_name = "FILE", help_heading = "Process")]
@@ -218,9 +219,9 @@ pub(crate) struct DiskArgs {
     #[arg(long, value_name = "DURATION", default_value = "7days")]
     pub(crate) scrub_every: Duration,
 
-    /// Bytes per second that this check may read on each disk; 0 for no limit
-    #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "20MiB")]
-    pub(crate) scrub_rate: ByteSize,
+    /// Bytes per second that this check may read on each disk; 0 for no limit [default: enough to end in time]
+    #[arg(long, value_name = "SIZE", value_parser = bytes)]
+    pub(crate) scrub_rate: Option<ByteSize>,
 
     /// Rebuild a lost catalog, or replace disks by empty folders, although objects may be only on absent disks
     ///

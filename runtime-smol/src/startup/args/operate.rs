@@ -131,9 +131,10 @@ pub(crate) struct ScrubArgs {
 const UNPACK_EXAMPLES: &str = "\
 Examples:
   lode unpack /mnt/disk1 /mnt/disk2
+  lode unpack --large /mnt/disk1 /mnt/disk2
 ";
 
-/// Prepare data folders for a release that does not pack small objects
+/// Prepare data folders for an earlier release, which packs fewer objects or none
 ///
 /// Gives each packed blob a file of its own. Stop the server first. The disk needs room for these files beside the packed
 /// blobs. If the command is interrupted, run it again. A server of this release packs the files again when it starts.
@@ -143,6 +144,10 @@ pub(crate) struct UnpackArgs {
     /// Folders of `lode server` or `lode data`
     #[arg(value_name = "DIR", required = true)]
     pub(crate) folders: Vec<PathBuf>,
+
+    /// Unpack only blobs of 64 KiB or more, for a release that knows format 4; needs less room
+    #[arg(long)]
+    pub(crate) large: bool,
 
     #[command(flatten)]
     pub(crate) output: OutputArgs,

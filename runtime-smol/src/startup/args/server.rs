@@ -149,8 +149,9 @@ pub(crate) struct ApiArgs {
     ///
     /// When it is used up, a further upload waits a moment and is then passed on as it arrives, like a larger one.
     /// Reads that need parity may take four times as much.
-    #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "256MiB", help_heading = "Bounds")]
-    pub(crate) held_memory: ByteSize,
+    /// [default: 1/32 of the memory of the machine or container, from 16MiB to 4GiB]
+    #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Bounds")]
+    pub(crate) held_memory: Option<ByteSize>,
 
     #[command(flatten)]
     pub(crate) bounds: BoundsArgs,
@@ -230,9 +231,9 @@ pub(crate) struct DataArgs {
     #[arg(long, value_name = "DURATION", default_value = "7days", help_heading = "Timing")]
     pub(crate) scrub_every: Duration,
 
-    /// Bytes per second that this check may read; 0 for no limit
-    #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "20MiB", help_heading = "Bounds")]
-    pub(crate) scrub_rate: ByteSize,
+    /// Bytes per second that this check may read; 0 for no limit [default: enough to end in time]
+    #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Bounds")]
+    pub(crate) scrub_rate: Option<ByteSize>,
 
     /// Space to keep free on the disk
     ///
@@ -260,11 +261,12 @@ pub(crate) struct UpkeepArgs {
     #[arg(long, value_name = "DURATION", default_value = "10m")]
     pub(crate) repair_after: Duration,
 
-    /// Average bytes per second that this server may copy for repairs
+    /// Average bytes per second that this server may copy for repairs [default: what disks and clients allow]
     ///
-    /// Every API server repairs, so the total is higher. An object is repaired by one of them at a time.
-    #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "50MiB")]
-    pub(crate) repair_rate: ByteSize,
+    /// Every API server repairs, so the total is higher. An object is repaired by one of them at a time. The rate also
+    /// covers rebalancing and conversions, which otherwise get 50MiB.
+    #[arg(long, value_name = "SIZE", value_parser = bytes)]
+    pub(crate) repair_rate: Option<ByteSize>,
 
     /// How often to check that all objects have all their copies
     ///

@@ -197,19 +197,23 @@ impl World<'_> {
     pub(super) fn keep_scrub(&mut self, node: Node, record: ScrubRecord) {
         let wall_us = self.wall_us(node);
         if let Some(data) = self.data_mut(node) {
-            data.disk.scrub = Some((record, wall_us));
+            let since_us = match (&data.disk.scrub, &record) {
+                (Some((ScrubRecord::UnderWay { .. }, began_us)), ScrubRecord::UnderWay { .. }) => *began_us,
+                (None | Some(_), ScrubRecord::UnderWay { .. } | ScrubRecord::Ended { .. }) => wall_us,
+            };
+            data.disk.scrub = Some((record, since_us));
         }
     }
 
-    /// The scrub progress that an earlier run of the process has saved.
-    pub(super) fn kept_scrub(&self, node: Node) -> ScrubRecord {
+    /// The scrub progress that an earlier run of the process has saved, and the age of an unfinished scrub.
+    pub(super) fn kept_scrub(&self, node: Node) -> (ScrubRecord, Duration) {
+        let since = |wall_us: i64| Duration::from_micros(u64::try_from(self.wall_us(node) - wall_us).unwrap_or(0));
         match self.data(node).and_then(|data| data.disk.scrub.as_ref()) {
-            Some((ScrubRecord::Ended { .. }, kept_wall_us)) => {
-                let ago_us = u64::try_from(self.wall_us(node) - kept_wall_us).unwrap_or(0);
-                ScrubRecord::Ended { ago: Duration::from_micros(ago_us) }
+            Some((ScrubRecord::Ended { ago }, kept_us)) => {
+                (ScrubRecord::Ended { ago: *ago + since(*kept_us) }, Duration::ZERO)
             }
-            Some((record @ ScrubRecord::UnderWay { .. }, _)) => record.clone(),
-            None => ScrubRecord::default(),
+            Some((record @ ScrubRecord::UnderWay { .. }, began_us)) => (record.clone(), since(*began_us)),
+            None => (ScrubRecord::default(), Duration::ZERO),
         }
     }
 

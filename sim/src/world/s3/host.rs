@@ -187,6 +187,11 @@ fn response(head: &Head, body: Vec<u8>) -> HttpResponse {
 }
 
 impl Host for Server {
+    /// So few that requests take several waves, and compete for them.
+    fn deletions_at_a_time(&self, stores_tombstones: bool) -> (usize, usize) {
+        (1, if stores_tombstones { 1 } else { 3 })
+    }
+
     fn ask(&self, operation: VersionOperation) -> BoxFuture<'_, ApiResponse> {
         Box::pin(async { answered(self.desk.order(Order::Ask(Box::new(operation))).await) })
     }

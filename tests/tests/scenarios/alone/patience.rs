@@ -26,9 +26,10 @@ const ROUNDS: usize = 3;
 /// An API server with a catalog, and three data servers.
 fn cluster() -> Cluster {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
-    let catalog = ["--catalog".to_owned(), cluster.catalog()];
+    // The default depends on the machine.
+    let flags = ["--catalog".to_owned(), cluster.catalog(), "--held-memory=256MiB".to_owned()];
     (0..3).for_each(|_| cluster.add_data());
-    cluster.add_api_with(&catalog);
+    cluster.add_api_with(&flags);
     cluster.wait_until_ready();
     let _ = cluster.apis[0].put("/objects/small", &content::bytes("small", 4096)).expect(200);
     cluster

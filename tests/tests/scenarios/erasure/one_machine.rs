@@ -83,7 +83,8 @@ fn shards_that_are_damaged_or_mixed_up_are_worked_around_and_rebuilt() {
     for (number, (blob, held)) in large_blobs(&roots).into_iter().enumerate() {
         let place = |(shard, disk): &(Option<_>, usize)| &stored[*disk][&blob.of_shard(shard.expect("it is coded"))];
         let two: Vec<_> = held.iter().skip(number % 3).take(2).map(place).collect();
-        if number % 2 == 0 && two[0].1.len() > 100_000 {
+        let has_files = two.iter().all(|(path, _)| !path.parent().is_some_and(|folder| folder.ends_with("segments")));
+        if number % 2 == 0 && has_files {
             let [one, other] = [0, 1].map(|at| fs::read(&two[at].0).expect("it can be read"));
             fs::write(&two[0].0, other).and_then(|()| fs::write(&two[1].0, one)).expect("they can be written");
             continue;

@@ -18,6 +18,9 @@ use serde_json::json;
 
 use super::assert_says;
 
+/// Short records, long ones as copies and as shards of 4+2, and files with and without the page cache.
+const SIZES_BYTES: [usize; 10] = [30, 30, 30, 5000, 100_000, 100_000, 250_000, 600_000, 1 << 20, 2_200_000];
+
 /// Starts it with the buckets `plain` and `versioned`, in which everybody may do everything.
 fn start_open(store: &mut OneMachine) {
     store.start();
@@ -121,7 +124,7 @@ fn interrupted_puts_do_not_come_back_when_the_catalog_is_lost_later() {
 fn version_ids_keep_their_bytes_when_the_catalog_is_lost_with_the_power() {
     let (mut store, disks) = on_ext4(1);
     let mut key = key(&store, "key", true);
-    assert!(["one", "two", "three"].into_iter().all(|text| key.change(put(text))));
+    assert!(["one", "two", "long *100000", "three"].into_iter().all(|text| key.change(put(text))));
     assert!(key.change(Change::Remove(key.ids().remove(0))));
     cut_power(&mut store, &disks);
     start_without_catalog(&mut store);
@@ -136,10 +139,11 @@ fn load(clients: &mut [Vec<Key>], answers: u64, end: impl FnOnce()) {
     let answered = AtomicU64::new(0);
     let change_one = |keys: &mut Vec<Key>| {
         let key = fastrand::choice(keys.iter_mut()).expect("each client has keys");
+        let size = fastrand::choice(SIZES_BYTES).expect("there are sizes");
         let change = match (fastrand::u8(..10), fastrand::choice(key.ids())) {
             (0..2, _) => Change::Delete,
             (2..5, Some(id)) => Change::Remove(id),
-            _ => put(&format!("text {}", WRITTEN.fetch_add(1, Ordering::Relaxed))),
+            _ => put(&format!("text {} *{size}", WRITTEN.fetch_add(1, Ordering::Relaxed))),
         };
         key.change(change)
     };
@@ -200,4 +204,10 @@ fn what_one_disk_has_acknowledged_outlives_power_cuts() {
 #[ignore = "needs loop devices: tests/run --all"]
 fn what_three_disks_have_acknowledged_outlives_power_cuts() {
     survives_power_cuts(3);
+}
+
+#[test]
+#[ignore = "needs loop devices: tests/run --all"]
+fn what_six_disks_have_acknowledged_as_shards_outlives_power_cuts() {
+    survives_power_cuts(6);
 }

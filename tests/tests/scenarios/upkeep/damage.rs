@@ -19,7 +19,7 @@ const DAMAGES: [fn(&Path, &Path); 3] = [cut, removed, exchanged];
 fn files_that_are_cut_removed_and_exchanged_are_found_and_mended() {
     let mut stage = Stage::new();
     // Too long to be packed.
-    stage.put_of_sizes(60, |number| 66_000 + 1000 * number);
+    stage.put_of_sizes(60, |number| 267_000 + 1000 * number);
     stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
     // Damage the files of only one server, so that at most one copy of each blob is affected.
     let files = blob_files(&stage.cluster.root(3));

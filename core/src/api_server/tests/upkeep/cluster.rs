@@ -90,8 +90,9 @@ pub(super) struct Cluster {
     pub(super) freeing_takes: Duration,
     /// The least [worth](Self::worth) that a removal has left of any version.
     pub(super) fewest_copies: usize,
-    /// How long a page of an inventory takes. All else takes no time.
+    /// How long a page of an inventory takes, and a copy of a large blob. All else takes no time.
     pub(super) listing_takes: Duration,
+    pub(super) copying_takes: Duration,
     /// How many effects were carried out.
     pub(super) effects: usize,
     /// The latest commits that each data server has heard of, for each id of the catalog.
@@ -160,6 +161,7 @@ impl Cluster {
             fewest_copies: usize::MAX,
             effects: 0,
             listing_takes: Duration::ZERO,
+            copying_takes: Duration::ZERO,
             remembered: BTreeMap::new(),
             labels: BTreeMap::new(),
             requests: BTreeMap::new(),
@@ -510,6 +512,7 @@ impl Cluster {
                 UpkeepInput::ListedVersions { ask, outcome: answers(&server, &working).map(|()| page) }
             }
             UpkeepEffect::Copy { copy, blob, from, to, .. } => {
+                self.now = self.now + self.copying_takes;
                 let outcome = self.copy(blob.blob, &from, &to, fault);
                 if outcome != CopyOutcome::Copied {
                     self.feed(api, UpkeepInput::Transferred { transfer: copy, bytes: 0 }.into());

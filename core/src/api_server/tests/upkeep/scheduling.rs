@@ -94,8 +94,8 @@ fn checks_of_single_blobs_do_not_keep_a_dead_server_from_being_replaced() {
 
 #[test]
 fn a_copy_that_failed_leaves_its_bandwidth_to_others() {
-    let mut cluster = with(3, 2, &upkeep());
-    // At the default bandwidth this copy takes eleven minutes.
+    let mut cluster = with(3, 2, &UpkeepConfig { repair_bytes_per_second: 50 << 20, ..upkeep() });
+    // At that bandwidth this copy takes eleven minutes.
     let huge = cluster.put_bytes("huge", &[1], 1 << 35);
     cluster.unreadable.insert(address(1));
     cluster.pass(15 * SECOND);

@@ -86,7 +86,7 @@ pub(super) struct Cluster {
     pub(super) told: Vec<(ServerAddress, Vec<BlobId>)>,
     pub(super) responses: Vec<ApiResponse>,
     pub(super) broken_off: usize,
-    /// Servers that do not answer queries.
+    /// Servers that do not answer queries, or remove many copies.
     pub(super) silent: BTreeSet<ServerAddress>,
     /// Servers that never answer which commits they know.
     pub(super) unanswering: BTreeSet<ServerAddress>,
@@ -329,6 +329,17 @@ impl Cluster {
                 let was_there = self.stored.remove(&(server, name)).is_some();
                 let outcome = if was_there { RemoveOutcome::Removed } else { RemoveOutcome::NotHeld };
                 alloc::vec![ApiInput::Removed { removal, outcome }]
+            }
+            ApiEffect::Upkeep(UpkeepEffect::RemoveMany { removal, server, blobs, .. }) => {
+                let remove = |blob: &BlobId| {
+                    if self.silent.contains(&server) {
+                        return RemoveOutcome::Failed(TransferFailure::TimedOut);
+                    }
+                    self.stored
+                        .remove(&(server.clone(), blob.name()))
+                        .map_or(RemoveOutcome::NotHeld, |_| RemoveOutcome::Removed)
+                };
+                alloc::vec![UpkeepInput::RemovedMany { removal, outcomes: blobs.iter().map(remove).collect() }.into()]
             }
             ApiEffect::Bus(command) => {
                 self.answer_query(&command);

@@ -3,7 +3,7 @@
 use super::cluster::{Cluster, Fault, path};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::base::time::WallTime;
-use crate::catalog::{CatalogRequest, State};
+use crate::catalog::{CatalogAnswer, CatalogRequest, State};
 use crate::http::conditions::Conditions;
 use crate::http::refusal::Refusal;
 use crate::object::{Bucket, Retention, Version};
@@ -181,6 +181,24 @@ fn a_tombstone_stays_if_the_catalog_fails_meanwhile_and_the_object_is_deleted() 
         left += usize::from(cluster.read("a").is_some_and(|found| found.record.state == State::Tombstone));
     }
     assert!((2..4).contains(&left), "{left} of 4");
+}
+
+#[test]
+fn of_many_removed_versions_only_the_copies_on_a_failing_server_are_left_to_the_collection() {
+    let (mut cluster, keys) = (Cluster::kept_up(3), ["a", "b", "c", "d"]);
+    for key in keys {
+        cluster.put(key, &[]);
+    }
+    let failing = cluster.holders("a").pop_first().unwrap();
+    for key in keys {
+        cluster.request(VersionOperation::Remove { path: path(key), version: Version::FIRST });
+    }
+    cluster.silent.insert(failing.clone());
+    cluster.pass(core::time::Duration::from_secs(3));
+    assert!(cluster.stored.keys().map(|(server, _)| server).eq([&failing; 4]), "{:?}", cluster.stored);
+    let left = cluster.catalog.answer(cluster.clock, &CatalogRequest::Garbage { after: None, limit: 10 });
+    let CatalogAnswer::Garbage(left) = left else { panic!("{left:?}") };
+    assert!(left.iter().flat_map(|garbage| &garbage.holders).eq([&failing; 4]), "{left:?}");
 }
 
 /// Copies that the catalog has forgotten may refer to the blob.

@@ -21,7 +21,8 @@ use crate::node::engine::Engine;
 pub(super) struct BufferedShards {
     code: Code,
     shards: Vec<Bytes>,
-    _reserved: Reserved,
+    /// For the body, and for what lies outside it.
+    _reserved: (Arc<Reserved>, Reserved),
 }
 
 impl CopiesBody {
@@ -40,8 +41,9 @@ impl CopiesBody {
                 let Some(reserved) = engine.own.held.reserve(client, bytes).await else {
                     return wanted.lack_memory(engine);
                 };
-                let shards = shards_of(code, self.keep_whole(engine, wanted.request).bytes.slice(..));
-                Arc::new(BufferedShards { code, shards, _reserved: reserved })
+                let body = self.keep_whole(engine, wanted.request);
+                let shards = shards_of(code, body.bytes.slice(..));
+                Arc::new(BufferedShards { code, shards, _reserved: (Arc::clone(&body.reserved), reserved) })
             }
         };
         let buffered = self.keep_whole(engine, wanted.request);
@@ -65,7 +67,7 @@ impl CopiesBody {
 
     fn buffered_bytes(&self) -> usize {
         let buffered = self.held.as_ref().map_or(0, |buffered| buffered.bytes.len());
-        self.beginning.as_ref().map_or(buffered, |whole| whole.bytes().len())
+        self.whole.as_ref().map_or(buffered, |(whole, _)| whole.len())
     }
 }
 
@@ -73,7 +75,7 @@ impl CopiesBody {
 fn bytes_beside_body(layout: Layout) -> usize {
     let (shards, each) = (layout.code().total() as u64, layout.shard_bytes());
     let bytes = if layout.size_bytes() <= layout.stripe_bytes() {
-        // The buffers for parity come in powers of two.
+        // The buffers for parity are rounded up, at most to a power of two.
         (shards - layout.size_bytes() / each.max(1)) * each.next_power_of_two()
     } else {
         shards * each

@@ -16,6 +16,7 @@ use super::super::striping::{CELL, StripeRoom, cells_of_chunks};
 use super::{CopiesBody, CopiesWanted};
 use crate::api::node::Node;
 use crate::api::slots::client_of;
+use crate::base::workers::{Lane, lane};
 use crate::http::server::Exchange;
 use crate::node::engine::Engine;
 
@@ -49,23 +50,26 @@ impl CopiesBody {
         if !self.may_be_short {
             self.room = StripeRoom::reserve(code, exchange.as_deref().map(client_of)).await;
         }
-        let Some(room) = &self.room else {
+        let Some(room) = &mut self.room else {
             return wanted.lack_memory(engine);
         };
         let terms = StreamTerms {
             bytes: self.body.declared_bytes().map(|bytes| Layout::new(code, bytes).shard_bytes()),
             is_described_behind: true,
             asks_first: true,
-            is_tight: room.is_tight,
             answer_timeout: wanted.terms.streamed_patience,
         };
-        let pace = Pace::of_shards(wanted.quorum, room.lead_bytes() as u64, wanted.terms.standstill_patience);
+        if wanted.targets.iter().all(|(_, server, _)| engine.own.local.find(server).is_some()) {
+            // The tasks of the streams stay where they start. These only hand over, which is not worth waking a thread.
+            lane::go_to(Lane::Large).await;
+        }
+        let pace = Pace::of_shards(wanted.quorum, CELL as u64, wanted.terms.standstill_patience);
         let Some(mut streams) = Streams::open(engine, &wanted, terms, pace).with_consent().await else {
             self.room = None;
             return;
         };
         let mut incoming = Incoming::new(&mut self.body, exchange, self.beginning.take());
-        match pass_on(&mut incoming, code, &mut streams).await {
+        match pass_on(&mut incoming, code, room, &mut streams).await {
             Err(fault) => streams.body_fault(&fault).await,
             Ok(shards) if streams.may_count() => {
                 let whole = incoming.sent();
@@ -87,20 +91,26 @@ impl CopiesWanted {
 }
 
 /// Codes the body and passes it on, as long as enough streams are left. Returns what each shard consists of.
-async fn pass_on(incoming: &mut Incoming<'_>, code: Code, streams: &mut Streams<'_>) -> Result<Vec<Sent>, BodyFault> {
+async fn pass_on(
+    incoming: &mut Incoming<'_>,
+    code: Code,
+    room: &mut StripeRoom,
+    streams: &mut Streams<'_>,
+) -> Result<Vec<Sent>, BodyFault> {
     let mut checksums = vec![blake3::Hasher::new(); code.total()];
     while !incoming.has_ended() && streams.may_count() {
         let mut chunks = Vec::with_capacity(code.total());
         while chunks.len() < code.data() && !incoming.has_ended() {
             chunks.push(incoming.next(CELL, Duration::MAX).await?);
         }
-        let cells = cells_of_chunks(code, chunks);
-        checksums.iter_mut().zip(&cells).for_each(|(checksum, cell)| _ = checksum.update(cell));
-        streams.give(&cells).await;
-        drop(cells);
+        for (index, (checksum, cell)) in checksums.iter_mut().zip(cells_of_chunks(code, chunks)).enumerate() {
+            checksum.update(&cell);
+            streams.give_cell(index, cell);
+        }
         if !incoming.has_ended() {
-            // The next stripe needs the memory of an earlier one.
-            streams.wait_for_the_slow().await;
+            let stripes = room.claim_share(streams.useful_stripes());
+            streams.make_room(stripes).await;
+            room.shrink_to(stripes);
         }
     }
     Ok(checksums.iter().map(Sent::of_hasher).collect())

@@ -26,6 +26,40 @@ fn the_journal_begins_anew() {
 }
 
 #[test]
+fn the_other_thread_copies_the_journal_only_into_the_file_that_was_opened() {
+    use crate::catalog::sqlite::checkpoint::Checkpoints;
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("catalog.db");
+    let connection = crate::catalog::sqlite::open::for_writing(&file).unwrap();
+    connection.execute_batch("CREATE TABLE large AS SELECT zeroblob(17 << 20)").unwrap();
+    for (opened, is_copied) in [(folder.path(), false), (file.as_path(), true)] {
+        let mut checkpoints = Checkpoints::new(&file, FileId::at(opened));
+        checkpoints.after_commit(&connection, || {});
+        checkpoints.finish(&connection);
+        assert_eq!(journal::progress(&connection).unwrap().left() == 0, is_copied);
+    }
+}
+
+#[test]
+fn a_transaction_that_outgrows_the_cache_is_whole_after_a_crash() {
+    let folder = tempfile::tempdir().unwrap();
+    let [file, copy] = ["catalog.db", "copy.db"].map(|name| folder.path().join(name));
+    let connection = crate::catalog::sqlite::open::for_writing(&file).unwrap();
+    // The commit overwrites frames of its own transaction, and reads them again for their checksums.
+    let writes = "PRAGMA cache_size = 50; BEGIN;
+        CREATE TABLE large AS WITH numbers (n) AS (VALUES (1) UNION SELECT n + 1 FROM numbers WHERE n < 300)
+            SELECT n, randomblob(3000) FROM numbers;
+        UPDATE large SET n = 2";
+    connection.execute_batch(writes).unwrap();
+    tail::Tail::of(&file).during(|| connection.execute_batch("COMMIT")).unwrap();
+    for ending in ["db", "db-wal"] {
+        fs::copy(file.with_extension(ending), copy.with_extension(ending)).unwrap();
+    }
+    let recovered = crate::catalog::sqlite::open::for_writing(&copy).unwrap();
+    assert_eq!(recovered.query_row("SELECT sum(n) FROM large", (), |row| row.get(0)), Ok(600));
+}
+
+#[test]
 fn a_reader_that_was_in_its_way_is_forgotten() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog.db");
@@ -50,7 +84,7 @@ fn after_a_failed_sync_the_journal_is_kept_until_the_next_start() {
     for (code, is_copied) in [(rusqlite::ffi::SQLITE_FULL, true), (rusqlite::ffi::SQLITE_IOERR_FSYNC, false)] {
         journal::write_next_to_nothing(&connection).unwrap();
         note_failure(&connection, &rusqlite::Error::SqliteFailure(rusqlite::ffi::Error::new(code), None)).unwrap();
-        Checkpoints::begin_anew(&connection);
+        Checkpoints::new(&file, None).begin_anew(&connection);
         assert_eq!(journal::progress(&connection).unwrap().copied > 0, is_copied);
     }
     drop(connection);
