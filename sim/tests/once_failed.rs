@@ -88,8 +88,8 @@ const RECOVERED_SEEDS: [u64; 25] = [
 /// - A recovery ended a displaced version without a label when its predecessor went.
 /// - A tombstone that an undo had withdrawn came back from an old disk, because a recovery gave its number again.
 /// - The simulator woke a task in the past while its clock stood still.
-/// - A recovery numbered a version above a later one that was kept.
-const UNDO_SEEDS: [u64; 7] = [1, 76, 162, 270, 553, 557, 666];
+/// - A recovery forgot a deletion that a write had followed at once, or numbered a version above a later one that was kept.
+const UNDO_SEEDS: [u64; 9] = [1, 76, 162, 270, 434, 541, 553, 557, 666];
 
 /// Seeds with a far store, counted from the first such seed. They revealed:
 /// - An API server that ran on through a recovery wrote without a lease, so nobody settled its run when it was killed.

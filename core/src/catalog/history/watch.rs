@@ -286,6 +286,10 @@ impl<'a> Watch<'a> {
                 row.held.holders = core::mem::take(&mut garbage.holders);
                 row.held.holders.retain(|holder| !row.held.retired.contains(holder));
                 moves::keep(tables, &Kept { id: readers.id.clone(), row, gone }).await?;
+            } else if readers.window.is_some() && matches!(self.change, Change::Commit(_)) {
+                // Until the log has the deletion, only this tombstone tells a recovery when the object before it went. So
+                // its copies are left to the garbage collection.
+                garbage.holders.clear();
             }
         }
         Ok(answer)
