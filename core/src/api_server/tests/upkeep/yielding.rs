@@ -10,12 +10,12 @@ use crate::cluster::config::UpkeepConfig;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// 100 blobs of 200 GB lack a copy. The upkeep is about to begin.
+/// 100 blobs of 20 GB lack a copy. The upkeep is about to begin.
 fn damaged() -> Cluster {
     let mut cluster = Cluster::of(1, 3, 3, &UpkeepConfig { page: 200, max_waiting: 400, ..upkeep() });
     cluster.copying_takes = SECOND / 50;
     cluster.pass(9 * SECOND);
-    (0..100).for_each(|key| _ = cluster.put_bytes(&alloc::format!("o{key}"), &[1, 2], 200_000_000_000));
+    (0..100).for_each(|key| _ = cluster.put_bytes(&alloc::format!("o{key}"), &[1, 2], 20_000_000_000));
     cluster
 }
 
