@@ -55,6 +55,7 @@ pub(super) async fn ask(
         return Asked::Outcome(Err(attempts.failure(error)));
     }
     loop {
+        let is_alone = followers.is_empty();
         let attempted = attempt(pool, &request, only_in, &attempts, &mut followers).await;
         followers.tell(attempted.as_ref().err());
         let error = match attempted {
@@ -68,7 +69,9 @@ pub(super) async fn ask(
             Err(error) => error,
         };
         let is_in_time = began.elapsed() < REQUEST_LIMIT;
-        let goes_on = is_in_time && attempts.go_on_after(&error, &request);
+        // A refusal of a group may be that of a follower. The next attempt has none.
+        let may_be_of_another = !is_alone && matches!(error, DbError::Refused(_) | DbError::Full(_));
+        let goes_on = is_in_time && (may_be_of_another || attempts.go_on_after(&error, &request));
         if !goes_on {
             return Asked::Outcome(Err(attempts.failure(error)));
         }

@@ -138,6 +138,10 @@ impl Deletions {
 }
 
 impl Followers {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
     /// Like [`change_log::carry_out`], and carries out the followers in the same transaction.
     pub(super) async fn carry_out(
         &mut self,
