@@ -160,7 +160,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         Ok(())
     }
 
-    /// Compacts all segments of which at least so many percent are dead, before it returns.
+    /// Compacts each segment whose dead share is at least `dead_percent`. Returns when all are done.
     ///
     /// # Errors
     /// If the disk is full or fails.

@@ -379,7 +379,7 @@ impl LocalUpload {
     async fn write(&mut self, batch: Batch) -> Result<(), TransferFailure> {
         let (loan, returned) = oneshot::channel();
         self.send(Chunk::Batch(batch, loan)).await?;
-        // If the request has ended, the batch may lie in the channel for ever.
+        // A request that has ended takes no batch out of the channel, so a closed channel ends the wait, too.
         let returned = smol::future::or(async { _ = returned.await }, self.chunks.closed());
         self.deadline.within(ClientLimits::default().stall, returned).await.map_err(|_| TransferFailure::TimedOut)
     }
