@@ -267,7 +267,7 @@ impl<'a> World<'a> {
                 let last = *last_words.get_or_insert(at + LAST_WORDS);
                 if !self.is_kept_up() {
                     end = end.min(last);
-                } else if at >= last {
+                } else if at >= last && !self.queue.has_due(at) {
                     // Upkeep tasks never end, so we stop between two of their rounds.
                     break;
                 }

@@ -93,7 +93,17 @@ const UNDO_SEEDS: [u64; 9] = [1, 76, 162, 270, 434, 541, 553, 557, 666];
 
 /// Seeds with a far store, counted from the first such seed. They revealed:
 /// - An API server that ran on through a recovery wrote without a lease, so nobody settled its run when it was killed.
-const COPY_SEEDS: [u64; 2] = [319, 771];
+/// - The check of the catalog never asked its only data server, which was given up for its failed disk.
+const COPY_SEEDS: [u64; 3] = [319, 771, 986];
+
+/// The last transfer of this run breaks off, and its data server hears that in a second event.
+#[test]
+fn a_run_does_not_end_between_two_events_of_one_instant() {
+    let mut plan = draw::from_seed(11_096);
+    plan.cluster.catalog.as_mut().unwrap().upkeep.as_mut().unwrap().repair_bytes_per_second = 50 << 20;
+    let violations = run::run(&plan, Keep::Nothing).violations;
+    assert!(violations.is_empty(), "{violations:?}");
+}
 
 #[test]
 fn seeds_that_once_failed_hold() {

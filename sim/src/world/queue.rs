@@ -233,6 +233,11 @@ impl Queue {
         Some((place.0, event))
     }
 
+    /// Whether an event waits for this time, or an earlier one.
+    pub(crate) fn has_due(&mut self, at: Instant) -> bool {
+        self.first().is_some_and(|first| first.place().0 <= at) || self.in_lanes.is_some_and(|(place, _)| place.0 <= at)
+    }
+
     fn pop_lane(&mut self, lane: usize) -> Option<Event> {
         let (_, event) = self.lanes.get_mut(lane)?.pop_front()?;
         let firsts = self.lanes.iter().enumerate().filter_map(|(lane, all)| Some((all.front()?.0, lane)));

@@ -317,8 +317,11 @@ impl CatalogCheck {
             self.holds_until = Instant::START;
         }
         self.verdict = Verdict::Unchecked;
-        self.round =
-            Round { to_ask: context.servers().map(|(server, _)| server.clone()).collect(), ..Round::default() };
+        let members = context.membership.members().map(|(server, _)| server);
+        self.round = Round {
+            to_ask: members.filter(|server| is_witness(server, context)).cloned().collect(),
+            ..Round::default()
+        };
         if !self.round.to_ask.is_empty() {
             self.begin_waiting(context.now);
         }
@@ -376,7 +379,7 @@ impl CatalogCheck {
         while round.asking.len() < AT_A_TIME
             && let Some(server) = round.to_ask.pop_first()
         {
-            if context.live(&server).is_some() {
+            if is_witness(&server, context) {
                 let ask = context.exchange_commits(Self::ID, server.clone(), catalog, Vec::new(), Vec::new());
                 round.asking.insert(ask, server);
             }
@@ -407,4 +410,11 @@ impl CatalogCheck {
         };
         round.has_answer && round.question.is_none() && (has_waited(began, WAIT_FOR_ALL) || have_all_answered())
     }
+}
+
+/// Whether the check asks this server. One that was given up has missed the latest commits, so it counts only if there is no other.
+/// Its failed disk may still serve reads, and these need a verdict.
+fn is_witness(server: &ServerAddress, context: &UpkeepContext<'_>) -> bool {
+    let is_member = context.membership.member(server).is_some_and(|member| !member.is_of_the_seed());
+    context.live(server).is_some() || (is_member && context.servers().next().is_none())
 }
