@@ -151,11 +151,13 @@ impl Repairs {
             batch.wake(&mut ended, context);
         }
         for batch in self.batches.extract_if(.., |batch| batch.repairs.is_empty()) {
-            context.state.throttle.step_ends(now, now - batch.began, Priority::High);
-            let mut rested_at = context.state.throttle.free_at().max(now);
-            if !batch.is_paced {
-                rested_at = rested_at.max(self.yielding.batch_ends(now, batch.failed == batch.size, context.state));
-            }
+            let own_rest_until = if batch.is_paced {
+                now + context.state.throttle.step_ends(now, now - batch.began, Priority::High)
+            } else {
+                context.state.throttle.burst_step_ends(now, now - batch.began);
+                self.yielding.batch_ends(now, batch.failed == batch.size, context.state)
+            };
+            let rested_at = own_rest_until.max(context.state.throttle.free_at());
             if batch.failed >= batch.size.max(FUTILE_SIZE) {
                 self.resting_until = now + FUTILE_PAUSE;
             }

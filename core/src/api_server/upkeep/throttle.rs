@@ -5,8 +5,8 @@
 //! on how much slower requests are during steps than between them. Both are measured all the time, so a change of the load is
 //! not blamed on the upkeep. If requests suffer, most of the time is rest, and the median request meets no upkeep at all.
 //!
-//! That is not enough if latencies vary much, or if requests are longer than rests. So the rests between bursts of repairs
-//! also grow for as long as most requests are *slow*: a fifth above the median of those that meet no step.
+//! Bursts of repairs are urgent, and rest less. That is not enough if latencies vary much, or if requests are longer than rests.
+//! So their rests also grow for as long as most requests are *slow*: a fifth above the median of those that meet no step.
 
 use core::mem::take;
 use core::time::Duration;
@@ -20,6 +20,8 @@ const PRESENT_FOR: Duration = Duration::from_secs(1);
 const LONGEST_REST: Duration = Duration::from_secs(2);
 /// The shortest and the longest rest for clients, in per cent of the step. So the upkeep always has a quarter of the time.
 const REST_PERCENT: (u32, u32) = (25, 300);
+/// The rest after a burst from which requests suffer. Of requests that come at a fixed rate, three in five then meet no burst.
+const BURST_REST_PERCENT: u32 = 150;
 /// The longest rest after a burst. So repairs always have a tenth of the time.
 const MOST_BURST_REST_PERCENT: u32 = 900;
 /// Repairs expect clients back for this long after a long request would have ended.
@@ -126,15 +128,24 @@ impl Throttle {
 
     /// The rest after a burst of repairs, in per cent of the burst.
     pub(super) fn burst_rest_percent(&self) -> u32 {
-        self.rest_percent().max(self.needed_percent)
+        self.rest_percent().min(BURST_REST_PERCENT).max(self.needed_percent)
     }
 
-    /// A step has ended. Returns how long its own task rests.
-    pub(super) fn step_ends(&mut self, now: Instant, took: Duration, priority: Priority) -> Duration {
+    /// A batch that is part of a burst has ended.
+    pub(super) fn burst_step_ends(&mut self, now: Instant, took: Duration) {
+        self.rest_together(now, took * self.rest_percent().min(self.burst_rest_percent()) / 100);
+    }
+
+    fn rest_together(&mut self, now: Instant, rest: Duration) {
         self.sample.iter_mut().for_each(|sample| sample.is_during_step = true);
         if now < self.clients_until {
-            self.free_at = self.free_at.max(now + (took * self.rest_percent() / 100).min(LONGEST_REST));
+            self.free_at = self.free_at.max(now + rest.min(LONGEST_REST));
         }
+    }
+
+    /// Any other step has ended. Returns how long its own task rests.
+    pub(super) fn step_ends(&mut self, now: Instant, took: Duration, priority: Priority) -> Duration {
+        self.rest_together(now, took * self.rest_percent() / 100);
         match priority {
             Priority::High => Duration::ZERO,
             Priority::Normal => took,

@@ -113,7 +113,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::api_server::upkeep::throttle::Priority;
     use crate::base::id::RequestId;
     use crate::cluster::config::{ApiConfig, UpkeepConfig};
 
@@ -137,7 +136,7 @@ mod tests {
             if ends_at.take_if(|at| *at <= now).is_some() {
                 bursts += 1;
                 state.counters.bytes_copied += BURST_BYTES;
-                state.throttle.step_ends(now, BURST, Priority::High);
+                state.throttle.burst_step_ends(now, BURST);
                 yielding.batch_ends(now, false, &state);
             }
             let usual = USUAL * (10_000 + spread * luck - spread * 100) / 10_000;
@@ -165,6 +164,12 @@ mod tests {
             let (_, took) = rebuild(spread, 100);
             prop_assert!(took <= BURSTS * BURST * 3 / 2, "{took:?} although no client suffers");
         }
+    }
+
+    #[test]
+    fn a_rebuild_has_over_a_third_of_the_time_if_the_median_allows_it() {
+        let (median, took) = rebuild(10, 300);
+        assert!(median <= USUAL * 11 / 10 && took <= BURSTS * BURST * 27 / 10, "{median:?}, {took:?}");
     }
 
     #[test]
