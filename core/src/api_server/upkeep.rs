@@ -141,6 +141,11 @@ impl Upkeep {
         if is_paced { self.state.pace.time_for(bytes) } else { Duration::ZERO }
     }
 
+    /// Whether a disk is lost, and the copy check has yet to find out what it held.
+    pub(super) fn has_unchecked_loss(&self) -> bool {
+        self.tasks.check.has_unchecked_loss()
+    }
+
     /// What the repairs have yet to do.
     pub(super) fn backlog(&self) -> Backlog {
         let Tasks { check, repairs, .. } = &self.tasks;

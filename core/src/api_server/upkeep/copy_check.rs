@@ -80,6 +80,8 @@ pub(super) struct CopyCheck {
     turns: Vec<(Option<ServerAddress>, Turn)>,
     /// Whether the count starts over after the present page.
     starts_over: bool,
+    /// Whether a lost server is among those that were scheduled since all were last checked.
+    has_loss: bool,
     conversion: Progress,
 }
 
@@ -214,13 +216,25 @@ impl CopyCheck {
             changed_at: Instant::START,
             turns: Vec::new(),
             starts_over: false,
+            has_loss: false,
             conversion: Progress::default(),
         }
     }
 
     /// Schedules a check of all blobs that the catalog lists on this server.
     pub(super) fn look_at(&mut self, server: ServerAddress) {
+        self.has_loss = self.has_unchecked_loss();
         self.agenda.add_server(server);
+    }
+
+    /// The same for a server whose copies are gone for good.
+    pub(super) fn look_at_lost(&mut self, server: ServerAddress) {
+        self.agenda.add_server(server);
+        self.has_loss = true;
+    }
+
+    pub(super) fn has_unchecked_loss(&self) -> bool {
+        self.has_loss && !self.has_checked_servers()
     }
 
     /// Schedules a check of this blob, because a copy may be missing. If `most` blobs are already waiting, the request

@@ -78,7 +78,12 @@ impl Tasks {
     pub(in crate::api_server) fn forgotten(&mut self, server: ServerAddress, context: &mut UpkeepContext<'_>) {
         context.state.absences.heard(&server);
         context.state.absent_holders.remove(&server);
-        self.check.look_at(server);
+        // A drained server is still a member, and one of another store is only dismissed.
+        if context.membership.member(&server).is_none() && context.membership.is_forgotten(&server) {
+            self.check.look_at_lost(server);
+        } else {
+            self.check.look_at(server);
+        }
         self.check.figures_change(context.now);
     }
 

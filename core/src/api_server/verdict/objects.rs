@@ -83,7 +83,7 @@ impl Judge<'_> {
                 "Objects are being converted.",
                 "They can be read all the time. Leave all disks running.",
             );
-        } else if upkeep.backlog().blobs > 0 {
+        } else if upkeep.backlog().blobs > 0 || upkeep.has_unchecked_loss() {
             self.find(Cause::Repairing, Notice, "Missing copies are being replaced.", "Leave all disks running.");
         } else if tally.short > tally.without_copy && !lacks_disks && !self.has(&[Cause::TooFewDisks]) {
             self.find(

@@ -9,6 +9,7 @@ use super::stories::MINUTE;
 use crate::api_server::messages::ApiInput;
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::Tally;
+use crate::api_server::verdict::{Cause, Observed};
 use crate::catalog::CatalogRequest;
 use crate::cluster::config::UpkeepConfig;
 use crate::redundancy::placement::hardware::Hardware;
@@ -191,4 +192,21 @@ fn the_backlog_of_a_drain_includes_what_the_queue_has_no_room_for() {
     let (left, backlog) = (cluster.disks[&address(3)].len() as u64, cluster.apis[0].backlog().unwrap());
     assert!(left > 50 && backlog.blobs.abs_diff(left) < 10, "{left} are left: {backlog:?}");
     assert!(backlog.time.unwrap().as_secs().abs_diff(left) < 20, "{left} are left: {backlog:?}");
+}
+
+#[test]
+fn a_disk_that_is_forgotten_before_the_first_count_is_in_the_verdict_until_its_copies_are_made() {
+    let is_repairing = |cluster: &Cluster| {
+        cluster.apis[0].verdict(cluster.now, &Observed::default()).iter().any(|found| found.cause == Cause::Repairing)
+    };
+    let mut cluster = on(&["a", "b", "c", "d"]);
+    cluster.put("o", &[1, 2, 3]);
+    cluster.stops(3);
+    cluster.pass(SECOND);
+    assert!(!is_repairing(&cluster));
+    cluster.feed(0, ApiInput::Forget { server: address(3) });
+    cluster.pass(SECOND);
+    assert!(is_repairing(&cluster));
+    cluster.pass(MINUTE);
+    assert!(!is_repairing(&cluster) && cluster.kept()[0].holders.contains(&address(4)));
 }

@@ -27,7 +27,11 @@ fn a_failed_disk_is_not_called_full_and_can_be_forgotten() {
     assert_eq!(causes(&cluster, &Observed::default()), [Cause::DiskFailed]);
     cluster.bench.feed(ApiInput::Forget { server: address(1) });
     cluster.bench.feed(heartbeat);
-    assert_eq!(causes(&cluster, &Observed::default()), [Cause::LittleSpace], "the others are 94 % full");
+    assert_eq!(
+        causes(&cluster, &Observed::default()),
+        [Cause::LittleSpace, Cause::Repairing],
+        "the others are 94 % full"
+    );
 }
 
 #[test]
