@@ -13,6 +13,12 @@ AS_EARLIER = "rm data/lode.sys/all-variables data/lode.sys/bucket-folders"
 
 
 class Guards(Stage):
+    def test_a_rate_without_its_unit_gets_a_warning(self):
+        self.start("minio server data --repair-rate 50 --scrub-rate 20")
+        self.assert_says(self.log(), "--repair-rate is only 50 bytes a second", "--scrub-rate is only 20 bytes a second")
+        self.restart("minio server data --repair-rate 50MiB --scrub-rate 0")
+        self.assertNotIn("bytes a second", self.log())
+
     def test_what_would_mislead_is_refused(self):
         for script, part in {
             "minio server data --sftp=address=:8022": "--sftp",

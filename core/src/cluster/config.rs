@@ -2,12 +2,14 @@
 //! other.
 
 mod error;
+mod rate;
 mod upkeep;
 
 use core::time::Duration;
 
 use self::error::refuse_zero;
 pub use self::error::{ConfigError, SHORTEST_PERIOD};
+pub(crate) use self::rate::Rate;
 pub use self::upkeep::{DEFAULT_GARBAGE_AGE, DEFAULT_REPAIR_AFTER, DEFAULT_SET_ASIDE, UpkeepConfig};
 use crate::cluster::wire::SoftwareVersion;
 use crate::redundancy::copies::Copies;
@@ -216,7 +218,7 @@ pub struct DataConfig {
 impl DataConfig {
     /// The default of [`scrub_rate_bytes`](Self::scrub_rate_bytes). A scrub reads at [`DEFAULT_SCRUB_RATE_BYTES`], or as much
     /// faster as it must to end within its period. That period then runs from one beginning to the next.
-    pub const NO_SCRUB_RATE: u64 = u64::MAX - 1;
+    pub const NO_SCRUB_RATE: u64 = Rate::AUTOMATIC_SETTING;
 
     /// The part of the reserve that no object may take. The rest lets a disk become full before it refuses small writes.
     #[must_use]

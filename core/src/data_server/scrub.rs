@@ -28,7 +28,7 @@ pub use super::messages::{SCRUB_FOLDERS, ScrubPart, ScrubPlace, ScrubRecord, Scr
 use crate::base::id::{OperationId, OperationIds};
 use crate::base::machine::Effects;
 use crate::base::time::Instant;
-use crate::cluster::config::{DEFAULT_SCRUB_RATE_BYTES, DataConfig};
+use crate::cluster::config::{DEFAULT_SCRUB_RATE_BYTES, Rate};
 use crate::object::BlobId;
 
 /// Maximum number of files found at a time.
@@ -50,7 +50,7 @@ const LEAST_PACKED_BYTES: u64 = 8 * 1024;
 #[derive(Debug, Clone)]
 pub struct Scrubber {
     every: Option<Duration>,
-    rate_bytes: u64,
+    rate: Rate,
     state: State,
     due: Option<Instant>,
     /// Whether to pause between parts.
@@ -86,7 +86,7 @@ impl Scrubber {
         };
         Self {
             every,
-            rate_bytes,
+            rate: Rate::of_setting(rate_bytes),
             state: State::Resting,
             due,
             is_paced: true,
@@ -99,7 +99,7 @@ impl Scrubber {
         }
     }
 
-    /// Notes how many bytes are in use on the disk. With [`DataConfig::NO_SCRUB_RATE`], the rate follows from that.
+    /// Notes how many bytes are in use on the disk. Unless a rate is set, it follows from that.
     pub const fn note_used(&mut self, bytes: u64) {
         // What is deleted during a scrub may have been read already.
         if bytes > self.used_bytes || !self.report.running {
@@ -202,8 +202,7 @@ impl Scrubber {
 
     fn start(&mut self, now: Instant, is_paced: bool, ids: &mut OperationIds, effects: &mut Effects<DataEffect>) {
         self.is_paced = is_paced;
-        let (age, is_scheduled) =
-            (core::mem::take(&mut self.age), is_paced && self.rate_bytes == DataConfig::NO_SCRUB_RATE);
+        let (age, is_scheduled) = (core::mem::take(&mut self.age), is_paced && self.rate == Rate::Automatic);
         self.schedule = self.every.filter(|_| is_scheduled).map(|every| Schedule::new(now, every, age));
         self.files.clear();
         self.report = ScrubReport { running: true, began: Some(now), ..ScrubReport::default() };
@@ -280,10 +279,10 @@ impl Scrubber {
     }
 
     fn pause(&self, bytes: u64) -> Duration {
-        let rate_bytes = match self.rate_bytes {
-            0 => return Duration::ZERO,
-            DataConfig::NO_SCRUB_RATE => DEFAULT_SCRUB_RATE_BYTES,
-            rate_bytes => rate_bytes,
+        let rate_bytes = match self.rate {
+            Rate::BytesPerSecond(0) => return Duration::ZERO,
+            Rate::Automatic => DEFAULT_SCRUB_RATE_BYTES,
+            Rate::BytesPerSecond(bytes) => bytes,
         };
         let least_bytes = if self.report.folder == SCRUB_PACKED { LEAST_PACKED_BYTES } else { LEAST_BYTES };
         let nanos = u128::from(bytes.max(least_bytes)) * 1_000_000_000 / u128::from(rate_bytes);

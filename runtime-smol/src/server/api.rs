@@ -11,6 +11,7 @@ use lode_core::cluster::config::{ApiConfig, Timing, UpkeepConfig};
 use lode_core::routes::console::S3Url;
 use lode_smol::api::s3::S3Endpoint;
 use lode_smol::api::{ApiServer, ConsoleEndpoint, WebsiteEndpoint};
+use lode_smol::base::machine::Machine;
 use lode_smol::catalog::{Catalog, CatalogUrl};
 use lode_smol::node::audit::AuditLog;
 use lode_smol::tls::ServerTls;
@@ -19,7 +20,7 @@ use crate::startup::args::{ApiArgs, Interfaces, S3Args, UpkeepArgs};
 use crate::startup::environment::Environment;
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
-use crate::startup::serve::{Process, listen, rabbit, resolve, start_failed, warn_if_open};
+use crate::startup::serve::{Process, listen, rabbit, resolve, start_failed, warn_if_open, warn_of_low_rates};
 use crate::startup::{cluster_key, encryption_key, open_catalog, root_key, secret_file, tls};
 use crate::startup::{providers, targets};
 
@@ -52,6 +53,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     encryption_key::assert_separate(encryption_keys.as_deref(), credentials.as_ref())?;
     let providers = providers::of(&Environment::of_process())?;
     let Process { workers, shutdown } = Process::prepare(args.log, args.threads.threads)?;
+    warn_of_low_rates(args.upkeep.repair_rate, None);
     providers::log(&providers);
     let mut server = ApiServer::builder(address, bus).config(config).limits(args.bounds.limits()).workers(workers);
     server = server
@@ -208,7 +210,7 @@ fn config(args: &ApiArgs) -> Result<ApiConfig, Failure> {
     let timing = Timing::new(*args.heartbeat_period, *args.expiry, *args.locate_deadline, *args.ask_directly_after);
     let config = ApiConfig {
         timing: timing.map_err(refused)?,
-        max_requests: args.bounds.max_requests,
+        max_requests: args.bounds.max_requests(Machine::this()),
         held_body_bytes: args.held_body.as_u64(),
         copies: copies(args.copies)?,
         upkeep: Some(upkeep(&args.upkeep)),
@@ -225,9 +227,7 @@ pub(crate) fn upkeep(args: &UpkeepArgs) -> UpkeepConfig {
         repair_after: *args.repair_after,
         repair_bytes_per_second: args.repair_rate.map_or(UpkeepConfig::NO_REPAIR_RATE, |rate| rate.as_u64()),
         // Rebuilding a shard keeps one processor busy.
-        max_repairs: std::thread::available_parallelism()
-            .map_or(1, usize::from)
-            .clamp(usual.max_repairs, 4 * usual.max_repairs),
+        max_repairs: Machine::this().processors.clamp(usual.max_repairs, 4 * usual.max_repairs),
         audit_every: *args.audit_every,
         garbage_age,
         set_aside_for: *args.set_aside_for,
@@ -270,7 +270,7 @@ mod tests {
 
     #[test]
     fn the_settings_reach_the_machine() {
-        let max_repairs = std::thread::available_parallelism().map_or(1, usize::from).clamp(4, 16);
+        let max_repairs = Machine::this().processors.clamp(4, 16);
         let usual =
             ApiConfig { upkeep: Some(UpkeepConfig { max_repairs, ..UpkeepConfig::default() }), ..ApiConfig::default() };
         assert_eq!(config_of("lode api").unwrap(), usual);

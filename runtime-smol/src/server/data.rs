@@ -5,11 +5,12 @@ use std::net::SocketAddr;
 use lode_core::base::address::ServerAddress;
 use lode_core::cluster::config::DataConfig;
 use lode_core::cluster::wire::DiskOwner;
+use lode_smol::base::machine::Machine;
 use lode_smol::data::DataServer;
 
 use crate::startup::args::DataArgs;
 use crate::startup::failure::Failure;
-use crate::startup::serve::{Process, listen, rabbit, required, start_failed, warn_if_open};
+use crate::startup::serve::{Process, listen, rabbit, required, start_failed, warn_if_open, warn_of_low_rates};
 use crate::startup::{cluster_key, tls};
 
 /// Runs the server until a signal stops it.
@@ -47,6 +48,7 @@ pub(crate) fn run(args: &DataArgs) -> Result<(), Failure> {
     }
     let server = server.build().map_err(start_failed)?;
     tracing::info!(address = %server.local_address(), root = %root.display(), bus = %url, "starting a data server");
+    warn_of_low_rates(None, args.scrub_rate);
     cluster_key::log(&args.cluster_key, credentials.as_ref());
     tls::log(tls.as_ref(), args.tls.key());
     if credentials.is_none_or(|credentials| !credentials.guard().is_strict()) {
@@ -72,7 +74,7 @@ fn advertised(args: &DataArgs, bound: SocketAddr) -> Result<Option<ServerAddress
 fn config(args: &DataArgs) -> Result<DataConfig, Failure> {
     let config = DataConfig {
         heartbeat_period: *args.heartbeat_period,
-        max_requests: args.bounds.max_requests,
+        max_requests: args.bounds.max_requests(Machine::this()),
         reserve_bytes: args.reserve.as_u64(),
         scrub_every: Some(*args.scrub_every).filter(|every| !every.is_zero()),
         scrub_rate_bytes: args.scrub_rate.map_or(DataConfig::NO_SCRUB_RATE, |rate| rate.as_u64()),

@@ -87,6 +87,18 @@ pub(crate) fn warn_if_open(address: SocketAddr, option: &str) {
     }
 }
 
+/// Warns of rates so low that their unit was probably forgotten. Zero means "no limit" only for the scrub.
+pub(crate) fn warn_of_low_rates(repair: Option<ByteSize>, scrub: Option<ByteSize>) {
+    for (option, rate) in [("--repair-rate", repair), ("--scrub-rate", scrub.filter(|rate| rate.as_u64() > 0))] {
+        if let Some(bytes @ ..=10_000) = rate.map(|rate| rate.as_u64()) {
+            tracing::warn!(
+                "{option} is only {bytes} bytes a second, so a gigabyte takes more than a day: add a unit, as in 50MiB, or \
+                 leave the option out"
+            );
+        }
+    }
+}
+
 /// Explains with the names of flags why a server did not start.
 pub(crate) fn start_failed(error: StartError) -> Failure {
     match error {

@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use super::error::{ConfigError, SHORTEST_PERIOD, refuse_zero};
+use super::rate::Rate;
 use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
 
 /// The default time that a data server may be gone before its copies are re-created on other servers.
@@ -52,15 +53,18 @@ pub struct UpkeepConfig {
 impl UpkeepConfig {
     /// The default of [`repair_bytes_per_second`](Self::repair_bytes_per_second). Repairs and drains go as fast as devices and
     /// clients allow. Rebalancing and conversions are not urgent, and get 50 MiB a second. (`u64::MAX` lifts that limit, too.)
-    pub const NO_REPAIR_RATE: u64 = u64::MAX - 1;
+    pub const NO_REPAIR_RATE: u64 = Rate::AUTOMATIC_SETTING;
 
     pub(crate) const fn has_repair_rate(&self) -> bool {
-        self.repair_bytes_per_second != Self::NO_REPAIR_RATE
+        matches!(Rate::of_setting(self.repair_bytes_per_second), Rate::BytesPerSecond(_))
     }
 
     /// The rate of those transfers that have one.
     pub(crate) const fn paced_bytes_per_second(&self) -> u64 {
-        if self.has_repair_rate() { self.repair_bytes_per_second } else { 50 << 20 }
+        match Rate::of_setting(self.repair_bytes_per_second) {
+            Rate::Automatic => 50 << 20,
+            Rate::BytesPerSecond(bytes) => bytes,
+        }
     }
 
     /// Sets the length of a day in lifecycle rules. The rules are then carried out about once an hour of such a day, at

@@ -5,6 +5,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::base::id::Incarnation;
+use crate::cluster::config::DataConfig;
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 3600);
 const RATE: u64 = 1 << 20;

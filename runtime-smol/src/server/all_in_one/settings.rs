@@ -12,6 +12,7 @@ use lode_core::routes::console::{ConsolePlace, S3Url};
 use lode_core::s3::cors::CorsOrigin;
 use lode_core::s3::encryption::OperatorKeys;
 use lode_smol::api::s3::Region;
+use lode_smol::base::machine::Machine;
 use lode_smol::bus::{Bus, EmbeddedBus};
 use lode_smol::catalog::CatalogUrl;
 use lode_smol::catalog::root_key::RootKey;
@@ -28,7 +29,7 @@ use crate::startup::args::minio::is_on;
 use crate::startup::args::{DiskArgs, Interfaces, PortAddress, ServerArgs};
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
-use crate::startup::serve::rabbit;
+use crate::startup::serve::{rabbit, warn_of_low_rates};
 use crate::startup::{cluster_key, encryption_key, root_key, secret_file, tls};
 use crate::startup::{declared_file, providers};
 use lode_core::auth::openid::Provider;
@@ -185,6 +186,7 @@ impl Settings {
         if let Some(warning) = args.s3.key_file.as_deref().and_then(|file| secret_file::exposed(file, "root key")) {
             tracing::warn!("{warning}");
         }
+        warn_of_low_rates(args.upkeep.repair_rate, args.disks.scrub_rate);
         providers::log(&self.providers);
         encryption_key::log(&args.encryption_key);
         tls::log(self.tls.as_ref(), self.tls_key.as_deref());
@@ -194,7 +196,7 @@ impl Settings {
 /// The settings of the data server on a disk of this size.
 pub(super) fn data_config(args: &ServerArgs) -> impl Fn(Space) -> DataConfig + use<> {
     let DiskArgs { reserve, scrub_every, scrub_rate, .. } = args.disks;
-    let (max_requests, zone) = (args.bounds.max_requests, args.machines.zone.clone());
+    let (max_requests, zone) = (args.bounds.max_requests(Machine::this()), args.machines.zone.clone());
     move |space| {
         let usual_reserve = (space.total_bytes / 100).clamp(RESERVE_BYTES.0, RESERVE_BYTES.1);
         DataConfig {
@@ -213,7 +215,7 @@ fn config(args: &ServerArgs) -> Result<ApiConfig, Failure> {
     // After a crash, repairs wait for the claims of the run before. A running server renews its own.
     upkeep.claim_lasts = upkeep.claim_lasts.min(Duration::from_secs(20));
     let config = ApiConfig {
-        max_requests: args.bounds.max_requests,
+        max_requests: args.bounds.max_requests(Machine::this()),
         copies: copies(args.disks.copies)?,
         upkeep: Some(upkeep),
         ..ApiConfig::default()

@@ -12,6 +12,7 @@ use lode_core::redundancy::placement::hardware::HardwareName;
 use lode_core::redundancy::placement::spread::Zone;
 use lode_core::routes::console::S3Url;
 use lode_smol::api::s3::Region;
+use lode_smol::base::machine::Machine;
 use lode_smol::catalog::CatalogUrl;
 use lode_smol::http::server::Limits;
 use lode_smol::tls::TlsFiles;
@@ -386,12 +387,12 @@ pub(crate) struct BusArgs {
 
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct BoundsArgs {
-    /// Largest number of requests served at the same time
+    /// Largest number of requests served at the same time [default: 4096; fewer below 1GiB of memory]
     ///
     /// Further requests get 503 with Retry-After. An API server shares these slots fairly among keys, and among the
     /// addresses of clients without a key. Operators and health checks do not count.
-    #[arg(long, value_name = "N", default_value_t = 4096, help_heading = "Bounds")]
-    pub(crate) max_requests: usize,
+    #[arg(long, value_name = "N", help_heading = "Bounds")]
+    max_requests: Option<usize>,
 
     /// Largest number of open connections, including idle ones
     ///
@@ -403,6 +404,11 @@ pub(crate) struct BoundsArgs {
 }
 
 impl BoundsArgs {
+    pub(crate) fn max_requests(self, machine: Machine) -> usize {
+        // A large read takes about 140 KiB, so these fill about half of the memory.
+        self.max_requests.unwrap_or_else(|| machine.memory_share(256 << 10, 256..=4096))
+    }
+
     pub(crate) fn limits(self) -> Limits {
         Limits { connections_max: self.max_connections, ..Limits::default() }
     }

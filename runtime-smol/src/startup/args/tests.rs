@@ -1,5 +1,6 @@
 use clap::CommandFactory as _;
 use clap::error::ErrorKind;
+use lode_smol::base::machine::Machine;
 
 use super::*;
 
@@ -37,6 +38,18 @@ fn every_command_says_what_it_does_and_no_line_of_its_help_is_too_long() {
     }
 }
 
+const fn machine(mib: u64) -> Machine {
+    Machine { memory: mib << 20, processors: 2 }
+}
+
+#[test]
+fn only_the_default_number_of_requests_follows_the_memory() {
+    for (line, expected) in [("lode api", [256, 1024, 4096]), ("lode api --max-requests 5000", [5000; 3])] {
+        let Ok(Command::Api(api)) = parse(line) else { panic!("no API server") };
+        assert_eq!([32, 256, 65_536].map(|mib| api.bounds.max_requests(machine(mib))), expected);
+    }
+}
+
 #[test]
 fn the_defaults_are_the_seeds_and_the_cores() {
     let Ok(Command::Api(api)) = parse("lode api") else { panic!("no API server") };
@@ -45,13 +58,19 @@ fn the_defaults_are_the_seeds_and_the_cores() {
     assert_eq!(*api.expiry, core.timing.expiry());
     assert_eq!(*api.locate_deadline, core.timing.locate_deadline());
     assert_eq!(*api.ask_directly_after, core.timing.ask_directly_after());
-    assert_eq!((api.held_body.as_u64(), api.bounds.max_requests), (core.held_body_bytes, core.max_requests));
+    assert_eq!(
+        (api.held_body.as_u64(), api.bounds.max_requests(machine(1024))),
+        (core.held_body_bytes, core.max_requests)
+    );
     let Ok(Command::Data(data)) = parse("lode data") else { panic!("no data server") };
     let core = lode_core::cluster::config::DataConfig::default();
     assert_eq!(*data.heartbeat_period, core.heartbeat_period);
     assert_eq!((Some(*data.scrub_every), data.scrub_rate), (core.scrub_every, None));
     assert_eq!(core.scrub_rate_bytes, lode_core::cluster::config::DataConfig::NO_SCRUB_RATE);
-    assert_eq!((data.reserve.as_u64(), data.bounds.max_requests), (core.reserve_bytes, core.max_requests));
+    assert_eq!(
+        (data.reserve.as_u64(), data.bounds.max_requests(machine(1024))),
+        (core.reserve_bytes, core.max_requests)
+    );
 }
 
 #[test]
