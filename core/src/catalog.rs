@@ -57,6 +57,8 @@ pub mod changes;
 pub mod clearing;
 pub mod extents;
 #[doc(hidden)]
+pub mod gathering;
+#[doc(hidden)]
 pub mod history;
 mod lifecycle;
 pub mod listing;

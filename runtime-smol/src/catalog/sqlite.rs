@@ -29,7 +29,6 @@ mod error;
 mod export;
 mod failure;
 mod garbage;
-mod gathering;
 mod held;
 mod history;
 mod identity;

@@ -8,6 +8,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
 use futures::channel::oneshot;
+use lode_core::catalog::gathering::{Gathering, Pause};
 use lode_core::catalog::room::may_use_reserve;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use rusqlite::{Connection, TransactionBehavior};
@@ -17,7 +18,6 @@ use super::change_log::carry_out;
 use super::checkpoint::{Checkpoints, SYNC_FAILED, has_lost_pages};
 use super::commit::{Commits, as_commit};
 use super::failure::{lack_of_room, reason};
-use super::gathering::Gathering;
 use super::journal::has_surely_forgotten;
 use super::open::check_schema;
 use super::place::FileId;
@@ -48,7 +48,7 @@ pub(super) struct Order {
 pub(super) struct WriterThread {
     pub(super) orders: Sender<Order>,
     thread: Option<JoinHandle<()>>,
-    /// See [`Gathering::wake_at`].
+    /// The length of the queue at which a caller must unpark the writer. Earlier writes do not end its pause.
     wake_at: Arc<AtomicUsize>,
 }
 
@@ -126,16 +126,19 @@ impl Writer {
 
     pub(super) fn spawn(self) -> io::Result<WriterThread> {
         let (orders, waiting) = smol::channel::bounded(MOST_WAITING);
-        let gathering = Gathering::default();
-        let wake_at = Arc::clone(&gathering.wake_at);
-        let thread = thread::Builder::new().name("catalog".to_owned()).spawn(move || self.run(&waiting, gathering))?;
+        let wake_at = Arc::new(AtomicUsize::new(usize::MAX));
+        let shared = Arc::clone(&wake_at);
+        let thread = thread::Builder::new().name("catalog".to_owned()).spawn(move || self.run(&waiting, &shared))?;
         Ok(WriterThread { orders, thread: Some(thread), wake_at })
     }
 
     /// Blocks until the queue is closed.
-    fn run(mut self, orders: &Receiver<Order>, mut gathering: Gathering) {
+    fn run(mut self, orders: &Receiver<Order>, wake_at: &AtomicUsize) {
+        let mut gathering = Gathering::default();
         while let Ok(first) = orders.recv_blocking() {
-            gathering.wait(|| orders.len());
+            while let Some(pause) = gathering.next_pause(orders.len()) {
+                sleep(pause, orders, wake_at);
+            }
             // A failed sync of a checkpoint closes the queue, and the writes in it must not read the lost pages.
             if orders.is_closed() {
                 tell_all(vec![first], &CatalogFailure::Unavailable { reason: SYNC_FAILED.to_owned() });
@@ -249,6 +252,17 @@ impl Broken {
     fn undone(error: &rusqlite::Error, path: &Path, otherwise: impl FnOnce(String) -> Self) -> Self {
         lack_of_room(error, path).map_or_else(|| otherwise(reason(error)), Self::NoRoom)
     }
+}
+
+fn sleep(pause: Pause, orders: &Receiver<Order>, wake_at: &AtomicUsize) {
+    let end = Instant::now() + pause.longest;
+    wake_at.store(pause.until_queued, Ordering::SeqCst);
+    while orders.len() < pause.until_queued
+        && let Some(left) = end.checked_duration_since(Instant::now())
+    {
+        thread::park_timeout(left);
+    }
+    wake_at.store(usize::MAX, Ordering::SeqCst);
 }
 
 /// Carries out the writes in their order.
