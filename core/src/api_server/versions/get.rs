@@ -104,7 +104,7 @@ struct Sending {
     shards_asked: Option<Instant>,
     /// The running queries, and which shard each is for.
     queries: BTreeMap<OperationId, Option<Shard>>,
-    /// The response headers; `None` once they are sent.
+    /// The response headers; `None` once the driver has them.
     head: Option<VersionHead>,
     late: Late,
 }
@@ -455,7 +455,7 @@ impl GetVersion {
         sending.read.first_is(holder);
         self.step = Step::Relaying;
         let relay = context.await_for(self.request);
-        let (request, head) = (self.request, sending.head.clone());
+        let (request, head) = (self.request, sending.head.take());
         context.effects.push(VersionEffect::Relay { relay, request, head }.into());
     }
 }
@@ -480,7 +480,6 @@ impl Sending {
 
     /// A relay broke off after this many bytes.
     fn passed_on(&mut self, bytes: u64, context: &Context<'_>) {
-        self.head = None;
         self.shards.passed_on(bytes);
         if bytes > 0 {
             (self.late.since, self.late.has_reopened) = (context.now, false);

@@ -123,7 +123,7 @@ impl GetVersion {
         let may_lag = timeout_with_others(context.config) / 2;
         let replaceable = fetches.iter().filter(is_replaceable).map(|fetch| (*fetch, may_lag)).collect();
         self.step = Step::Relaying;
-        let (request, relay, head) = (self.request, context.await_for(self.request), sending.head.clone());
+        let (request, relay, head) = (self.request, context.await_for(self.request), sending.head.take());
         let (first, length_bytes) = sending.left();
         let effect = VersionEffect::RelayShards {
             relay,
