@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::{Either, select};
+use futures::stream::{FuturesUnordered, StreamExt as _};
 use smol::channel::Sender;
 use smol::{Async, Executor, Timer};
 
@@ -153,7 +154,9 @@ impl Accepted {
 /// Waits for the next connection. Returns `None` at the shutdown.
 async fn accept(listener: &Async<TcpListener>, shutdown: &Shutdown) -> Option<(TcpStream, SocketAddr)> {
     loop {
-        let (stop, accepted) = (pin!(shutdown.requested()), pin!(listener.read_with(TcpListener::accept)));
+        // Each poll makes two system calls, and the server's timers wake this task, too. The set polls only what was woken.
+        let mut alone = FuturesUnordered::from_iter([listener.read_with(TcpListener::accept)]);
+        let (stop, accepted) = (pin!(shutdown.requested()), alone.select_next_some());
         let error = match select(stop, accepted).await {
             Either::Left(((), _)) => return None,
             Either::Right((Ok(accepted), _)) => return Some(accepted),
