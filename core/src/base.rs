@@ -1,6 +1,6 @@
 //! The values that all floors share, and the interface of a state [`machine`].
 //!
-//! This floor decides only whether a text is a valid name, address or id. It uses no other floor.
+//! This floor decides only whether a text is a valid name, address or id, and what the load of the process allows. It uses no other floor.
 
 pub mod address;
 pub mod checksum;
@@ -8,6 +8,8 @@ pub(crate) mod code;
 pub(crate) mod decimal;
 pub(crate) mod hex;
 pub mod id;
+#[doc(hidden)]
+pub mod load;
 pub mod machine;
 pub mod name;
 pub mod network;

@@ -1,10 +1,9 @@
-//! The MD5 of uploads. While the processors are busy, one pass hashes up to eight bodies for the price of one.
+//! The MD5 of uploads. While the server is crowded, one pass hashes up to eight bodies for the price of one.
 //!
 //! A body then queues its chunks and goes on. Once its queue is full or it has ended, its own task makes a pass, and takes
 //! along what others have queued. So no thread is needed, and nobody waits for bytes that a client has yet to send.
 
 mod lanes;
-mod load;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -14,18 +13,17 @@ use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use lode_core::base::load::Load;
+use lode_core::base::time;
 use lode_core::s3::checksum::Md5;
 use lode_md5::{Kernel, LANES};
+use rustix::time::{ClockId, clock_gettime};
 
-use self::load::Load;
 use super::machine::Machine;
 use super::workers::{Alarm, let_others_go_first};
 
 /// A shorter body is not worth a [`Md5Stream`].
 pub(crate) const LEAST_BYTES: u64 = 64 << 10;
-
-/// How much a body may queue. This bridges the time slice for which another body's thread does not run.
-const QUEUE_BYTES: usize = 2 << 20;
 
 /// The most that a pass takes of each body. That keeps its thread for half a millisecond.
 const PASS_BYTES: usize = 256 << 10;
@@ -36,7 +34,8 @@ static SHARED: LazyLock<Option<Arc<Pool>>> = LazyLock::new(|| {
         kernel: *Kernel::available().first()?,
         processors: machine.processors,
         most_bytes: machine.memory_share(256, 4 << 20..=24 << 20),
-        bodies: Mutex::default(),
+        began: Instant::now(),
+        bodies: Mutex::new(Bodies::new(Load::new(machine.processors))),
     }))
 });
 
@@ -46,10 +45,10 @@ struct Pool {
     processors: usize,
     /// The limit for all queues together.
     most_bytes: usize,
+    began: Instant,
     bodies: Mutex<Bodies>,
 }
 
-#[derive(Default)]
 struct Bodies {
     all: BTreeMap<BodyId, Body>,
     last_id: BodyId,
@@ -108,7 +107,7 @@ impl Md5Stream {
             return;
         }
         let mut bodies = self.pool.bodies();
-        if self.pool.is_crowded(&mut bodies) || bodies.own(self.id).queued_bytes > 0 {
+        if self.lag_bytes(&mut bodies) > 0 || bodies.own(self.id).queued_bytes > 0 {
             return;
         }
         let Some(mut md5) = bodies.own(self.id).md5.take() else { return };
@@ -122,8 +121,8 @@ impl Md5Stream {
     pub(crate) async fn add(&mut self, chunk: &Bytes) {
         self.enqueue(chunk);
         self.hash_until(|bodies| {
-            let may_queue = bodies.queued_bytes <= self.pool.most_bytes && self.pool.is_crowded(bodies);
-            (bodies.own(self.id).queued_bytes <= if may_queue { QUEUE_BYTES } else { 0 }).then_some(())
+            let lag_bytes = if bodies.queued_bytes <= self.pool.most_bytes { self.lag_bytes(bodies) } else { 0 };
+            (bodies.own(self.id).queued_bytes <= lag_bytes).then_some(())
         })
         .await;
     }
@@ -135,6 +134,11 @@ impl Md5Stream {
             self.wait_for_others(timeout).await;
         }
         self.hash_until(|bodies| bodies.own(self.id).result().cloned()).await.finalize()
+    }
+
+    fn lag_bytes(&self, bodies: &mut Bodies) -> usize {
+        // Measured with two bodies: lags of 12 MiB save no more than lags of 4 MiB.
+        self.pool.load(bodies).lag_bytes(self.added_bytes, self.pool.most_bytes / 3)
     }
 
     fn enqueue(&mut self, chunk: &Bytes) {
@@ -158,7 +162,8 @@ impl Md5Stream {
         let mut bodies = self.pool.bodies();
         let being_stored = bodies.all.values().filter(|body| body.has_ended && body.result().is_some()).count();
         let waiting = bodies.all.values().filter(|body| body.is_ready()).count();
-        let is_worth = waiting < LANES && being_stored >= waiting + self.pool.processors && bodies.load.is_high();
+        let is_worth =
+            waiting < LANES && being_stored >= waiting + self.pool.processors && self.pool.load(&mut bodies).is_high();
         let body = bodies.own(self.id);
         body.has_ended = true;
         // About the time in which a processor hashes eight such bodies one by one.
@@ -225,8 +230,10 @@ impl Pool {
         self.bodies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn is_crowded(&self, bodies: &mut Bodies) -> bool {
-        bodies.all.len() >= self.processors.max(2) && bodies.load.is_high()
+    fn load<'a>(&self, bodies: &'a mut Bodies) -> &'a Load {
+        let used = || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
+        bodies.load.note(time::Instant::since_start(self.began.elapsed()), bodies.all.len(), used);
+        &bodies.load
     }
 
     /// Hashes the same number of bytes of `leader` and of the most urgent others, and returns that number.
@@ -260,6 +267,10 @@ impl Pool {
 }
 
 impl Bodies {
+    const fn new(load: Load) -> Self {
+        Self { all: BTreeMap::new(), last_id: BodyId(0), queued_bytes: 0, load }
+    }
+
     fn own(&mut self, id: BodyId) -> &mut Body {
         self.all.get_mut(&id).unwrap_or_else(|| unreachable!("a body stays until its stream is dropped"))
     }

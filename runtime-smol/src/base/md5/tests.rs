@@ -6,11 +6,19 @@ use smol::block_on;
 
 use super::*;
 
+/// A load that stays as it is for an hour.
+fn fixed_load(is_high: bool) -> Load {
+    let (mut load, hour) = (Load::new(2), Duration::from_hours(1));
+    load.note(time::Instant::START, 0, || Duration::ZERO);
+    load.note(time::Instant::START + hour, 0, || hour * u32::from(is_high));
+    load
+}
+
 /// A pool for each kernel of this processor.
 fn pools(most_bytes: usize, is_busy: bool) -> impl Iterator<Item = Arc<Pool>> {
     Kernel::available().into_iter().map(move |kernel| {
-        let bodies = Mutex::new(Bodies { load: Load::fixed(is_busy), ..Bodies::default() });
-        Arc::new(Pool { kernel, processors: 2, most_bytes, bodies })
+        let bodies = Mutex::new(Bodies::new(fixed_load(is_busy)));
+        Arc::new(Pool { kernel, processors: 2, most_bytes, began: Instant::now(), bodies })
     })
 }
 
@@ -65,7 +73,7 @@ proptest! {
                             for read in chunk.chunks(7001) {
                                 stream.preview(whole.len() as u64, read);
                                 whole.extend_from_slice(read);
-                                stream.pool.bodies().load = Load::fixed(*is_busy);
+                                stream.pool.bodies().load = fixed_load(*is_busy);
                             }
                             block_on(stream.add(&chunk));
                             std::thread::yield_now();
@@ -93,13 +101,13 @@ fn a_body_takes_slow_ones_along_and_does_not_wait_for_them() {
 }
 
 #[test]
-fn queues_are_bounded_and_stay_empty_with_idle_processors() {
+fn queues_are_bounded_and_stay_short_with_idle_processors() {
     for (most_bytes, is_busy, queued) in
-        [(usize::MAX, true, QUEUE_BYTES), (1 << 20, true, 1 << 20), (usize::MAX, false, 0)]
+        [(4 << 20, true, 2 << 20), (1 << 20, true, 1 << 20), (usize::MAX, false, 512 << 10)]
     {
         for pool in pools(most_bytes, is_busy) {
             let [mut stream, _other] = streams(&pool);
-            block_on(stream.add(&content(QUEUE_BYTES + PASS_BYTES)));
+            block_on(stream.add(&content(3 << 20)));
             assert_eq!(pool.bodies().queued_bytes, queued);
         }
     }
