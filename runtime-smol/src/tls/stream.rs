@@ -18,6 +18,9 @@ use crate::base::workers::Socket;
 /// How many bytes are received, or read from a file, at a time.
 const CHUNK_BYTES: usize = 64 * 1024;
 
+/// Only a whole record can be decrypted, so asking for less than the longest one only costs system calls.
+const LEAST_RECEIVED_BYTES: usize = 16 * 1024 + EXTRA_BYTES;
+
 /// Each record has at most this much beside its 16 KiB of data. Receiving a little more than asked for does no harm.
 const EXTRA_BYTES: usize = 1024;
 
@@ -147,9 +150,9 @@ impl TlsStream {
             let unread = mem::take(&mut self.unread);
             return Poll::Ready(self.decrypt(cx, &unread, into));
         }
+        let wanted = (into.len() + into.len() / 128 + EXTRA_BYTES).clamp(LEAST_RECEIVED_BYTES, CHUNK_BYTES);
         let mut chunk = take_chunk();
-        let room = chunk.get_mut(..into.len().saturating_add(into.len() / 128 + EXTRA_BYTES).min(CHUNK_BYTES));
-        let received = Pin::new(&mut self.socket).poll_read(cx, room.unwrap_or_default());
+        let received = Pin::new(&mut self.socket).poll_read(cx, &mut chunk[..wanted]);
         let decrypted = received.map(|received| match received? {
             0 => {
                 self.session.end();

@@ -110,7 +110,10 @@ fn config(file: Option<&Path>) -> Result<Arc<ClientConfig>, TrustError> {
 }
 
 fn trusting(roots: RootCertStore) -> Result<ClientConfig, TrustError> {
-    let mut config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let mut provider = ring::default_provider();
+    // It has 10 rounds where AES-256 has 14, and is as strong as the key exchange.
+    provider.cipher_suites.sort_by_key(|suite| suite.suite() != rustls::CipherSuite::TLS13_AES_128_GCM_SHA256);
+    let mut config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
         .map_err(|error| TrustError::NoTls(error.to_string()))?
         .with_root_certificates(roots)
