@@ -10,6 +10,7 @@
 //! | closed  | a batch                             | create a segment, sync the folder → open            |
 //! | open    | a batch                             | write, sync, update the index, acknowledge          |
 //! | open    | the write or the sync fails         | refuse the batch → suspect                          |
+//! | open    | its last sector cannot be read      | → closed, and write the batch to a new segment      |
 //! | open    | the segment is full, or is a victim | → closed                                            |
 //! | suspect | at once, and before any other write | cut the batch off, sync → open; if that fails, stay |
 //!
@@ -22,8 +23,8 @@
 //!   never appends to a segment that it finds. A label is written only after the cache has forgotten such bytes.
 //! - **A record that ends the life of another names that one's segment.** This *tombstone* is kept as long as that
 //!   segment exists, so a deleted blob stays deleted.
-//! - **A segment with gaps is never shortened or removed.** A *gap* is a part that could not be read. The error may pass,
-//!   so compaction sets such a segment aside.
+//! - **A segment with gaps is never shortened or removed.** A *gap* is a part that could not be read, or whose heads are
+//!   rotten. The error may pass, so compaction sets such a segment aside.
 //! - **A batch changes a blob at most once**, because a crash may keep any of its records and lose the others.
 //!
 //! A write is assumed to leave the other bytes of its sectors as they were, also if the power fails.

@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use lode_smol::disk::{BlobStore, StoreError};
+use lode_smol::disk::{BlobStore, LargeUnpacking, StoreError};
 use serde_json::json;
 
 use crate::startup::args::UnpackArgs;
 use crate::startup::failure::Failure;
 use crate::startup::output::Output;
-use crate::startup::progress::Counting;
+use crate::startup::progress::{Counting, size};
 
 /// Carries out the command.
 pub(super) fn run(args: &UnpackArgs, output: Output) -> Result<(), Failure> {
@@ -23,19 +23,26 @@ pub(super) fn run(args: &UnpackArgs, output: Output) -> Result<(), Failure> {
             }
             Err(error) => bar.remark(&format!("left out: {error}")),
         };
+        let mut found = LargeUnpacking::default();
         let unpacked = if args.large {
-            BlobStore::unpack_large(&root, || each(Ok(()))).map(|damaged| {
-                if damaged > 0 {
-                    bar.remark(&format!("damaged copies left out: {damaged}; the next copy check replaces them"));
-                }
-                None
-            })
+            BlobStore::unpack_large(&root, &mut found, || each(Ok(()))).map(|()| None)
         } else {
             BlobStore::unpack(&root, each)
         };
+        if found.lost > 0 {
+            bar.remark(&format!("damaged copies left out: {}; the next copy check replaces them", found.lost));
+        }
+        for path in &found.with_gaps {
+            bar.remark(&format!("left out: a damaged part of {}", path.display()));
+        }
         let aside = unpacked.map_err(|error| {
-            let is_damaged = args.large && matches!(error, StoreError::Corrupt { .. });
-            let remedy = if is_damaged { "; let `lode scrub` have it replaced, or unpack without --large" } else { "" };
+            let remedy = if let (StoreError::NoSpace { .. }, Some(bytes)) = (&error, found.room_bytes) {
+                format!(". Unpacking needs up to {} of free space, for {} files. A start of this release packs the files again", size(bytes), found.files)
+            } else if args.large && matches!(error, StoreError::Corrupt { .. }) {
+                "; let `lode scrub` have it replaced, or unpack without --large".to_owned()
+            } else {
+                String::new()
+            };
             Failure::Start(format!(
                 "cannot unpack {}, and later folders were not tried: {error}{remedy}",
                 folder.display()

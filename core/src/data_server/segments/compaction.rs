@@ -12,7 +12,8 @@
 //! Long records can fill a whole disk. So unless it is nearly full, at most seven bytes of them are moved to free one.
 //!
 //! A victim is taken apart from its end. Each step appends what is still needed of the last megabyte, syncs, updates the
-//! index, and only then shortens the victim. So compaction needs room for one step, and not for a segment.
+//! index, and only then shortens the victim. So compaction needs room for one step, and not for a segment. While
+//! there is plenty of room, a victim with slow readers keeps its length until it is removed.
 //!
 //! A snapshot of the file system keeps what is cut off, so that steps only take space. On a nearly full disk:
 //!
@@ -214,8 +215,9 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         if end == 0 || needed_bytes == 0 {
             return self.remove(victim);
         }
+        let plenty_bytes = needed_bytes.saturating_add(self.compaction.low_bytes);
         // It gives no space back, so it waits until there is plenty.
-        if has_gaps && self.files.free_bytes()? < needed_bytes.saturating_add(self.compaction.low_bytes) {
+        if has_gaps && self.files.free_bytes()? < plenty_bytes {
             return Ok(());
         }
         let Limits { step_bytes, sector_bytes, record_bytes, .. } = self.limits;
@@ -263,8 +265,9 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         if start == 0 {
             return self.remove(victim);
         }
+        let is_kept = self.files.has_readers(victim) && self.files.free_bytes()? >= plenty_bytes;
         // No sync: if a crash brings the end back, the tombstones of the copies keep it dead.
-        if !has_gaps {
+        if !has_gaps && !is_kept {
             // A cut within a sector writes that sector from the cache. That could complete a record whose sync has failed.
             self.files.truncate(victim.file(), cut.next_multiple_of(sector_bytes))?;
         }

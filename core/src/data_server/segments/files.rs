@@ -63,12 +63,17 @@ pub trait Files {
     }
     /// Creates a file unless it exists, and takes the space for this length.
     fn allocate(&mut self, file: FileName, length: u64) -> Outcome<(), Self>;
-    /// Writes all of `bytes` to a file that exists.
+    /// Writes all of `bytes` to a file that exists. [`FileError::BadSector`] means that nothing was written, because the
+    /// sector at `offset` could not be read.
     fn write(&mut self, file: FileName, offset: u64, bytes: &[u8]) -> Outcome<(), Self>;
     /// Like `write`, for parts that follow each other, and end with a sector of 4 KiB. They need not stay in a cache.
     /// The last part is zeros, and the next records will be written over it.
     fn write_long(&mut self, file: FileName, offset: u64, parts: &[&[u8]]) -> Outcome<(), Self> {
         self.write(file, offset, &parts.concat())
+    }
+    /// Whether a reader will come back to records of this segment, even to dead ones. It can do so after a removal.
+    fn has_readers(&mut self, _segment: SegmentId) -> bool {
+        false
     }
     /// Shortens a file.
     fn truncate(&mut self, file: FileName, length: u64) -> Outcome<(), Self>;

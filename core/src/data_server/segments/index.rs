@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use core::cell::RefCell;
 
 use super::files::{SegmentId, size};
-use super::record::{Record, SHORT_BYTES, Stored, scan};
+use super::record::{Head, Record, SHORT_BYTES, Stored, scan};
 use super::table::{Entry, Table, id_of};
 use crate::base::time::WallTime;
 use crate::object::{BlobId, VersionLabel};
@@ -15,6 +15,8 @@ pub struct Index {
     pub(super) table: Table,
     /// The salt of each segment, by its number.
     pub(super) salts: BTreeMap<u32, u64>,
+    /// Where the start has found rotten blobs.
+    rotten: BTreeMap<BlobId, (u32, u64)>,
 }
 
 /// An index behind the driver's lock. The log never calls a file while it holds that lock.
@@ -92,6 +94,35 @@ impl Index {
     #[must_use]
     pub const fn blobs(&self) -> u64 {
         self.table.entries()
+    }
+
+    /// Whether the start has found the record at this place damaged.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_rotten(&self, place: &Place) -> bool {
+        self.rotten.get(&place.blob) == Some(&(place.segment.number, place.offset))
+    }
+
+    /// The damaged blobs that the start has found, unless they were replaced or deleted.
+    #[doc(hidden)]
+    pub fn rotten(&self) -> impl Iterator<Item = Place> {
+        self.rotten.keys().filter_map(|blob| self.find(*blob)).filter(|place| self.is_rotten(place))
+    }
+
+    /// Takes note of a record of which only the head is right. It never displaces another, which may be whole.
+    pub(super) fn note_rotten(&mut self, segment: u32, offset: u64, head: &Head) {
+        // The checkpoint may have this record, or the place that compaction has moved it from.
+        let is_no_other = |old: Entry| old.is_at(segment, offset) || !self.salts.contains_key(&old.segment());
+        if head.has_payload() && self.table.get(id_of(head.blob)).is_none_or(is_no_other) {
+            self.rotten.insert(head.blob, (segment, offset));
+            self.table.insert(Entry {
+                id: id_of(head.blob),
+                position: u64::from(segment) << 32 | offset,
+                length_and_label: (head.length as u64) << 1,
+                written_ms: head.written.as_millis(),
+                late: [0; 2],
+            });
+        }
     }
 
     /// Takes note of a durable record. Returns the entry that it makes dead.

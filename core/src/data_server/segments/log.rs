@@ -26,6 +26,8 @@ pub struct Limits {
     pub(super) short_bytes: u64,
     /// How much one step of compaction reads. It is more than a record.
     pub(super) step_bytes: u64,
+    /// No batch is longer, with the zeros behind it.
+    pub(super) batch_bytes: u64,
     /// The unit in which a disk fails, and gives out space.
     pub(super) sector_bytes: u64,
     /// How many entries of the index are handled at a time.
@@ -44,6 +46,7 @@ impl Limits {
             record_bytes,
             short_bytes: SHORT_BYTES,
             step_bytes,
+            batch_bytes: 4 << 20,
             sector_bytes: 4096,
             page_entries: 8192,
         }
@@ -181,7 +184,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
     /// number that no client can guess.
     ///
     /// # Errors
-    /// If the disk fails. Damaged records are left out, and are no error.
+    /// If the disk fails. Damaged records are no error.
     pub fn open(files: F, index: I, limits: Limits, secret: u64) -> Outcome<Self, F> {
         let mut log = Self {
             files,
@@ -202,7 +205,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         Ok(log)
     }
 
-    /// Makes changes durable and then visible, in order, and usually with one sync. Pass a few megabytes at most.
+    /// Makes changes durable and then visible, in order, and usually with one sync. Pass 3 MiB at most.
     ///
     /// Returns for each change whether its blob was there before. One that failed may yet take effect at the next start.
     pub fn commit(&mut self, changes: &[Change]) -> Vec<Outcome<bool, F>> {
@@ -343,6 +346,10 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         } else {
             self.write_short(open, records, may_pad)
         };
+        if matches!(written, Err(FileError::BadSector)) && open.end > 0 {
+            self.open = None;
+            return self.append(records, may_pad);
+        }
         let synced = written.and_then(|padded_end| self.sync_segment(open.id).map(|()| padded_end));
         let padded_end = synced.inspect_err(|_| {
             self.open = Some(Open { is_suspect: true, ..open });

@@ -80,14 +80,18 @@ pub(super) struct LateLabel {
 /// A head that matches its checksum.
 pub(super) struct Head {
     kind: u8,
-    length: usize,
+    pub(super) length: usize,
     pub(super) blob: BlobId,
     tombstone: u32,
-    written: WallTime,
+    pub(super) written: WallTime,
     crc: u32,
 }
 
 impl Head {
+    pub(super) const fn has_payload(&self) -> bool {
+        self.kind == BLOB
+    }
+
     pub(super) fn decode(segment: SegmentId, offset: u64, bytes: &[u8]) -> Option<Self> {
         let mut rest = bytes.strip_prefix(&MAGIC)?;
         let head = Self {

@@ -1,13 +1,20 @@
 //! What a start makes of the files.
+//!
+//! Bytes that are no whole record are *torn* by a crash, or *rotten*. A crash tears only the last batch of a segment, and leaves
+//! zeros in the sectors that it has lost. What may be torn is skipped in silence, and so is a last record that is not whole.
+//! A rotten blob enters the index, so that readers report it. If its head is rotten too, the segment has a gap.
 
 use alloc::vec::Vec;
-use core::ops::Add;
+use core::ops::{Add, Range};
 
 use super::checkpoint::{GAPS, Saved};
 use super::files::{FileName, Files, Outcome, SegmentId, if_readable, salvage, size};
 use super::index::{Index, SharedIndex};
 use super::log::{Limits, Log};
-use super::record::scan;
+use super::record::{HEAD_BYTES, Head, scan};
+
+/// The least that a device writes whole or not at all.
+const ATOMIC_BYTES: u64 = 512;
 
 impl<F: Files, I: SharedIndex> Log<F, I> {
     pub(super) fn replay(&mut self) -> Outcome<(), F> {
@@ -72,6 +79,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         let length = self.segment(id.number).length.min(u32::MAX.into());
         // This syncs it even if there is nothing to read. The last run may have cut a refused batch off only in the cache.
         if_readable(self.files.read_durable(id.file(), 0, 0))?;
+        let (mut whole_end, mut is_readable) = (start, true);
         while start < length {
             let end = length.min(start + 2 * step_bytes);
             let (bytes, has_gaps) = match if_readable(self.files.read_durable(id.file(), start, size(end - start)))? {
@@ -79,13 +87,52 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
                 None => salvage(&mut self.files, id.file(), start..end, sector_bytes)?,
             };
             self.segment(id.number).has_gaps |= has_gaps;
+            is_readable &= !has_gaps;
             // The last record may reach beyond these bytes.
-            let mut next = if end == length { end } else { end - record_bytes };
+            let next = if end == length { end } else { end - record_bytes };
             for (offset, record) in scan(id, start, &bytes) {
+                if is_readable && whole_end < offset {
+                    self.note_rotten(id, whole_end..offset)?;
+                }
                 self.apply(id.number, offset, &record);
-                next = next.max(offset + record.length());
+                whole_end = offset + record.length();
             }
-            start = next;
+            start = next.max(whole_end);
+        }
+        let (mut last, mut next) = (whole_end, whole_end);
+        while next < length
+            && let Some(head) = self.head_at(id, next)?
+        {
+            (last, next) = (next, next + head.length as u64);
+        }
+        if is_readable && whole_end < last { self.note_rotten(id, whole_end..last) } else { Ok(()) }
+    }
+
+    fn head_at(&mut self, id: SegmentId, offset: u64) -> Outcome<Option<Head>, F> {
+        let bytes = if_readable(self.files.read_durable(id.file(), offset, HEAD_BYTES))?.unwrap_or_default();
+        let lengths = HEAD_BYTES..=size(self.limits.record_bytes);
+        Ok(Head::decode(id, offset, &bytes).filter(|head| lengths.contains(&head.length)))
+    }
+
+    /// Takes note of a range without whole records, unless it may be torn.
+    fn note_rotten(&mut self, id: SegmentId, Range { mut start, end }: Range<u64>) -> Outcome<(), F> {
+        if self.segment(id.number).length - start <= self.limits.batch_bytes {
+            let bytes = if_readable(self.files.read_durable(id.file(), start, size(end - start)))?.unwrap_or_default();
+            let unit = self.limits.sector_bytes.min(ATOMIC_BYTES);
+            let is_blank = |sector: &[u8]| sector.iter().all(|byte| *byte == 0);
+            if let Some((first, rest)) = bytes.split_at_checked(size(unit - start % unit))
+                && (is_blank(first) || rest.chunks_exact(size(unit)).any(is_blank))
+            {
+                return Ok(());
+            }
+        }
+        while start < end {
+            let Some(head) = self.head_at(id, start)? else {
+                self.segment(id.number).has_gaps = true;
+                break;
+            };
+            self.index.with(|index| index.note_rotten(id.number, start, &head));
+            start += head.length as u64;
         }
         Ok(())
     }

@@ -22,6 +22,7 @@ const LIMITS: Limits = Limits {
     record_bytes: 256,
     short_bytes: 170,
     step_bytes: 512,
+    batch_bytes: 8192,
     sector_bytes: SECTOR as u64,
     page_entries: 4,
 };
@@ -233,7 +234,10 @@ fn fail_at_every_call(steps: &[Step], random: u64) {
     let calls = world(random, None).run(steps).world.disk.borrow().calls;
     for at in 0..calls {
         for fault in [Fault::Errors(1), Fault::Errors(3), Fault::NoSpace, Fault::Kill, Fault::PowerCut] {
-            world(random ^ at as u64, Some((at, fault))).run(steps).check();
+            let world = world(random ^ at as u64, Some((at, fault)));
+            let mut run = world.run(steps);
+            run.check();
+            assert!(run.log.segments_with_gaps().is_empty(), "a torn batch is no damage");
         }
     }
 }
@@ -578,4 +582,58 @@ fn a_checkpoint_fits_into_the_room_that_uploads_leave() {
     world.disk.borrow_mut().capacity = Some(used + 640 + size(run.log.checkpoint_room()));
     while run.log.checkpoint_step(640).unwrap() {}
     assert!(world.disk.borrow().names.contains_key(&FileName::Checkpoint));
+}
+
+#[test]
+fn a_start_tells_rotten_records_from_torn_ones() {
+    // The second record is at 168..336.
+    let found = |hit: core::ops::Range<usize>, byte, length| {
+        let world = World::default();
+        world.run(&[all(0..3, Some(100))]);
+        let name = world.index.borrow().find(blob(1)).unwrap().segment.file();
+        world.disk.borrow_mut().file(name).cached[hit].fill(byte);
+        world.disk.borrow_mut().file(name).cached.resize(length, 0);
+        let gaps = world.open().segments_with_gaps().len();
+        (world.read(blob(1)), world.index.borrow().rotten().count(), gaps)
+    };
+    assert_eq!(found(300..301, 9, 504), (Err(()), 1, 0));
+    assert_eq!(found(300..301, 9, 500), (Err(()), 1, 0));
+    assert_eq!(found(168..192, 9, 504), (Ok(None), 0, 1));
+    assert_eq!(found(256..320, 0, 504 + size(LIMITS.batch_bytes)), (Err(()), 1, 0));
+    for (torn, byte) in [(168..192, 0), (256..320, 0), (300..504, 9)] {
+        assert_eq!(found(torn, byte, 504), (Ok(None), 0, 0));
+    }
+}
+
+#[test]
+fn a_victim_with_readers_is_shortened_only_on_a_nearly_full_disk() {
+    for (capacity, is_kept) in [(None, true), (Some(80 * SECTOR), false)] {
+        let world = World::default();
+        let mut run = world.run(&[all(0..8, Some(180)), all(5..8, None)]);
+        let name = world.index.borrow().find(blob(0)).unwrap().segment.file();
+        world.disk.borrow_mut().has_readers = true;
+        world.disk.borrow_mut().capacity = capacity;
+        run.step(&Step::Maintain(3));
+        assert_eq!(world.disk.borrow_mut().file(name).cached.len() == 8 * 248, is_kept);
+        run.check();
+    }
+}
+
+#[test]
+fn a_label_that_moves_before_its_blob_is_dead_until_the_next_compaction() {
+    let world = World::default();
+    let mut run = world.run(&[all(0..3, Some(180)), Step::Label(0)]);
+    let dead = [(); 2].map(|()| run.log.compact_now(0).map(|()| size(run.log.dead_bytes())));
+    assert_eq!(dead, [Ok(PAYLOAD_AT), Ok(0)]);
+    run.check();
+}
+
+#[test]
+fn a_start_names_a_rotten_blob_that_has_moved_since_the_checkpoint() {
+    let world = World::default();
+    world.run(&[all(0..6, Some(100)), Step::Maintain(9)]).log.compact_now(0).unwrap();
+    let place = world.index.borrow().find(blob(0)).unwrap();
+    world.disk.borrow_mut().file(place.segment.file()).cached[size(place.offset) + 99] ^= 1;
+    world.open();
+    assert!(world.disk.borrow().names.contains_key(&FileName::Checkpoint) && world.index.borrow().rotten().eq([place]));
 }

@@ -100,6 +100,10 @@ impl Appender {
         let (log, queued) = (open_log(shared)?, Queued::default());
         shared.layout.stamp();
         let with_gaps = log.segments_with_gaps();
+        let (blobs, root) = (shared.packed.index().rotten().count(), shared.layout.root().display());
+        if blobs > 0 {
+            tracing::error!(blobs, %root, "the start has found damaged blobs; the next copy check replaces those with a good copy elsewhere");
+        }
         let writer = Writer {
             shared: Arc::clone(shared),
             log,
@@ -303,14 +307,14 @@ impl Writer {
         for segment in self.log.segments_with_gaps() {
             if self.told_gaps.insert(segment) {
                 let path = self.shared.segment_path(segment.file());
-                tracing::error!(path = %path.display(), "a part of a segment could not be read; its blobs are left out");
+                tracing::error!(path = %path.display(), "a part of a segment could not be read, or is damaged; its blobs are left out");
             }
         }
         self.log.files().close();
         let blobs = self.log.take_lost();
         if blobs > 0 {
             let root = self.shared.layout.root().display();
-            tracing::error!(blobs, %root, "compaction has found damaged blobs; the next copy check replaces these copies");
+            tracing::error!(blobs, %root, "compaction has found damaged blobs; the next copy check replaces those with a good copy elsewhere");
         }
     }
 }

@@ -11,10 +11,10 @@ use rustix::io::{Errno, retry_on_intr};
 
 use super::long_writes::{LongWrites, write_parts};
 use crate::base::system;
-use crate::disk::Shared;
 use crate::disk::error::{Doing, StoreError, is_damage};
 use crate::disk::file_system::writes_in_place;
 use crate::disk::positioned::{read_direct, read_range, write_at};
+use crate::disk::{Shared, locked};
 
 /// How many files are open for writing at most. Labels may go to any segment.
 const MAX_OPEN: usize = 8;
@@ -86,6 +86,15 @@ impl Folder {
 
     fn folder_failed(&self, error: Errno) -> FileError<StoreError> {
         file_error(StoreError::from_errno(Doing::Reading, &self.shared.layout.segments_path(), error))
+    }
+
+    /// The kernel reads a page before it changes a part of it. If the write had got further, that page would be cached.
+    fn write_failed(&mut self, file: FileName, offset: u64, error: Errno) -> FileError<StoreError> {
+        let is_segment = matches!(file, FileName::Segment(_));
+        if is_segment && is_damage(error) && self.long_writes.lead(&self.shared, file, offset).is_err_and(is_damage) {
+            return self.read_failed(file, error);
+        }
+        self.failed(Doing::Writing, file)(error)
     }
 
     /// The log gives up what is in a bad sector. So a loose cable or a wrong permission must not look like one.
@@ -173,18 +182,25 @@ impl Files for Folder {
     fn write(&mut self, file: FileName, offset: u64, bytes: &[u8]) -> Outcome<()> {
         self.long_writes.forget(file);
         let written = self.writable(file).and_then(|opened| write_at(opened, bytes, offset));
-        written.map_err(self.failed(Doing::Writing, file))
+        written.map_err(|error| self.write_failed(file, offset, error))
     }
 
     fn write_long(&mut self, file: FileName, offset: u64, parts: &[&[u8]]) -> Outcome<()> {
         if self.bypasses_cache {
-            match self.long_writes.write(&self.shared, file, offset, parts) {
+            let lead = self.long_writes.lead(&self.shared, file, offset);
+            let lead = lead.map_err(|error| self.read_failed(file, error))?;
+            let pages = [&[lead.as_slice()], parts].concat();
+            match self.long_writes.write(&self.shared, file, offset - lead.len() as u64, &pages) {
                 Err(Errno::INVAL) => self.bypasses_cache = false,
                 written => return written.map_err(self.failed(Doing::Writing, file)),
             }
         }
         let written = self.writable(file).and_then(|opened| write_parts(opened, parts, offset));
-        written.map(drop).map_err(self.failed(Doing::Writing, file))
+        written.map(drop).map_err(|error| self.write_failed(file, offset, error))
+    }
+
+    fn has_readers(&mut self, segment: SegmentId) -> bool {
+        locked(&self.shared.packed.readers).get(&segment).is_some_and(|readers| Arc::strong_count(readers) > 1)
     }
 
     fn truncate(&mut self, file: FileName, length: u64) -> Outcome<()> {

@@ -36,8 +36,8 @@ impl LongWrites {
         self.last_page.take_if(|(kept, ..)| *kept == file);
     }
 
-    /// The last part is the padding. Fails with `EINVAL` if the file system or the device takes no such writes. Blocks.
-    pub(super) fn write(&mut self, shared: &Shared, file: FileName, offset: u64, parts: &[&[u8]]) -> Result<(), Errno> {
+    /// The bytes between the start of a page and `offset`. Blocks.
+    pub(super) fn lead(&mut self, shared: &Shared, file: FileName, offset: u64) -> Result<Vec<u8>, Errno> {
         let lead_bytes = usize::try_from(offset % PAGE_BYTES as u64).unwrap_or(0);
         let start = offset - lead_bytes as u64;
         let lead = match (self.last_page.take(), file) {
@@ -47,16 +47,19 @@ impl LongWrites {
             }
             _ => Vec::new(),
         };
-        if lead.len() != lead_bytes {
-            return Err(Errno::IO);
-        }
+        if lead.len() == lead_bytes { Ok(lead) } else { Err(Errno::IO) }
+    }
+
+    /// The first part is the [lead](Self::lead), and the last one the padding. Fails with `EINVAL` if the file system or the
+    /// device takes no such writes. Blocks.
+    pub(super) fn write(&mut self, shared: &Shared, file: FileName, start: u64, parts: &[&[u8]]) -> Result<(), Errno> {
         let opened = if let Some((_, opened)) = self.open.take().filter(|(open, _)| *open == file) {
             opened
         } else {
             let opened = shared.open_in_segments(file, OFlags::WRONLY)?;
             system::bypass_cache(&opened).map(|()| opened)?
         };
-        let buffers = gather(std::iter::once(lead.as_slice()).chain(parts.iter().copied()));
+        let buffers = gather(parts.iter().copied());
         let filled: Vec<&[u8]> = buffers.iter().map(|(buffer, filled)| &buffer[..*filled]).collect();
         let padded_end = write_parts(&opened, &filled, start)?;
         let padding = parts.last().map_or(0, |zeros| zeros.len());

@@ -2,6 +2,7 @@
 //!
 //! In both directions the new form is durable before the old one goes. If a crash leaves both, the packed one counts.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
@@ -9,7 +10,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use lode_core::data_server::segments::{Change, MAX_PAYLOAD_BYTES, Place};
+use lode_core::data_server::segments::{Change, MAX_PAYLOAD_BYTES, Place, SegmentId};
 use lode_core::object::BlobId;
 use rustix::io::Errno;
 
@@ -183,22 +184,55 @@ impl Shared {
     }
 }
 
+/// What [`BlobStore::unpack_large`] has found out, also if it has failed.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct LargeUnpacking {
+    /// So many free bytes are enough. `None` if the folder could not be opened.
+    pub room_bytes: Option<u64>,
+    /// How many blobs need a file.
+    pub files: u64,
+    /// How many smaller blobs were found damaged, and dropped.
+    pub lost: u64,
+    /// The segments with parts that could not be read. They are kept, with `.damaged` behind these names.
+    pub with_gaps: Vec<PathBuf>,
+}
+
+const fn is_large(place: &Place) -> bool {
+    place.length > BODY_BYTES_IN_VERSION_4
+}
+
+impl LargeUnpacking {
+    fn plan(shared: &Shared, with_gaps: &BTreeSet<SegmentId>) -> Self {
+        let index = shared.packed.index();
+        let bytes = |counts: &dyn Fn(&Place) -> bool| -> u64 {
+            index.after(None).filter(counts).map(|place| place.length as u64).sum()
+        };
+        let files = index.after(None).filter(is_large).count() as u64;
+        // A blob takes its space twice until its round is over, and a quarter of its segment is dead.
+        let twice = bytes(&is_large).min((UNPACKED_AT_A_TIME * MAX_PAYLOAD_BYTES) as u64 + bytes(&|_| true) / 4);
+        let kept = bytes(&|place| with_gaps.contains(&place.segment));
+        let with_gaps = with_gaps.iter().map(|id| shared.segment_path(id.file())).collect();
+        // Files are rounded up to blocks. Their folders and a step of compaction need room, too.
+        Self { room_bytes: Some(twice + kept + files * (5 << 10) + (3 << 20)), files, lost: 0, with_gaps }
+    }
+}
+
 impl BlobStore {
     /// Gives each packed blob of 64 KiB or more a file of its own, so that releases that know version 4 of the layout can use
     /// the folder again. The space of these blobs is given back as it goes. Blocks. `each` is called for each of them.
-    /// Returns how many smaller blobs were found damaged, and dropped.
     ///
     /// # Errors
     /// As for [`unpack`](Self::unpack), and also if one of these blobs is damaged.
-    pub fn unpack_large(root: &Path, mut each: impl FnMut()) -> Result<u64, StoreError> {
+    pub fn unpack_large(root: &Path, found: &mut LargeUnpacking, mut each: impl FnMut()) -> Result<(), StoreError> {
         let format = root.join("lode.json");
         fs::metadata(&format).map_err(|error| StoreError::from_io(Doing::Opening, &format, &error))?;
         let (shared, appender, _) = Self::load(root, Box::new(SystemCalls))?;
         drop(appender);
         let (mut log, mut after) = (open_log(&shared)?, None);
         let failed = |error| store_error(&shared, error);
+        *found = LargeUnpacking::plan(&shared, &log.segments_with_gaps());
         shared.forget_done()?;
-        let is_large = |place: &Place| place.length > BODY_BYTES_IN_VERSION_4;
         loop {
             let places: Vec<_> = shared.packed.index().after(after).filter(is_large).take(UNPACKED_AT_A_TIME).collect();
             let Some(last) = places.last() else { break };
@@ -215,8 +249,8 @@ impl BlobStore {
         // Even a dead long record must go: those releases would overlook its tombstone.
         log.compact_now(0).map_err(failed)?;
         shared.layout.stamp();
-        shared.layout.note_short_records()?;
-        Ok(log.take_lost())
+        found.lost = log.take_lost();
+        shared.layout.note_short_records()
     }
 
     /// Gives each packed blob under `root` a file of its own, so that releases without segments can use the folder again

@@ -3,6 +3,8 @@
 use smol::block_on;
 
 use super::*;
+use crate::base::small_disk::{run_again_on_a_small_disk, small_disk};
+use crate::disk::LargeUnpacking;
 use crate::disk::journal::Record;
 
 fn file(root: &Path, number: u128) -> PathBuf {
@@ -53,7 +55,7 @@ fn only_large_blobs_get_files_for_version_4_and_are_packed_again() {
     assert_eq!(block_on(store.delete(&blob(3).name())), Ok(true));
     drop(store);
     let root = dir.path();
-    BlobStore::unpack_large(root, || ()).unwrap();
+    BlobStore::unpack_large(root, &mut LargeUnpacking::default(), || ()).unwrap();
     assert!(fs::read_to_string(root.join("lode.json")).unwrap().contains("\"layout_version\": 4"));
     let has_files = || [0, 1, 2, 3].map(|number| file(root, number).exists());
     assert_eq!(has_files(), [true, false, true, false]);
@@ -101,4 +103,22 @@ fn the_journal_has_what_a_crash_took_from_the_files() {
     assert_eq!(inventory(&store), [0, 1, 2].map(blob));
     assert!(!root.join("journal").exists());
     wait_until("the files are gone", || !file(root, 0).exists() && !file(root, 1).exists());
+}
+
+#[test]
+fn the_room_that_a_failed_unpacking_asks_for_is_enough() {
+    let Some(disk) = small_disk() else {
+        return run_again_on_a_small_disk(
+            "disk::tests::migration::the_room_that_a_failed_unpacking_asks_for_is_enough",
+        );
+    };
+    let (Fixture { dir, store }, mut found) = (Fixture::below(&disk), LargeUnpacking::default());
+    (0..8).for_each(|number| drop(block_on(put_blob(&store, blob(number), &body(200_000))).unwrap()));
+    let free_bytes = store.space().unwrap().free_bytes;
+    drop(store);
+    let leave = |bytes: u64| fs::write(disk.join("filler"), vec![1; (free_bytes - bytes).try_into().unwrap()]).unwrap();
+    leave(100_000);
+    assert!(matches!(BlobStore::unpack_large(dir.path(), &mut found, || ()), Err(StoreError::NoSpace { .. })));
+    leave(found.room_bytes.unwrap());
+    assert_eq!((BlobStore::unpack_large(dir.path(), &mut found, || ()), found.files), (Ok(()), 8));
 }

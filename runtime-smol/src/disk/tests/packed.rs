@@ -1,7 +1,7 @@
 //! Packed blobs on real files. The crashes are in the tests of `lode_core::data_server::segments`.
 
 use std::os::fd::BorrowedFd;
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -268,4 +268,39 @@ fn a_full_disk_deletes_and_compacts_while_blobs_are_read() {
         store.space().unwrap().free_bytes > 3500 << 10 && store.dead_bytes() < 50_000
     });
     put_all(&store, blobs..blobs + 700, &body);
+}
+
+#[test]
+fn a_check_a_scrub_and_unpacking_name_a_blob_that_was_rotten_at_the_start() {
+    let (dir, segment, at) = closed();
+    fs::File::options().write(true).open(segment).unwrap().write_all_at(b"rot", at - 20_000).unwrap();
+    let (store, _) = BlobStore::open(dir.path()).unwrap();
+    assert_eq!(block_on(store.check((0..3).map(committed).collect())).unwrap().damaged, [blob(1)]);
+    let places = block_on(store.find_files(None, 9)).unwrap();
+    assert!(places.iter().map(|place| block_on(store.check_part(place, 0)).is_ok()).eq([true, false, true]));
+    drop(store);
+    let mut errors = Vec::new();
+    assert!(BlobStore::unpack(dir.path(), |blob| errors.extend(blob.err())).unwrap().is_some());
+    assert!(matches!(&errors[..], [StoreError::Corrupt { name, .. }] if *name == blob(1).name()), "{errors:?}");
+}
+
+#[test]
+fn appends_go_on_if_the_last_page_cannot_be_read() {
+    let fixture = Fixture::below(Path::new("/var/tmp"));
+    put_all(&fixture.store, 0..1, b"bytes");
+    let (segment, at) = place_of(&fixture.store, 0);
+    bad_sectors::add(&segment, at);
+    put_all(&fixture.store, 1..3, &body(100_000));
+    assert!(block_on(read_all(&fixture.store, &blob(2).name())) == body(100_000));
+}
+
+#[test]
+fn a_slow_read_outlasts_the_deletion_and_the_compaction_of_its_blob() {
+    let Fixture { dir: _dir, store } = Fixture::new();
+    (0..8).for_each(|number| put_all(&store, number..number + 1, &body(200_000)));
+    let (segment, _) = place_of(&store, 7);
+    let blockwise = Arc::clone(&store.shared).read_long(blob(7), 0).unwrap().unwrap().blockwise.unwrap();
+    (1..8).for_each(|number| assert_eq!(block_on(store.delete(&blob(number).name())), Ok(true)));
+    wait_until("the segment is compacted", || !segment.exists());
+    assert!(block_on(blockwise.read(0)).unwrap() == body(200_000)[..65_536]);
 }

@@ -46,6 +46,7 @@ pub(super) struct Disk {
     pub(super) random: u64,
     /// Whether what is cut off a segment, or removed with it, keeps its space.
     pub(super) has_snapshot: bool,
+    pub(super) has_readers: bool,
     pub(super) bad_inodes: Vec<FileName>,
 }
 
@@ -213,6 +214,10 @@ impl Files for &RefCell<Disk> {
             room[..length].copy_from_slice(&bytes[..length]);
             grown
         })
+    }
+
+    fn has_readers(&mut self, _segment: SegmentId) -> bool {
+        self.borrow().has_readers
     }
 
     fn truncate(&mut self, file: FileName, length: u64) -> Outcome<()> {
