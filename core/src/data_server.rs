@@ -14,6 +14,8 @@
 //! It also answers questions about many blobs at a time, keeps a list of [`damaged`] blobs, can be drained, and
 //! regularly reads everything on its disk to find damage ([`scrub`]).
 
+#[doc(hidden)]
+pub mod admission;
 mod bus;
 pub mod damaged;
 mod disk;

@@ -70,6 +70,7 @@ use futures::channel::oneshot;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::name::ObjectName;
 use lode_core::cluster::inventory::Notes;
+use lode_core::data_server::admission::{Admission, PIECE_BYTES};
 use lode_core::data_server::segments::Change;
 use lode_core::object::BlobId;
 use lode_core::redundancy::space::Space;
@@ -80,8 +81,9 @@ pub use self::checksums::WantedDigests;
 pub(crate) use self::direct::{Batch, Loan};
 pub use self::error::{Damage, Doing, StoreError};
 pub use self::layout::{OpenReport, missing_mount, resolved};
+pub use self::packed::LargeUnpacking;
 pub(crate) use self::packed::MAX_BODY_BYTES as MAX_PACKED_BYTES;
-pub(crate) use self::reader::CachedRange;
+pub(crate) use self::reader::LentRange;
 pub use self::reader::{BlobReader, BlobStream};
 pub use self::sync::FolderSyncCounts;
 pub(crate) use self::writer::SHORT_BODY_BYTES;
@@ -99,6 +101,7 @@ use self::layout::{BlobPath, Layout};
 use self::packed::{Appender, Packed};
 use self::pool::Pool;
 use self::sync::{SyncCalls, Syncer, SystemCalls, sync_outcome};
+use crate::base::machine::Machine;
 
 /// The blobs under one folder. Clones share the same store. The folder stays locked until the last clone and the last
 /// writer are dropped.
@@ -135,6 +138,8 @@ struct Shared {
     /// Held while a file in `catalogs` is updated. Otherwise one of two updates would be lost.
     remembering: Arc<smol::lock::Mutex<()>>,
     kept_open: KeptOpen,
+    /// For large files and long records. It remembers about as many pieces as fit into the memory.
+    admission: Mutex<Admission>,
     health: Arc<Health>,
     /// Whether we have already logged that the folder is unusable.
     is_told: AtomicBool,
@@ -379,6 +384,7 @@ impl BlobStore {
             changing_form: RwLock::new(()),
             labeling: std::array::from_fn(|_| smol::lock::Mutex::new(())),
             kept_open: KeptOpen::new(),
+            admission: Mutex::new(Admission::new(Machine::this().memory_share(PIECE_BYTES, 256..=16_384))),
             remembering: Arc::default(),
             health,
             is_told: AtomicBool::new(false),

@@ -14,6 +14,8 @@ from s3_client import S3Client, in_parts
 
 KIB, MIB = 1 << 10, 1 << 20
 PART_BYTES = 16 * MIB
+# After the first read and so many more, Lode has put all of a large object into the page cache.
+FILLING_READS = 10
 
 
 @dataclass
@@ -108,7 +110,7 @@ MEDIUM = (Row("put-1m", "PUT 1 MiB", Objects.put), Row("first-get-1m", "first GE
 LARGE = (
     Row("put-64m", "PUT 64 MiB", Objects.put),
     Row("first-get-64m", "first GET 64 MiB", Objects.get, is_cold=True),
-    Row("second-get-64m", "second GET 64 MiB", Objects.get),
+    Row("filling-get-64m", "2nd to 11th GET 64 MiB", lambda objects: objects.get(times=FILLING_READS)),
     Row("later-get-64m", "later GET 64 MiB", lambda objects: objects.get(times=3), is_cached=True),
 )
 SERIES = (

@@ -10,6 +10,7 @@ mod folder;
 mod long;
 mod long_writes;
 mod migration;
+mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -29,7 +30,7 @@ use rustix::process::{Resource, getrlimit};
 
 pub(super) use self::appender::Appender;
 pub(super) use self::long::Blockwise;
-use self::long::RecentlySent;
+pub use self::migration::LargeUnpacking;
 use super::error::{Damage, Doing, StoreError};
 use super::file_system::writes_in_place;
 use super::format::{Tail, metadata};
@@ -47,7 +48,9 @@ pub(super) struct Packed {
     index: Mutex<Index>,
     /// The segments that are open for reading.
     open: Mutex<LruCache<(SegmentId, Way), Descriptor>>,
-    recently_sent: RecentlySent,
+    /// Each [`Blockwise`] has a clone of the value for its segment.
+    readers: Mutex<BTreeMap<SegmentId, Arc<()>>>,
+    pub(super) window: Mutex<Option<window::Window>>,
     /// As of a few seconds ago.
     pub(super) dead_bytes: AtomicU64,
     /// The bytes that uploads leave free for the next checkpoint.
@@ -108,7 +111,8 @@ impl Packed {
         Self {
             index: Mutex::default(),
             open,
-            recently_sent: RecentlySent::new(),
+            readers: Mutex::default(),
+            window: Mutex::default(),
             dead_bytes: AtomicU64::new(0),
             checkpoint_room: AtomicU64::new(0),
             bypassed_at_ms: AtomicU64::new(0),
@@ -132,6 +136,7 @@ impl Packed {
 
     /// Closes a segment that was removed, which frees its space. Blocks.
     fn close(&self, segment: SegmentId) {
+        locked(&self.readers).remove(&segment);
         for way in [Way::Cached, Way::Direct] {
             let file = locked(&self.open).pop(&(segment, way));
             if let Some(file) = file.and_then(Arc::into_inner) {
@@ -193,10 +198,16 @@ impl Shared {
 
     /// Like [`read_packed`](Self::read_packed), but blocks.
     pub(super) fn read_packed_here(&self, blob: BlobId) -> Result<Option<Whole>, StoreError> {
+        let is_long = self.packed.find(blob).is_some_and(|place| place.is_long());
+        self.read_packed_by(blob, if is_long { Way::Direct } else { Way::Cached })
+    }
+
+    /// Reads even a short record past the page cache, which would hide bad sectors. Blocks.
+    fn read_packed_uncached(&self, blob: BlobId) -> Result<Option<Whole>, StoreError> {
         self.read_packed_by(blob, Way::Direct)
     }
 
-    /// `way` is for a long record. Blocks.
+    /// Blocks.
     fn read_packed_by(&self, blob: BlobId, way: Way) -> Result<Option<Whole>, StoreError> {
         while let Some(place) = self.packed.find(blob) {
             match self.read_record(&place, way) {
@@ -210,15 +221,14 @@ impl Shared {
     }
 
     fn read_record(&self, place: &Place, way: Way) -> Result<Option<Whole>, Errno> {
-        if !place.is_long() {
+        if !place.is_long() && way == Way::Cached {
             let file = self.open_segment(place.segment)?;
             return Ok(Whole::decode(place, &read_range(file.get(), place.offset, place.length)?.into(), file));
         }
-        let file = self.open_segment_for(place.segment, way)?;
-        match long::read(file.get(), place) {
-            // The sectors of this device are larger than a page.
-            Err(Errno::INVAL) if way == Way::Direct => self.read_record(place, Way::Cached),
-            record => Ok(Whole::decode(place, &record?, file)),
+        match self.open_segment_for(place.segment, way).and_then(|file| Ok((long::read(file.get(), place)?, file))) {
+            // The sectors of this device are larger than a page. Or the segment was removed, and may still be open.
+            Err(Errno::INVAL | Errno::NOENT) if way == Way::Direct => self.read_record(place, Way::Cached),
+            read => read.map(|(record, file)| Whole::decode(place, &record, file)),
         }
     }
 
@@ -231,7 +241,7 @@ impl Shared {
     }
 
     /// Returns the damaged ones among these blobs. It reads only one of them, which shows that the disk works. For the
-    /// others it is enough that their segments reach to their ends. Blocks.
+    /// others it is enough that their segments reach to their ends, and that the start has found no rot. Blocks.
     pub(super) fn damaged_among(&self, places: &[Place]) -> Result<Vec<BlobId>, StoreError> {
         let (mut lengths, mut damaged) = (BTreeMap::new(), Vec::new());
         // A long record would come from the device, for each PUT with a version. The sync of its label shows as much.
@@ -246,6 +256,8 @@ impl Shared {
                     let path = self.segment_path(place.segment.file());
                     tracing::error!(path = %path.display(), "a segment was removed or cut short; its lost copies will be replaced");
                 }
+            } else if self.packed.index().is_rotten(place) {
+                damaged.push(place.blob);
             } else if length.is_err() || Some(place) == sample {
                 match self.read_packed_here(place.blob) {
                     Err(StoreError::Corrupt { .. }) => damaged.push(place.blob),

@@ -1,7 +1,7 @@
 //! Reads and writes at a position that always process all bytes. The reads do not block the executor if the disk is
 //! needed.
 
-use std::ops::DerefMut;
+use std::ops::{DerefMut, Range};
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 
@@ -92,7 +92,8 @@ pub(super) fn read_pages(file: &OwnedFd, offset: u64, length: usize) -> Result<B
     let aligned_length = (lead + length).next_multiple_of(PAGE_BYTES);
     // A buffer of one page is not aligned.
     let mut buffer = Buffer::new(aligned_length.max(2 * PAGE_BYTES));
-    let filled = read_blocking(file, &mut buffer[..aligned_length], 0, offset - lead as u64)?;
+    // A further read at the end of the file would not be aligned, and XFS refuses that.
+    let filled = read_at_least(file, &mut buffer[..aligned_length], 0..lead + length, offset - lead as u64)?;
     Ok(buffer.freeze(filled.clamp(lead, lead + length)).slice(lead..))
 }
 
@@ -130,8 +131,14 @@ fn read_cached(read_now: ReadNow, file: &OwnedFd, buffer: &mut [u8], offset: u64
     Ok(Cached::All)
 }
 
-fn read_blocking(file: &OwnedFd, buffer: &mut [u8], mut filled: usize, offset: u64) -> Result<usize, Errno> {
-    while let Some(rest) = buffer.get_mut(filled..).filter(|rest| !rest.is_empty()) {
+fn read_blocking(file: &OwnedFd, buffer: &mut [u8], filled: usize, offset: u64) -> Result<usize, Errno> {
+    read_at_least(file, buffer, filled..buffer.len(), offset)
+}
+
+/// Fills the `needed` part of the buffer, and perhaps more. Returns up to where.
+fn read_at_least(file: &OwnedFd, buffer: &mut [u8], needed: Range<usize>, offset: u64) -> Result<usize, Errno> {
+    let mut filled = needed.start;
+    while let Some(rest) = buffer.get_mut(filled..).filter(|_| filled < needed.end) {
         #[cfg(test)]
         let rest = bad_sectors::before(file, rest, offset + filled as u64)?;
         match rustix::io::pread(file, rest, offset + filled as u64) {

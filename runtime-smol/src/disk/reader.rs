@@ -2,12 +2,12 @@
 //!
 //! Each read checks its own copy. The page cache proves nothing: another program may have filled it again from a disk that rots.
 
-mod cached;
-mod direct;
+mod lent;
+mod uncached;
 
 use std::ops::{DerefMut, Range};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::{Buf as _, Bytes};
 use lode_core::base::name::ObjectName;
@@ -17,7 +17,8 @@ use lode_core::object::{BlobId, VersionLabel};
 use rustix::fs::{Dev, Stat};
 use rustix::io::Errno;
 
-pub(crate) use self::cached::CachedRange;
+pub(crate) use self::lent::LentRange;
+pub(super) use self::uncached::check_part;
 use super::checksums::TablePart;
 use super::error::{Damage, Doing, StoreError};
 use super::format::{BLOCK_BYTES, ENTRY_BYTES, Tail, TailError, VERSION, decode_tail, encode_label, table_bytes};
@@ -62,8 +63,8 @@ struct FileReader {
     blob: Arc<Described>,
     /// The body, if the whole file has been read. It is not verified yet.
     body: Vec<u8>,
-    /// The file again, if this read is to go past the page cache.
-    direct: Option<OwnedFd>,
+    /// Empty unless the read may go past the page cache.
+    shared: Weak<Shared>,
 }
 
 /// The open file of a blob, and its description.
@@ -79,6 +80,8 @@ pub(super) struct Described {
     table: Arc<TablePart>,
     /// The verified body, if it is short and the file is kept open.
     held_body: OnceLock<Vec<u8>>,
+    /// The file again, for reads past the page cache. `None` if it cannot be opened for that.
+    direct: OnceLock<Option<OwnedFd>>,
 }
 
 /// A range of the body of a blob, read in order and in verified chunks.
@@ -97,7 +100,7 @@ struct FileStream {
     /// The part of the block table that was needed last, unless that was the first part.
     later_table: Option<Arc<TablePart>>,
     room: ChunkRoom,
-    direct: Option<OwnedFd>,
+    shared: Weak<Shared>,
     held: Bytes,
     /// Where `held` starts in the body. This is always the start of a block.
     held_from: u64,
@@ -204,39 +207,11 @@ pub(super) async fn describe(shared: &Arc<Shared>, blob: BlobId) -> Result<Optio
     Ok(description.map(|description| FullEntry { blob, size_bytes, checksum, stored, label, description }))
 }
 
-/// Opens the file at this path, whatever the name of its blob is. Errors refer to the blob by `name`, which is the name
-/// of the file.
-pub(super) async fn open_at(
-    shared: &Shared,
-    path: &BlobPath,
-    name: ObjectName,
-) -> Result<Option<BlobReader>, StoreError> {
-    let file = match shared.layout.open_blob(path, Access::Read) {
-        Ok(Some(file)) => file,
-        Ok(None) => return Ok(None),
-        Err(error) => return Err(shared.health.explain(Asked::to_open(&name, path), error).await),
-    };
-    let source = Source {
-        file: Arc::new(file),
-        access: Access::Read,
-        name,
-        path: path.clone(),
-        health: Arc::clone(&shared.health),
-    };
-    let opened = Opened::read_unnamed(source, SMALL_FILE_BYTES).await?;
-    let is_there = ObjectName::from_message(&opened.tail.name).is_ok_and(|name| path.is_of(&name));
-    if is_there {
-        Ok(Some(BlobReader(Form::File(opened.into()))))
-    } else {
-        Err(opened.source.corrupt(opened.tail.size_bytes, Damage::OtherName))
-    }
-}
-
 impl FileReader {
     async fn open(shared: &Shared, name: &ObjectName) -> Result<Option<Self>, StoreError> {
         let first_file = BlobPath::first_file_of(name);
         if let Some(blob) = shared.kept_open.get(&first_file) {
-            return Ok(Some(Self { blob, body: Vec::new(), direct: None }));
+            return Ok(Some(Self { blob, body: Vec::new(), shared: Weak::new() }));
         }
         let seen = shared.kept_open.seen();
         let mut reader = Opened::open(shared, name, SMALL_FILE_BYTES).await?.map(Self::from);
@@ -261,10 +236,10 @@ impl FileReader {
     }
 
     /// Takes a small blob into memory, so that its reader makes no further call to the disk. Blocks.
-    fn detach(self, shared: &Shared) -> Result<BlobReader, StoreError> {
+    fn detach(self, shared: &Arc<Shared>) -> Result<BlobReader, StoreError> {
         let blob = Arc::clone(&self.blob);
         if blob.info.size_bytes > BLOCK_BYTES {
-            return Ok(BlobReader(Form::File(Self { direct: direct::open(shared, &blob), ..self })));
+            return Ok(BlobReader(Form::File(Self { shared: Arc::downgrade(shared), ..self })));
         }
         let body = smol::future::block_on(self.stream(0..BLOCK_BYTES).next())?.unwrap_or_default().to_vec().into();
         let failed =
@@ -275,14 +250,14 @@ impl FileReader {
     }
 
     fn stream(self, range: Range<u64>) -> FileStream {
-        let Self { blob, body, direct } = self;
+        let Self { blob, body, shared } = self;
         let end = range.end.min(blob.info.size_bytes);
         let room = ChunkRoom::of_answer(Some(end.saturating_sub(range.start)));
         FileStream {
             blob,
             later_table: None,
             room,
-            direct,
+            shared,
             held: body.into(),
             held_from: 0,
             position: range.start,
@@ -296,10 +271,14 @@ impl BlobReader {
         let Some(blob) = BlobId::of_name(name) else {
             return Ok(FileReader::open(shared, name).await?.map(|reader| Self(Form::File(reader))));
         };
-        let in_file = shared.on_pool(move |shared| {
-            let reader = smol::future::block_on(FileReader::open(shared, &blob.name()))?;
-            reader.map(|reader| reader.detach(shared)).transpose()
-        });
+        let in_file = async {
+            let (pool, shared) = (&shared.pool, Arc::clone(shared));
+            let open = move || {
+                let reader = smol::future::block_on(FileReader::open(&shared, &blob.name()))?;
+                reader.map(|reader| reader.detach(&shared)).transpose()
+            };
+            pool.run(open).await
+        };
         packed_or(|| shared.read_to_send(blob), Self::of_packed, in_file).await
     }
 
@@ -365,11 +344,12 @@ impl From<Opened> for FileReader {
             body.truncate(usize::try_from(info.size_bytes).unwrap_or(usize::MAX));
         }
         let notes = Notes { description: tail.description, label: tail.label };
-        let (whole_answer, held_body, table) = (OnceLock::new(), OnceLock::new(), Arc::new(table));
+        let (whole_answer, held_body, direct, table) =
+            (OnceLock::new(), OnceLock::new(), OnceLock::new(), Arc::new(table));
         Self {
-            blob: Arc::new(Described { source, state, info, notes, whole_answer, table, held_body }),
+            blob: Arc::new(Described { source, state, info, notes, whole_answer, table, held_body, direct }),
             body,
-            direct: None,
+            shared: Weak::new(),
         }
     }
 }
@@ -401,14 +381,11 @@ impl BlobStream {
         }
     }
 
-    /// Like [`next`](Self::next), but gives the chunk away. It may be up to 1 MiB long.
+    /// Like [`next`](Self::next), but gives the chunk away.
     pub(crate) async fn next_owned(&mut self) -> Result<Option<Bytes>, StoreError> {
         match &mut self.0 {
             Form::Small(small) => small.next().await,
             Form::File(stream) if stream.blob.held_body.get().is_none() => {
-                if let Some(chunk) = stream.next_direct().await {
-                    return Ok(Some(chunk));
-                }
                 let from = stream.position;
                 let Some(length) = stream.next().await?.map(<[u8]>::len) else { return Ok(None) };
                 let first = usize::try_from(from - stream.held_from).unwrap_or(usize::MAX);
@@ -519,6 +496,8 @@ struct Source {
     name: ObjectName,
     path: BlobPath,
     health: Arc<Health>,
+    /// Whether the end of the file and its table are read past the page cache.
+    is_uncached: bool,
 }
 
 impl Source {
@@ -535,7 +514,7 @@ impl Source {
             match opened {
                 Ok(Some(file)) => {
                     let (file, name, health) = (Arc::new(file), name.clone(), Arc::clone(&shared.health));
-                    return Ok(Some(Self { file, access, name, path, health }));
+                    return Ok(Some(Self { file, access, name, path, health, is_uncached: false }));
                 }
                 Ok(None) => {}
                 Err(error) => return Err(shared.health.explain(Asked::to_open(name, &path), error).await),
@@ -545,6 +524,9 @@ impl Source {
     }
 
     async fn read(&self, range: Range<u64>) -> Result<Vec<u8>, StoreError> {
+        if self.is_uncached {
+            return Box::pin(self.read_uncached(range)).await.map(Vec::from);
+        }
         // No caller asks for more than a small file or the longest possible metadata.
         self.fill(vec![0; usize::try_from(range.end - range.start).unwrap_or(usize::MAX)], range.start).await
     }

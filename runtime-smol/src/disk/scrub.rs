@@ -11,10 +11,7 @@ use rustix::io::Errno;
 
 use super::error::{Damage, Doing, StoreError, passes};
 use super::layout::{BlobPath, FolderId, Layout};
-use super::{BlobStore, reader};
-
-/// How much of a body is read at a time, in bytes.
-const PART_BYTES: u64 = 1 << 20;
+use super::{BlobStore, locked, reader};
 
 /// Stands for all files of a folder that cannot be listed. No file has this name, and it sorts after all of them.
 const WHOLE_FOLDER: &str = "~";
@@ -26,6 +23,8 @@ impl BlobStore {
     /// # Errors
     /// If the disk fails.
     pub async fn find_files(&self, after: Option<ScrubPlace>, limit: usize) -> Result<Vec<ScrubPlace>, StoreError> {
+        // A scrub begins and ends here, and must not see what an earlier one has read.
+        *locked(&self.shared.packed.window) = None;
         let after_blob =
             after.as_ref().filter(|after| after.folder == SCRUB_PACKED).and_then(|at| at.file.parse().ok());
         let mut found = self.shared.on_pool(move |shared| find(&shared.layout, after.as_ref(), limit)).await?;
@@ -41,7 +40,7 @@ impl BlobStore {
     /// If it is damaged, or the disk fails.
     pub async fn check_part(&self, place: &ScrubPlace, from: u64) -> Result<Option<ScrubPart>, StoreError> {
         if let (SCRUB_PACKED, Ok(blob)) = (place.folder, place.file.parse()) {
-            let whole = self.shared.read_packed(blob).await?;
+            let whole = self.shared.read_to_scrub(blob).await?;
             // A segment that another program has removed can be read only as long as it is open.
             if whole
                 .as_ref()
@@ -60,14 +59,7 @@ impl BlobStore {
         let path = folder.map(|folder| BlobPath::in_folder(folder, &place.file));
         // A file whose name could not be one of ours is not ours.
         let (Some(path), Ok(name)) = (path, ObjectName::from_message(&place.file)) else { return Ok(None) };
-        let Some(opened) = reader::open_at(&self.shared, &path, name).await? else { return Ok(None) };
-        let size_bytes = opened.info().size_bytes;
-        let mut chunks = opened.stream(from..from + PART_BYTES);
-        let mut bytes = 0;
-        while let Some(chunk) = chunks.next().await? {
-            bytes += chunk.len() as u64;
-        }
-        Ok(Some(ScrubPart { bytes, more: from + bytes < size_bytes }))
+        reader::check_part(&self.shared, path, name, from).await
     }
 
     /// The saved state of the current or last scrub.

@@ -10,7 +10,7 @@ use super::{CHUNK_BYTES, batch_memory_bytes};
 const HUGE_PAGE_BYTES: usize = 2 << 20;
 
 static REGIONS: LazyLock<[Region; 2]> = LazyLock::new(|| {
-    [Region::new(CHUNK_BYTES, batch_memory_bytes() / 3), Region::new(1 << 20, batch_memory_bytes() / 12)]
+    [Region::new(CHUNK_BYTES, batch_memory_bytes() / 3), Region::new(1 << 20, batch_memory_bytes() / 4)]
 });
 
 /// Memory for buffers of one size. A page of it counts from its first use on, and is never given back.

@@ -1,7 +1,7 @@
 //! Hands the bytes of a blob from the threads of its disk to a reader in this process.
 //!
 //! Any read may block while the disk hangs, even one from the page cache, which can start read-ahead. So the reader orders each
-//! piece from the disk, one ahead. A piece is a [`CachedRange`], which the reader copies itself. If that fails once, or the reader
+//! piece from the disk. A piece is a [`LentRange`], which the reader verifies itself. If that fails once, or the reader
 //! is too slow for it, the disk copies the rest.
 
 use std::ops::Range;
@@ -15,7 +15,7 @@ use smol::channel::{Receiver, Sender, bounded};
 
 use crate::base::workers::{Lane, lane, let_others_go_first};
 use crate::data::send::disk_failure;
-use crate::disk::{BlobReader, BlobStream, CachedRange};
+use crate::disk::{BlobReader, BlobStream, LentRange};
 use crate::http::deadline::within;
 
 /// The verified bytes of a blob, as its disk reads them.
@@ -30,8 +30,8 @@ pub(crate) struct LocalBody {
 struct Link {
     /// At most one order is open.
     orders: Sender<Order>,
-    pieces: Receiver<Result<(Order, Piece), DiskFailure>>,
-    cached: Option<CachedRange>,
+    pieces: Receiver<Result<Piece, DiskFailure>>,
+    lent: Option<LentRange>,
     /// What follows the last chunk that was read.
     wanted: Order,
     is_ordered: bool,
@@ -42,20 +42,20 @@ struct Link {
 struct Order {
     /// The piece begins this far before the end.
     remaining_bytes: u64,
-    may_be_cached: bool,
+    may_be_lent: bool,
 }
 
 enum Piece {
     Chunk(Bytes),
     /// `None` if the disk cannot offer that.
-    Cached(Option<CachedRange>),
+    Lent(Option<LentRange>),
 }
 
 /// The disk's end of a [`LocalBody`].
 pub(super) struct Supplier {
     stream: BlobStream,
     orders: Receiver<Order>,
-    pieces: Sender<Result<(Order, Piece), DiskFailure>>,
+    pieces: Sender<Result<Piece, DiskFailure>>,
 }
 
 impl LocalBody {
@@ -65,13 +65,17 @@ impl LocalBody {
         range: Range<u64>,
     ) -> Result<(Self, Option<Box<Supplier>>), DiskFailure> {
         let (notes, mut stream) = blob.into_notes_and_stream(range);
-        let mut body = Self { notes: Box::new(notes), chunk: read(&mut stream).await?, link: None };
-        if stream.remaining_bytes() == 0 {
+        let length_bytes = stream.remaining_bytes();
+        let begun = if stream.is_long() { Box::pin(begin_lent(&mut stream)).await } else { None };
+        let (chunk, lent) =
+            if let Some((chunk, lent)) = begun { (chunk, Some(lent)) } else { (read(&mut stream).await?, None) };
+        let wanted = Order { remaining_bytes: length_bytes - chunk.len() as u64, may_be_lent: lent.is_some() };
+        let mut body = Self { notes: Box::new(notes), chunk, link: None };
+        if wanted.remaining_bytes == 0 {
             return Ok((body, None));
         }
         let ((orders, ordered), (supplied, pieces)) = (bounded(1), bounded(1));
-        let wanted = Order { remaining_bytes: stream.remaining_bytes(), may_be_cached: true };
-        let link = Link { orders, pieces, cached: None, wanted, is_ordered: false, failure: None };
+        let link = Link { orders, pieces, lent, wanted, is_ordered: false, failure: None };
         body.link.insert(Box::new(link)).order();
         Ok((body, Some(Box::new(Supplier { stream, orders: ordered, pieces: supplied }))))
     }
@@ -117,23 +121,21 @@ impl LocalBody {
 impl Link {
     async fn next(&mut self, timeout: Duration) -> Result<Bytes, TransferFailure> {
         while self.wanted.remaining_bytes > 0 {
-            if let Some(cached) = self.cached.as_mut().filter(|cached| cached.remaining_bytes() > 0) {
+            if let Some(lent) = &mut self.lent {
                 // Small requests must not wait for this.
                 lane::go_to(Lane::Large).await;
-                if let Some(chunk) = cached.read() {
+                if let Some(chunk) = within(timeout, lent.read()).await.map_err(|_| TransferFailure::TimedOut)? {
                     return Ok(chunk);
                 }
-                (self.cached, self.wanted.may_be_cached) = (None, false);
+                (self.lent, self.wanted.may_be_lent) = (None, false);
             }
             self.order();
             let supplied = within(timeout, self.pieces.recv()).await.map_err(|_| TransferFailure::TimedOut)?;
             self.is_ordered = false;
             match supplied {
-                // It was to follow a range that we have given up.
-                Ok(Ok((order, _))) if order.remaining_bytes != self.wanted.remaining_bytes => {}
-                Ok(Ok((_, Piece::Chunk(chunk)))) => return Ok(chunk),
-                Ok(Ok((_, Piece::Cached(None)))) => self.wanted.may_be_cached = false,
-                Ok(Ok((_, Piece::Cached(cached)))) => self.cached = cached,
+                Ok(Ok(Piece::Chunk(chunk))) => return Ok(chunk),
+                Ok(Ok(Piece::Lent(None))) => self.wanted.may_be_lent = false,
+                Ok(Ok(Piece::Lent(lent))) => self.lent = lent,
                 Ok(Err(failure)) => self.failure = Some(failure),
                 Err(_closed) => break,
             }
@@ -141,12 +143,12 @@ impl Link {
         Ok(Bytes::new())
     }
 
-    /// Orders the next piece. An order for nothing says that all is read, so it waits until that is true.
+    /// Orders the next piece once a lent range has ended: pages that were loaded earlier might be too old by then. An order for
+    /// nothing says that all is read.
     fn order(&mut self) {
-        let cached_bytes = self.cached.as_ref().map_or(0, CachedRange::remaining_bytes);
-        let remaining_bytes = self.wanted.remaining_bytes - cached_bytes;
-        if !self.is_ordered && (remaining_bytes > 0 || cached_bytes == 0) {
-            self.is_ordered = self.orders.try_send(Order { remaining_bytes, ..self.wanted }).is_ok();
+        self.lent.take_if(|lent| lent.remaining_bytes() == 0);
+        if !self.is_ordered && self.lent.is_none() {
+            self.is_ordered = self.orders.try_send(self.wanted).is_ok();
         }
     }
 }
@@ -160,20 +162,28 @@ impl Supplier {
                 return Ok(());
             }
             self.stream.rewind(order.remaining_bytes);
-            let piece = if order.may_be_cached {
-                Ok(Piece::Cached(self.stream.next_cached().await))
+            let piece = if order.may_be_lent {
+                Ok(Piece::Lent(self.stream.lend().await))
             } else {
                 lane::go_to(Lane::Large).await;
                 let_others_go_first().await;
                 read(&mut self.stream).await.map(Piece::Chunk)
             };
             let failure = piece.as_ref().err().cloned();
-            let _reader_may_be_gone = self.pieces.try_send(piece.map(|piece| (order, piece))).is_ok();
+            let _reader_may_be_gone = self.pieces.try_send(piece).is_ok();
             if let Some(failure) = failure {
                 return Err(SendFailure::Disk(failure));
             }
         }
     }
+}
+
+/// Returns the first chunk and what follows it, or leaves the stream where it was.
+async fn begin_lent(stream: &mut BlobStream) -> Option<(Bytes, LentRange)> {
+    let remaining_bytes = stream.remaining_bytes();
+    let mut lent = stream.lend().await?;
+    stream.rewind(remaining_bytes);
+    Some((lent.read().await?, lent))
 }
 
 async fn read(stream: &mut BlobStream) -> Result<Bytes, DiskFailure> {

@@ -1,18 +1,15 @@
 //! Reads long records, always on the pool.
 //!
-//! Most are read once in a long while, and fresh pages for them would cost more than all else. So the first read goes past
-//! the page cache. If another follows soon, the record is cached.
+//! They go past the page cache until the core's `Admission` lets them in.
 
-use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, LazyLock};
 
 use bytes::{Buf as _, Bytes};
 use lode_core::data_server::segments::Place;
 use lode_core::object::BlobId;
-use lru::LruCache;
 use rustix::io::Errno;
 
 use super::{Counted, Descriptor, Way, Whole};
@@ -29,9 +26,6 @@ const BLOCK: usize = BLOCK_BYTES as usize;
 /// The bytes of the long records that are in memory, of all disks.
 static HELD_BYTES: LazyLock<Arc<AtomicUsize>> = LazyLock::new(Arc::default);
 
-/// The long records and large files of a disk that were sent last. So many records would fill about a sixteenth of the memory.
-pub(super) struct RecentlySent(Mutex<LruCache<BlobId, ()>>);
-
 /// A record that counts as held until its last byte is dropped.
 struct Held {
     record: Bytes,
@@ -46,13 +40,8 @@ pub(in crate::disk) struct Blockwise {
     /// Where the body is in its segment.
     body: Range<u64>,
     checksums: Vec<u32>,
-}
-
-impl RecentlySent {
-    pub(super) fn new() -> Self {
-        let most = Machine::this().memory_share(4 << 20, 256..=16_384);
-        Self(Mutex::new(LruCache::new(NonZeroUsize::new(most).unwrap_or(NonZeroUsize::MIN))))
-    }
+    /// Asks compaction not to cut the record off.
+    _reader: Arc<()>,
 }
 
 impl AsRef<[u8]> for Held {
@@ -68,11 +57,6 @@ pub(super) fn read(file: &OwnedFd, place: &Place) -> Result<Bytes, Errno> {
 }
 
 impl Shared {
-    /// Notes that this blob is being sent. Returns whether it was sent recently, too.
-    pub(in crate::disk) fn note_sent(&self, blob: BlobId) -> bool {
-        locked(&self.packed.recently_sent.0).put(blob, ()).is_some()
-    }
-
     /// Like [`read_packed`](Self::read_packed), for a body that goes out at the pace of a client.
     pub(in crate::disk) async fn read_to_send(self: &Arc<Self>, blob: BlobId) -> Result<Option<Whole>, StoreError> {
         let Some(place) = self.packed.find(blob) else { return Ok(None) };
@@ -89,12 +73,14 @@ impl Shared {
         blob: BlobId,
         room_bytes: usize,
     ) -> Result<Option<Whole>, StoreError> {
-        let is_repeated = self.note_sent(blob);
+        let is_admitted = locked(&self.admission).admits(blob, 0, 0);
         if HELD_BYTES.load(Ordering::Relaxed) < room_bytes {
-            return self.read_packed_by(blob, if is_repeated { Way::Cached } else { Way::Direct });
+            return self.read_packed_by(blob, if is_admitted { Way::Cached } else { Way::Direct });
         }
         Ok(self.read_packed_by(blob, Way::Cached)?.map(|whole| {
+            let reader = Arc::clone(locked(&self.packed.readers).entry(whole.place.segment).or_default());
             let blockwise = Blockwise {
+                _reader: reader,
                 shared: self,
                 place: whole.place,
                 file: Arc::clone(&whole.file),
@@ -124,7 +110,7 @@ impl Blockwise {
         {
             return Ok(block.into());
         }
-        // Compaction may have cut the record off. Only the place that the index has now can show damage.
+        // A nearly full disk cuts the record off anyway. Only the place that the index has now can show damage.
         let whole = self.shared.read_packed_by(self.place.blob, Way::Cached)?;
         let block = whole.as_ref().and_then(|whole| whole.body.chunks(BLOCK).nth(number));
         block.filter(|block| is_right(block)).map(Bytes::copy_from_slice).ok_or_else(|| {

@@ -18,18 +18,26 @@ fn stored() -> (Fixture, Vec<u8>) {
 #[test]
 fn the_first_read_and_later_ones_give_the_same_range() {
     let (fixture, body) = stored();
-    for _ in 0..3 {
+    for _ in 0..5 {
         let (bytes, error) = block_on(read(&fixture.store, &blob(1).name(), 70_000..199_999));
         assert!(error.is_none() && bytes == body[70_000..199_999]);
     }
 }
 
 #[test]
-fn the_first_read_of_a_large_file_gives_its_range_and_no_rot() {
-    let (fixture, body) = (Fixture::below(Path::new("/var/tmp")), body(2_500_001));
-    let first_read = |number| {
+fn a_lent_range_gives_its_bytes_and_no_rot_while_it_enters_the_cache() {
+    let (fixture, body) = (Fixture::below(Path::new("/var/tmp")), body(5_500_001));
+    let read_lent = |number| {
         let reader = block_on(crate::disk::BlobReader::open(&fixture.store.shared, &blob(number).name()));
-        let (mut stream, mut bytes) = (reader.unwrap().unwrap().stream(70_000..2_500_000), Vec::new());
+        let (mut stream, mut bytes) = (reader.unwrap().unwrap().stream(70_000..5_500_000), Vec::new());
+        let mut lent = block_on(stream.lend()).unwrap();
+        while lent.remaining_bytes() > 0
+            && let Some(chunk) = block_on(lent.read())
+        {
+            bytes.extend_from_slice(&chunk);
+        }
+        // The kernel may evict pages at any time.
+        stream.rewind(lent.remaining_bytes());
         loop {
             match block_on(stream.next_owned()) {
                 Ok(Some(chunk)) => bytes.extend_from_slice(&chunk),
@@ -40,13 +48,14 @@ fn the_first_read_of_a_large_file_gives_its_range_and_no_rot() {
     for number in [1, 2] {
         block_on(put_blob(&fixture.store, blob(number), &body)).unwrap();
     }
-    let (bytes, error) = first_read(1);
-    assert!(error.is_none() && bytes == body[70_000..2_500_000]);
-
     let path = fixture.store.shared.layout.display_path(&crate::disk::layout::BlobPath::of_blob(blob(2)));
     fs::File::options().write(true).open(path).unwrap().write_all_at(b"rot", 2_000_000).unwrap();
-    let (bytes, error) = first_read(2);
-    assert!(matches!(error, Some(StoreError::Corrupt { .. })) && body[70_000..2_000_000].starts_with(&bytes));
+    for _ in 0..11 {
+        let (bytes, error) = read_lent(1);
+        assert!(error.is_none() && bytes == body[70_000..5_500_000]);
+        let (bytes, error) = read_lent(2);
+        assert!(matches!(error, Some(StoreError::Corrupt { .. })) && body[70_000..2_000_000].starts_with(&bytes));
+    }
 }
 
 #[test]
