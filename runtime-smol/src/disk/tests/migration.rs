@@ -113,7 +113,9 @@ fn the_room_that_a_failed_unpacking_asks_for_is_enough() {
         );
     };
     let (Fixture { dir, store }, mut found) = (Fixture::below(&disk), LargeUnpacking::default());
-    (0..8).for_each(|number| drop(block_on(put_blob(&store, blob(number), &body(200_000))).unwrap()));
+    for number in 0..8 {
+        block_on(put_blob(&store, blob(number), &body(200_000))).unwrap();
+    }
     let free_bytes = store.space().unwrap().free_bytes;
     drop(store);
     let leave = |bytes: u64| fs::write(disk.join("filler"), vec![1; (free_bytes - bytes).try_into().unwrap()]).unwrap();
