@@ -261,6 +261,14 @@ class Browsing(unittest.TestCase):
     def sees(self, text, within=None):
         expect((within or self.page).get_by_text(text).first).to_be_visible()
 
+    def sees_health(self, text):
+        """Other files may fill the disk of the tests. Then the warning about that must be the only finding."""
+        disk, verdict = shutil.disk_usage(TARGET / "tmp"), self.page.locator(".verdict")
+        shown = verdict.get_by_text(text)
+        if disk.free < (disk.free + disk.used) / 7:
+            shown = shown.or_(verdict.filter(has_text="Less than a tenth of the space", has_not=self.page.locator("strong")))
+        expect(shown.first).to_be_visible()
+
     def check(self, title):
         """The page as it is now fits a phone, and axe finds nothing serious: light and wide, then dark and narrow."""
         if not self.page.evaluate("Boolean(window.axe)"):

@@ -14,7 +14,7 @@ class Buckets(Browsing):
         self.server = self.own(Server("server", "data")).ready()
         s3 = self.server.s3
         self.log_in()
-        self.sees("All is well")
+        self.sees_health("All is well")
         self.check("overview-empty")
         self.go("#/keys")
         self.sees("No access keys yet")

@@ -54,7 +54,7 @@ class Cluster(Browsing):
             list(pool.map(lambda number: self.server.put("photos", str(number), os.urandom(1 << 16)), range(80)))
 
         self.log_in()
-        self.sees("All 6 disks work")
+        self.sees_health("All 6 disks work")
         expect(self.page.locator(".machine h3 .name")).to_have_text(["north", "south", "west"])
         expect(self.page.locator(".figures strong").nth(0)).to_have_text("5 MiB")
         expect(self.page.locator(".figures strong").nth(2)).to_have_text("80")
@@ -91,7 +91,7 @@ class Cluster(Browsing):
         self.check("servers-working")
         self.sees("It is empty and can be removed")
         retired.kill()
-        self.sees("All 4 disks work, and no copy is missing")
+        self.sees_health("All 4 disks work, and no copy is missing")
         self.assertEqual({len(self.server.read("photos", str(number))) for number in range(80)}, {1 << 16})
 
         # The session works at another API server, but not at its open plain interface, where stored pages can run.

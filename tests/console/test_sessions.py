@@ -185,13 +185,13 @@ class Sessions(Browsing):
     def test_a_session_survives_a_restart_and_ends_with_its_key(self):
         self.server = self.own(Server("server", "data")).ready()
         self.log_in(key=self.server.add_key("operator"))
-        self.sees("All is well")
+        self.sees_health("All is well")
         self.expected_errors += ["net::ERR_", "status of 401"]
         self.server.kill()
         self.sees("The console has lost its server")
         self.check("overview-lost")
         self.server.start()
-        self.sees("All is well")
+        self.sees_health("All is well")
         self.server.operate("PUT", "/keys/operator?enabled=false")
         self.sees("The key of this session was disabled")
 
@@ -249,7 +249,7 @@ class Sessions(Browsing):
         dev = self.own(Process(LODE, "dev", "--api", "1", "--data", "3", "--port-base", port))
         until("it is ready", lambda: "\nready\n" in dev.log.read_text())
         self.log_in(url=re.search(r"console +(\S+)", dev.log.read_text())[1].replace("127.0.0.1", HOST))
-        self.sees("All 3 disks work")
+        self.sees_health("All 3 disks work")
 
     @unittest.skipUnless(os.environ.get("LODE_TEST_ALL"), "it waits for two servers to become idle")
     def test_an_idle_console_takes_little_memory(self):

@@ -228,7 +228,7 @@ class Team(Browsing):
         expect(self.main.get_by_role("link").or_(self.button("Add a user"))).to_have_count(0)
         self.server.admin("PUT", "set-user-or-group-policy", userOrGroup="desk", policyName="diagnostics")
         self.page.goto(self.url)
-        self.sees("All is well")
+        self.sees_health("All is well")
         expect(self.sections()).to_have_text(["Overview", "Buckets", "Keys", "Check access", "Events", "Replication"])
         self.go("#/buckets")
         self.sees("Your policies show you no bucket")

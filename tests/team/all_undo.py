@@ -153,7 +153,9 @@ class Disasters(Accidents):
         self.wipe("photos")
 
         def is_repaired() -> bool:
-            return not json.loads(self.lode("status", "--json"))["verdict"] and self.stored_bytes() > 0.99 * stored
+            # Other files may fill the disk of the tests.
+            causes = {finding["cause"] for finding in json.loads(self.lode("status", "--json"))["verdict"]}
+            return causes <= {"little_space"} and self.stored_bytes() > 0.99 * stored
 
         stored = self.stored_bytes()
         for pair in ["56", "34"]:

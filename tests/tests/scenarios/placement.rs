@@ -48,6 +48,11 @@ fn status(cluster: &Cluster, api: usize) -> String {
     succeeded(&lode::run(&["status", "--server", &cluster.apis[api].address.to_string()]))
 }
 
+/// Other files may fill the disk of the tests. That warning says nothing about placement.
+fn warns(status: &str) -> bool {
+    status.lines().any(|line| line.contains("WARNING") && !line.contains("Less than a tenth of the space"))
+}
+
 #[track_caller]
 fn succeeded(output: &Output) -> String {
     assert!(output.status.success(), "{output:?}");
@@ -91,7 +96,7 @@ fn data_servers_find_out_that_they_share_a_disk_and_too_few_copies_are_told_loud
         Value::from(survives),
         json!({ "disks": 0, "machines": 0, "zones": null, "servers_without_machine": 0 })
     );
-    assert!(!status(&cluster, 0).contains("WARNING"));
+    assert!(!warns(&status(&cluster, 0)));
 
     cluster.datas[1].kill();
     cluster.datas[2].kill();
@@ -181,7 +186,7 @@ fn a_dead_server_is_forgotten_by_all_but_not_with_the_last_copy() {
     assert!(status(&cluster, 0).contains(&dead));
     assert_eq!(forget(&dead, &[])["not_told"], json!([]));
     wait::until_true(LIMIT, "no API server misses it", || {
-        [0, 1].map(|api| status(&cluster, api)).iter().all(|told| !told.contains(&dead) && !told.contains("WARNING"))
+        [0, 1].map(|api| status(&cluster, api)).iter().all(|told| !told.contains(&dead) && !warns(told))
     });
     assert_recovers(&cluster, &["rebuild-catalog", "--old-versions", "0", "--catalog", "sqlite:/nowhere/new.db"]);
     assert_recovers(&cluster, &["catalog", "reconcile", "--catalog", &cluster.catalog()]);
