@@ -46,7 +46,7 @@ pub(super) async fn answer(
     if engine.driver.look(|machine, _| works(machine, server)) && !is_drained(&engine.own.client, server).await {
         let message = format!(
             "{server} is a live data server: `lode drain {server}` takes it out of the cluster without a loss. If it \
-             does not work, stop it, and try again when `lode status` shows it as gone"
+             does not work, stop it, and try again when `lode status` shows it as sick or gone"
         );
         return Reply::error(StatusCode::Conflict, "server_is_live", &message);
     }

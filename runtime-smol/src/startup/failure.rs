@@ -78,7 +78,7 @@ pub(crate) enum Failure {
     Start(String),
     #[error(
         "found {damaged} damaged files and {unreadable} that could not be read. With a catalog, damaged copies are replaced \
-         within minutes: see `lode status`"
+         within minutes if good ones exist: see `lode status`"
     )]
     DamageFound { damaged: u64, unreadable: u64 },
     /// The server is not ready, or does not answer.
