@@ -153,7 +153,7 @@ impl Survey<'_> {
         let mut live = Vec::new();
         let mut plan = self.plan_versions(findings, bucket, choices, &mut live);
         if !bucket.windows.is_empty() || !findings.moves.is_empty() {
-            plan.history = HistoryPlan::of(self.outcome(findings, live), &findings.moves, bucket);
+            plan.history = HistoryPlan::of(self.outcome(findings, bucket, live), &findings.moves, bucket);
             plan.logged.append(&mut plan.history.logged);
             plan.logged.sort_by(|one, other| one.subject.cmp(&other.subject));
             plan.logged.dedup_by(|one, other| one.subject == other.subject);
@@ -166,7 +166,12 @@ impl Survey<'_> {
     }
 
     /// Finds the versions that a history may keep, beside the live ones.
-    fn outcome<'f>(&self, findings: &'f Findings, live: Vec<(&'f Finding, VersionRecord)>) -> Outcome<'f> {
+    fn outcome<'f>(
+        &self,
+        findings: &'f Findings,
+        bucket: &BucketPlan,
+        live: Vec<(&'f Finding, VersionRecord)>,
+    ) -> Outcome<'f> {
         let living: BTreeSet<_> = live.iter().map(|(_, record)| record.blob).collect();
         let (mut last, mut others) = (live.last().map(|(_, record)| record.version), Vec::new());
         for (blob, finding) in findings.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding))) {
@@ -193,9 +198,11 @@ impl Survey<'_> {
         }
         let mut changes: BTreeSet<_> = live.iter().chain(&others).map(|(_, record)| record.written).collect();
         let mut removed = Vec::new();
+        let keeps_old = bucket.windows.values().any(|(rules, _)| rules.retention.keeps(1));
         for Entry { change, .. } in &findings.removals {
-            if let Subject::Removal { blob, .. } = change.subject {
-                changes.insert(WallTime::from_millis(change.revision));
+            if let Subject::Removal { blob, written, .. } = change.subject {
+                // Without old versions, its write has ended the one before it, and its removal has ended no other.
+                changes.insert(written.filter(|_| !keeps_old).unwrap_or(WallTime::from_millis(change.revision)));
                 removed.push(blob);
             }
         }

@@ -7,12 +7,13 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::request::{HistoryAnswer, Refused};
-use super::tables::{BucketId, EventQuery, KeptQuery, Keys, Row, Tables, Usage};
+use super::tables::{BucketId, EventQuery, Kept, KeptQuery, Keys, Row, Tables, Usage};
 use super::window::{self, Moment, Window};
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Change, ChangeRequest, MIGRATED, Subject};
 use crate::catalog::tombstones::cutoff;
 use crate::catalog::{BucketSettings, CatalogRequest, HeldBlob};
+use crate::object::event::EventKind;
 
 /// How often a server tells the catalog that it runs.
 pub const TICK: Duration = Duration::from_secs(2);
@@ -125,6 +126,14 @@ pub(super) async fn purge<T: Tables>(
     drop_some(tables, id, prefix, until).await
 }
 
+/// Otherwise no later object tells a recovery when this version went, and views would show it until the next write.
+async fn was_overwritten<T: Tables>(tables: &mut T, Kept { id, row, gone }: &Kept) -> Result<bool, T::Error> {
+    let after = WallTime::from_millis(gone.as_millis().saturating_sub(1));
+    let before = Some((*gone + Duration::from_millis(1), 0));
+    let query = EventQuery { keys: Keys::One(row.held.path.key.clone()), after, before, limit: 1 };
+    Ok(tables.events(id, &query).await?.iter().any(|event| event.kind == EventKind::Written))
+}
+
 async fn drop_some<T: Tables>(
     tables: &mut T,
     id: &BucketId,
@@ -138,7 +147,9 @@ async fn drop_some<T: Tables>(
         let (Some(bucket), HeldBlob { path, record, .. }) = (&bucket, &kept.row.held) else { continue };
         // A copy that is left somewhere must not come back in a recovery. Without old versions, a later object sees to that.
         let live = if bucket.retention.keeps(1) { Vec::new() } else { tables.live(path, None).await? };
-        if !live.last().is_some_and(|row: &Row| row.is_object() && row.held.record.version > record.version) {
+        if !live.last().is_some_and(|row: &Row| row.is_object() && row.held.record.version > record.version)
+            || !was_overwritten(tables, kept).await?
+        {
             tables.mark(kept.row.removal()).await?;
         }
     }

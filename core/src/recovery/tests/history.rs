@@ -239,6 +239,23 @@ fn an_undo_does_not_delete_an_object_whose_past_was_purged() {
 }
 
 #[test]
+fn dropped_versions_do_not_fill_the_time_between_a_deletion_and_the_next_write() {
+    let store = Store::with_window(DAY);
+    store.put(path(), "1".into());
+    store.put(path(), "22".into());
+    store.delete(path());
+    let (until, mut all) = store.histories();
+    store.put(path(), "333".into());
+    store.collect();
+    store.logged(HistoryRequest::Purge { id: all.remove(0).id, prefix: String::new(), until }.into());
+    let later = store.histories().0;
+    store.put(path(), "4444".into());
+    store.lose_catalog();
+    store.recover();
+    assert_eq!([until, later].map(|at| store.objects_in(&bucket().at(at)).len()), [0, 1]);
+}
+
+#[test]
 fn a_bucket_that_is_deleted_while_the_clock_is_behind_can_be_seen() {
     let store = Store::with_window(DAY);
     let version = store.put(path(), "old".into());
