@@ -96,6 +96,11 @@ const UNDO_SEEDS: [u64; 9] = [1, 76, 162, 270, 434, 541, 553, 557, 666];
 /// - The check of the catalog never asked its only data server, which was given up for its failed disk.
 const COPY_SEEDS: [u64; 3] = [319, 771, 986];
 
+/// Ordinary seeds that have an undo window. They revealed:
+/// - Two commits of one server crossed, and a recovery without their labels made the displaced one current.
+/// - A recovery showed a deleted version until the next write, after the window had dropped it.
+const WINDOW_SEEDS: [u64; 2] = [4761, 14_355];
+
 /// The last transfer of this run breaks off, and its data server hears that in a second event.
 #[test]
 fn a_run_does_not_end_between_two_events_of_one_instant() {
@@ -113,6 +118,7 @@ fn seeds_that_once_failed_hold() {
         .map(draw::without_codes)
         .chain(CODED_SEEDS.into_iter().chain(RECOVERED_SEEDS).map(draw::without_undo))
         .chain(with_undo)
+        .chain(WINDOW_SEEDS.map(draw::from_seed))
         .chain(COPY_SEEDS.map(|seed| draw::from_seed(draw::COPY_SEEDS.start + seed)))
     {
         let violations = run::run(&plan, Keep::Nothing).violations;

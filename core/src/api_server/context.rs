@@ -103,6 +103,13 @@ impl Context<'_> {
         }
     }
 
+    /// Sends the pending labels at once, if that of this blob is among them.
+    pub(super) fn hurry_label(&mut self, blob: BlobId) {
+        if let Some(upkeep) = &mut self.upkeep {
+            upkeep.hurry_label(self.now, blob);
+        }
+    }
+
     /// Remembers a commit of this server whose labels are not sent with the others.
     pub(super) fn note_commit(&mut self, blob: BlobId, holders: &[ServerAddress]) {
         if let Some(upkeep) = &mut self.upkeep {

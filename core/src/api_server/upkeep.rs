@@ -175,6 +175,11 @@ impl Upkeep {
         self.note_commit(now, blob.blob, holders);
     }
 
+    /// Sends the pending labels at once, if that of this blob is among them.
+    pub(super) fn hurry_label(&mut self, now: Instant, blob: BlobId) {
+        self.tasks.labels.hurry_for(now, blob);
+    }
+
     /// Remembers a commit of this server, and schedules telling the holders about it.
     pub(super) fn note_commit(&mut self, now: Instant, blob: BlobId, holders: &[ServerAddress]) {
         self.tasks.telling.committed(now, blob, holders, &mut self.state.last_commits);

@@ -104,6 +104,13 @@ impl Labels {
         self.at = self.at.and(Some(now));
     }
 
+    /// Hurries only if this blob gets its label, too. Without one, a recovery would put it above those that have theirs.
+    pub(super) fn hurry_for(&mut self, now: Instant, blob: BlobId) {
+        if self.to_tell.values().flatten().any(|label| label.blob.split_shard().0 == blob) {
+            self.hurry(now);
+        }
+    }
+
     /// The oldest blob of this run whose label is still to be confirmed.
     pub(super) fn oldest(&self, run: Incarnation) -> Option<BlobId> {
         let waiting = self.to_tell.values().flatten().map(|label| label.blob);
@@ -138,6 +145,19 @@ mod tests {
         add(&mut labels, MAX_BLOBS_AT_A_TIME - 1);
         assert_eq!(labels.at, Some(Instant::START + DELAY));
         add(&mut labels, 1);
+        assert_eq!(labels.at, Some(Instant::START));
+    }
+
+    #[test]
+    fn they_hurry_only_for_a_blob_that_waits() {
+        let (mut labels, holder) = (Labels::default(), "10.0.0.1:1/4+2.3".parse::<Holder>().unwrap());
+        let blob = BlobId::from_bytes([0; 16]);
+        add(&mut labels, 1);
+        labels.hurry_for(Instant::START, blob);
+        assert_eq!(labels.at, Some(Instant::START + DELAY));
+        let committed = CommittedBlob { blob, version: Version::FIRST, written: WallTime::EPOCH };
+        labels.add(Instant::START, committed, &[holder.entry()]);
+        labels.hurry_for(Instant::START, blob);
         assert_eq!(labels.at, Some(Instant::START));
     }
 

@@ -350,6 +350,10 @@ impl PutVersion {
             return self.leave_uploads(Some(Committed { size_bytes, checksum, note }), context);
         }
         for garbage in written.garbage {
+            // An undo window keeps these copies, and their upload began later. Without labels, a recovery makes them current.
+            if garbage.holders.is_empty() && garbage.blob.uploader() == blob.uploader() && garbage.blob > blob {
+                context.hurry_label(garbage.blob);
+            }
             context.remove_garbage(garbage);
         }
         let is_wrong_form = match (self.write.code(), self.wanted(context)) {
