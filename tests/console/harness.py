@@ -265,7 +265,7 @@ class Browsing(unittest.TestCase):
         """Other files may fill the disk of the tests. Then the warning about that must be the only finding."""
         disk, verdict = shutil.disk_usage(TARGET / "tmp"), self.page.locator(".verdict")
         shown = verdict.get_by_text(text)
-        if disk.free < (disk.free + disk.used) / 7:
+        if disk.free < disk.total / 8:
             shown = shown.or_(verdict.filter(has_text="Less than a tenth of the space", has_not=self.page.locator("strong")))
         expect(shown.first).to_be_visible()
 

@@ -114,6 +114,8 @@ def state(store):
     read["accounts"] = store.admin("GET", "list-access-keys-bulk", all="true")
     read["groups"] = [store.admin("GET", "group", group=name) for name in store.admin("GET", "groups")]
     read |= {path: unsigned("GET", store.console + path, password(ROOT)).json() for path in ["/keys", "/buckets"]}
+    # A new store makes this bucket for its change log some time after the start.
+    read["/buckets"]["buckets"] = [bucket for bucket in read["/buckets"]["buckets"] if bucket["name"] != "lode.buckets"]
     return read | {
         bucket["Name"]: store.admin("GET", "get-bucket-quota", bucket=bucket["Name"]) for bucket in store.s3.list_buckets()["Buckets"]
     }
