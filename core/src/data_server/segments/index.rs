@@ -109,7 +109,7 @@ impl Index {
         self.rotten.keys().filter_map(|blob| self.find(*blob)).filter(|place| self.is_rotten(place))
     }
 
-    /// Takes note of a record of which only the head is right. It never displaces another, which may be whole.
+    /// Adds a record with a valid head and a damaged body. An older record of the blob stays, because it may be intact.
     pub(super) fn note_rotten(&mut self, segment: u32, offset: u64, head: &Head) {
         // The checkpoint may have this record, or the place that compaction has moved it from.
         let is_no_other = |old: Entry| old.is_at(segment, offset) || !self.salts.contains_key(&old.segment());
