@@ -1,4 +1,4 @@
-"""A cluster in the folder of a fixture `features-*.tar.xz` or `coded-*.tar.xz`, and the ways to bring it up.
+"""A cluster in the folder of a fixture `tests/fixtures/*.tar.xz`, and the ways to bring it up.
 
 The release that writes a fixture and the one that is tested both go through this code, so their answers are comparable.
 """
@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import IO
 from xml.etree import ElementTree
 
 from botocore.auth import S3SigV4Auth
@@ -113,6 +114,11 @@ class Cluster:
     folder: Path
     port_base: int
     postgres: str | None
+    root_key: Credentials = field(default_factory=lambda: Credentials("ROOT", SECRETS["ROOT"]))
+    options: list[str] = field(default_factory=list)
+    variables: dict[str, str] = field(default_factory=dict)
+    # Without a file, the servers log to the standard error of this process.
+    log: IO[str] | None = None
 
     @property
     def catalog(self) -> str:
@@ -124,9 +130,13 @@ class Cluster:
 
     def environment(self) -> dict[str, str]:
         inherited = {name: value for name, value in os.environ.items() if not name.startswith(("LODE_", "MINIO_", "AWS_"))}
-        root = {"LODE_ROOT_KEY": "ROOT", "LODE_ROOT_SECRET": SECRETS["ROOT"]}
-        client = {"LODE_ACCESS_KEY": "ROOT", "LODE_SECRET_KEY": SECRETS["ROOT"], "LODE_SERVER": f"127.0.0.1:{self.port_base + 1}"}
-        return inherited | root | client
+        root = {"LODE_ROOT_KEY": self.root_key.access_key, "LODE_ROOT_SECRET": self.root_key.secret_key}
+        client = {"LODE_ACCESS_KEY": self.root_key.access_key, "LODE_SECRET_KEY": self.root_key.secret_key}
+        server = {"LODE_SERVER": f"127.0.0.1:{self.port_base + 1}"}
+        return inherited | root | client | server | self.variables
+
+    def credentials(self, name: str) -> Credentials:
+        return self.root_key if name == "ROOT" else Credentials(name, SECRETS[name])
 
     def run(self, *command: str | Path) -> str:
         done = subprocess.run(command, env=self.environment(), capture_output=True, text=True, timeout=LIMIT_SECONDS, check=False)
@@ -140,8 +150,8 @@ class Cluster:
         command = ["setpriv", "--pdeathsig", "KILL", self.program, "dev", "--api", "1", "--data", "3"]
         command += [] if catalog == "none" else ["--copies", "2"]
         command += ["--root", str(self.folder), "--port-base", str(self.port_base), "--catalog", catalog or self.catalog]
-        command += ["--encryption-key", str(self.folder / "encryption.key")]
-        return subprocess.Popen(command, env=self.environment(), stdout=subprocess.DEVNULL)
+        command += ["--encryption-key", str(self.folder / "encryption.key"), *self.options]
+        return subprocess.Popen(command, env=self.environment(), stdout=subprocess.DEVNULL, stderr=self.log)
 
     def kill_in_migration(self, is_stuck: Callable[[], bool]) -> None:
         with self.start() as process:
@@ -184,7 +194,7 @@ class Cluster:
         host = f"127.0.0.1:{self.port_base + (1 if request.is_plain else 201)}"
         signed = AWSRequest(request.method, f"http://{host}{request.target}", request.headers, body)
         if request.key:
-            S3SigV4Auth(Credentials(request.key, SECRETS[request.key]), "s3", "us-east-1").add_auth(signed)
+            S3SigV4Auth(self.credentials(request.key), "s3", "us-east-1").add_auth(signed)
         connection = http.client.HTTPConnection(host, timeout=LIMIT_SECONDS)
         try:
             connection.request(request.method, request.target, iter([body]) if is_chunked else body or None, dict(signed.headers))
@@ -224,8 +234,8 @@ class OneMachine(Cluster):
         assert catalog is None, "`lode server` finds its catalog by itself"
         command = ["setpriv", "--pdeathsig", "KILL", self.program, "server", *map(str, self.disks), "--log-level", "warn"]
         command += ["--address", f"127.0.0.1:{self.port_base + 201}", "--console-address", f"127.0.0.1:{self.port_base + 1}"]
-        command += ["--encryption-key", str(self.folder / "encryption.key")]
-        return subprocess.Popen(command, env=self.environment(), stdout=subprocess.DEVNULL)
+        command += ["--encryption-key", str(self.folder / "encryption.key"), *self.options]
+        return subprocess.Popen(command, env=self.environment(), stdout=subprocess.DEVNULL, stderr=self.log)
 
     def has_all_disks(self) -> bool:
         return self.count_data_servers() == len(self.disks)
