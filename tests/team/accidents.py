@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 import unittest
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -85,6 +86,14 @@ class Accidents(unittest.TestCase):
 
     def undo(self, folder: str, to: str, *words: str) -> dict[str, Any]:
         return json.loads(self.lode("undo", f"s3://{folder}", "--to", to, "--yes", "--json", *words))
+
+    def stored_bytes(self) -> int:
+        """What the disks hold, without the catalog and the zeros of room that is set aside."""
+        total = 0
+        for file in self.store.folder.glob("d*/**/*"):
+            with suppress(FileNotFoundError, IsADirectoryError):
+                total += 0 if file.name.startswith("catalog.db") else len(file.read_bytes().rstrip(b"\0"))
+        return total
 
     def catalog(self) -> Path:
         return next(self.store.folder.glob("*/lode.sys/catalog/catalog.db"))

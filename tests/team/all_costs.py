@@ -8,6 +8,7 @@ import time
 import unittest
 from pathlib import Path
 
+import pytest
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
@@ -18,6 +19,7 @@ USERS, ROUNDS, REQUESTS = 10_000, 200, 100
 CONTENT = bytes(4096)
 
 
+@pytest.mark.alone
 class Costs(unittest.TestCase):
     def setUp(self):
         self.store = Store()

@@ -4,7 +4,7 @@ import random
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
-import all_undo_postgres as postgres
+import postgres
 import test_deletions
 from harness import Store
 
@@ -36,7 +36,6 @@ class OnPostgres(test_deletions.Deletions):
 
     @classmethod
     def setUpClass(cls) -> None:
-        postgres.setUpModule()
         cls.store = postgres.Cluster(postgres.database("deletions"))
         cls.addClassCleanup(cls.store.stop)
 

@@ -2,48 +2,22 @@
 
 import base64
 import json
-import shutil
-import unittest
 from datetime import UTC, datetime, timedelta
-from typing import Any
 
-from harness import HTTP, ROOT, Store, code_of, policy, signed, until
+from harness import ROOT, Store, code_of, policy, signed, until
 from mc import Mc, Minio
+from test_import_settings import Document, Key, MovingCase, for_all, key_of, rights
 from webhook import Webhook
-
-Key = tuple[str, str]
-Document = dict[str, Any]
 
 KMS = {"MINIO_KMS_SECRET_KEY": "key:" + base64.b64encode(bytes(range(32))).decode()}
 OF_LDAP = {"StringEquals": {"ldap:user": ["eve"]}}
 
 
-def key_of(name: str) -> Key:
-    return name, f"secret-of-{name}"
-
-
-def for_all(*statements: tuple[Any, ...]) -> Document:
-    document = policy(*statements)
-    return document | {"Statement": [one | {"Principal": "*"} for one in document["Statement"]]}
-
-
-def rights(url: str, key: Key | None) -> str:
-    """A sign for each of the same requests."""
-    probes = ["GET data", "GET data/open", "GET data/hidden", "GET data/hidden?versionId=null", "PUT drop/a", "PUT drop/ada/a"]
-    statuses = []
-    for method, path in map(str.split, probes):
-        answer = signed(method, f"{url}/{path}", key)
-        statuses.append(answer.status)
-        # MinIO closes the connection after some answers, and does not announce that.
-        if answer.headers.get("Server") == "MinIO":
-            HTTP.clear()
-    return "".join({200: "+", 403: "-"}.get(status, f"({status})") for status in statuses)
-
-
-class Moving(unittest.TestCase):
+class Moving(MovingCase):
     def begin(self, there: dict[str, str] | None = None, here: dict[str, str] | None = None) -> None:
         self.minio = Minio(there)
         self.addCleanup(self.minio.kill)
+        self.source_url = self.minio.url
         self.store = Store(variables=here)
         self.addCleanup(self.store.kill)
         self.client = Mc(self.minio.url)
@@ -66,18 +40,6 @@ class Moving(unittest.TestCase):
 
     def account(self, name: str, owner: str, more: str = "") -> None:
         self.mc(f"admin user svcacct add s {owner} --access-key {name} --secret-key secret-of-{name} {more}")
-
-    def move(self, *words: str, status: int = 0, key: Key = ROOT, url: str | None = None) -> str:
-        file = self.store.folder / "old.key"
-        file.touch(0o600)
-        file.write_text(f"MINIO_ROOT_USER={key[0]}\nMINIO_ROOT_PASSWORD={key[1]}\n")
-        own = self.store.variables["LODE_ROOT_KEY"], ROOT[1]
-        told = self.store.lode("import", url or self.minio.url, "--source-key-file", file, "--yes", *words, key=own, status=status)
-        self.assertNotRegex(told + self.store.log.read_text(), f"secret-of|{ROOT[1]}")
-        return told
-
-    def assert_settled(self, *words: str) -> None:
-        self.assertNotRegex(self.move("--json", *words), r'"state": ?"(pending|changed)"')
 
     def assert_same_rights(self, keys: list[Key | None]) -> None:
         here, there = ({key: rights(url, key) for key in keys} for url in [self.store.url, self.minio.url])
@@ -121,9 +83,7 @@ class Moving(unittest.TestCase):
         keys.append(("ada", "secret-of-today"))
         self.assert_same_rights(keys)
 
-        self.store.kill()
-        shutil.rmtree(self.store.folder / "disk/lode.sys/catalog")
-        self.store.start()
+        self.lose_catalog()
         until("the catalog is back", lambda: rights(self.store.url, key_of("off")) == "++++++")
         self.assert_same_rights(keys)
         self.assert_settled("--bucket", "data", "--users")
@@ -205,22 +165,3 @@ class Moving(unittest.TestCase):
         self.user("blind", policy(("Allow", "s3:*", "*"), ("Deny", "s3:GetLifecycleConfiguration", "*")))
         self.assertIn("lifecycle of data differs", self.move("--no-users", key=key_of("blind"), status=1))
         self.assertEqual(waiting(), (["Enabled"] * 4, 1, 1))
-
-    def test_from_another_store_under_another_name(self) -> None:
-        old, self.store = Store(), Store()
-        self.addCleanup(old.kill)
-        self.addCleanup(self.store.kill)
-        old.s3.create_bucket(Bucket="site")
-        old.s3.put_object(Bucket="site", Key="index.html", Body=b"hello")
-        old.s3.put_bucket_cors(Bucket="site", CORSConfiguration={"CORSRules": [{"AllowedMethods": ["GET"], "AllowedOrigins": ["*"]}]})
-        old.s3.put_bucket_website(Bucket="site", WebsiteConfiguration={"IndexDocument": {"Suffix": "index.html"}})
-        old.s3.put_public_access_block(Bucket="site", PublicAccessBlockConfiguration={"RestrictPublicBuckets": True})
-        frozen = for_all(("Allow", "s3:GetObject", "site/*"), ("Deny", "s3:PutObject", "site/*"))
-        old.s3.put_bucket_policy(Bucket="site", Policy=json.dumps(frozen))
-
-        self.assertIn("only from MinIO", self.move("--bucket", "site=web", "--users", "--finish", url=old.url))
-        self.move("--bucket", "site=web", url=old.url)
-        for name in ["cors", "website", "publicAccessBlock"]:
-            self.assertEqual(signed("GET", f"{self.store.url}/web?{name}").data, signed("GET", f"{old.url}/site?{name}").data)
-        page = f"{self.store.url}/web/index.html"
-        self.assertEqual([signed("GET", page).status, signed("GET", page, None).status, signed("PUT", page).status], [200, 403, 403])

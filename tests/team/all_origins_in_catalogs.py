@@ -4,12 +4,10 @@ import subprocess
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-import all_undo_postgres
-from all_undo_postgres import Cluster, database, sql
 from harness import code_of, signed
+from postgres import Cluster, database
 from test_origins import FAILED, A, B, C, copier, origin
 
-setUpModule = all_undo_postgres.setUpModule
 SQLITE = "sqlite:catalog.db"
 # For each key, oldest first. A dash stands for a delete marker.
 IDS = {"a": [A, "null", f"-{B}", "70", C], "b": ["null", A, "-null"], "c": ["null", "-2", "null"], "large": [A]}
@@ -42,19 +40,6 @@ class Imported(Cluster):
 
         versions = [read(f"/{one['Key']}?versionId={one['VersionId']}", range="bytes=0-40") for one in self.versions("photos")]
         return [read("?versions"), read("?list-type=2"), read("?versioning"), *versions]
-
-    def recover(self, backup: bytes | None = None) -> None:
-        """Replaces the catalog by this backup, or by nothing."""
-        if self.catalog.startswith("sqlite"):
-            self.catalog += "-new"
-        else:
-            sql(self.catalog, "DROP SCHEMA lode CASCADE")
-        if backup:
-            subprocess.run(["pg_restore", "--dbname", self.catalog], input=backup, check=True)
-        servers = [f"127.0.0.1:{self.base + offset}" for offset in (101, 102, 103)]
-        self.lode("catalog", "recover", "--catalog", self.catalog, "--data", *servers, variables=self.variables)
-        self.stop()
-        self.start()
 
 
 class OriginsInCatalogs(unittest.TestCase):

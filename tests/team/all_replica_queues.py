@@ -1,71 +1,15 @@
-"""The queues and scans of replication: with one server, and with two API servers on PostgreSQL."""
+"""The queues and scans of replication with many keys, large objects and unusual settings, on both databases."""
 
-import json
 import os
-import shutil
-import unittest
 from concurrent.futures import ThreadPoolExecutor
-from itertools import count
 
-import all_undo_postgres as postgres
-from harness import ROOT, Store, code_of, policy, signed, until
-from replicating import Sites, await_state, create, current, identities, listed, report
-
-NUMBERS = count()
+from harness import code_of, until
+from replicating import await_state, create, current, listed, report
+from test_replica_queues import NUMBERS, PostgresQueueCase, QueueCase
 
 
-class Queues(unittest.TestCase):
-    maxDiff = None
-
-    @classmethod
-    def new_source(cls) -> Store:
-        return Store()
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.here, cls.far = cls.new_source(), Store()
-        cls.addClassCleanup(cls.here.kill)
-        cls.addClassCleanup(cls.far.kill)
-        cls.clients = getattr(cls.here, "both", [cls.here.s3])
-
-    def setUp(self) -> None:
-        self.bucket = f"bucket-{next(NUMBERS)}"
-        create(self.here, self.bucket)
-        self.addCleanup(self.here.call, "DELETE", "remove-replica", bucket=self.bucket)
-
-    def rule(self, **options: object) -> dict:
-        return {"url": self.far.url, "access_key": ROOT[0], "secret_key": ROOT[1]} | options
-
-    def add(self, **options: object) -> dict:
-        return self.here.admin("PUT", "add-replica", self.rule(**options), bucket=self.bucket)
-
-    def put(self, key: str, body: bytes = b"x") -> None:
-        url = self.clients[next(NUMBERS) % len(self.clients)].meta.endpoint_url
-        self.assertEqual(signed("PUT", f"{url}/{self.bucket}/{key}", body=body).status, 200)
-
-    def status(self, key: str) -> str | None:
-        return self.here.s3.head_object(Bucket=self.bucket, Key=key).get("ReplicationStatus")
-
-    def await_equality(self) -> None:
-        await_state(self.here, self.bucket)
-        self.assertEqual(identities(self.far, self.bucket), identities(self.here, self.bucket))
-
-    def set_policy(self, store: Store, *statement: str) -> None:
-        document = policy(statement)
-        document["Statement"][0]["Principal"] = "*"
-        store.s3.put_bucket_policy(Bucket=self.bucket, Policy=json.dumps(document))
-
-    def test_completed_means_that_the_target_has_it(self) -> None:
-        self.put("outside")
-        [warning] = self.add(prefix="in/")["warnings"]
-        self.assertIn("No object here begins with this prefix", warning)
-        for number in range(8):
-            self.put("in/key", b"%d" % number)
-            until("it is completed", lambda: self.status("in/key") == "COMPLETED")
-            self.assertEqual([one["body"] for one in current(self.far, self.bucket)], [b"%d" % number])
-        self.assertIsNone(self.status("outside"))
-
-    def test_a_scan_of_several_pages_ends_while_the_queue_overflows(self) -> None:
+class Variations:
+    def test_a_scan_of_several_pages_ends_while_the_queue_overflows(self: QueueCase) -> None:
         with ThreadPoolExecutor(8) as pool:
             list(pool.map(self.put, [f"old/{number:04}" for number in range(1100)]))
         self.add(queue_limit=1)
@@ -76,7 +20,7 @@ class Queues(unittest.TestCase):
         self.assertEqual((first["different"], second["different"], second["next"]), (0, 0, None))
         self.assertEqual(first["versions"] + second["versions"], len(listed(self.here, self.bucket)))
 
-    def test_a_large_object_holds_up_no_other_and_a_new_rate_holds_at_once(self) -> None:
+    def test_a_large_object_holds_up_no_other_and_a_new_rate_holds_at_once(self: QueueCase) -> None:
         self.put("large", os.urandom(20 << 20))
         self.add(rate=100_000)
         until("the scan has ended", lambda: not report(self.here, self.bucket)["scan"])
@@ -87,21 +31,7 @@ class Queues(unittest.TestCase):
         self.await_equality()
         self.assertEqual(current(self.far, self.bucket), current(self.here, self.bucket))
 
-    def test_a_key_that_fails_is_remembered_over_a_restart(self) -> None:
-        name, secret = self.far.user("copier", "readwrite")
-        self.add(access_key=name, secret_key=secret)
-        self.set_policy(self.far, "Deny", "s3:PutObject", f"{self.bucket}/bad")
-        for _ in range(2):
-            self.put("bad")
-            self.put("good")
-            until("both were tried", lambda: self.status("good") == "COMPLETED" and not report(self.here, self.bucket)["backlog"])
-        self.here.kill()
-        self.here.start()
-        self.assertEqual((self.status("bad"), [one["key"] for one in report(self.here, self.bucket)["failures"]]), ("FAILED", ["bad"]))
-        self.far.s3.delete_bucket_policy(Bucket=self.bucket)
-        self.await_equality()
-
-    def test_neither_a_policy_nor_rules_for_events_touch_it(self) -> None:
+    def test_neither_a_policy_nor_rules_for_events_touch_it(self: QueueCase) -> None:
         arn = f"arn:minio:sqs::{self.add()['id']}"
         self.set_policy(self.here, "Deny", "s3:Get*", f"{self.bucket}/*")
         notify = self.here.s3.put_bucket_notification_configuration
@@ -113,21 +43,7 @@ class Queues(unittest.TestCase):
         self.await_equality()
         self.assertEqual(self.here.admin("GET", "targets")["targets"], [])
 
-    def test_a_new_bucket_of_the_same_name_is_not_replicated(self) -> None:
-        self.put("old")
-        self.add()
-        self.await_equality()
-        self.here.s3.delete_object(Bucket=self.bucket, Key="old", VersionId=listed(self.here, self.bucket)[0]["VersionId"])
-        self.here.s3.delete_bucket(Bucket=self.bucket)
-        create(self.here, self.bucket)
-        self.put("new")
-        self.assertEqual((report(self.here, self.bucket)["state"], self.status("new")), ("stopped", None))
-        self.assertEqual([one["Key"] for one in listed(self.far, self.bucket)], ["old"])
-        self.add()
-        await_state(self.here, self.bucket)
-        self.assertEqual([one["Key"] for one in listed(self.far, self.bucket)], ["new", "old"])
-
-    def test_versioning_that_is_enabled_later_holds_for_the_next_write(self) -> None:
+    def test_versioning_that_is_enabled_later_holds_for_the_next_write(self: QueueCase) -> None:
         self.here.s3.delete_bucket(Bucket=self.bucket)
         create(self.here, self.bucket, has_versions=False)
         create(self.far, self.bucket)
@@ -138,7 +54,7 @@ class Queues(unittest.TestCase):
             self.put("key", body)
         self.await_equality()
 
-    def test_an_old_version_may_go_at_the_target(self) -> None:
+    def test_an_old_version_may_go_at_the_target(self: QueueCase) -> None:
         self.put("key")
         self.put("key")
         self.add()
@@ -150,14 +66,7 @@ class Queues(unittest.TestCase):
         await_state(self.here, self.bucket)
         self.assertEqual((self.status("key"), self.here.s3.head_object(**old).get("ReplicationStatus")), ("COMPLETED", None))
 
-    def test_a_loop_is_refused(self) -> None:
-        self.add()
-        for store, cause in [(self.here, "this very bucket"), (self.far, "one direction")]:
-            status, answer = store.call("PUT", "add-replica", self.rule(url=self.here.url), bucket=self.bucket)
-            self.assertEqual(status, 400)
-            self.assertIn(cause, answer["Message"])
-
-    def test_the_buckets_objects_of_two_stores_are_told_apart(self) -> None:
+    def test_the_buckets_objects_of_two_stores_are_told_apart(self: QueueCase) -> None:
         self.bucket = "objects"
         status, answer = self.here.call("PUT", "add-replica", self.rule(url=self.here.url), bucket=self.bucket)
         self.assertEqual(status, 400)
@@ -167,48 +76,9 @@ class Queues(unittest.TestCase):
         self.await_equality()
 
 
-class OnPostgres(Queues):
-    @classmethod
-    def new_source(cls) -> Store:
-        postgres.setUpModule()
-        return postgres.Cluster(postgres.database("replicas"))
+class OnSqlite(Variations, QueueCase):
+    pass
 
 
-class Upkeep(Sites):
-    def replicate(self, here: Store) -> Store:
-        far = self.new_store()
-        create(here, "photos", has_versions=False)
-        for number in range(20):
-            here.s3.put_object(Bucket="photos", Key=f"{number:02}", Body=b"x")
-        name, secret = far.user("copier", "readwrite")
-        here.admin("PUT", "add-replica", {"url": far.url, "access_key": name, "secret_key": secret}, bucket="photos")
-        await_state(here, "photos")
-        return far
-
-    def test_nothing_is_removed_while_the_catalog_may_lack_objects(self) -> None:
-        here = self.new_store("other", "--recover-without-missing-disks")
-        far, both = self.replicate(here), here.words
-        here.stop()
-        (catalog,) = here.folder.glob("*/lode.sys/catalog")
-        shutil.rmtree(catalog)
-        self.assertEqual([file for file in here.folder.rglob("*") if file.is_file() and b"secret-of-copier" in file.read_bytes()], [])
-        here.words = [word for word in both if word != catalog.parts[-3]]
-        here.start()
-        here.s3.delete_object(Bucket="photos", Key="00")
-        here.s3.put_object(Bucket="photos", Key="new", Body=b"x")
-        until("both changes are handled", lambda: not report(here, "photos")["backlog"])
-        self.assertIn("left out disks", report(here, "photos")["error"])
-        self.assertEqual(len(listed(far, "photos")), 21)
-        self.assertEqual(here.s3.head_object(Bucket="photos", Key="01")["ReplicationStatus"], "PENDING")
-        here.stop()
-        here.words = both[:2]
-        here.start()
-        await_state(here, "photos")
-        self.assertEqual(current(far, "photos"), current(here, "photos"))
-
-    def test_what_expires_here_is_deleted_there(self) -> None:
-        here = self.new_store("--lifecycle-day", "1s")
-        far = self.replicate(here)
-        rule = {"Status": "Enabled", "Filter": {"Prefix": "0"}, "Expiration": {"Days": 1}}
-        here.s3.put_bucket_lifecycle_configuration(Bucket="photos", LifecycleConfiguration={"Rules": [rule]})
-        until("half of them have gone there", lambda: len(listed(far, "photos")) == 10)
+class OnPostgres(Variations, PostgresQueueCase):
+    pass

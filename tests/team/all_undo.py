@@ -6,7 +6,6 @@ import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from datetime import UTC, datetime, timedelta
 
 from accidents import SIX, Accidents
 from botocore.exceptions import ClientError
@@ -18,14 +17,6 @@ EXPIRE = {"Rules": [{"ID": "all", "Status": "Enabled", "Filter": {}, "Expiration
 
 class Disasters(Accidents):
     maxDiff = None
-
-    def stored_bytes(self) -> int:
-        """What the disks hold, without the catalog and the zeros of room that is set aside."""
-        total = 0
-        for file in self.store.folder.glob("d*/**/*"):
-            with suppress(FileNotFoundError, IsADirectoryError):
-                total += 0 if file.name.startswith("catalog.db") else len(file.read_bytes().rstrip(b"\0"))
-        return total
 
     def test_a_stolen_root_key_destroys_nothing(self) -> None:
         self.start(SIX, *QUICK)
@@ -62,69 +53,6 @@ class Disasters(Accidents):
         self.lode("bucket", "set", "plain", "--undo", "off")
         until("the windows have passed", lambda: [one["kept"]["versions"] for one in self.windows()] == [0])
         until("the space is back", lambda: self.stored_bytes() < 1 << 20, 240)
-
-    def test_all_kinds_of_buckets_go_back_and_forth(self) -> None:
-        self.start("disk")
-        names = [self.bucket("plain"), self.bucket("versions", "Enabled"), self.bucket("suspended", "Enabled")]
-        names += [self.bucket("locked", ObjectLockEnabledForBucket=True), self.bucket("enabled-later")]
-        for name in names:
-            self.fill(name)
-        self.set_versioning("suspended", "Suspended")
-        for name in names:
-            self.put(name, "gone", "tagged", "hidden", Tagging="x=y")
-        lock = {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": datetime.now(UTC) + timedelta(days=1)}
-        self.put("locked", "held", **lock)
-        before, then = [self.objects(name) for name in names], self.moment()
-        self.set_versioning("enabled-later", "Enabled")
-        for name in names:
-            self.put(name, "new", *set(self.keys(name)) - {"gone", "tagged"}, **(lock if name == "locked" else {}))
-            self.s3.delete_objects(Bucket=name, Delete={"Objects": [{"Key": "gone"}, {"Key": "hidden"}]})
-            self.s3.delete_object_tagging(Bucket=name, Key="tagged")
-            self.lode("bucket", "set", name, "--quota", "1")
-        after, locked, stored = [self.objects(name) for name in names], self.versions("locked"), self.stored_bytes()
-
-        back = [self.undo(name, then)["undo_to"] for name in names]
-        self.assertEqual([self.objects(name) for name in names], before)
-        self.assertLess(self.stored_bytes() - stored, 1 << 20)
-        self.assertLess(set(locked), set(self.versions("locked")))
-        self.assertNotIn("ObjectLockMode", self.s3.head_object(Bucket="locked", Key="held"))
-        for name, time in zip(names, back, strict=True):
-            self.assertIsNone(self.undo(name, then)["done"])
-            self.undo(name, time)
-        self.assertEqual([self.objects(name) for name in names], after)
-        for name in names:
-            self.undo(name, then)
-        self.lose_catalog()
-        self.assertEqual([self.objects(name) for name in names], before)
-
-    def test_an_older_catalog_learns_of_accidents_and_undos(self) -> None:
-        self.start("disk")
-        names = [self.bucket("plain"), self.bucket("versions", "Enabled")]
-        for name in names:
-            self.fill(name)
-        before, then = [self.objects(name) for name in names], self.moment()
-        self.on_machine("backup", "whole.db")
-        for name in names:
-            self.wipe(name)
-            self.put(name, "small", "new")
-        after = [self.objects(name) for name in names]
-        self.restore("whole.db")
-        self.assertEqual([self.objects(name) for name in names], after)
-        self.on_machine("backup", "wiped.db")
-        back = [self.undo(name, then)["undo_to"] for name in names]
-        self.restore("wiped.db")
-        self.assertEqual([self.objects(name) for name in names], before)
-        for name, time in zip(names, back, strict=True):
-            self.undo(name, time)
-        self.assertEqual([self.objects(name) for name in names], after)
-
-    def restore(self, backup: str) -> None:
-        self.store.stop()
-        catalog = self.catalog()
-        shutil.rmtree(catalog.parent)
-        catalog.parent.mkdir()
-        shutil.copy(self.store.folder / backup, catalog)
-        self.store.start()
 
     def test_a_killed_undo_is_repeated(self) -> None:
         self.start("disk")

@@ -1,4 +1,4 @@
-"""A real `lode server` for the tests of users and their rights, and clients for it. `tests/run team` runs the tests.
+"""A real `lode server` for the tests of users and their rights, and clients for it. `tests/team/run` runs the tests.
 
 The files `all_*.py` need programs from conda-forge, or minutes: only `--all` runs them. LODE_BIN names the program.
 """
@@ -6,11 +6,13 @@ The files `all_*.py` need programs from conda-forge, or minutes: only `--all` ru
 import atexit
 import json
 import os
+import random
 import shutil
 import socket
 import subprocess
 import tempfile
 import time
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from urllib.parse import quote, urlencode
 
@@ -27,10 +29,16 @@ TARGET = REPOSITORY / os.environ.get("CARGO_TARGET_DIR", "target")
 LODE = os.environ.get("LODE_BIN", str(TARGET / "release/lode"))
 ROOT = ("tester", "tester-secret")
 LIMIT = 60
+# Some tests have a short version for CI, and a full one for `tests/run --all`.
+IS_ALL = bool(os.environ.get("LODE_TEST_ALL"))
 HTTP = urllib3.PoolManager(retries=False, timeout=LIMIT, maxsize=8)
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 _session = boto3.session.Session()
+
+# Holds the ports, directories and servers that last as long as this process runs tests.
+CLEANUPS = ExitStack()
+atexit.register(CLEANUPS.close)
 
 
 def until(what, holds, limit=LIMIT):
@@ -42,23 +50,33 @@ def until(what, holds, limit=LIMIT):
     return found
 
 
-_kept_ports = []
-
-
 def free_port():
     """It stays bound without listening, so no other program gets it while a server restarts."""
-    kept = socket.socket()
+    kept = CLEANUPS.enter_context(socket.socket())
     kept.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     kept.bind(("127.0.0.1", 0))
-    _kept_ports.append(kept)
-    atexit.register(kept.close)
     return kept.getsockname()[1]
+
+
+def free_port_base() -> int:
+    """Reserves the ports of `lode dev --port-base`, for two API servers and up to three data servers."""
+    while True:
+        # This range is below the ports that the system hands out.
+        base = random.randrange(10000, 12000)
+        with suppress(OSError), ExitStack() as reserved:
+            for offset in (0, 1, 2, 101, 102, 103, 201, 202):
+                kept = reserved.enter_context(socket.socket())
+                # Without SO_REUSEADDR, binding fails if another test has reserved the port. Setting it afterwards admits the server.
+                kept.bind(("127.0.0.1", base + offset))
+                kept.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            CLEANUPS.push(reserved.pop_all())
+            return base
 
 
 def scratch():
     (TARGET / "tmp").mkdir(exist_ok=True)
     folder = Path(tempfile.mkdtemp(prefix="team-", dir=TARGET / "tmp"))
-    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    CLEANUPS.callback(shutil.rmtree, folder, ignore_errors=True)
     return folder
 
 

@@ -32,6 +32,8 @@ class Broker:
         settings |= {"NODENAME": "events@localhost", "NODE_IP_ADDRESS": "127.0.0.1", "NODE_PORT": self.port, "DIST_PORT": free_port()}
         # With input allowed, the script becomes the Erlang runtime, so a signal reaches that.
         settings |= {"ALLOW_INPUT": 1, "SERVER_ADDITIONAL_ERL_ARGS": "-noinput -kernel inet_dist_use_interface {127,0,0,1}"}
+        # Erlang's schedulers spin while they wait for each other, which makes the start very slow on a busy machine.
+        settings["SERVER_ADDITIONAL_ERL_ARGS"] += " +S 1:1 +sbwt none +sbwtdcpu none +sbwtdio none"
         self.variables = {f"RABBITMQ_{name}": str(value) for name, value in settings.items()}
         self.variables |= {"HOME": str(folder), "PATH": os.environ["PATH"]}
         self.variables |= {"ERL_EPMD_PORT": str(free_port()), "ERL_EPMD_ADDRESS": "127.0.0.1"}

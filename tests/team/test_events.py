@@ -1,4 +1,4 @@
-"""Rules send events to webhooks. all_events.py has the kills, the broker and the comparison with MinIO."""
+"""Rules send events to webhooks. test_event_delivery.py has the faults and the broker, all_events.py the comparison with MinIO."""
 
 import unittest
 

@@ -1,4 +1,4 @@
-"""`lode import` from one Lode into another. all_import.py has MinIO, kills and outages."""
+"""`lode import` from one Lode into another. test_import_guarantees.py has kills and outages, and all_import.py has MinIO."""
 
 import os
 import threading

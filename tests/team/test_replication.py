@@ -1,4 +1,4 @@
-"""The guide's second site, from Lode to Lode. all_replication.py has other stores, and the bad days."""
+"""The guide's second site, from Lode to Lode. test_replication_guarantees.py has the faults."""
 
 import json
 import re

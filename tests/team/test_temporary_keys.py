@@ -3,7 +3,6 @@
 import io
 import json
 import random
-import socket
 import time
 import unittest
 from functools import partial
@@ -33,7 +32,7 @@ from callers import (
     unsigned,
     uploads,
 )
-from harness import HTTP, LODE, ROOT, Store, client, code_of, policy, until
+from harness import HTTP, LODE, ROOT, Store, client, code_of, free_port_base, policy, until
 from mock_provider import Provider, encoded, web_identity
 
 
@@ -180,23 +179,6 @@ class TemporaryKeys(unittest.TestCase):
         self.assertEqual(self.rights(keys[0]), [False, False, False])
 
 
-def free_base():
-    """`lode dev` needs ports at fixed distances. These are below those that the system hands out."""
-    while True:
-        base, sockets = random.randrange(10000, 30000), []
-        try:
-            for offset in [0, 1, 2, 101, 201, 202]:
-                sockets.append(socket.socket())
-                sockets[-1].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                sockets[-1].bind(("127.0.0.1", base + offset))
-            return base
-        except OSError:
-            continue
-        finally:
-            for one in sockets:
-                one.close()
-
-
 class Cluster(Store):
     """Two API servers. Administration goes through the first."""
 
@@ -205,7 +187,7 @@ class Cluster(Store):
             assert self.child.poll() is None, self.log.read_text()
             return "ready" in self.log.read_text().split()
 
-        base = free_base()
+        base = free_port_base()
         self.console, self.url, self.second = (f"http://127.0.0.1:{base + offset}" for offset in [0, 201, 202])
         self.s3 = client(self.url)
         words = ["setpriv", "--pdeathsig", "KILL", LODE, "dev", "--data", "1", "--port-base", str(base), *BEHIND_PROXY]

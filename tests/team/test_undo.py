@@ -1,13 +1,14 @@
-"""The commands of undo, as an operator uses them."""
+"""The commands of undo, as an operator uses them, and undo with a lost or restored catalog."""
 
 import json
 import os
 import pty
+import shutil
 import subprocess
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 
 from accidents import Accidents
-from harness import LODE, ROOT, client, policy, signed
+from harness import IS_ALL, LODE, ROOT, client, policy, signed
 
 
 class Commands(Accidents):
@@ -98,3 +99,73 @@ class Commands(Accidents):
         self.assertEqual(self.keys("first"), ["a"])
         self.on_machine("set-undo", "first", "off", "--yes")
         self.assertNotRegex(self.lode("bucket", "list"), "first .* undo")
+
+
+class Recoveries(Accidents):
+    maxDiff = None
+
+    def test_all_kinds_of_buckets_go_back_and_forth(self) -> None:
+        self.start("disk")
+        names = [self.bucket("plain"), self.bucket("versions", "Enabled"), self.bucket("suspended", "Enabled")]
+        names += [self.bucket("locked", ObjectLockEnabledForBucket=True), self.bucket("enabled-later")]
+        for name in names:
+            if IS_ALL or name == "plain":
+                self.fill(name)
+            else:
+                self.put(name, "small")
+        self.set_versioning("suspended", "Suspended")
+        for name in names:
+            self.put(name, "gone", "tagged", "hidden", Tagging="x=y")
+        lock = {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": datetime.now(UTC) + timedelta(days=1)}
+        self.put("locked", "held", **lock)
+        before, then = [self.objects(name) for name in names], self.moment()
+        self.set_versioning("enabled-later", "Enabled")
+        for name in names:
+            self.put(name, "new", *set(self.keys(name)) - {"gone", "tagged"}, **(lock if name == "locked" else {}))
+            self.s3.delete_objects(Bucket=name, Delete={"Objects": [{"Key": "gone"}, {"Key": "hidden"}]})
+            self.s3.delete_object_tagging(Bucket=name, Key="tagged")
+            self.lode("bucket", "set", name, "--quota", "1")
+        after, locked, stored = [self.objects(name) for name in names], self.versions("locked"), self.stored_bytes()
+
+        back = [self.undo(name, then)["undo_to"] for name in names]
+        self.assertEqual([self.objects(name) for name in names], before)
+        self.assertLess(self.stored_bytes() - stored, 1 << 20)
+        self.assertLess(set(locked), set(self.versions("locked")))
+        self.assertNotIn("ObjectLockMode", self.s3.head_object(Bucket="locked", Key="held"))
+        for name, time in zip(names, back, strict=True):
+            self.assertIsNone(self.undo(name, then)["done"])
+            self.undo(name, time)
+        self.assertEqual([self.objects(name) for name in names], after)
+        for name in names:
+            self.undo(name, then)
+        self.lose_catalog()
+        self.assertEqual([self.objects(name) for name in names], before)
+
+    def test_an_older_catalog_learns_of_accidents_and_undos(self) -> None:
+        self.start("disk")
+        names = [self.bucket("plain"), self.bucket("versions", "Enabled")]
+        for name in names:
+            self.fill(name)
+        before, then = [self.objects(name) for name in names], self.moment()
+        self.on_machine("backup", "whole.db")
+        for name in names:
+            self.wipe(name)
+            self.put(name, "small", "new")
+        after = [self.objects(name) for name in names]
+        self.restore("whole.db")
+        self.assertEqual([self.objects(name) for name in names], after)
+        self.on_machine("backup", "wiped.db")
+        back = [self.undo(name, then)["undo_to"] for name in names]
+        self.restore("wiped.db")
+        self.assertEqual([self.objects(name) for name in names], before)
+        for name, time in zip(names, back, strict=True):
+            self.undo(name, time)
+        self.assertEqual([self.objects(name) for name in names], after)
+
+    def restore(self, backup: str) -> None:
+        self.store.stop()
+        catalog = self.catalog()
+        shutil.rmtree(catalog.parent)
+        catalog.parent.mkdir()
+        shutil.copy(self.store.folder / backup, catalog)
+        self.store.start()

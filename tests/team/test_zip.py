@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import quote, urlencode
 
+import pytest
 import urllib3
 from callers import give, session
 from harness import HTTP, LODE, ROOT, Store, policy, until
@@ -145,6 +146,7 @@ class Zip(unittest.TestCase):
         self.assertRaises(zipfile.BadZipFile, zipfile.ZipFile, received)
 
 
+@pytest.mark.alone
 class Memory(unittest.TestCase):
     def test_a_large_folder_takes_little_memory(self) -> None:
         """With --all: 10,000 files and 5 GiB. One file, and the places of the later ones, need more than 32 bits."""
