@@ -4,6 +4,8 @@
 //! as well.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test says by panicking what is wrong")]
 
+mod extent;
+
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::thread;
@@ -16,6 +18,8 @@ use lode_sim::plan::{FaultKind, Plan};
 use lode_sim::run::{Run, run};
 use lode_sim::scenario::Story;
 
+use self::extent::some_or_all;
+
 /// The seeds whose traces are compared line by line.
 const PRINTED: Range<u64> = 20_000..20_050;
 /// The seeds whose traces are compared by their hashes.
@@ -23,9 +27,14 @@ const HASHED: Range<u64> = 30_000..30_300;
 /// The seeds that are run once more in different ways.
 const ANOTHER_WAY: Range<u64> = 40_000..40_015;
 
+/// All of these seeds under `tests/run --all`, and otherwise the first few.
+fn sample(seeds: Range<u64>) -> Range<u64> {
+    some_or_all(seeds.start..seeds.start + 5, seeds)
+}
+
 #[test]
 fn the_same_seed_prints_the_same_lines() {
-    for seed in PRINTED {
+    for seed in sample(PRINTED) {
         let plan = from_seed(seed);
         let (first, again) = (run(&plan, Keep::Records), run(&from_seed(seed), Keep::Records));
         same_lines(seed, &first, &again);
@@ -35,7 +44,7 @@ fn the_same_seed_prints_the_same_lines() {
 
 #[test]
 fn a_run_does_not_depend_on_what_is_kept_of_it() {
-    for seed in ANOTHER_WAY {
+    for seed in sample(ANOTHER_WAY) {
         let plan = from_seed(seed);
         let (records, hash) = (run(&plan, Keep::Records), run(&plan, Keep::Hash));
         assert_eq!(records.trace.hash(), hash.trace.hash(), "seed {seed}");
@@ -54,8 +63,8 @@ fn a_run_depends_on_no_other_run_and_on_no_thread() {
         };
         seeds.into_iter().map(hash).collect()
     };
-    let backwards = thread::spawn(move || hashes(HASHED.rev().collect()));
-    let forwards = hashes(HASHED.collect());
+    let backwards = thread::spawn(move || hashes(sample(HASHED).rev().collect()));
+    let forwards = hashes(sample(HASHED).collect());
     assert_eq!(forwards, backwards.join().unwrap());
     let mut different: Vec<u64> = forwards.values().map(|(hash, _)| *hash).collect();
     different.sort_unstable();
@@ -65,7 +74,7 @@ fn a_run_depends_on_no_other_run_and_on_no_thread() {
 
 #[test]
 fn a_plan_that_was_saved_and_read_gives_the_same_run() {
-    for seed in ANOTHER_WAY {
+    for seed in sample(ANOTHER_WAY) {
         let plan = from_seed(seed);
         let saved = serde_json::to_string_pretty(&plan).unwrap();
         let read: Plan = serde_json::from_str(&saved).unwrap();

@@ -1,17 +1,13 @@
+//! Tests of the scenarios themselves. `tests/judge.rs` plays each one.
+
 use std::collections::BTreeSet;
 
 use super::*;
 use crate::plan::validate::validate;
 
-#[test]
-fn each_goes_as_its_story_says() {
-    let complaints: Vec<_> =
-        ALL.iter().flat_map(|scenario| complaints(scenario, play(scenario, Keep::Nothing))).collect();
-    assert!(complaints.is_empty(), "{}", complaints.join("\n"));
-}
-
 /// No scenario may depend on random details such as how long each message takes.
 #[test]
+#[ignore = "takes minutes: tests/run --all"]
 fn no_story_hangs_on_chance() {
     let by_chance = |scenario: &Scenario, seed| {
         let mut run = crate::run::run(&Plan { seed, ..(scenario.plan)() }, Keep::Records);
@@ -56,6 +52,7 @@ fn all_failures_of_the_seed_are_told_in_their_order() {
 
 /// A scenario must fail if its operations or its faults are missing; otherwise it would test nothing.
 #[test]
+#[ignore = "takes minutes: tests/run --all"]
 fn no_story_is_told_of_a_plan_in_which_nothing_happens() {
     for scenario in ALL {
         let whole = (scenario.plan)();

@@ -17,6 +17,7 @@ use crate::plans::{beliefs, joined, numbered, run_of};
 const SEEDS: Range<u64> = 50_000..50_300;
 
 #[test]
+#[ignore = "takes minutes: tests/run --all"]
 fn the_live_set_is_exactly_what_was_heard_within_the_expiry() {
     let (mut expired, mut believed) = (0, 0);
     for seed in SEEDS {
@@ -157,6 +158,7 @@ fn member_of(input: &str) -> Option<Node> {
 /// A locate may only exceed its deadline if there was no free slot for a direct question. Then it may take up to twice
 /// the deadline.
 #[test]
+#[ignore = "takes minutes: tests/run --all"]
 fn a_locate_never_outlasts_its_deadline() {
     let (mut ended, mut at_the_deadline, mut later) = (0, 0, 0);
     for seed in SEEDS {
