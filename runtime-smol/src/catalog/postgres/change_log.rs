@@ -78,7 +78,7 @@ pub(super) async fn carry_out(
         let marks = matches!(request, CatalogRequest::CommitMarker(_));
         return commit::commit(session, new, marks, locked, Some(caused)).await;
     }
-    let Some(watched) = Watched::of(request) else { return carry_out_unmarked(session, request, locked).await };
+    let Some(watched) = Watched::of(request) else { return unmarked(session, request, locked).await };
     session.begin().await?;
     session.keep_open(true);
     let marked = Box::pin(carry_out_watched(session, caused, watched, locked)).await;
@@ -125,7 +125,7 @@ async fn carry_out_and_mark(
         Some((path, version)) => read::found(session, path, Some(version)).await?.map(|found| found.record),
         None => None,
     };
-    let answer = carry_out_unmarked(session, request, locked).await?;
+    let answer = unmarked(session, request, locked).await?;
     mark(session, &watched.subjects(before.as_ref(), removed.as_ref(), &answer)).await?;
     Ok(answer)
 }
@@ -174,7 +174,8 @@ pub(super) async fn answer(
     Ok(CatalogAnswer::Done)
 }
 
-/// This names the type of its future, because it is part of a recursion.
+/// This boxes its future, because it is part of a recursion. That also keeps the compiler from copying the code of every
+/// request into each caller's codegen unit.
 pub(super) fn unmarked<'a>(
     session: &'a mut Session,
     request: &'a CatalogRequest,

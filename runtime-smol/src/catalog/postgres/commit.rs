@@ -17,6 +17,7 @@
 
 use std::borrow::Cow;
 
+use futures::future::BoxFuture;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::Subject;
 use lode_core::catalog::history::{Watch, watched_bucket};
@@ -135,7 +136,19 @@ struct Found {
 
 /// Writes the version if the rules allow it. With `locked`, nothing else can write the key in the meantime. With `marks`,
 /// a tombstone is written even if there is no object, provided that the bucket keeps versions. Without `caused`, it has no events.
-pub(super) async fn commit(
+///
+/// The future is boxed so that it is compiled once, and not for each caller.
+pub(super) fn commit<'a>(
+    session: &'a mut Session,
+    commit: &'a Commit,
+    marks: bool,
+    locked: bool,
+    caused: Option<Caused<'a>>,
+) -> BoxFuture<'a, Result<CatalogAnswer, DbError>> {
+    Box::pin(check_and_write(session, commit, marks, locked, caused))
+}
+
+async fn check_and_write(
     session: &mut Session,
     commit: &Commit,
     marks: bool,

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use futures::future::{Either, select};
+use futures::future::{BoxFuture, Either, select};
 
 use self::idle::Idle;
 use self::sharing::Marks;
@@ -174,8 +174,9 @@ impl Pool {
         commits
     }
 
-    async fn lease_since(&self, began: Instant) -> Result<Lease<'_>, DbError> {
-        self.lend(began, self.admitted_session(began)).await
+    /// The future is boxed so that the code that connects is compiled once, and not for each caller.
+    fn lease_since(&self, began: Instant) -> BoxFuture<'_, Result<Lease<'_>, DbError>> {
+        Box::pin(self.lend(began, self.admitted_session(began)))
     }
 
     async fn lend(
