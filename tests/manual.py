@@ -36,7 +36,7 @@ def words(pages):
 
 class Pages(unittest.TestCase):
     def test_each_link_leads_somewhere(self):
-        for page in [README, *REPOSITORY.glob("*/docs/*.md"), *REPOSITORY.glob("sim/*.md")]:
+        for page in [README, *REPOSITORY.glob("*/docs/*.md"), *REPOSITORY.glob("sim/**/*.md"), *REPOSITORY.glob(".github/*.md")]:
             for link in links(page.read_text()):
                 with self.subTest(page=page.name, link=link):
                     path, _, anchor = link.partition("#")

@@ -13,4 +13,6 @@ pub mod load;
 pub mod machine;
 pub mod name;
 pub mod network;
+#[cfg(test)]
+pub(crate) mod slow_tests;
 pub mod time;

@@ -13,7 +13,7 @@
 //! async-h1 needs.) There is little to gain, because the code under test contains no `unsafe`.
 //!
 //! Failures are saved in `fuzz/artifacts`. Interesting new inputs are added to the corpus. Git ignores them until you
-//! rename them to something shorter than a hash. `cargo test -p lode-fuzz` needs nothing installed: it replays
+//! rename them to something shorter than a hash. `cargo test --test replay` needs nothing installed: it replays
 //! `fuzz/corpus` and a fixed number of mutations of it, the same ones in each run. After fixing a failure, add its file
 //! to the corpus.
 //!

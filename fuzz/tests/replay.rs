@@ -166,7 +166,10 @@ fn every_target_has_a_program_and_a_corpus_and_is_replayed() {
     }
 }
 
-fn replay(name: &str, mutations: usize) {
+/// Runs the target's corpus, and then its mutations: all of them under `tests/run --all`, and otherwise a twentieth.
+fn replay(name: &str, all_mutations: usize) {
+    let runs_all = std::env::var_os("LODE_TEST_ALL").is_some_and(|value| value == "1");
+    let mutations = if runs_all { all_mutations } else { all_mutations / 20 };
     let target = TARGETS.iter().find(|target| target.name == name).expect("a target of this name");
     let corpus = corpus(name);
     for (path, bytes) in &corpus {

@@ -3,6 +3,7 @@
 pub mod claim;
 pub mod content;
 pub mod extent;
+pub mod needs;
 pub mod process;
 pub mod scratch;
 pub(crate) mod stop;

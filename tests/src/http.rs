@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 
 /// Default time limit for a whole exchange.
 pub const DEFAULT_LIMIT: Duration = Duration::from_secs(30);
+/// The `Host` header of every request.
+pub(crate) const HOST: &str = "lode.test";
 const MAX_HEAD_BYTES: usize = 64 * 1024;
 const PIECE_BYTES: usize = 64 * 1024;
 
@@ -281,7 +283,9 @@ impl Connection {
         let wanted = body.len() + count;
         loop {
             let taken = self.received.len().min(wanted - body.len());
-            body.extend(self.received.drain(..taken));
+            // Extending from the drain itself would move one byte at a time in a debug build.
+            body.extend_from_slice(&self.received[..taken]);
+            self.received.drain(..taken);
             if body.len() == wanted {
                 return Ok(true);
             }
@@ -325,7 +329,7 @@ pub struct Request<'a> {
 
 impl Request<'_> {
     fn head_bytes(&self) -> Vec<u8> {
-        let mut head = format!("{} {} HTTP/1.1\r\nHost: lode.test\r\n", self.method, self.target);
+        let mut head = format!("{} {} HTTP/1.1\r\nHost: {HOST}\r\n", self.method, self.target);
         if self.method == "PUT" || !self.body.is_empty() {
             head.push_str(&format!("Content-Length: {}\r\n", self.body.len()));
         }

@@ -74,6 +74,18 @@ pub fn command() -> Command {
     command
 }
 
+/// The sum of the series in `/metrics` that begin with `prefix`. They must be whole numbers.
+///
+/// # Panics
+/// If the server does not answer, or a value is no whole number.
+#[track_caller]
+#[must_use]
+pub fn metric(server: SocketAddr, prefix: &str) -> u64 {
+    let metrics = http::get(server, "/metrics").expect(200).text();
+    let value = |line: &str| line.rsplit(' ').next().and_then(|value| value.parse::<u64>().ok()).expect("a count");
+    metrics.lines().filter(|line| line.starts_with(prefix)).map(value).sum()
+}
+
 /// A server that is running, or that can be restarted with the same settings after it was killed or stopped.
 #[derive(Debug)]
 pub struct Server {
@@ -160,16 +172,11 @@ impl Server {
         self.process.as_ref().map(|process| process.stdout() + &process.stderr()).unwrap_or_default()
     }
 
-    /// The sum of the series in `/metrics` that begin with `prefix`. They must be whole numbers.
-    ///
-    /// # Panics
-    /// If the server does not answer, or a value is no whole number.
+    /// Reads a metric; see [`metric`].
     #[track_caller]
     #[must_use]
     pub fn metric(&self, prefix: &str) -> u64 {
-        let metrics = self.get("/metrics").expect(200).text();
-        let value = |line: &str| line.rsplit(' ').next().and_then(|value| value.parse::<u64>().ok()).expect("a count");
-        metrics.lines().filter(|line| line.starts_with(prefix)).map(value).sum()
+        metric(self.address, prefix)
     }
 
     /// Sends a GET; see [`http::get`].

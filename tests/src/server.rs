@@ -10,9 +10,9 @@ use crate::base::claim::Claim;
 use crate::base::process::Process;
 use crate::base::scratch::Scratch;
 use crate::base::wait;
-use crate::lode;
 use crate::peers::curl::Curl;
 use crate::peers::python;
+use crate::{lode, s3};
 
 /// The time limit for a start or a stop.
 pub const LIMIT: Duration = Duration::from_secs(90);
@@ -128,6 +128,12 @@ impl OneMachine {
     #[must_use]
     pub fn log(&self) -> String {
         self.process.as_ref().map(Process::stderr).unwrap_or_default()
+    }
+
+    /// A client for its S3 address that needs no curl.
+    #[must_use]
+    pub fn s3_client(&self) -> s3::Client {
+        s3::Client { address: self.s3, access_key: self.key.0.clone(), secret_key: self.key.1.clone() }
     }
 
     /// Sends a signed request to S3 with curl.

@@ -2,8 +2,11 @@
 
 use serde_json::Value;
 
+use crate::base::scratch::target_folder;
 use crate::base::wait;
+use crate::http::Request;
 use crate::lode::Server;
+use crate::s3;
 use crate::server::{LIMIT, OneMachine};
 
 /// A server that answers `GET /cluster`.
@@ -20,13 +23,22 @@ pub trait Judged {
         })
     }
 
-    /// Waits until nothing needs the operator. Other files may fill the disk of the tests, and other tests slow it.
+    /// Waits until the store reports no problem.
     #[track_caller]
     fn await_health(&self) {
-        let is_harmless = |finding: &Value| {
-            ["little_space", "disk_slow", "foreign_data"].iter().any(|cause| finding["cause"] == *cause)
+        self.await_health_except(&[]);
+    }
+
+    /// Waits until the store reports no problem but those with these causes.
+    ///
+    /// `little_space` is accepted while it is true of the disk that the tests run on, which no test controls.
+    #[track_caller]
+    fn await_health_except(&self, causes: &[&str]) {
+        let is_expected = |finding: &Value| {
+            let cause = finding["cause"].as_str().expect("a finding has a cause");
+            causes.contains(&cause) || (cause == "little_space" && is_test_disk_nearly_full())
         };
-        self.await_verdict("healthy", |all| all.iter().all(is_harmless).then_some(()));
+        self.await_verdict("healthy", |all| all.iter().all(is_expected).then_some(()));
     }
 
     /// Waits until `look` finds something. Each change of the verdict goes to the output of the test.
@@ -47,7 +59,9 @@ pub trait Judged {
 
 impl Judged for OneMachine {
     fn findings(&self) -> Option<Vec<Value>> {
-        serde_json::from_slice::<Value>(&self.page("/cluster").body).ok()?["verdict"].as_array().cloned()
+        let console = s3::Client { address: self.console, ..self.s3_client() };
+        let reply = console.try_send(&Request { method: "GET", target: "/cluster", ..Request::default() }).ok()?;
+        serde_json::from_slice::<Value>(&reply.body).ok()?["verdict"].as_array().cloned()
     }
 }
 
@@ -56,6 +70,12 @@ impl Judged for Server {
         std::net::TcpStream::connect(self.address).ok()?;
         self.get("/cluster").json()["verdict"].as_array().cloned()
     }
+}
+
+/// A store warns below a tenth. This limit is a fifth, because a store also subtracts its reserve.
+fn is_test_disk_nearly_full() -> bool {
+    let disk = rustix::fs::statvfs(target_folder()).expect("the target directory exists");
+    disk.f_bavail < disk.f_blocks / 5
 }
 
 /// The arguments of each `lode VERB …` that this advice has in backticks.

@@ -7,10 +7,11 @@ use std::process::Command;
 const DISK: &str = "LODE_TEST_SMALL_DISK";
 
 /// Runs the test with this path again, in a process that has its own small disk. This needs no privileges if user
-/// namespaces are allowed. Otherwise it works for root.
+/// namespaces are allowed. Otherwise it works for root. Many machines allow neither, so the test must be `#[ignore]`d.
 pub(crate) fn run_again_on_a_small_disk(test: &str) {
     let dir = tempfile::tempdir().unwrap();
-    let script = r#"mount -t tmpfs -o size=8m,mode=0777 lode-test "$1" && exec "$2" --exact "$3" --nocapture"#;
+    let script =
+        r#"mount -t tmpfs -o size=8m,mode=0777 lode-test "$1" && exec "$2" --exact "$3" --ignored --nocapture"#;
     let mut told = String::new();
     for namespaces in [["--mount"].as_slice(), &["--user", "--map-root-user", "--mount"]] {
         let output = Command::new("unshare")

@@ -1,7 +1,5 @@
 //! Test data that is derived from a name, so that responses can be checked without keeping a copy of the data.
 
-use std::fmt::Write as _;
-
 use sha2::{Digest as _, Sha256};
 
 /// Returns `size_bytes` bytes that depend only on `seed`. The outputs of two seeds do not share even a short sequence.
@@ -15,10 +13,11 @@ pub fn bytes(seed: &str, size_bytes: usize) -> Vec<u8> {
 /// The SHA-256 of `content`, in hex.
 #[must_use]
 pub fn sha256_hex(content: &[u8]) -> String {
-    Sha256::digest(content).iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    hex(&Sha256::digest(content))
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Checks that `got` equals `expected`. On failure it shows where they first differ instead of printing both.

@@ -52,7 +52,9 @@ impl Process {
         if tied.get_current_dir().is_none() {
             tied.current_dir(logs);
         }
-        let child = spawn(tied).unwrap_or_else(|error| panic!("cannot start {name} ({command:?}): {error}"));
+        let child = spawn(tied).unwrap_or_else(|error| {
+            panic!("cannot start {name} ({command:?}): {error}. tests/run installs missing programs")
+        });
         Self { name: name.to_owned(), child, ended: None, stdout, stderr }
     }
 
@@ -276,12 +278,15 @@ fn append(path: &Path) -> File {
     opened.unwrap_or_else(|error| panic!("cannot write {}: {error}", path.display()))
 }
 
-/// Wraps the command in `setpriv`, so that the kernel kills it when the thread that started it ends. `setpriv` sets
-/// that up and then execs the command.
+/// A copy of the command that the kernel kills when the thread that started it ends.
+#[expect(unsafe_code, reason = "only the child itself can ask for this signal, and std has no safe way to let it")]
 fn tied(command: &Command) -> Command {
     use std::os::unix::process::CommandExt as _;
-    let mut tied = Command::new("setpriv");
-    tied.args(["--pdeathsig", "KILL", "--"]).arg(command.get_program()).args(command.get_args());
+    let mut tied = Command::new(command.get_program());
+    tied.args(command.get_args());
+    let die_with_parent = || Ok(rustix::process::set_parent_process_death_signal(Some(Signal::KILL))?);
+    // SAFETY: the closure makes one system call. It neither allocates nor takes a lock, so it may run after a fork.
+    unsafe { tied.pre_exec(die_with_parent) };
     // `setsid` starts a group itself. It would fork if it led one already.
     if command.get_program() != "setsid" {
         tied.process_group(0);

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::base::needs::needs;
 use crate::base::process::Process;
 use crate::base::scratch::Scratch;
 use crate::base::wait;
@@ -24,6 +25,7 @@ impl Disk {
     /// If `bindfs` is missing or is not allowed to mount.
     #[must_use]
     pub fn mount(mounted_on: &Path) -> Self {
+        needs("root");
         let content = Scratch::new();
         let folder = content.join("disk");
         for folder in [&folder, mounted_on] {

@@ -9,6 +9,7 @@ use std::process::Command;
 use lode_core::data_server::segments::{Index, SegmentId};
 use lode_core::object::BlobId;
 
+use crate::base::needs::needs;
 use crate::base::scratch::Scratch;
 
 /// All files under `root`, at any depth, with their sizes in bytes.
@@ -69,6 +70,7 @@ impl SmallDisk {
     /// If mounting is refused. It needs root and, in a container, permission to mount.
     #[must_use]
     pub fn mount(size_bytes: u64) -> Self {
+        needs("root");
         let folder = Scratch::new();
         let option = format!("size={size_bytes}");
         let output = Command::new("mount").args(["-t", "tmpfs", "-o", &option, "tmpfs"]).arg(folder.path()).output();

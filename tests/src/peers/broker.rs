@@ -11,6 +11,7 @@ use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::base::claim::Claim;
+use crate::base::needs::needs;
 use crate::base::process::Process;
 use crate::base::scratch::Scratch;
 use crate::base::wait;
@@ -64,6 +65,7 @@ impl Broker {
     /// If RabbitMQ is not installed.
     #[must_use]
     pub fn stopped() -> Self {
+        needs("RabbitMQ");
         let program = path_of("rabbitmq-server");
         assert!(
             Path::new(&program).exists(),
@@ -86,6 +88,7 @@ impl Broker {
     /// [`Broker::vhost`].
     #[must_use]
     pub fn shared() -> &'static Self {
+        needs("RabbitMQ");
         static SHARED: LazyLock<Broker> = LazyLock::new(Broker::start);
         &SHARED
     }

@@ -3,6 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
+use crate::base::needs::needs;
 use crate::base::scratch::Scratch;
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -28,6 +29,7 @@ impl Curl {
     /// If curl is not installed.
     #[must_use]
     pub fn run(arguments: &[&str]) -> Self {
+        needs("curl");
         let folder = Scratch::new();
         let (heads, body) = (folder.join("heads"), folder.join("body"));
         let mut command = Command::new("curl");

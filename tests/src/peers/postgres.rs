@@ -15,6 +15,7 @@ use rustix::process::{Pid, Signal};
 
 pub use self::standby::Replication;
 use crate::base::claim::Claim;
+use crate::base::needs::needs;
 use crate::base::process::Process;
 use crate::base::scratch::Scratch;
 use crate::base::wait;
@@ -44,6 +45,7 @@ impl Postgres {
     /// If PostgreSQL is not installed or does not come up.
     #[must_use]
     pub fn start() -> Self {
+        needs("PostgreSQL");
         // `initdb` takes a second, and a copy of its folder a tenth.
         static NEW: LazyLock<Postgres> = LazyLock::new(Postgres::made);
         let postgres = Self::without_data();
@@ -102,6 +104,7 @@ impl Postgres {
     /// [`Postgres::database`].
     #[must_use]
     pub fn shared() -> &'static Self {
+        needs("PostgreSQL");
         static SHARED: LazyLock<Postgres> = LazyLock::new(Postgres::start);
         &SHARED
     }
@@ -294,6 +297,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "needs PostgreSQL"]
     fn what_was_committed_survives_a_crash() {
         let postgres = Postgres::start();
         let database = postgres.database();

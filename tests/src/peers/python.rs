@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::base::content::hex;
+use crate::base::needs::needs;
 use crate::base::process::Process;
 use crate::base::scratch::{Scratch, target_folder};
 use crate::base::wait;
@@ -206,6 +208,7 @@ impl Probe {
 /// If that environment is missing.
 #[must_use]
 pub fn python(script: &str) -> Command {
+    needs("Python");
     let interpreter = target_folder().join("python/bin/python3");
     assert!(
         interpreter.exists(),
@@ -217,10 +220,6 @@ pub fn python(script: &str) -> Command {
     let mut command = Command::new(interpreter);
     command.args(["-u", "-B"]).arg(scripts.join(script));
     command
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn unhex(text: &str) -> Vec<u8> {

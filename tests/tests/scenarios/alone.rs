@@ -1,5 +1,5 @@
-//! Scenarios that must not run beside others: they measure time or memory, or need answers within a second. `tests/run
-//! --all` runs them one at a time.
+//! Scenarios that must not run beside others: they measure time or memory, or need answers within a second. `tests/run`
+//! runs them one at a time.
 
 mod concurrent_gets;
 mod deadlines;
@@ -11,3 +11,4 @@ mod missing_object;
 mod patience;
 mod private_routes;
 mod server;
+mod slow_server;

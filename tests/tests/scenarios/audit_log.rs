@@ -15,6 +15,7 @@ use crate::plain_keys::SIGNED;
 const WRITTEN: Duration = wait::BEFORE_TIMEOUTS;
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn each_request_is_in_the_audit_log() {
     let (mut cluster, folder) = (Cluster::empty(&Broker::shared().vhost()), Scratch::new());
     std::fs::write(folder.join("key"), "LODE_ROOT_KEY=tester\nLODE_ROOT_SECRET=tester-secret\n").expect("a file");

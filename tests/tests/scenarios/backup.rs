@@ -128,6 +128,7 @@ fn assert_all_is_back(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn what_was_stored_after_the_backup_is_kept_and_comes_back_with_sqlite() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 4);
     let url = cluster.catalog();
@@ -158,6 +159,7 @@ fn what_was_stored_after_the_backup_is_kept_and_comes_back_with_sqlite() {
 /// As when a lagging replica takes over while the API servers keep running. They notice it because the catalog lacks
 /// their own latest commits.
 #[test]
+#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn a_database_that_was_set_back_below_running_servers_is_noticed() {
     let postgres = Postgres::shared();
     let url = postgres.database();
@@ -180,6 +182,7 @@ fn a_database_that_was_set_back_below_running_servers_is_noticed() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_catalog_that_lacks_nothing_is_left_as_it_is() {
     let cluster = hurried(&Broker::shared().vhost(), None, 3);
     put(&cluster, "before", b"before");
@@ -196,6 +199,7 @@ fn a_catalog_that_lacks_nothing_is_left_as_it_is() {
 
 /// The data servers have lost the record of the latest commits, so no server can notice that the catalog was reset.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn what_was_stored_before_the_catalog_was_set_back_unnoticed_is_set_aside_and_can_come_back() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     (0..3).for_each(|_| cluster.add_data());
@@ -237,6 +241,7 @@ fn what_was_stored_before_the_catalog_was_set_back_unnoticed_is_set_aside_and_ca
 
 /// Without `data_checksums`, PostgreSQL does not notice a flipped bit.
 #[test]
+#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn a_catalog_that_contradicts_itself_deletes_nothing_and_is_recovered_into_an_empty_one() {
     let postgres = Postgres::shared();
     let url = postgres.database();
@@ -266,6 +271,7 @@ fn a_catalog_that_contradicts_itself_deletes_nothing_and_is_recovered_into_an_em
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn the_advice_on_a_damaged_catalog_brings_the_objects_back() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     cluster.add_data();
@@ -300,6 +306,7 @@ fn the_advice_on_a_damaged_catalog_brings_the_objects_back() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_stale_catalog_can_be_taken_as_it_is() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 3);
     let url = cluster.catalog();
@@ -368,6 +375,7 @@ fn restore(cluster: &mut Cluster, backup: &[u8]) {
 
 /// Each reconciliation gives the catalog a new id, which the backup does not know.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn the_same_backup_can_be_restored_again_and_again() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 3);
     let backup = back_up_and_restart(&mut cluster);
@@ -385,6 +393,7 @@ fn the_same_backup_can_be_restored_again_and_again() {
 
 /// The later backup has an id that the cluster has left behind without a write.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_later_backup_can_be_restored_after_an_earlier_one() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 3);
     let earlier = back_up_and_restart(&mut cluster);
@@ -403,6 +412,7 @@ fn a_later_backup_can_be_restored_after_an_earlier_one() {
 
 /// The backup has all commits that data servers remember under its id.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_backup_from_before_the_last_recovery_is_noticed() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 3);
     put(&cluster, "before", b"before");
@@ -420,6 +430,7 @@ fn a_backup_from_before_the_last_recovery_is_noticed() {
 
 /// An operator tries out a backup: it is reconciled in another place, while the cluster goes on.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn reconciling_a_copy_of_the_catalog_does_not_disturb_the_cluster() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 3);
     let copy = format!("{}.copy", cluster.catalog());
@@ -436,6 +447,7 @@ fn reconciling_a_copy_of_the_catalog_does_not_disturb_the_cluster() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn any_single_data_server_brings_back_all_objects_that_it_holds() {
     let cluster = set_back_before_many();
     let (datas, held) = (addresses(&cluster.datas), held(&cluster));
@@ -455,6 +467,7 @@ fn any_single_data_server_brings_back_all_objects_that_it_holds() {
 /// Three of four data servers are down while the catalog is reconciled. The objects that only they hold return with
 /// them.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn what_lies_on_data_servers_that_were_down_is_neither_cleared_away_nor_forgotten() {
     let mut cluster = set_back_before_many();
     let url = cluster.catalog();
@@ -491,6 +504,7 @@ fn what_lies_on_data_servers_that_were_down_is_neither_cleared_away_nor_forgotte
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn the_commands_know_what_was_left_out_before_an_api_server_has_noticed() {
     let mut cluster = set_back_before_many();
     cluster.apis.iter_mut().for_each(Server::stop);
@@ -512,6 +526,7 @@ fn the_commands_know_what_was_left_out_before_an_api_server_has_noticed() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_catalog_that_was_rebuilt_from_one_data_server_is_found_out_and_nothing_is_lost() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 4);
     let url = cluster.catalog();

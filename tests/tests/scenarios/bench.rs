@@ -49,6 +49,7 @@ fn assert_sound((output, told): &(Output, Value)) {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn every_workload_runs_on_a_cluster_and_leaves_nothing_behind() {
     let cluster = cluster();
     let address = cluster.apis[0].address.to_string();
@@ -67,6 +68,7 @@ fn every_workload_runs_on_a_cluster_and_leaves_nothing_behind() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn what_is_kept_can_be_read_by_a_later_run_and_what_was_exchanged_is_noticed() {
     let cluster = cluster();
     let address = cluster.apis[0].address.to_string();
@@ -106,6 +108,7 @@ fn an_s3_store_is_measured_also_with_uploads_in_parts() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_store_that_dies_is_counted_and_not_waited_for() {
     let mut cluster = cluster();
     let address = cluster.apis[0].address.to_string();
@@ -135,6 +138,7 @@ fn a_store_that_dies_is_counted_and_not_waited_for() {
 }
 
 #[test]
+#[ignore = "needs nginx"]
 fn any_store_that_speaks_plain_http_can_be_measured() {
     let (claim, folder) = (Claim::new(), Scratch::new());
     let address = claim.api_address(0);

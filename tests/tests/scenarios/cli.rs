@@ -76,6 +76,7 @@ fn expect_json(output: &Output, status: i32) -> serde_json::Value {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_file_goes_in_and_comes_out() {
     let setting = Setting::start();
     let body = content::bytes("photo", 3_000_000);
@@ -94,6 +95,7 @@ fn a_file_goes_in_and_comes_out() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn standard_input_and_output() {
     let setting = Setting::start();
     let body = content::bytes("piped", 2_000_000);
@@ -110,6 +112,7 @@ fn standard_input_and_output() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn json_for_programs() {
     let setting = Setting::start();
     let (file, copy) = (setting.file("f", b"hello"), setting.path("copy"));
@@ -131,6 +134,7 @@ fn json_for_programs() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_broken_get_is_resumed_where_it_broke() {
     let setting = Setting::start();
     let body = content::bytes("large", 20_000_000);
@@ -152,6 +156,7 @@ fn a_broken_get_is_resumed_where_it_broke() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_killed_get_is_resumed_by_the_next() {
     let setting = Setting::start();
     let body = content::bytes("large", 20_000_000);
@@ -172,6 +177,7 @@ fn a_killed_get_is_resumed_by_the_next() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn bytes_that_were_turned_on_the_way_are_noticed() {
     let setting = Setting::start();
     let _ = setting.cluster.apis[0].put("/objects/o", &content::bytes("o", 1_000_000)).expect(200);
@@ -182,6 +188,7 @@ fn bytes_that_were_turned_on_the_way_are_noticed() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn the_copies_of_the_current_version_are_located() {
     let setting = Setting::start_with_catalog();
     let file = setting.file("photo", b"twelve bytes");
@@ -199,6 +206,7 @@ fn the_copies_of_the_current_version_are_located() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn the_catalog_is_told_with_the_cluster() {
     let setting = Setting::start_with_catalog();
     let told = expect_json(&setting.lode(&["status", "--json"]), 0);
@@ -214,6 +222,7 @@ fn the_catalog_is_told_with_the_cluster() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn what_buckets_keep_is_listed_and_set() {
     let setting = Setting::start_with_catalog();
     let _ = expect(&setting.lode(&["bucket", "set", "objects", "--old-versions", "2"]), 0);
@@ -236,6 +245,7 @@ fn what_buckets_keep_is_listed_and_set() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn exit_codes_tell_what_went_wrong() {
     let setting = Setting::start();
     let nobody = setting.cluster.claim.api_address(200).to_string();
@@ -254,6 +264,7 @@ fn exit_codes_tell_what_went_wrong() {
 
 /// An object that was stored directly on a data server would be missing from the catalog.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_command_for_api_servers_refuses_a_data_server() {
     let setting = Setting::start_with_catalog();
     let (file, data) = (setting.file("f", b"hello"), setting.cluster.datas[0].address.to_string());
@@ -276,6 +287,7 @@ fn a_command_for_api_servers_refuses_a_data_server() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_command_for_data_servers_refuses_an_api_server() {
     for setting in [Setting::start(), Setting::start_with_catalog()] {
         let api = &setting.server;
@@ -289,6 +301,7 @@ fn a_command_for_data_servers_refuses_an_api_server() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn get_takes_only_the_place_of_the_file_that_is_named() {
     let setting = Setting::start();
     let _ = setting.cluster.apis[0].put("/objects/x", b"the object").expect(200);
@@ -301,6 +314,7 @@ fn get_takes_only_the_place_of_the_file_that_is_named() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_log_is_stored_while_it_grows() {
     let setting = Setting::start();
     let line = b"one line of a log\n";
@@ -324,6 +338,7 @@ fn a_log_is_stored_while_it_grows() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_file_goes_to_the_next_api_server_when_one_cannot_store_it() {
     let setting = Setting::start();
     let mut alone = Cluster::empty(&Broker::shared().vhost());
@@ -340,6 +355,7 @@ fn a_file_goes_to_the_next_api_server_when_one_cannot_store_it() {
 
 /// These commands can access every name that curl can store in a catalog.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn names_are_as_long_as_the_server_takes_them() {
     let setting = Setting::start_with_catalog();
     let file = setting.file("f", b"hello");
@@ -358,6 +374,7 @@ fn names_are_as_long_as_the_server_takes_them() {
 
 /// None of these commands sends anything.
 #[test]
+#[ignore = "needs the release build"]
 fn a_variable_that_is_set_to_nothing_is_not_set() {
     let run = |variable: &str, arguments: &[&str]| lode::command().env(variable, "").args(arguments).output().unwrap();
     let _ = expect(&run("LODE_SERVER", &["put", "o", "/no/such/file"]), 1);
@@ -370,6 +387,7 @@ fn a_variable_that_is_set_to_nothing_is_not_set() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn help_version_and_completions() {
     for arguments in [
         ["--help"].as_slice(),
@@ -389,6 +407,7 @@ fn help_version_and_completions() {
 
 /// The seed's own settings are enough to start each role; only `LODE_CATALOG=none` is new.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn servers_start_from_the_environment_and_end_on_sigterm() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let folder = Scratch::new();

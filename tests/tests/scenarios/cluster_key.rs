@@ -47,6 +47,7 @@ pub(super) fn is_of_a_start(outcome: &Outcome) -> bool {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn strangers_are_sent_nothing_and_get_nothing() {
     let folder = Scratch::new();
     let (ours, other) = (folder.join("ours"), folder.join("other"));
@@ -131,6 +132,7 @@ fn an_api_server_with_a_key_starts_and_serves_without_the_broker() {
 
 /// The whole life of a key: a cluster without one gets it, and later another one, while clients read and write.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_running_cluster_gets_a_key_and_changes_it_without_losing_anything() {
     let folder = Scratch::new();
     let file = folder.join("keys");

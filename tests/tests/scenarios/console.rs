@@ -5,7 +5,7 @@ use lode_tests::peers::broker::Broker;
 use lode_tests::peers::python;
 
 #[test]
-#[ignore = "a browser needs the machine for itself: tests/run console"]
+#[ignore = "needs Chromium, RabbitMQ and Python"]
 fn works_in_a_browser() {
     let mut tests = python::python("../console/run.py");
     tests.env("LODE_BIN", lode::command().get_program()).env("LODE_TEST_BUS", Broker::shared().vhost());

@@ -22,6 +22,7 @@ fn cluster() -> Cluster {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn two_of_six_servers_are_killed_one_after_the_other_and_no_request_fails() {
     let mut cluster = cluster();
     let load = Load::start(&Plan::mixed(&cluster));
@@ -44,6 +45,7 @@ fn two_of_six_servers_are_killed_one_after_the_other_and_no_request_fails() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_large_put_goes_on_without_a_data_server_that_stands_still() {
     put_beside_a_server_that_stands_still();
 }
@@ -74,6 +76,7 @@ pub(crate) fn put_beside_a_server_that_stands_still() -> Duration {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_large_get_goes_on_elsewhere_when_its_data_server_stands_still() {
     let mut cluster = cluster();
     let (api, body) = (cluster.apis[0].address, content::bytes("large", 64 << 20));

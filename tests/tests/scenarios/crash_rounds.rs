@@ -26,6 +26,7 @@ struct Upload {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn no_crash_loses_an_acknowledged_object_or_shows_part_of_another() {
     let rounds = usize::try_from(rounds("LODE_CRASH_ROUNDS", 5, 20)).expect("few rounds");
     let mut cluster = Cluster::start(&Broker::shared().vhost(), 1, 2);

@@ -11,6 +11,7 @@ use lode_tests::workload::load::{Kind, Load, Outcome, Plan, Record};
 const VICTIM: usize = 2;
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn after_a_kill_no_put_fails_and_only_gets_of_what_it_alone_held() {
     let mut cluster = Cluster::start(&Broker::shared().vhost(), 2, 6);
     let load = Load::start(&Plan::mixed(&cluster));
@@ -77,6 +78,7 @@ fn holders(cluster: &Cluster, name: &str) -> Vec<String> {
 /// A hanging server is worse than a dead one, because connections to it are not refused. It may get the requests of the
 /// first moment, but not its share of all.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_hanging_server_is_avoided_after_its_first_failure() {
     const PUTS: usize = 600;
     let mut cluster = Cluster::empty(&Broker::shared().vhost());

@@ -66,6 +66,7 @@ fn links(root: &Path) -> usize {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn copies_that_cannot_be_read_are_found_by_a_scrub_and_made_anew() {
     let cluster = stored();
     let (root, data) = (cluster.root(1), cluster.datas[1].address.to_string());
@@ -85,6 +86,7 @@ fn copies_that_cannot_be_read_are_found_by_a_scrub_and_made_anew() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_disk_of_which_nothing_can_be_read_is_told_of_and_its_copies_are_made_anew() {
     let mut cluster = stored();
     let (root, aside) = (cluster.root(1), cluster.root(1).join("aside"));
@@ -116,6 +118,7 @@ fn a_disk_of_which_nothing_can_be_read_is_told_of_and_its_copies_are_made_anew()
 }
 
 #[test]
+#[ignore = "needs root and RabbitMQ"]
 fn a_data_server_whose_folder_is_unmounted_says_so_and_takes_nothing() {
     let disk = SmallDisk::mount(64 << 20);
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
@@ -139,13 +142,13 @@ fn a_data_server_whose_folder_is_unmounted_says_so_and_takes_nothing() {
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "needs root and a loop device"]
 fn an_idle_data_server_notices_that_its_file_system_has_turned_read_only() {
     notices_while_idle(Ext4::abort);
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn an_idle_data_server_notices_that_its_file_system_has_shut_down() {
     notices_while_idle(Ext4::shut_down);
 }
@@ -172,6 +175,7 @@ fn notices_while_idle(fault: fn(&Ext4)) {
 
 /// The folder is writable through a group or an ACL, for example after the user of a container has changed.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_data_server_need_not_own_its_folder() {
     let bus = Broker::shared().vhost();
     let mut cluster = Cluster::empty(&bus);

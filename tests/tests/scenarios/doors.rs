@@ -100,6 +100,7 @@ fn check(server: SocketAddr, clients: &[Client], table: impl IntoIterator<Item =
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn every_route_opens_only_for_those_in_the_table() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let folder = cluster.root(0).parent().expect("a folder").to_owned();

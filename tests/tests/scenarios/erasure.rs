@@ -2,7 +2,6 @@
 
 mod cluster;
 mod one_machine;
-mod slow_server;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -13,10 +12,10 @@ use lode_core::redundancy::erasure::{CODED_FROM_BYTES, Redundancy, Shard};
 use lode_tests::base::wait;
 use lode_tests::disks::folder;
 
-const LIMIT: Duration = Duration::from_secs(180);
+pub(crate) const LIMIT: Duration = Duration::from_secs(180);
 
 /// What the folders of data servers hold of each blob that is large enough for a code: shards or copies, and their disks.
-fn large_blobs(roots: &[PathBuf]) -> BTreeMap<BlobId, BTreeSet<(Option<Shard>, usize)>> {
+pub(crate) fn large_blobs(roots: &[PathBuf]) -> BTreeMap<BlobId, BTreeSet<(Option<Shard>, usize)>> {
     let mut blobs = BTreeMap::<_, BTreeSet<_>>::new();
     for (disk, root) in roots.iter().enumerate() {
         for (stored, (_, bytes)) in folder::blobs(root) {
@@ -43,7 +42,7 @@ fn not_in_form(roots: &[PathBuf], form: &str) -> Vec<String> {
 }
 
 #[track_caller]
-fn await_form(roots: &[PathBuf], form: &str) {
+pub(crate) fn await_form(roots: &[PathBuf], form: &str) {
     let mut before = None;
     wait::until_true(LIMIT, &format!("all large blobs have the form {form}"), || {
         let others = not_in_form(roots, form);

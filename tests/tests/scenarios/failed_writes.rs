@@ -22,7 +22,7 @@ const BLOB: BlobId = BlobId::from_bytes([1; 16]);
 const BODY: &[u8] = b"acknowledged";
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "needs root and a loop device"]
 fn a_file_that_could_not_be_packed_is_on_the_disk_after_a_restart() {
     let folder = Scratch::new();
     let (disk, root) = (Ext4::mount(&folder.join("disk")), folder.join("disk/store"));
@@ -47,20 +47,21 @@ fn a_file_that_could_not_be_packed_is_on_the_disk_after_a_restart() {
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_segment_keeps_what_is_written_after_a_failed_write() {
     segment_recovers(false, BODY);
     segment_recovers(false, &BODY.repeat(10_000));
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "needs root and a loop device"]
 fn a_segment_keeps_what_is_written_after_a_failed_write_and_a_restart() {
     segment_recovers(true, BODY);
     segment_recovers(true, &BODY.repeat(10_000));
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_disk_that_hangs_blocks_no_thread_that_uses_small_blobs() {
     let folder = Scratch::new();
     let disk = Disk::mount(&folder.join("disk"));

@@ -7,6 +7,7 @@ use lode_tests::peers::broker::Broker;
 use lode_tests::peers::python::python;
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn a_greedy_client_keeps_nobody_out() {
     let (mut cluster, folder) = (Cluster::empty(&Broker::shared().vhost()), Scratch::new());
     std::fs::write(folder.join("key"), "LODE_ROOT_KEY=tester\nLODE_ROOT_SECRET=tester-secret\n").expect("a file");

@@ -35,6 +35,7 @@ impl Seed {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn objects_go_in_and_out_in_both_framings() {
     let mut seed = Seed::start();
     for size_bytes in [0, 1, 2048, 2049, 300_000] {
@@ -57,6 +58,7 @@ fn objects_go_in_and_out_in_both_framings() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn messages_are_those_of_the_seed_to_the_byte() {
     let mut seed = Seed::start();
     let _ = http::put(seed.api.address, "/objects/a%2Fb", b"x").expect(200);
@@ -79,6 +81,7 @@ fn messages_are_those_of_the_seed_to_the_byte() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn one_malformed_message_stops_every_data_server() {
     let mut seed = Seed::start();
     seed.probe.send(&Message {
@@ -95,6 +98,7 @@ fn one_malformed_message_stops_every_data_server() {
 /// The load generator that other scenarios rely on must notice failures. The seed loses PUTs for 12-14 s after a data
 /// server dies.
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn the_load_notices_the_seeds_fifth_failure() {
     let mut seed = Seed::start();
     let load = Load::start(&Plan {

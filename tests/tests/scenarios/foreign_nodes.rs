@@ -52,6 +52,7 @@ fn texts(seen: &[Seen]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn our_api_server_works_with_the_seeds_data_servers() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let mut seeds: Vec<SeedNode> =
@@ -94,6 +95,7 @@ fn our_api_server_works_with_the_seeds_data_servers() {
 /// While nodes of the seed may be alive, each query gets its own reply queue. A busy broker can take longer to create
 /// that queue than the whole query may take, which would leave the node no time to answer.
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn a_slow_broker_does_not_make_an_object_at_the_seed_missing() {
     let broker = Broker::start();
     let mut cluster = Cluster::empty(&broker.url());
@@ -117,6 +119,7 @@ fn a_slow_broker_does_not_make_an_object_at_the_seed_missing() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn the_seeds_api_server_works_with_our_data_servers() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let mut seed = SeedNode::api(cluster.claim.api_address(0), &cluster.bus);
@@ -143,6 +146,7 @@ fn the_seeds_api_server_works_with_our_data_servers() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn all_four_kinds_form_one_cluster() {
     let mut mixed = Mixed::start();
     let apis = [mixed.cluster.apis[0].address, mixed.seed_api.address];
@@ -161,6 +165,7 @@ fn all_four_kinds_form_one_cluster() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn odd_names_mean_the_same_object_to_both() {
     let mut mixed = Mixed::start();
     let probe = Probe::start(&mixed.cluster.bus);

@@ -29,16 +29,19 @@ pub(super) struct Met {
 }
 
 #[test]
+#[ignore = "needs root and RabbitMQ"]
 fn a_disk_that_hangs_fails_no_request_and_gets_no_work() {
     disk_hangs(Duration::ZERO, Duration::ZERO);
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn half_of_the_data_servers_stand_still_and_what_has_a_copy_elsewhere_is_read() {
     three_stand_still(Duration::ZERO, Duration::ZERO);
 }
 
 #[test]
+#[ignore = "needs root and RabbitMQ"]
 fn without_a_catalog_long_bodies_avoid_a_disk_that_hangs() {
     put_long_bodies();
 }
@@ -72,6 +75,7 @@ pub(super) fn put_long_bodies() -> Vec<Duration> {
 /// Without a catalog, each GET makes all data servers look on their disks. One that fell silent over it would be
 /// forgotten, and its objects would seem not to exist.
 #[test]
+#[ignore = "needs root and RabbitMQ"]
 fn without_a_catalog_objects_on_a_disk_that_hangs_are_not_missing() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let disk = Disk::mount(&cluster.root(0));
@@ -100,6 +104,7 @@ fn without_a_catalog_objects_on_a_disk_that_hangs_are_not_missing() {
 
 /// The broker is down, and the data server was started without it.
 #[test]
+#[ignore = "needs root and RabbitMQ"]
 fn without_the_broker_a_disk_is_seen_to_hang_and_to_recover() {
     let broker = Broker::start();
     let mut cluster = Cluster::empty(&broker.url());
@@ -122,7 +127,7 @@ fn without_the_broker_a_disk_is_seen_to_hang_and_to_recover() {
 
 /// Unlike `bindfs`, ext4 tells its free space and finds files while it takes no writes.
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "needs root and a loop device"]
 fn a_frozen_file_system_is_reported() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let disk = Ext4::mount(&cluster.root(0));

@@ -40,6 +40,7 @@ fn assert_error(reply: &Curl) {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn put_get_head_and_delete() {
     let cluster = start();
     for size_bytes in [0, 1, 4096, 1_048_577, 9_000_000] {
@@ -64,6 +65,7 @@ fn put_get_head_and_delete() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn an_overwrite_gives_the_new_bytes_and_another_tag() {
     let cluster = start();
     let first = put(&cluster, "/objects/o", b"first", &[]).expect(200);
@@ -73,6 +75,7 @@ fn an_overwrite_gives_the_new_bytes_and_another_tag() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn locate_gives_the_seeds_reply_and_all_holders_on_request() {
     let cluster = start();
     let _ = put(&cluster, "/objects/o", b"twelve bytes", &[]).expect(200);
@@ -89,6 +92,7 @@ fn locate_gives_the_seeds_reply_and_all_holders_on_request() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn ranges() {
     let cluster = start();
     let body = content::bytes("o", 3_000_000);
@@ -119,6 +123,7 @@ fn ranges() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn conditions_on_get() {
     let cluster = start();
     let tag = put(&cluster, "/objects/o", b"hello", &[]).expect(200).header("ETag").expect("a tag").to_owned();
@@ -131,6 +136,7 @@ fn conditions_on_get() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn digests_on_put_are_checked() {
     let cluster = start();
     let body = content::bytes("o", 1_500_000);
@@ -156,6 +162,7 @@ fn digests_on_put_are_checked() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn other_methods_are_refused_and_the_right_ones_named() {
     let cluster = start();
     let allowed = |method: &str, target: &str| {
@@ -177,6 +184,7 @@ fn other_methods_are_refused_and_the_right_ones_named() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn uploads_in_chunks_and_with_expect() {
     let cluster = start();
     // Curl 7.88 never terminates an empty chunked body, so this request is written by hand.
@@ -197,6 +205,7 @@ fn uploads_in_chunks_and_with_expect() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn http_1_0_is_served_and_the_connection_closed() {
     let cluster = start();
     let _ = put(&cluster, "/objects/o", b"hello", &["--http1.0"]).expect(200);
@@ -208,6 +217,7 @@ fn http_1_0_is_served_and_the_connection_closed() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn connections_are_kept_alive_and_pipelined_requests_answered_in_order() {
     let cluster = start();
     for number in 0..3 {
@@ -222,6 +232,7 @@ fn connections_are_kept_alive_and_pipelined_requests_answered_in_order() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn odd_names_are_taken_verbatim() {
     let cluster = start();
     let names =
@@ -240,6 +251,7 @@ fn odd_names_are_taken_verbatim() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn the_cluster_is_shown() {
     let cluster = start();
     let shown = Curl::run(&[&url(&cluster, 0, "/cluster")]).expect(200);
@@ -260,6 +272,7 @@ fn the_cluster_is_shown() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn health_readiness_and_metrics() {
     let cluster = start();
     let _ = put(&cluster, "/objects/o", b"x", &[]).expect(200);
@@ -278,6 +291,7 @@ fn health_readiness_and_metrics() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn an_api_server_alone_is_healthy_and_not_ready() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     cluster.add_api();
@@ -294,6 +308,7 @@ fn an_api_server_alone_is_healthy_and_not_ready() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn data_servers_take_the_same_verbs() {
     let body = &content::bytes("o", 100_000);
     let cluster = start();
@@ -312,6 +327,7 @@ fn data_servers_take_the_same_verbs() {
 
 /// Without a catalog, no server knows which of two writes came first or when an object was written.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn what_cannot_be_honoured_is_refused_by_api_and_data_servers() {
     let cluster = start();
     let _ = put(&cluster, "/objects/o", b"twelve bytes", &[]).expect(200);

@@ -23,7 +23,7 @@ fn succeeds(output: &Output) -> String {
 }
 
 #[test]
-#[ignore = "needs root, for network namespaces: tests/run --all"]
+#[ignore = "needs root, for network namespaces"]
 fn no_object_is_missed_when_a_machine_is_switched_off_moves_or_is_cut_off() {
     in_own_network(|| {
         let mut stage = Stage::start(false);

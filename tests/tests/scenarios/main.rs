@@ -3,8 +3,8 @@
 //! All scenarios are in one program, so that they are linked only once and share a broker and a database. Most of them
 //! spend their time waiting, so they run in parallel. Those in [`alone`] need the machine for themselves.
 //!
-//! `tests/run scenarios` runs them. To run a single one: `cargo test -p lode-tests --test scenarios NAME`. It uses the
-//! binary that `LODE_BIN` names, or the one that `cargo build --bin lode` has built.
+//! Plain `cargo test` runs only those that need no other process. The others are ignored, with what they need as the reason.
+//! `tests/run scenarios` installs that and runs them. After that, `tests/ignored NAME` runs a single one.
 
 mod alone;
 mod audit_log;

@@ -32,6 +32,7 @@ fn signed(method: &str, url: &str, more: &[&str]) -> Curl {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn health_checks_and_web_pages_are_answered_as_by_minio() {
     let folder = Scratch::new();
     let [log, key] = ["audit.log", "key"].map(|name| folder.join(name).display().to_string());
@@ -92,6 +93,7 @@ fn health_checks_and_web_pages_are_answered_as_by_minio() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_server_without_disks_is_only_alive_and_lists_no_bucket() {
     let any = || "127.0.0.1:0".parse().expect("an address");
     let key = RootKey::new(USER.to_owned(), PASSWORD.to_owned()).expect("a key");
@@ -121,13 +123,13 @@ fn run_apart(script: &str) {
 }
 
 #[test]
-#[ignore = "needs MinIO and mc from conda-forge, and root"]
+#[ignore = "needs MinIO and mc from conda-forge, and root: tests/run --all"]
 fn the_commands_of_the_manual_move_a_real_minio() {
     run_apart("minio_moving.py");
 }
 
 #[test]
-#[ignore = "needs mc and docker-compose from conda-forge, and root"]
+#[ignore = "needs mc and docker-compose from conda-forge, and root: tests/run --all"]
 fn compose_files_for_minio_work_with_the_image() {
     run_apart("minio_compose.py");
 }

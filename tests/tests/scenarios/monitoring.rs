@@ -7,12 +7,12 @@ use std::time::Duration;
 use lode_tests::base::claim::Claim;
 use lode_tests::base::scratch::Scratch;
 use lode_tests::base::wait;
+use lode_tests::dev::Dev;
 use lode_tests::disks::folder::SmallDisk;
 use lode_tests::http;
 use lode_tests::peers::curl::Curl;
 use lode_tests::peers::postgres::Postgres;
 
-use crate::dev::Dev;
 use crate::plain_keys::SIGNED;
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -90,6 +90,7 @@ fn await_metrics(server: SocketAddr, lines: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn requests_are_counted_by_interface_and_operation() {
     let root = Scratch::new();
     let store = Store::start(root.path(), &[]);
@@ -123,6 +124,7 @@ fn requests_are_counted_by_interface_and_operation() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn full_data_servers_are_507_for_each_way_to_write() {
     let (disk, catalog) = (SmallDisk::mount(80 << 20), Scratch::new());
     let catalog = format!("sqlite:{}", catalog.join("catalog.db").display());
@@ -137,6 +139,7 @@ fn full_data_servers_are_507_for_each_way_to_write() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_full_sqlite_catalog_is_507_for_each_way_to_write() {
     let (disk, root) = (SmallDisk::mount(16 << 20), Scratch::new());
     let store =
@@ -149,6 +152,7 @@ fn a_full_sqlite_catalog_is_507_for_each_way_to_write() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_postgresql_that_is_full_is_507_and_one_that_is_down_is_told() {
     let (postgres, root) = (Postgres::start(), Scratch::new());
     let database = postgres.database();

@@ -75,6 +75,7 @@ fn assert_recovers(cluster: &Cluster, command: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn copies_lie_on_as_many_machines_and_disks_as_there_are_and_status_says_so() {
     let on = |machine, disk| ["--machine", machine, "--disk", disk];
     let cluster = cluster(&[&on("a", "x"), &on("a", "x"), &on("a", "y"), &on("b", "x")], 1);
@@ -88,6 +89,7 @@ fn copies_lie_on_as_many_machines_and_disks_as_there_are_and_status_says_so() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn data_servers_find_out_that_they_share_a_disk_and_too_few_copies_are_told_loudly() {
     let mut cluster = cluster(&[&[], &[], &[]], 1);
     put(&cluster, 1);
@@ -112,6 +114,7 @@ fn data_servers_find_out_that_they_share_a_disk_and_too_few_copies_are_told_loud
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_drained_server_is_missed_by_no_recovery() {
     let mut cluster = cluster(&[&[], &[], &[], &[]], 1);
     put(&cluster, 12);
@@ -131,6 +134,7 @@ fn a_drained_server_is_missed_by_no_recovery() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn the_end_of_a_drain_reaches_the_servers_that_have_just_joined() {
     let mut cluster = cluster(&[&[]], 1);
     let _ = cluster.apis[0].put("/objects/o", b"content").expect(200);
@@ -147,6 +151,7 @@ fn the_end_of_a_drain_reaches_the_servers_that_have_just_joined() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_drain_that_nobody_watches_ends_the_membership_until_it_is_cancelled() {
     let cluster = cluster(&[&[], &[]], 1);
     let drained = cluster.datas[1].address.to_string();
@@ -159,6 +164,7 @@ fn a_drain_that_nobody_watches_ends_the_membership_until_it_is_cancelled() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_dead_server_is_forgotten_by_all_but_not_with_the_last_copy() {
     let mut cluster = cluster(&[&[], &[], &[]], 2);
     let (api, key) = (cluster.apis[0].address.to_string(), cluster.root(9).display().to_string());
@@ -193,6 +199,7 @@ fn a_dead_server_is_forgotten_by_all_but_not_with_the_last_copy() {
 }
 
 #[test]
+#[ignore = "needs root and RabbitMQ"]
 fn a_disk_that_takes_eight_seconds_to_spin_up_fails_no_request() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     // Declared after the cluster, so that it is dropped first: see [`Disk`].

@@ -8,11 +8,11 @@ use lode_tests::base::process::Process;
 use lode_tests::base::scratch::Scratch;
 use lode_tests::base::{content, wait};
 use lode_tests::cluster::{Cluster, is_ready};
+use lode_tests::dev::Dev;
 use lode_tests::peers::broker::Broker;
 use lode_tests::peers::curl::Curl;
 use lode_tests::{http, lode};
 
-use crate::dev::Dev;
 use crate::s3_clients::installed;
 
 /// How long it may take until all API servers know of a change.
@@ -141,6 +141,7 @@ const REQUESTS: &[(&str, &str)] = &[
 ];
 
 #[test]
+#[ignore = "needs curl"]
 fn each_request_needs_a_key_with_its_rights() {
     let doors = Doors::start();
     doors.close();
@@ -179,6 +180,7 @@ fn each_request_needs_a_key_with_its_rights() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn the_door_closes_and_opens_for_the_whole_cluster() {
     let doors = Doors::start();
     let _ = http::put(doors.dev.apis[0], "/objects/o", b"open").expect(200);
@@ -207,6 +209,7 @@ fn the_door_closes_and_opens_for_the_whole_cluster() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_refusal_comes_before_the_body_and_does_not_tell_which_keys_exist() {
     let doors = Doors::start();
     doors.close();
@@ -236,6 +239,7 @@ fn a_refusal_comes_before_the_body_and_does_not_tell_which_keys_exist() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn failed_logins_slow_down_on_both_interfaces() {
     let doors = Doors::start();
     doors.close();
@@ -252,6 +256,7 @@ fn failed_logins_slow_down_on_both_interfaces() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_new_key_comes_with_the_doors_that_are_open() {
     let doors = Doors::start();
     let open = || {
@@ -264,6 +269,7 @@ fn a_new_key_comes_with_the_doors_that_are_open() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn without_a_catalog_a_signed_body_is_checked_too() {
     let (mut cluster, folder) = (Cluster::empty(&Broker::shared().vhost()), Scratch::new());
     cluster.add_data();
@@ -294,6 +300,7 @@ fn without_a_catalog_a_signed_body_is_checked_too() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn lode_takes_its_key_from_the_environment_or_a_file() {
     let doors = Doors::start();
     doors.close();
@@ -329,6 +336,7 @@ fn lode_takes_its_key_from_the_environment_or_a_file() {
 }
 
 #[test]
+#[ignore = "needs S3 clients"]
 fn lode_takes_its_key_from_a_profile_that_aws_cli_has_written() {
     let doors = Doors::start();
     doors.close();
@@ -354,6 +362,7 @@ fn lode_takes_its_key_from_a_profile_that_aws_cli_has_written() {
 
 /// Otherwise, the plain interface would be a way around each policy.
 #[test]
+#[ignore = "needs curl"]
 fn what_the_policy_of_the_bucket_denies_is_refused_here_as_well() {
     let doors = Doors::start();
     let root = doors.key("root");
@@ -384,6 +393,7 @@ fn what_the_policy_of_the_bucket_denies_is_refused_here_as_well() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_server_can_require_a_key_whatever_the_catalog_says() {
     let (cluster, folder) = (Cluster::empty(&Broker::shared().vhost()), Scratch::new());
     std::fs::write(folder.join("key"), "LODE_ROOT_KEY=tester\nLODE_ROOT_SECRET=tester-secret\n").expect("a file");
@@ -408,6 +418,7 @@ fn a_server_can_require_a_key_whatever_the_catalog_says() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_web_page_of_another_origin_changes_no_settings() {
     let doors = Doors::start();
     let target = "/buckets/photos?old_versions=3";
@@ -435,6 +446,7 @@ fn a_web_page_of_another_origin_changes_no_settings() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_page_that_is_stored_as_an_object_cannot_use_the_key_of_its_reader() {
     let doors = Doors::start();
     let page = ["--request", "PUT", "--header", "Content-Type: text/html", "--data-binary", "<script></script>"];
@@ -449,6 +461,7 @@ fn a_page_that_is_stored_as_an_object_cannot_use_the_key_of_its_reader() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_server_that_others_can_reach_says_what_closes_it() {
     let (bus, folder) = (Broker::shared().vhost(), Scratch::new());
     let database = format!("sqlite:{}", folder.join("catalog.db").display());

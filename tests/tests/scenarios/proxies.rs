@@ -58,6 +58,7 @@ fn nginx(folder: &Scratch, http: &str, addresses: &[SocketAddr]) -> Process {
 }
 
 #[test]
+#[ignore = "needs nginx and Python"]
 fn boto3_works_through_nginx_and_is_told_what_a_proxy_has_broken() {
     let (claim, folder) = (Claim::new(), Scratch::new());
     let log = folder.join("audit.log").display().to_string();

@@ -19,6 +19,7 @@ use crate::s3_rebuilt::rebuild;
 
 /// Afterwards, the catalog is rebuilt, and gets back what only it has known.
 #[test]
+#[ignore = "needs Python"]
 fn pages_and_quotas_keep_to_the_rules_of_a_bucket() {
     let store = Store::start();
     let mut command = python("s3_browsers.py");
@@ -47,6 +48,7 @@ fn pages_and_quotas_keep_to_the_rules_of_a_bucket() {
 
 /// No data server is needed to refuse a request.
 #[test]
+#[ignore = "needs curl"]
 fn buckets_with_host_names_have_rules_too() {
     let catalog = Arc::new(MemoryCatalog::new());
     let bucket: lode_core::object::Bucket = "photos".parse().expect("a bucket");

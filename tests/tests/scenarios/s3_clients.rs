@@ -15,11 +15,10 @@ use lode_tests::base::claim::Claim;
 use lode_tests::base::process::Process;
 use lode_tests::base::scratch::{Scratch, target_folder};
 use lode_tests::base::{content, wait};
+use lode_tests::dev::Dev;
 use lode_tests::peers::postgres::Postgres;
 use lode_tests::peers::python::python;
 use lode_tests::{http, lode};
-
-use crate::dev::Dev;
 
 /// Before they stop, API servers may derive a key and copy the settings.
 const STOP_LIMIT: Duration = Duration::from_secs(180);
@@ -172,6 +171,7 @@ fn assert_same_files(one: &Path, other: &Path) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn boto3() {
     let store = Store::start();
     let said = store.run(python("s3_boto3.py").args([store.endpoint(0), store.endpoint(1)]));
@@ -220,6 +220,7 @@ fn faults_of_other_stores_are_not_there() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn boto3_with_uploads_in_parts() {
     uploads("Uploads");
 }
@@ -239,6 +240,7 @@ pub(crate) fn uploads(class: &str) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn boto3_with_versions_tags_and_settings() {
     let store = Store::start();
     let said = store.run(python("s3_versions.py").args([store.endpoint(0), store.endpoint(1)]));
@@ -246,6 +248,7 @@ fn boto3_with_versions_tags_and_settings() {
 }
 
 #[test]
+#[ignore = "needs S3 clients"]
 fn rclone_copies_compares_and_syncs() {
     let store = Store::start();
     let (files, back) = (store.files(), store.folder.join("back"));
@@ -266,6 +269,7 @@ fn rclone_copies_compares_and_syncs() {
 }
 
 #[test]
+#[ignore = "needs S3 clients"]
 fn s5cmd_copies_both_ways() {
     let store = Store::start();
     let (files, back) = (store.files(), store.folder.join("back"));
@@ -281,6 +285,7 @@ fn s5cmd_copies_both_ways() {
 }
 
 #[test]
+#[ignore = "needs S3 clients"]
 fn restic_backs_up_checks_and_restores() {
     let store = Store::start();
     let (files, back) = (store.files(), store.folder.join("back"));
@@ -299,6 +304,7 @@ fn restic_backs_up_checks_and_restores() {
 }
 
 #[test]
+#[ignore = "needs S3 clients"]
 fn load_balancers_need_no_key_and_objects_are_those_of_the_plain_interface() {
     let store = Store::start();
     assert_eq!(http::get(store.address(0), "/-/ready").expect(200).text(), "ready\n");

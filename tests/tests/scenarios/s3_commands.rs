@@ -23,18 +23,19 @@ fn run(class: &str) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn commands_obey_the_rules_of_s3() {
     run("Rules");
 }
 
 #[test]
-#[ignore = "runs the program a hundred times; tests/run --all runs it"]
+#[ignore = "runs the program a hundred times: tests/run --all"]
 fn commands_take_odd_names_and_slips() {
     run("Details");
 }
 
 #[test]
-#[ignore = "needs a network namespace, for the default ports; tests/run --all runs it"]
+#[ignore = "needs a network namespace, for the default ports: tests/run --all"]
 fn commands_find_the_local_server() {
     let script = python("local_server.py");
     let mut command = Command::new("unshare");

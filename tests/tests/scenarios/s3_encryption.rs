@@ -17,6 +17,7 @@ fn write_keys(file: &Path, keys: &[u8]) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn boto3_encrypts_objects() {
     let folder = Scratch::new();
     let file = folder.join("key");
@@ -29,7 +30,7 @@ fn boto3_encrypts_objects() {
 }
 
 #[test]
-#[ignore = "takes long: tests/run --all"]
+#[ignore = "needs Python"]
 fn objects_survive_a_new_key_and_the_loss_of_the_catalog() {
     let folder = Scratch::new();
     let file = folder.join("key");

@@ -7,6 +7,7 @@ use lode_tests::peers::python::python;
 use crate::s3_clients::Store;
 
 #[test]
+#[ignore = "needs Python"]
 fn boto3_sets_rules_and_sees_what_they_remove() {
     let store = Store::start_with(&["--lifecycle-day", "2s", "--log-level", "info"]);
     let said = store.run(python("s3_lifecycle.py").args([store.endpoint(0), store.endpoint(1)]));

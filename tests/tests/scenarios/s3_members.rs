@@ -40,6 +40,7 @@ fn encrypting_store(folder: &Scratch) -> Store {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn each_member_of_a_request_is_carried_out_harmless_or_refused() {
     let folder = Scratch::new();
     let store = encrypting_store(&folder);
@@ -52,6 +53,7 @@ fn each_member_of_a_request_is_carried_out_harmless_or_refused() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn each_member_of_an_answer_is_given_or_does_not_apply() {
     let folder = Scratch::new();
     let store = encrypting_store(&folder);

@@ -14,12 +14,14 @@ fn run(store: &Store, part: &str) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn boto3_locks_versions_and_nothing_removes_them() {
     run(&Store::start_with(&["--lifecycle-day", "2s"]), "Locks");
 }
 
 /// The plain interface does not know locks, but the catalog does.
 #[test]
+#[ignore = "needs Python"]
 fn the_plain_interface_gets_no_way_round_locks() {
     let store = Store::start();
     let said =
@@ -46,6 +48,7 @@ fn the_plain_interface_gets_no_way_round_locks() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_rebuilt_catalog_has_the_locks() {
     let mut store = Store::start();
     run(&store, "BeforeTheLoss");
@@ -63,6 +66,7 @@ fn a_rebuilt_catalog_has_the_locks() {
 
 /// The backup is from before any bucket had locks.
 #[test]
+#[ignore = "needs S3 clients"]
 fn accepting_a_backup_gives_up_no_locked_version() {
     let mut store = Store::start();
     let aws = |store: &Store, arguments: &str| {

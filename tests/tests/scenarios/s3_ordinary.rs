@@ -11,6 +11,7 @@ use crate::s3_clients::{Store, installed};
 use crate::s3_pieces::cluster_with_s3;
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn requests_of_other_clients_are_understood() {
     let folder = Scratch::new();
     let (cluster, endpoints) =
@@ -24,6 +25,7 @@ fn requests_of_other_clients_are_understood() {
 }
 
 #[test]
+#[ignore = "needs S3 clients"]
 fn rclone_copies_a_file_with_a_key_for_one_bucket() {
     let store = Store::start();
     let (file, body) = (store.folder.join("file"), content::bytes("file", 5000));

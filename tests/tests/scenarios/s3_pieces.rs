@@ -4,6 +4,7 @@
 use std::io::Write as _;
 use std::time::Duration;
 
+use lode_tests::base::extent::some_or_all;
 use lode_tests::base::process::Process;
 use lode_tests::base::scratch::Scratch;
 use lode_tests::base::{content, wait};
@@ -25,18 +26,21 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// The client completes each upload through the first API server, which is killed meanwhile. Then it tries again
 /// through the other one, and compares the object. To complete an upload takes about 50 ms.
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn an_upload_is_completed_although_the_server_dies() {
     kill_meanwhile("s3_completions.py", [0, 5, 10, 20, 30, 45, 60, 90]);
 }
 
 /// To store such an object takes up to a second.
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn a_large_put_is_whole_or_nothing_although_the_server_dies() {
     kill_meanwhile("s3_large_puts.py", [0, 100, 200, 300, 400, 500, 700, 1000]);
 }
 
 /// Who reads an object that is deleted gets it to its end, for a while. After that, the answer looks broken.
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn a_deleted_object_is_read_to_its_end() {
     let folder = Scratch::new();
     let (cluster, endpoints) = cluster_with_s3(&folder, 1, &["--garbage-age", "10s"]);
@@ -50,6 +54,7 @@ fn a_deleted_object_is_read_to_its_end() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_bucket_can_be_named_in_the_host() {
     let folder = Scratch::new();
     let (cluster, endpoints) = cluster_with_s3(&folder, 1, &["--s3-domain", "s3.localhost"]);
@@ -96,7 +101,7 @@ fn kill_meanwhile(client: &str, killed_after: [u64; 8]) {
             client.stdout().lines().any(|line| line == what)
         });
     };
-    for (round, after) in killed_after.into_iter().enumerate() {
+    for (round, after) in killed_after.into_iter().step_by(some_or_all(3, 1)).enumerate() {
         writeln!(orders, "{round}").expect("the client reads its orders");
         says(&client, &format!("completing {round}"));
         std::thread::sleep(Duration::from_millis(after));
@@ -120,6 +125,7 @@ fn upload(store: &Store, key: &str) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "needs S3 clients"]
 fn the_plain_interface_sends_the_same_bytes() {
     let store = Store::start();
     let body = upload(&store, "large");
@@ -153,6 +159,7 @@ fn the_plain_interface_sends_the_same_bytes() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn large_objects_are_copied_without_their_data() {
     let store = Store::start();
     let folder = store.folder.join("root");
@@ -172,27 +179,32 @@ fn shared_objects(test: &str) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_large_put_is_one_blob() {
     shared_objects("one_blob");
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_large_blob_is_read_to_its_end_although_it_is_deleted() {
     shared_objects("read_to_its_end");
 }
 
 #[test]
+#[ignore = "a variation of another test: tests/run --all"]
 fn large_objects_of_every_interface_are_copied_by_reference_and_look_the_same() {
     shared_objects("every_source");
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_locked_object_stays_locked_when_it_is_copied_by_reference() {
     shared_objects("locked_source");
 }
 
 /// The sources are deleted, and the copies are read when the parts of dead uploads have been removed.
 #[test]
+#[ignore = "a variation of another test: tests/run --all"]
 fn parts_are_copied_by_reference_from_any_number_of_uploads() {
     let folder = Scratch::new();
     let (cluster, endpoints) = cluster_with_s3(&folder, 1, &["--garbage-age", "10s"]);
@@ -205,12 +217,14 @@ fn parts_are_copied_by_reference_from_any_number_of_uploads() {
 }
 
 #[test]
+#[ignore = "a variation of another test: tests/run --all"]
 fn parts_are_looked_up_in_batches() {
     shared_objects("many_parts");
 }
 
 /// An object that was stored with one PUT has the same checksum there as one that was stored there.
 #[test]
+#[ignore = "needs S3 clients"]
 fn the_plain_interface_knows_the_checksum_of_a_large_object() {
     let store = Store::start();
     let body = content::bytes("large", 17 << 20);
@@ -233,6 +247,7 @@ fn the_plain_interface_knows_the_checksum_of_a_large_object() {
 
 /// The connection breaks within a piece and between two of them.
 #[test]
+#[ignore = "needs S3 clients"]
 fn lode_get_resumes_it() {
     let store = Store::start();
     let body = upload(&store, "large");

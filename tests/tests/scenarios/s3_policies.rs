@@ -6,6 +6,7 @@ use lode_tests::peers::python::python;
 use crate::s3_clients::Store;
 
 #[test]
+#[ignore = "needs Python"]
 fn boto3_sets_policies_and_others_obey() {
     let store = Store::start();
     let mut command = python("s3_policies.py");

@@ -53,6 +53,7 @@ fn read(catalog: &Path) -> (Vec<BucketRecord>, Listed) {
 
 /// The rebuild is told that no old versions were kept, which is true of the other buckets.
 #[test]
+#[ignore = "needs Python"]
 fn versions_their_ids_and_versioning_are_the_same() {
     let store = Store::start();
     let said = store.run(python("s3_versions.py").args([store.endpoint(0), store.endpoint(1)]));
@@ -133,6 +134,7 @@ fn what_a_lost_catalog_had_comes_back_although_an_empty_one_was_used() {
 
 /// The source of the copy was deleted before the catalog was lost.
 #[test]
+#[ignore = "needs S3 clients"]
 fn the_copy_of_a_large_object_is_there_again() {
     let mut store = Store::start();
     let body = content::bytes("large", 17 << 20);
@@ -152,6 +154,7 @@ fn the_copy_of_a_large_object_is_there_again() {
 
 /// The cluster stops right after the last change, and the command is told one data server.
 #[test]
+#[ignore = "needs Python"]
 fn all_that_was_acknowledged_holds_in_a_restored_and_in_a_lost_catalog() {
     let mut store = Store::start();
     let client = |store: &Store, part: &str| {
@@ -182,6 +185,7 @@ fn all_that_was_acknowledged_holds_in_a_restored_and_in_a_lost_catalog() {
 
 /// Lifecycle rules and policies go by tags, so those of the upload must not come back.
 #[test]
+#[ignore = "a variation of another test: tests/run --all"]
 fn changed_tags_survive_a_rebuild_and_a_restored_backup() {
     let mut store = Store::start();
     let run = |store: &Store, part: &str| {
@@ -211,6 +215,7 @@ fn changed_tags_survive_a_rebuild_and_a_restored_backup() {
 
 /// After the loss, the operator goes on with an empty catalog for a while.
 #[test]
+#[ignore = "needs S3 clients"]
 fn keys_and_settings_of_buckets_come_back() {
     let mut store = Store::start();
     let change = |store: &Store, arguments: &[&str]| {
@@ -289,6 +294,7 @@ fn run(store: &Store, arguments: &[&str]) -> String {
 
 /// The rules of the backup could delete what was stored since, and its keys may have been revoked.
 #[test]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_restored_backup_gets_the_later_keys_and_settings() {
     let mut store = Store::start();
     let [backup, key] = ["backup.db", "root/s3-root-key"].map(|name| store.folder.join(name));
@@ -326,6 +332,7 @@ fn the_keys_of_an_accepted_backup_are_copied_again() {
 
 /// API servers that start after it continue the series of copies, so a rebuild has no second one to choose from.
 #[test]
+#[ignore = "needs S3 clients"]
 fn the_keys_of_an_accepted_backup_are_copied_again_after_a_restart() {
     accept_a_backup(|store| store.restart(|_| {}));
 }
@@ -374,6 +381,7 @@ fn hurried(folder: &Scratch, garbage_age: &str) -> (Cluster, SocketAddr) {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn an_unfinished_upload_outlasts_the_garbage_and_a_restart() {
     let folder = Scratch::new();
     let (mut cluster, s3) = hurried(&folder, "2s");
@@ -398,6 +406,7 @@ fn an_unfinished_upload_outlasts_the_garbage_and_a_restart() {
 
 /// Catalog and disks keep nothing of objects that were deleted some time ago.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn deleted_objects_leave_nothing_behind() {
     let folder = Scratch::new();
     let (cluster, s3) = hurried(&folder, "5s");
@@ -436,6 +445,7 @@ fn deleted_objects_leave_nothing_behind() {
 
 /// The completion drops the copied part, because the object refers to the source itself.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn nothing_counts_as_lost_if_an_upload_with_a_copied_part_was_completed_after_the_backup() {
     let (folder, body) = (Scratch::new(), content::bytes("source", 16 << 20));
     let (mut cluster, s3) = hurried(&folder, "2s");

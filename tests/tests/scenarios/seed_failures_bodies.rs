@@ -30,6 +30,7 @@ fn assert_nothing_kept(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn failure_03_a_get_whose_holder_dies_is_seen_to_be_cut() {
     let mut cluster = Cluster::start(&Broker::shared().vhost(), 1, 3);
     let body = content::bytes("large", 64 * MIB);
@@ -62,6 +63,7 @@ fn failure_03_a_get_whose_holder_dies_is_seen_to_be_cut() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn failure_04_a_put_whose_target_dies_is_refused_and_leaves_nothing() {
     let mut cluster = Cluster::start(&Broker::shared().vhost(), 1, 3);
     let body = content::bytes("doomed", 64 * MIB);
@@ -83,6 +85,7 @@ fn failure_04_a_put_whose_target_dies_is_refused_and_leaves_nothing() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn failure_06_half_an_upload_is_no_object() {
     let cluster = Cluster::start(&Broker::shared().vhost(), 1, 2);
     // One body below and one above the size that an API server buffers in case it must send the body again.
@@ -115,6 +118,7 @@ fn assert_refused(status: &Result<u16, Failure>) {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn failure_07_an_overwrite_takes_effect_at_its_end_or_not_at_all() {
     let cluster = Cluster::start(&Broker::shared().vhost(), 1, 2);
     let (old, new) = (content::bytes("old", 100_000), content::bytes("new", 4 * MIB));
@@ -135,6 +139,7 @@ fn failure_07_an_overwrite_takes_effect_at_its_end_or_not_at_all() {
 }
 
 #[test]
+#[ignore = "needs root and RabbitMQ"]
 fn failure_08_a_full_disk_is_said_and_another_is_used() {
     let disk = SmallDisk::mount(12 * 1024 * 1024);
     let mut cluster = Cluster::empty(&Broker::shared().vhost());

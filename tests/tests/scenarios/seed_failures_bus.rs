@@ -33,6 +33,7 @@ const MALFORMED: [&[u8]; 15] = [
 ];
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn failure_01_broker_restart_leaves_everybody_in_the_cluster() {
     let broker = Broker::start();
     let mut cluster = Cluster::start(&broker.url(), 2, 3);
@@ -53,6 +54,7 @@ fn failure_01_broker_restart_leaves_everybody_in_the_cluster() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn failure_02_no_broker_and_no_exchange_at_the_start_is_waited_for() {
     let broker = Broker::stopped();
     let mut cluster = Cluster::empty(&broker.url());
@@ -75,6 +77,7 @@ fn failure_02_no_broker_and_no_exchange_at_the_start_is_waited_for() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn failure_10_malformed_and_false_messages_harm_nobody() {
     let cluster = Cluster::start(&Broker::shared().vhost(), 1, 2);
     let mut probe = Probe::start(&cluster.bus);
@@ -111,6 +114,7 @@ fn failure_10_malformed_and_false_messages_harm_nobody() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn failure_11_a_query_asks_about_objects_and_no_other_file() {
     let cluster = Cluster::start(&Broker::shared().vhost(), 1, 1);
     let mut probe = Probe::start(&cluster.bus);
@@ -144,6 +148,7 @@ fn failure_11_a_query_asks_about_objects_and_no_other_file() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn failure_13_starts_leave_no_queue_behind() {
     let broker = Broker::shared();
     let mut cluster = Cluster::start(&broker.vhost(), 1, 1);
@@ -164,6 +169,7 @@ fn failure_13_starts_leave_no_queue_behind() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn failure_14_paused_data_servers_are_not_waited_for_without_end_and_come_back() {
     let cluster = Cluster::start(&Broker::shared().vhost(), 1, 3);
     let api = &cluster.apis[0];

@@ -11,6 +11,7 @@ use lode_tests::peers::python::{Message, Probe};
 use lode_tests::workload::load::{Load, Plan};
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn failure_05_no_put_fails_after_a_data_server_died() {
     let mut cluster = Cluster::start(&Broker::shared().vhost(), 2, 3);
     let load = Load::start(&Plan {
@@ -33,6 +34,7 @@ fn failure_05_no_put_fails_after_a_data_server_died() {
 /// another data server, and the old copy remains. Two guarantees still hold. A response always contains one complete
 /// version. And as long as the membership does not change, there is only one copy, the latest.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn failure_09_two_copies_may_exist_but_are_never_mixed() {
     let mut cluster = Cluster::start(&Broker::shared().vhost(), 2, 1);
     let names: Vec<String> = (0..8).map(|number| format!("/objects/o{number}")).collect();
@@ -62,6 +64,7 @@ fn failure_09_two_copies_may_exist_but_are_never_mixed() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn failure_12_clients_that_hang_up_leave_no_connection_behind() {
     const HANG_UPS: usize = 60;
     let mut cluster = Cluster::start(&Broker::shared().vhost(), 1, 2);
@@ -86,6 +89,7 @@ fn failure_12_clients_that_hang_up_leave_no_connection_behind() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn failure_16_a_long_name_is_stored_or_refused_and_never_claimed_without_being_held() {
     let cluster = Cluster::start(&Broker::shared().vhost(), 1, 2);
     let api = &cluster.apis[0];

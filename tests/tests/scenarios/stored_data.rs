@@ -13,10 +13,9 @@ use std::time::Duration;
 use lode_tests::base::claim::Claim;
 use lode_tests::base::scratch::Scratch;
 use lode_tests::base::wait;
+use lode_tests::dev::Dev;
 use lode_tests::http::{self, Reply, Request};
 use lode_tests::server::OneMachine;
-
-use crate::dev::Dev;
 
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/release-0.1.0.tar.gz");
 const LIMIT: Duration = Duration::from_secs(30);
@@ -42,6 +41,7 @@ fn numbers() -> String {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn versions_of_release_0_1_0_are_there_with_all_that_was_kept_of_them() {
     let (claim, folder) = (Claim::new(), Scratch::new());
     let dev = open("with-catalog", &claim, &folder, &["--data", "3"]);
@@ -67,6 +67,7 @@ fn versions_of_release_0_1_0_are_there_with_all_that_was_kept_of_them() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn objects_of_release_0_1_0_without_a_catalog_are_there() {
     let (claim, folder) = (Claim::new(), Scratch::new());
     let dev = open("without-catalog", &claim, &folder, &["--data", "2", "--catalog", "none"]);
@@ -76,6 +77,7 @@ fn objects_of_release_0_1_0_without_a_catalog_are_there() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn the_folders_of_a_server_with_format_1_open_with_and_without_their_catalog() {
     for is_catalog_lost in [false, true] {
         let mut store = OneMachine::with_folders(2);

@@ -79,6 +79,7 @@ fn wait_until_live(certificates: &Certificates, api: &Server, data_servers: usiz
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_cluster_with_tls_everywhere_works_and_gets_new_certificates() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let datas = [0, 1, 2].map(|number| cluster.claim.data_address(number));
@@ -148,6 +149,7 @@ fn a_cluster_with_tls_everywhere_works_and_gets_new_certificates() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_data_server_with_a_foreign_certificate_gets_nothing() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let datas = [0, 1, 2].map(|number| cluster.claim.data_address(number));
@@ -183,6 +185,7 @@ fn a_data_server_with_a_foreign_certificate_gets_nothing() {
 
 /// The steps of the manual, while clients read and write.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_running_cluster_changes_over_to_tls_without_losing_anything() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     (0..3).for_each(|_| cluster.add_data());

@@ -97,6 +97,7 @@ fn version(curl: &Curl) -> Option<&str> {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn versions_follow_each_other_and_one_copy_of_each_is_enough() {
     let mut cluster = Cluster::of(4);
     let first = cluster.put("/objects/a", "one", &[]).expect(200);
@@ -117,6 +118,7 @@ fn versions_follow_each_other_and_one_copy_of_each_is_enough() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn conditions_are_heeded_when_writing() {
     let cluster = Cluster::of(3);
     let new = cluster.put("/objects/a", "one", &["-H", "If-None-Match: *"]).expect(200);
@@ -132,6 +134,7 @@ fn conditions_are_heeded_when_writing() {
 
 /// A client that waits for `100 Continue` sends no body. A client that does not wait still gets the response.
 #[test]
+#[ignore = "needs curl"]
 fn a_body_whose_condition_fails_is_refused_before_it_is_sent() {
     let cluster = Cluster::of(3);
     let _stored = cluster.put("/objects/a", "one", &[]).expect(200);
@@ -155,6 +158,7 @@ fn stored_tag(cluster: &Cluster) -> String {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_part_of_an_object_does_not_replace_it() {
     let cluster = Cluster::of(3);
     let _stored = cluster.put_file("/objects/t1", b"twelve bytes").expect(200);
@@ -169,6 +173,7 @@ fn a_part_of_an_object_does_not_replace_it() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn conditions_by_date_are_heeded() {
     let cluster = Cluster::of(3);
     let _stored = cluster.put("/objects/a", "one", &[]).expect(200);
@@ -197,6 +202,7 @@ fn conditions_by_date_are_heeded() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_head_has_no_range_and_an_object_no_parameters_but_its_own() {
     let cluster = Cluster::of(3);
     // Terraform stores its state with such a parameter. The file name in the header is not ASCII.
@@ -224,6 +230,7 @@ const HEADERS: [(&str, &str); 5] = [
 /// A response with a body of Lode's own, such as an error, must not carry the object's headers. Otherwise the client
 /// would try to decode that body.
 #[test]
+#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn headers_of_an_object_go_with_what_they_are_about() {
     let cluster = Cluster::of(3);
     let ask = |method, headers: &[(&str, &str)], body| {
@@ -253,6 +260,7 @@ fn headers_of_an_object_go_with_what_they_are_about() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn headers_that_cannot_be_kept_are_refused_and_say_why() {
     let cluster = Cluster::of(3);
     let long = "x".repeat(2100);
@@ -275,6 +283,7 @@ fn headers_that_cannot_be_kept_are_refused_and_say_why() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn all_versions_are_told_of_page_by_page() {
     let cluster = Cluster::of(3);
     let _set = cluster.curl("/buckets/objects?old_versions=unlimited", &["-X", "PUT"]).expect(204);
@@ -300,6 +309,7 @@ fn all_versions_are_told_of_page_by_page() {
 
 /// The version was written before the clock was set back by a day, so its time is in the future.
 #[test]
+#[ignore = "needs curl"]
 fn nothing_is_said_to_be_written_later_than_now() {
     let cluster = Cluster::of(3);
     let path = ObjectPath { bucket: Bucket::objects(), key: "a".parse().unwrap() };
@@ -325,6 +335,7 @@ fn nothing_is_said_to_be_written_later_than_now() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn what_is_deleted_is_gone_and_its_history_is_told() {
     let cluster = Cluster::of(3);
     let _stored = cluster.put("/objects/a", "one", &[]).expect(200);
@@ -345,6 +356,7 @@ fn what_is_deleted_is_gone_and_its_history_is_told() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn the_holders_of_the_current_version_are_located() {
     let mut cluster = Cluster::of(4);
     let holders = |cluster: &Cluster| -> Vec<String> {
@@ -372,6 +384,7 @@ fn the_holders_of_the_current_version_are_located() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_bucket_keeps_as_many_old_versions_as_it_is_told() {
     let cluster = Cluster::of(3);
     let kept = |cluster: &Cluster| {
@@ -415,6 +428,7 @@ fn a_bucket_keeps_as_many_old_versions_as_it_is_told() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn keys_with_slashes_are_listed_in_folders() {
     let cluster = Cluster::of(3);
     for key in ["photos/1.jpg", "photos/2.jpg", "notes", "photos%2Fold/0.jpg"] {
@@ -435,6 +449,7 @@ fn keys_with_slashes_are_listed_in_folders() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_large_body_is_passed_on_to_three_servers_as_it_comes() {
     let cluster = Cluster::of(4);
     let body: Vec<u8> = (0..9_000_001_u32).map(|number| number.to_le_bytes()[1]).collect();

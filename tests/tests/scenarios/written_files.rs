@@ -20,6 +20,7 @@ fn utf16(text: &str) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_key_file_is_read_as_it_is_meant_or_refused_with_its_line() {
     let store = Store::start();
     let (file, server) = (store.folder.join("key"), store.dev.apis[0].to_string());
@@ -57,6 +58,7 @@ fn a_key_file_is_read_as_it_is_meant_or_refused_with_its_line() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn settings_are_imported_however_an_editor_has_saved_them() {
     let store = Store::start();
     let (file, catalog) =

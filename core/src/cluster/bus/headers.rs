@@ -103,6 +103,7 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
+        #![proptest_config(crate::base::slow_tests::slow_cases(256))]
         #[test]
         fn they_are_what_a_map_would_be(steps: Vec<(bool, u8, String)>) {
             let (mut headers, mut map) = (Headers::default(), BTreeMap::new());

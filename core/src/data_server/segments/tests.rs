@@ -243,7 +243,7 @@ fn fail_at_every_call(steps: &[Step], random: u64) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2))]
+    #![proptest_config(crate::base::slow_tests::slow_cases(2))]
     #[test]
     fn a_fault_at_any_call_loses_nothing_and_brings_nothing_back(steps in steps(), random: u64) {
         fail_at_every_call(&steps, random);
@@ -253,7 +253,7 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(25))]
     #[test]
-    #[ignore = "takes a minute"]
+    #[ignore = "takes minutes: tests/run --all"]
     fn many_more_faults(steps in steps(), random: u64) {
         fail_at_every_call(&steps, random);
     }

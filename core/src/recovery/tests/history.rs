@@ -118,6 +118,7 @@ fn any_step() -> impl Strategy<Value = Step> {
 }
 
 proptest! {
+    #![proptest_config(crate::base::slow_tests::slow_cases(256))]
     #[test]
     fn each_moment_can_be_seen_and_brought_back(steps in prop::collection::vec(any_step(), 1..30)) {
         let store = Store::with_window(DAY);

@@ -64,6 +64,7 @@ fn any_step() -> impl Strategy<Value = Step> {
 }
 
 proptest! {
+    #![proptest_config(crate::base::slow_tests::slow_cases(256))]
     /// The copies of a version that is replaced stay until the next removal.
     #[test]
     fn ids_times_and_order_outlive_the_catalog(steps in prop::collection::vec(any_step(), 1..25)) {

@@ -41,7 +41,7 @@ impl Store {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(96))]
+    #![proptest_config(crate::base::slow_tests::slow_cases(96))]
 
     /// The blob is shared before the backup, between the backup and the restore, after the restore, or both times.
     #[test]

@@ -6,6 +6,7 @@ use lode_core::cluster::inventory::Notes;
 use std::process::Command;
 
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn a_full_disk_refuses_and_keeps_what_it_has() {
     let Some(root) = small_disk() else {
         return run_again_on_a_small_disk("disk::tests::full_disk::a_full_disk_refuses_and_keeps_what_it_has");
@@ -54,6 +55,7 @@ fn a_full_disk_refuses_and_keeps_what_it_has() {
 }
 
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn a_tombstone_has_room_where_an_object_has_none() {
     let Some(root) = small_disk() else {
         return run_again_on_a_small_disk("disk::tests::full_disk::a_tombstone_has_room_where_an_object_has_none");
@@ -85,6 +87,7 @@ fn a_tombstone_has_room_where_an_object_has_none() {
 }
 
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn a_read_only_disk_refuses_and_is_still_read() {
     let Some(root) = small_disk() else {
         return run_again_on_a_small_disk("disk::tests::full_disk::a_read_only_disk_refuses_and_is_still_read");

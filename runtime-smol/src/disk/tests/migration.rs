@@ -106,6 +106,7 @@ fn the_journal_has_what_a_crash_took_from_the_files() {
 }
 
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn the_room_that_a_failed_unpacking_asks_for_is_enough() {
     let Some(disk) = small_disk() else {
         return run_again_on_a_small_disk(

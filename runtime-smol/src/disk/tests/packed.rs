@@ -251,6 +251,7 @@ fn a_check_finds_a_segment_that_was_cut_or_removed_and_new_blobs_go_elsewhere() 
 }
 
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn a_full_disk_deletes_and_compacts_while_blobs_are_read() {
     let Some(disk) = small_disk() else {
         return run_again_on_a_small_disk("disk::tests::packed::a_full_disk_deletes_and_compacts_while_blobs_are_read");

@@ -10,6 +10,7 @@ use lode_tests::lode;
 use lode_tests::peers::broker::Broker;
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn failure_15_concurrent_gets_share_one_connection_to_the_broker() {
     const CLIENTS: usize = 400;
     let broker = Broker::shared();

@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 
 use lode_tests::base::claim::Claim;
 use lode_tests::base::scratch::Scratch;
+use lode_tests::dev::Dev;
 use lode_tests::{http, lode};
-
-use crate::dev::Dev;
 
 const SETTLING: Duration = Duration::from_secs(3);
 /// This includes the first search for garbage, which is repeated only once an hour.
 const IDLE: Duration = Duration::from_secs(30);
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn it_is_ready_within_a_second() {
     let (claim, folder) = (Claim::new(), Scratch::new());
     let dev = Dev::start(&claim, &folder.join("root"), folder.path());
@@ -23,6 +23,7 @@ fn it_is_ready_within_a_second() {
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn idle_it_takes_little_memory_and_no_time() {
     let (claim, folder) = (Claim::new(), Scratch::new());
     let dev = Dev::start(&claim, &folder.join("root"), folder.path());
@@ -41,6 +42,7 @@ fn idle_it_takes_little_memory_and_no_time() {
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn a_missing_object_is_missing_at_once() {
     let (claim, folder) = (Claim::new(), Scratch::new());
     let dev = Dev::start(&claim, &folder.join("root"), folder.path());

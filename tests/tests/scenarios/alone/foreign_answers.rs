@@ -12,6 +12,7 @@ use lode_tests::peers::python::SeedNode;
 use crate::foreign_nodes::quoted;
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn answers_without_correlation_id_are_never_mixed_up() {
     const CLIENTS: usize = 20;
     let mut cluster = Cluster::empty(&Broker::shared().vhost());

@@ -20,11 +20,13 @@ const REQUEST: Duration = Duration::from_secs(1);
 const THROUGHPUT: u128 = 70;
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn after_two_seconds_a_disk_that_hangs_costs_no_request_a_second() {
     assert_fast(&disk_hangs(BEFORE, LASTS), NOTICED);
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn after_two_seconds_three_of_six_that_stand_still_cost_no_served_request_a_second() {
     let met = three_stand_still(BEFORE, LASTS);
     assert_fast(&met, EXPIRED);
@@ -34,12 +36,14 @@ fn after_two_seconds_three_of_six_that_stand_still_cost_no_served_request_a_seco
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn long_bodies_do_not_wait_for_a_disk_that_hangs_to_spin_up() {
     let took = put_long_bodies();
     assert!(took.iter().all(|took| *took < Duration::from_secs(20)), "the PUTs took {took:.1?}");
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn a_slow_reader_makes_no_data_server_sick() {
     crate::s3_clients::uploads("SlowReader");
 }

@@ -35,6 +35,7 @@ const LEAST_NAMES_A_SECOND: f64 = 50_000.0;
 const MOST_FOR_A_PAGE: Duration = Duration::from_millis(50);
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn a_million_names_are_listed_in_order_and_cost_no_memory() {
     let names = rounds("LODE_NAMES", NAMES, NAMES);
     let mut cluster = Cluster::empty(&Broker::shared().vhost());

@@ -8,6 +8,7 @@ use lode_tests::lode;
 use lode_tests::peers::broker::Broker;
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn a_missing_object_is_a_404_in_under_20_ms_at_the_median() {
     let cluster = Cluster::start(&Broker::shared().vhost(), 1, 6);
     let mut times: Vec<Duration> = (0..200)

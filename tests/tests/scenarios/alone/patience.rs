@@ -76,6 +76,7 @@ fn assert_memory_below(cluster: &mut Cluster, most_bytes: u64, when: &str) {
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn a_server_is_small_and_serves_at_once() {
     let mut cluster = cluster();
     // Most of it is the program. How much of that is mapped depends on the page cache: the same file gives 20 to 22 MiB.
@@ -116,6 +117,7 @@ fn a_server_is_small_and_serves_at_once() {
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn ten_thousand_idle_connections_are_held_and_nobody_waits_for_them() {
     let mut cluster = cluster();
     let alone = small_reads(&cluster);
@@ -129,6 +131,7 @@ fn ten_thousand_idle_connections_are_held_and_nobody_waits_for_them() {
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn a_thousand_slow_clients_do_not_slow_a_fast_one() {
     let mut cluster = cluster();
     let _ = cluster.apis[0].put("/objects/large", &content::bytes("large", 32 << 20)).expect(200);
@@ -145,6 +148,7 @@ fn a_thousand_slow_clients_do_not_slow_a_fast_one() {
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn many_large_transfers_at_a_time_stay_within_memory() {
     let mut cluster = cluster();
     let api = cluster.apis[0].address;
@@ -170,6 +174,7 @@ fn many_large_transfers_at_a_time_stay_within_memory() {
 
 /// Each client has sent all but the last byte of a body that is short enough to be buffered.
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn unfinished_uploads_take_bounded_memory_and_further_ones_succeed() {
     let mut cluster = cluster();
     let api = cluster.apis[0].address;

@@ -13,6 +13,7 @@ use crate::bus::server::{SOON, Server, operation};
 const MANY_QUEUES: Duration = Duration::from_secs(60);
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn private_routes_are_bounded_and_shared_queries_pass_them_by() {
     let url = Broker::shared().vhost();
     let (api, data) = (Server::up_on(&url, Role::Api), Server::up_on(&url, Role::Data));

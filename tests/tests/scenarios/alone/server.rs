@@ -12,6 +12,7 @@ fn surplus_program_bytes() -> u64 {
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn one_machine_is_ready_within_a_second_and_small() {
     for (folders, most_mib, own_mib) in [(1, 25, 6), (6, 30, 10)] {
         let measure = |_| {

@@ -15,6 +15,7 @@ use super::raw;
 use super::server::{SOON, Server, answered, assert_they_talk, operation, saying};
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn messages_arrive_whole_at_everybody_that_they_are_for() {
     let url = Broker::shared().vhost();
     let apis = [Role::Api; 2].map(|role| Server::up_on(&url, role));
@@ -45,6 +46,7 @@ fn messages_arrive_whole_at_everybody_that_they_are_for() {
 
 /// AMQP puts all headers into one frame, and a frame that is too large ends the connection.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn the_largest_headers_that_are_taken_arrive() {
     let url = Broker::shared().vhost();
     let (api, data) = (Server::up_on(&url, Role::Api), Server::up_on(&url, Role::Data));
@@ -59,6 +61,7 @@ fn the_largest_headers_that_are_taken_arrive() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn however_much_is_asked_there_is_one_connection_a_server_and_two_queues() {
     let (broker, url) = (Broker::shared(), Broker::shared().vhost());
     let (api, data) = (Server::up_on(&url, Role::Api), Server::up_on(&url, Role::Data));
@@ -81,6 +84,7 @@ fn however_much_is_asked_there_is_one_connection_a_server_and_two_queues() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn answers_on_private_routes_name_their_query_and_the_queues_go() {
     let (broker, url) = (Broker::shared(), Broker::shared().vhost());
     let (api, data) = (Server::up_on(&url, Role::Api), Server::up_on(&url, Role::Data));
@@ -118,6 +122,7 @@ fn answers_on_private_routes_name_their_query_and_the_queues_go() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_route_that_is_closed_while_it_opens_leaves_no_queue() {
     let (broker, url) = (Broker::shared(), Broker::shared().vhost());
     let api = Server::up_on(&url, Role::Api);
@@ -132,6 +137,7 @@ fn a_route_that_is_closed_while_it_opens_leaves_no_queue() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn answers_to_queues_that_are_not_there_harm_nobody() {
     let url = Broker::shared().vhost();
     let (api, data) = (Server::up_on(&url, Role::Api), Server::up_on(&url, Role::Data));
@@ -149,6 +155,7 @@ fn answers_to_queues_that_are_not_there_harm_nobody() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn strange_messages_of_others_do_not_get_in_the_way() {
     let url = Broker::shared().vhost();
     let (api, data) = (Server::up_on(&url, Role::Api), Server::up_on(&url, Role::Data));
@@ -174,6 +181,7 @@ fn strange_messages_of_others_do_not_get_in_the_way() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn properties_that_are_no_text_cost_one_connection_and_no_more() {
     send_properties_that_are_no_text();
 }

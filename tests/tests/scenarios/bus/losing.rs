@@ -40,6 +40,7 @@ fn a_stopped_and_a_killed_broker_are_survived_again_and_again() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_broker_that_is_absent_at_start_is_waited_for() {
     let broker = Broker::stopped();
     let (api, data) = (Server::on(&broker.url(), Role::Api), Server::on(&broker.url(), Role::Data));
@@ -75,6 +76,7 @@ pub(crate) fn broker_hangs() -> Duration {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_broker_that_takes_no_messages_is_noticed_by_all_and_left_in_peace() {
     broker_takes_no_messages();
 }
@@ -121,6 +123,7 @@ fn a_long_alarm_needs_one_connection_and_ends_if_the_broker_hangs() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_deleted_exchange_is_made_again_and_everybody_bound_to_it() {
     let url = Broker::shared().vhost();
     let (api, data) = (Server::up_on(&url, Role::Api), Server::up_on(&url, Role::Data));
@@ -152,6 +155,7 @@ fn a_deleted_exchange_is_made_again_and_everybody_bound_to_it() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_refused_password_is_not_taken_for_an_absent_broker() {
     let url = Broker::shared().vhost().replace("guest:guest", "guest:wrong");
     let server = Server::on(&url, Role::Api);

@@ -52,7 +52,10 @@ pub(crate) fn what_was_told_is_there(rounds: u64, child: &str, place: &str, open
     let mut told: BTreeMap<(u64, Version), BlobId> = BTreeMap::new();
     for round in 0..rounds {
         let mut command = Command::new(std::env::current_exe().expect("the path of this program is known"));
-        command.args(["--exact", child, "--nocapture"]).env(PLACE, place).env(ROUND, round.to_string());
+        command
+            .args(["--exact", child, "--include-ignored", "--nocapture"])
+            .env(PLACE, place)
+            .env(ROUND, round.to_string());
         let mut process = Process::start(&format!("child-{round}"), &command, logs.path());
         // Wait for about one version of each writer, however slow the machine is.
         let writes = || process.stdout().matches("written").count() as u64 > WRITERS;

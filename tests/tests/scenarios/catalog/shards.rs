@@ -52,6 +52,7 @@ pub(super) fn trap() -> Vec<CatalogRequest> {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_backup_that_is_moved_to_postgres_has_the_shards_and_the_settings() {
     let folder = Scratch::new();
     let (file, backup) = (folder.join("catalog"), folder.join("backup"));

@@ -11,6 +11,7 @@ use lode_tests::base::scratch::Scratch;
 use super::{buckets, crashes, garbage, races, sequences, setback, tombstones, uploads};
 
 #[test]
+#[ignore = "takes a minute"]
 fn answers_are_those_of_the_model() {
     let folder = std::cell::RefCell::new(Scratch::new());
     sequences::agree_with_the_model(some_or_all(10, 300), || {
@@ -115,20 +116,15 @@ fn it_knows_what_it_lacks() {
 
 #[test]
 fn what_was_told_outlives_kills() {
+    if let Some(place) = crashes::place_of_the_child() {
+        return crashes::write_until_killed(&open(Path::new(&place)));
+    }
     let folder = Scratch::new();
     let file = folder.join("catalog");
     let place = file.to_str().expect("a path of text");
-    crashes::what_was_told_is_there(some_or_all(5, 20), "catalog::sqlite::child_that_is_killed", place, || {
+    crashes::what_was_told_is_there(some_or_all(5, 20), "catalog::sqlite::what_was_told_outlives_kills", place, || {
         Box::new(open(&file))
     });
-}
-
-/// Not a test of its own: this is the child process of the test above.
-#[test]
-fn child_that_is_killed() {
-    if let Some(place) = crashes::place_of_the_child() {
-        crashes::write_until_killed(&open(Path::new(&place)));
-    }
 }
 
 fn open(path: &Path) -> SqliteCatalog {

@@ -41,6 +41,7 @@ fn beside(database: &str, statements: &str, meanwhile: impl FnOnce()) {
 
 /// A request that waited would fail after the limit for a statement.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_bucket_is_changed_beside_a_vacuum_and_a_write_to_another_one() {
     let database = Postgres::shared().database();
     let catalog = connect(&database);
@@ -60,6 +61,7 @@ fn a_bucket_is_changed_beside_a_vacuum_and_a_write_to_another_one() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_write_that_waits_for_its_bucket_sees_the_change_and_holds_up_no_other() {
     let database = Postgres::shared().database();
     let catalog = connect(&database);
@@ -84,6 +86,7 @@ fn a_write_that_waits_for_its_bucket_sees_the_change_and_holds_up_no_other() {
 
 /// The deletion of a bucket relies on it that no keys vanish between its statements.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn tombstones_do_not_expire_while_their_bucket_is_held() {
     let database = Postgres::shared().database();
     let catalog = connect(&database);

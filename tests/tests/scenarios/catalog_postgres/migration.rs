@@ -43,6 +43,7 @@ const ROWS: &str = "
         ('0000000000000001-0000000000000004', NULL, NULL, 4000, '{}', NULL, NULL);";
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
     let database = Postgres::shared().database();
     Postgres::shared().sql(&database, &format!("CREATE SCHEMA lode; {SCHEMA_1} {ROWS}"));
@@ -117,6 +118,7 @@ const UNDO_7: &str = include_str!("../../../../runtime-smol/src/catalog/postgres
 
 /// The way back writes the special rows of version 5, and the migration reads them again.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
@@ -141,6 +143,7 @@ fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
@@ -185,6 +188,7 @@ fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
 
 /// A request of a running server has one table, and then asks for another one that the migration has taken.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
@@ -211,6 +215,7 @@ fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
 const RESTORE_BACKUP: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/restore_backup.sql");
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_backup_of_a_migration_has_the_rows_from_before_it() {
     for undo in (1..=5).map(|steps| [UNDO_TO_9, UNDO_9, UNDO_8, UNDO_7, UNDO_6][..steps].concat()) {
         let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
@@ -236,6 +241,7 @@ fn the_backup_of_a_migration_has_the_rows_from_before_it() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_running_server_of_an_earlier_version_fails_and_learns_why() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
@@ -268,6 +274,7 @@ fn a_running_server_of_an_earlier_version_fails_and_learns_why() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_way_back_leaves_only_subjects_that_version_7_reads() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
@@ -279,6 +286,7 @@ fn the_way_back_leaves_only_subjects_that_version_7_reads() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_way_back_leaves_nothing_that_version_9_cannot_read() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
@@ -294,6 +302,7 @@ fn the_way_back_leaves_nothing_that_version_9_cannot_read() {
 
 /// What the earlier release may have changed gets the next revision. A removal or a deletion has its time as its revision.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_way_back_to_version_5_keeps_the_change_log() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
@@ -332,6 +341,7 @@ fn they_are_also_recovered_after_a_way_back_that_has_dropped_the_log() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn there_is_no_way_back_while_a_blob_has_a_shard() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
@@ -347,6 +357,7 @@ fn there_is_no_way_back_while_a_blob_has_a_shard() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));

@@ -12,6 +12,7 @@ use lode_tests::peers::postgres::Postgres;
 use super::connect;
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn eight_open_an_empty_database_at_once() {
     let database = Postgres::shared().database();
     let catalogs: Vec<_> = std::thread::scope(|scope| {
@@ -26,6 +27,7 @@ fn eight_open_an_empty_database_at_once() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_schema_made_by_a_later_lode_is_refused() {
     let database = Postgres::shared().database();
     drop(connect(&database));
@@ -38,6 +40,7 @@ fn a_schema_made_by_a_later_lode_is_refused() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_schema_of_somebody_else_is_refused_and_left_alone() {
     let database = Postgres::shared().database();
     Postgres::shared().sql(&database, "CREATE SCHEMA lode; CREATE TABLE lode.keys (mine TEXT)");
@@ -47,6 +50,7 @@ fn a_schema_of_somebody_else_is_refused_and_left_alone() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_empty_schema_that_was_made_for_us_is_taken() {
     let database = Postgres::shared().database();
     Postgres::shared().sql(&database, "CREATE SCHEMA lode");
@@ -54,6 +58,7 @@ fn an_empty_schema_that_was_made_for_us_is_taken() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_user_who_may_create_nothing_but_tables_in_the_schema_will_do() {
     let postgres = Postgres::shared();
     postgres.sql("postgres", "CREATE ROLE humble LOGIN");
@@ -72,6 +77,7 @@ fn a_user_who_may_create_nothing_but_tables_in_the_schema_will_do() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_database_that_takes_no_writes_or_no_unicode_is_refused() {
     let database = Postgres::shared().database();
     let name = database.rsplit('/').next().expect("the URL ends with the name");
@@ -83,6 +89,7 @@ fn a_database_that_takes_no_writes_or_no_unicode_is_refused() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn durable_commits_are_asked_for_whatever_the_database_says() {
     let database = Postgres::shared().database();
     let name = database.rsplit('/').next().expect("the URL ends with the name");
@@ -106,6 +113,7 @@ fn durable_commits_are_asked_for_whatever_the_database_says() {
 
 /// It takes longer to open a connection than to answer a read.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_short_burst_of_requests_does_not_open_a_connection_for_each() {
     let database = Postgres::shared().database();
     let name = database.rsplit('/').next().expect("the URL ends with the name");

@@ -22,6 +22,7 @@ fn restarts_lose_and_double_nothing() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn crashes_lose_and_double_nothing() {
     outages(Postgres::crash);
 }
@@ -57,6 +58,7 @@ fn outages(end: impl Fn(&Postgres)) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn connections_that_are_cut_in_the_middle_of_commits_cost_no_answer() {
     let postgres = Postgres::start();
     let database = postgres.database();
@@ -80,6 +82,7 @@ fn connections_that_are_cut_in_the_middle_of_commits_cost_no_answer() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_server_that_hangs_hangs_nobody() {
     let postgres = Postgres::start();
     let database = postgres.database();
@@ -106,6 +109,7 @@ fn a_server_that_hangs_hangs_nobody() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_server_that_hangs_while_nothing_is_asked_is_found_out() {
     ask_a_server_that_hangs();
 }
@@ -135,6 +139,7 @@ pub(crate) fn ask_a_server_that_hangs() -> Duration {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn without_a_server_each_request_ends_and_those_after_it_is_back_do_not_fail() {
     ask_a_server_that_is_away();
 }
@@ -163,6 +168,7 @@ pub(crate) fn ask_a_server_that_is_away() -> Duration {
 
 /// A dropped future leaves its connection in the middle of an exchange. No other request may get that connection.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn requests_that_are_given_up_spoil_nothing() {
     let postgres = Postgres::shared();
     let catalog = connect(&postgres.database());

@@ -216,6 +216,7 @@ fn explained(database: &str, kind: &str) -> PostgresCatalog {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn no_usual_request_goes_through_many_rows_after_analyze() {
     let postgres = Postgres::start();
     let mut found = Vec::new();
@@ -232,6 +233,7 @@ fn no_usual_request_goes_through_many_rows_after_analyze() {
 
 /// A prepared statement keeps its plan until the next `ANALYZE`.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn plans_that_were_made_for_a_small_catalog_suit_a_large_one() {
     let postgres = Postgres::start();
     let database = prepare(&postgres);
@@ -246,6 +248,7 @@ fn plans_that_were_made_for_a_small_catalog_suit_a_large_one() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_page_of_the_shards_on_a_server_takes_few_rows_however_many_it_has() {
     let postgres = Postgres::start();
     let database = prepare(&postgres);
@@ -261,6 +264,7 @@ fn a_page_of_the_shards_on_a_server_takes_few_rows_however_many_it_has() {
 
 /// An open snapshot keeps every old state of a row, such as that with the size of a bucket. Writes must not go through these.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn writes_touch_no_more_pages_the_longer_a_snapshot_is_open() {
     let postgres = Postgres::start();
     // A prepared transaction keeps old rows like the snapshot of `pg_dump`, and needs no process.

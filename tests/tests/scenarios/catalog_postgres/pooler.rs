@@ -67,6 +67,7 @@ fn refusal(url: &str) -> PostgresError {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn a_pooler_that_shares_its_connections_is_refused_before_anything_is_written() {
     for settings in [
         "pool_mode = transaction\ndefault_pool_size = 1",
@@ -91,6 +92,7 @@ fn a_pooler_that_shares_its_connections_is_refused_before_anything_is_written() 
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn a_pooler_that_gives_each_client_a_connection_of_its_own_will_do() {
     let database = Postgres::shared().database();
     let pooler = Pooler::start(&database, "pool_mode = session");
@@ -121,6 +123,7 @@ fn a_pooler_that_gives_each_client_a_connection_of_its_own_will_do() {
 /// Lode cannot open a second connection to check for sharing. It need not, because no other client can use this
 /// connection.
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn a_pooler_with_one_connection_for_one_client_will_do() {
     let pooler = Pooler::start(&Postgres::shared().database(), "pool_mode = session\ndefault_pool_size = 1");
     let catalog = connect(&pooler.url);
@@ -130,6 +133,7 @@ fn a_pooler_with_one_connection_for_one_client_will_do() {
 
 /// The mode of a pooler can be changed at any time.
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn a_pooler_that_begins_to_share_its_connections_is_found_out() {
     let pooler = Pooler::start(&Postgres::shared().database(), "pool_mode = session");
     let catalog = connect(&pooler.url);
@@ -148,6 +152,7 @@ fn a_pooler_that_begins_to_share_its_connections_is_found_out() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn an_api_server_behind_such_a_pooler_ends_at_once_and_says_why() {
     let pooler = Pooler::start(&Postgres::shared().database(), "pool_mode = transaction");
     let arguments = ["api", "--listen", "127.0.0.1:1", "--bus", "amqp://127.0.0.1:1", "--catalog", &pooler.url];
@@ -158,6 +163,7 @@ fn an_api_server_behind_such_a_pooler_ends_at_once_and_says_why() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn a_database_that_is_down_behind_a_pooler_is_awaited_and_a_wrong_name_is_not() {
     let claim = lode_tests::base::claim::Claim::new();
     let pooler =
@@ -170,6 +176,7 @@ fn a_database_that_is_down_behind_a_pooler_is_awaited_and_a_wrong_name_is_not() 
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and PgBouncer"]
 fn the_server_does_not_repeat_a_password_that_has_landed_in_the_name_of_the_database() {
     let told = refusal(&format!("{},lode:s3cret@other/lode", Postgres::shared().database())).to_string();
     assert!(told.contains("3D000") && !told.contains("s3cret"), "{told}");

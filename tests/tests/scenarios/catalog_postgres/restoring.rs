@@ -55,6 +55,7 @@ fn assert_waits(api: &Server, advice: &str) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn servers_answer_503_and_write_nothing_until_the_restore_is_done() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     let mut cluster = cluster_on(&database);
@@ -83,6 +84,7 @@ fn servers_answer_503_and_write_nothing_until_the_restore_is_done() {
 
 /// The connections are idle during each restore, so none of their statements finds a table missing.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn open_connections_notice_each_kind_of_restore() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     let catalog = connect(&database);
@@ -120,6 +122,7 @@ fn open_connections_notice_each_kind_of_restore() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_running_server_migrates_a_backup_of_an_earlier_version() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
@@ -135,6 +138,7 @@ fn a_running_server_migrates_a_backup_of_an_earlier_version() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn no_schema_is_created_while_pg_restore_is_connected() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     let mut restore = postgres.client("psql", &database);
@@ -156,6 +160,7 @@ fn no_schema_is_created_while_pg_restore_is_connected() {
 
 /// With `--jobs`, any of them may be the last. This also fails if a migration adds one and `missing.sql` does not name it.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn each_key_index_and_trigger_is_missed() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));

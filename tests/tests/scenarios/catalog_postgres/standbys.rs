@@ -42,6 +42,7 @@ fn in_manual(begin: &str) -> &'static str {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn with_a_synchronous_standby_as_in_the_manual_a_failover_loses_nothing() {
     let primary = Postgres::start();
     let database = primary.database();
@@ -66,6 +67,7 @@ fn with_a_synchronous_standby_as_in_the_manual_a_failover_loses_nothing() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn after_a_failover_nothing_is_sent_in_the_old_generation_and_the_old_primary_is_shunned() {
     let primary = Postgres::start();
     let database = primary.database();
@@ -103,6 +105,7 @@ fn after_a_failover_nothing_is_sent_in_the_old_generation_and_the_old_primary_is
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_first_host_that_hangs_is_passed_over() {
     let primary = Postgres::start();
     let database = primary.database();
@@ -118,6 +121,7 @@ fn a_first_host_that_hangs_is_passed_over() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_promoted_standby_is_found_while_the_old_primary_still_waits_for_it() {
     let primary = Postgres::start();
     let database = primary.database();
@@ -133,6 +137,7 @@ fn a_promoted_standby_is_found_while_the_old_primary_still_waits_for_it() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn while_the_synchronous_standby_is_away_reads_go_on_and_commits_do_not_pile_up() {
     let primary = Postgres::start();
     // As with logins that are rotated: the tables belong to a role without privileges.
@@ -173,6 +178,7 @@ fn while_the_synchronous_standby_is_away_reads_go_on_and_commits_do_not_pile_up(
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_commit_whose_wait_for_the_standby_is_cancelled_is_not_acknowledged() {
     let primary = Postgres::start();
     let database = primary.database();
@@ -190,6 +196,7 @@ fn a_commit_whose_wait_for_the_standby_is_cancelled_is_not_acknowledged() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn readyz_says_that_the_synchronous_standby_is_away_although_nobody_writes() {
     let primary = Postgres::start();
     let database = primary.database();

@@ -14,6 +14,7 @@ use super::connect;
 const LIMIT: Duration = wait::LIMIT;
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_api_server_that_starts_before_its_catalog_waits_for_it() {
     let postgres = Postgres::start();
     let database = postgres.database();
@@ -52,6 +53,7 @@ fn an_api_server_that_starts_before_its_catalog_waits_for_it() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_api_server_ends_when_what_it_has_waited_for_is_no_catalog_for_it() {
     let postgres = Postgres::start();
     let database = postgres.database();
@@ -66,6 +68,7 @@ fn an_api_server_ends_when_what_it_has_waited_for_is_no_catalog_for_it() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_catalog_that_can_never_be_used_is_no_reason_to_wait() {
     let postgres = Postgres::start();
     let database = postgres.database();
@@ -81,6 +84,7 @@ fn a_catalog_that_can_never_be_used_is_no_reason_to_wait() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_status_notes_that_postgresql_has_no_checksums() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     let cluster = cluster_on(&database);
@@ -96,6 +100,7 @@ fn the_status_notes_that_postgresql_has_no_checksums() {
 
 /// By default PostgreSQL allows 100 connections, for all API servers and other programs together.
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn an_api_server_opens_only_the_connections_that_it_needs() {
     let database = Postgres::shared().database();
     let cluster = cluster_on(&database);

@@ -67,6 +67,7 @@ impl Stage {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn the_certificate_is_checked_as_the_url_says() {
     let stage = Stage::new("server", "trust");
     for (query, refusal) in [
@@ -90,6 +91,7 @@ fn the_certificate_is_checked_as_the_url_says() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_file_of_roots_replaces_those_of_the_system() {
     let stage = Stage::new("server", "trust");
     let run = |query: &str| {
@@ -111,6 +113,7 @@ fn a_file_of_roots_replaces_those_of_the_system() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn a_self_signed_server_and_a_client_prove_themselves_with_their_certificates() {
     let stage = Stage::new("own", "cert");
     let client = "sslcert=~/lode.crt&sslkey=~/lode.key";
@@ -121,6 +124,7 @@ fn a_self_signed_server_and_a_client_prove_themselves_with_their_certificates() 
 }
 
 #[test]
+#[ignore = "needs PostgreSQL"]
 fn verified_connections_carry_large_messages_and_are_closed() {
     let stage = Stage::new("server", "trust");
     let catalog = connect(&stage.url("sslmode=verify-full&sslrootcert=~/ca.crt"));

@@ -17,6 +17,7 @@ use super::KNOWN;
 use crate::cluster_key::{new_key, write_keys};
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn the_bus_opens_only_without_a_cluster_key() {
     for is_open in [true, false] {
         let mut cluster = Cluster::empty(&Broker::shared().vhost());

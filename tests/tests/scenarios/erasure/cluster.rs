@@ -85,6 +85,7 @@ impl Ledger {
 }
 
 #[test]
+#[ignore = "needs root and RabbitMQ"]
 fn disks_are_killed_and_wiped_under_load_while_blobs_are_converted_and_rebalanced() {
     let mut stage = Stage::new();
     let apis = [0, 1].map(|at| stage.cluster.apis[at].address);
@@ -146,6 +147,7 @@ fn disks_are_killed_and_wiped_under_load_while_blobs_are_converted_and_rebalance
 }
 
 #[test]
+#[ignore = "needs root and RabbitMQ"]
 fn servers_that_stop_in_the_middle_of_a_body_are_not_noticed() {
     let mut stage = Stage::new();
     let body = content::bytes("long", 96 << 20);

@@ -40,6 +40,7 @@ fn client(store: &OneMachine, task: &str) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn any_two_disks_may_be_lost_and_a_third_gives_503() {
     let (mut store, roots) = filled();
     client(&store, "check");
@@ -76,6 +77,7 @@ fn any_two_disks_may_be_lost_and_a_third_gives_503() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn shards_that_are_damaged_or_mixed_up_are_worked_around_and_rebuilt() {
     let (mut store, roots) = filled();
     store.stop();
@@ -108,6 +110,7 @@ fn shards_that_are_damaged_or_mixed_up_are_worked_around_and_rebuilt() {
 }
 
 #[test]
+#[ignore = "needs root and Python"]
 fn a_full_disk_fails_no_write_and_gets_its_shards_once_it_has_room() {
     let disks = [512, 512, 512, 512, 512, 64].map(|mebibytes| folder::SmallDisk::mount(mebibytes << 20));
     let mut store = six_disks().and(&["--reserve", "1MiB", "--audit-every", "4s"]);
@@ -146,6 +149,7 @@ fn reads_beyond_the_memory_for_decoding_are_refused_and_begun_ones_end_whole() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn objects_are_converted_in_both_directions_while_they_are_read() {
     let (store, roots) = filled();
     assert!(!store.lode(&["redundancy", "set", "5+1"]).status.success(), "a weaker form needs a confirmation");

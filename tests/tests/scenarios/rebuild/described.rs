@@ -12,6 +12,7 @@ use super::stage::Stage;
 /// Clients compare the ETag of an S3 object with the MD5 of their file, so it must be the same after a rebuild. The
 /// small body is held in memory before it is sent to the data servers. The large one is streamed.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn objects_of_s3_keep_their_etags() {
     let mut stage = Stage::on_sqlite();
     let s3 = stage.start_s3();

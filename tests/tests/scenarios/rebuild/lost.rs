@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use lode_tests::base::extent::some_or_all;
 use lode_tests::base::{content, wait};
 use lode_tests::http::{self, Request};
 use lode_tests::lode;
@@ -10,9 +11,12 @@ use lode_tests::lode;
 use super::stage::Stage;
 use super::view::View;
 
-const KEYS: usize = 300;
+fn key_count() -> usize {
+    some_or_all(90, 300)
+}
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_lost_catalog_in_sqlite_is_rebuilt_as_it_was() {
     lost_and_rebuilt(Stage::on_sqlite());
 }
@@ -30,12 +34,14 @@ fn what_was_acknowledged_right_before_is_not_lost_with_sqlite() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn what_was_acknowledged_right_before_is_not_lost_with_postgresql() {
     acknowledged_right_before(Stage::on_postgres());
 }
 
 /// `server::power_cuts` shows how such a blob and such an entry come about.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_blob_that_the_log_calls_void_is_left_out() {
     let mut stage = Stage::on_sqlite();
     stage.stop_apis();
@@ -54,6 +60,7 @@ fn a_blob_that_the_log_calls_void_is_left_out() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn who_is_stopped_has_told_the_holders_before() {
     stop_after_writes();
 }
@@ -74,6 +81,7 @@ pub(crate) fn stop_after_writes() -> Duration {
 
 /// After a wrong mount or a mistyped path, API servers start with an empty catalog.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn an_empty_catalog_in_the_place_of_a_lost_one_serves_nothing_until_it_is_started_afresh() {
     let mut stage = Stage::on_sqlite();
     let _ = stage.send(0, "PUT", "/objects/before", &[], b"before").expect(200);
@@ -145,7 +153,7 @@ fn lost_and_rebuilt(mut stage: Stage) {
     let before = View::of(&stage, 0, &keys);
     let (versions, objects, missing) = (before.versions(), before.objects(), before.missing());
     println!("{versions} versions of {} keys: {objects} are there, {missing} are not", keys.len());
-    assert!(versions > keys.len() && objects > KEYS / 2 && missing > KEYS / 20, "the work is not mixed");
+    assert!(versions > keys.len() && objects > key_count() / 2 && missing > key_count() / 20, "the work is not mixed");
     stage.wait_until_all_is_noted(versions);
 
     stage.stop_apis();
@@ -218,7 +226,7 @@ fn acknowledged_right_before(mut stage: Stage) {
 /// Writes some hundred keys, then overwrites, deletes and removes some of them. Returns all keys.
 fn mixed_work(stage: &Stage) -> BTreeSet<String> {
     let mut keys = BTreeSet::new();
-    for number in 0..KEYS {
+    for number in 0..key_count() {
         let key = match number % 3 {
             0 => format!("flat-{number}"),
             1 => format!("a%20folder/{number}"),

@@ -10,6 +10,7 @@ use super::{Store, installed};
 const CERTIFICATE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../runtime-smol/src/tls/tests/server.pem");
 
 #[test]
+#[ignore = "needs Python"]
 fn keys_links_and_forms_do_what_they_may() {
     let store = Store::start_with(&["--log-level", "debug"]);
     let said = {

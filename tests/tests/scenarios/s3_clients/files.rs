@@ -130,6 +130,7 @@ impl Drop for Mount {
 }
 
 #[test]
+#[ignore = "needs S3 clients"]
 fn rclone_mounts_a_bucket() {
     let store = Store::start();
     let (files, mounted) = (store.files(), store.folder.join("mounted"));

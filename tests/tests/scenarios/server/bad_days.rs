@@ -28,6 +28,7 @@ fn run(command: &mut Command) {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_disk_that_dies_is_replaced_without_a_restart() {
     let mut store = filled(6);
     unplug(&store, 3);
@@ -56,6 +57,7 @@ fn a_disk_that_dies_is_replaced_without_a_restart() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_disk_that_dies_is_given_up_without_a_restart() {
     let store = filled(6);
     unplug(&store, 3);
@@ -66,6 +68,7 @@ fn a_disk_that_dies_is_given_up_without_a_restart() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_disk_that_is_absent_at_the_start_is_replaced_without_another() {
     let mut store = filled(6);
     store.stop();
@@ -80,6 +83,7 @@ fn a_disk_that_is_absent_at_the_start_is_replaced_without_another() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn locks_hold_back_other_versions_only_while_absent_disks_may_know_of_one() {
     let mut store = filled(6);
     let _ = store.send_with("/vault", &["-X", "PUT", "-H", "x-amz-bucket-object-lock-enabled:true"]).expect(200);
@@ -108,6 +112,7 @@ fn locks_hold_back_other_versions_only_while_absent_disks_may_know_of_one() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_disk_with_rot_in_a_segment_is_named_until_a_scrub_finds_none() {
     let store = filled(3);
     for (file, range) in folder::blobs(&store.folders[1].join("lode.sys/data")).into_values() {
@@ -128,7 +133,7 @@ fn on_small_disk(disk: &SmallDisk, options: &[&str]) -> OneMachine {
 }
 
 #[test]
-#[ignore = "needs root: tests/run --all"]
+#[ignore = "needs root"]
 fn a_lack_of_inodes_is_named() {
     let disk = SmallDisk::mount(256 << 20);
     let (store, others) = (on_small_disk(&disk, &[]), disk.path().join("others"));
@@ -165,6 +170,7 @@ fn deleting_objects_in_parts_makes_room_whatever_the_reserve() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_backup_that_is_copied_over_a_store_is_refused_with_advice_that_works() {
     let mut store = filled(1);
     store.stop();
@@ -189,6 +195,7 @@ fn a_backup_that_is_copied_over_a_store_is_refused_with_advice_that_works() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn sighup_does_not_end_the_server_and_sigterm_does_although_nobody_reads_its_audit_log() {
     let mut store = OneMachine::with_folders(1).and(&["--buckets", "photos", "--audit-log"]);
     let pipe = store.scratch.join("pipe");

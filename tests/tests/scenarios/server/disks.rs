@@ -21,6 +21,7 @@ fn status(store: &OneMachine) -> String {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn order_and_paths_may_change_and_a_new_folder_gets_copies() {
     let mut store = filled(1);
     store.stop();
@@ -35,6 +36,7 @@ fn order_and_paths_may_change_and_a_new_folder_gets_copies() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_missing_disk_is_complained_of_until_it_is_replaced() {
     let mut store = filled_with(3, &["--redundancy", "3"]);
     let (blobs, dead) = (await_copies(&store, 3), id_of(&store, 2));
@@ -62,6 +64,7 @@ fn a_missing_disk_is_complained_of_until_it_is_replaced() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_forgotten_disk_is_missed_no_longer() {
     let mut store = filled(3);
     await_copies(&store, 2);
@@ -77,6 +80,7 @@ fn a_forgotten_disk_is_missed_no_longer() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_drained_disk_hands_over_its_catalog() {
     let mut store = filled(4);
     let drained = store.catalog_folder();
@@ -89,6 +93,7 @@ fn a_drained_disk_hands_over_its_catalog() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn two_disks_go_on_with_one_and_say_so() {
     let mut store = filled(2);
     fs::remove_dir_all(&store.folders[1]).expect("it can be removed");
@@ -101,6 +106,7 @@ fn two_disks_go_on_with_one_and_say_so() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn the_mount_point_of_a_disk_that_is_not_mounted_stays_empty() {
     let mut store = OneMachine::with_folders(3).and(&["--buckets", "photos"]);
     let mount_point = store.scratch.join("mount point");
@@ -117,6 +123,7 @@ fn the_mount_point_of_a_disk_that_is_not_mounted_stays_empty() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_full_store_starts_and_deletes() {
     let disk = folder::SmallDisk::mount(32 << 20);
     let mut store = OneMachine::with_folders(0).and(&["--buckets", "photos"]);

@@ -15,6 +15,7 @@ fn shown(store: &OneMachine, variable: &str) -> Option<String> {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_root_key_is_made_once_and_goes_when_another_is_given() {
     let mut store = OneMachine::with_folders(1);
     let (given, variables) = (store.key.clone(), std::mem::take(&mut store.variables));
@@ -54,6 +55,7 @@ fn a_root_key_is_made_once_and_goes_when_another_is_given() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn nothing_answers_without_a_key_but_health_checks() {
     let mut store = filled(2);
     let status = |address: &str, target: &str| Curl::run(&[&format!("http://{address}{target}")]).status;
@@ -83,6 +85,7 @@ fn nothing_answers_without_a_key_but_health_checks() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn requests_succeed_as_soon_as_it_says_that_it_lives() {
     let mut store = OneMachine::with_folders(3).and(&["--buckets", "photos", "--quiet", "--anonymous"]);
     store.spawn();
@@ -93,6 +96,7 @@ fn requests_succeed_as_soon_as_it_says_that_it_lives() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn minios_variables_and_folders_are_understood() {
     let mut store = OneMachine::with_folders(0);
     fs::create_dir_all(store.scratch.join("disk2/made-by-mkdir")).expect("a folder can be made");
@@ -144,6 +148,7 @@ fn minios_variables_and_folders_are_understood() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn systemd_is_told_when_it_takes_objects_and_when_it_stops() {
     let mut store = OneMachine::with_folders(3).and(&["--buckets", "photos", "--json"]);
     let name = format!("lode-notify-{}", store.s3);

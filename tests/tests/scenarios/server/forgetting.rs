@@ -8,6 +8,7 @@ use super::printed;
 use super::redundancy::upload;
 
 #[test]
+#[ignore = "needs curl"]
 fn a_coded_object_would_be_lost_only_with_more_disks_than_it_has_parity_shards() {
     let mut store = OneMachine::with_folders(4).and(&["--buckets", "photos", "--redundancy", "2+2"]);
     store.start();

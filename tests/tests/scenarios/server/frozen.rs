@@ -53,12 +53,13 @@ fn under_load(store: &OneMachine, faults: impl FnOnce()) {
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
-fn each_disk_is_frozen_in_turn_and_named() {
-    let (mut store, disks) = mounted(6);
-    let frozen_for = Duration::from_secs(extent::rounds("LODE_FROZEN_SECONDS", 20, 70));
+#[ignore = "needs root and a loop device"]
+fn a_frozen_disk_is_named_and_fails_no_request() {
+    let (store, disks) = mounted(6);
+    let frozen_for = Duration::from_secs(extent::rounds("LODE_FROZEN_SECONDS", 10, 70));
     under_load(&store, || {
-        for (at, disk) in disks.iter().enumerate().skip(1) {
+        // The first disk has the catalog.
+        for (at, disk) in disks.iter().enumerate().skip(1).take(extent::some_or_all(1, 5)) {
             disk.freeze();
             let named = format!("d{} does not respond", at + 1);
             store.await_verdict(&named, |all| all.first()?["summary"].as_str()?.contains(&named).then_some(()));
@@ -68,6 +69,13 @@ fn each_disk_is_frozen_in_turn_and_named() {
             store.await_health();
         }
     });
+}
+
+#[test]
+#[ignore = "needs root and a loop device"]
+fn a_frozen_disk_with_the_catalog_is_named_and_stops_the_server() {
+    let (mut store, disks) = mounted(6);
+    store.await_health();
     disks[0].freeze();
     // The catalog falls silent some seconds before its disk reports that it hangs.
     let named = "d1, which does not respond";
@@ -83,8 +91,8 @@ fn each_disk_is_frozen_in_turn_and_named() {
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
-fn each_disk_dies_in_turn_and_then_two_and_all_are_replaced_under_load() {
+#[ignore = "needs root and a loop device"]
+fn disks_die_and_are_replaced_under_load() {
     let (mut store, mut disks) = mounted(6);
     let mut swap = |store: &OneMachine, dead: &[usize], replaces: bool| {
         dead.iter().for_each(|at| disks[*at].shut_down());
@@ -103,8 +111,9 @@ fn each_disk_dies_in_turn_and_then_two_and_all_are_replaced_under_load() {
             advice.inspect(|advice| follow(store, advice, "replace"));
         }
     };
+    let failures = extent::some_or_all::<&[&[usize]]>(&[&[1, 4]], &[&[1], &[2], &[3], &[4], &[5], &[1, 4]]);
     under_load(&store, || {
-        for dead in [&[1][..], &[2], &[3], &[4], &[5], &[1, 4]] {
+        for dead in failures {
             swap(&store, dead, true);
             store.await_filled();
             store.await_health();
@@ -119,7 +128,7 @@ fn each_disk_dies_in_turn_and_then_two_and_all_are_replaced_under_load() {
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "needs root and a loop device"]
 fn beside_two_busy_disks_an_object_is_acknowledged_with_all_its_copies() {
     let (store, disks) = mounted(6);
     let copies = || {
@@ -135,7 +144,7 @@ fn beside_two_busy_disks_an_object_is_acknowledged_with_all_its_copies() {
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "needs root and a loop device"]
 fn rot_that_another_program_has_read_into_the_cache_is_not_served() {
     let (store, disks) = mounted(1);
     let (file, body) = (store.scratch.join("large"), content::bytes("large", 4 << 20));

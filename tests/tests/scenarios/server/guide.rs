@@ -30,6 +30,7 @@ fn run(store: &OneMachine, command: &mut Command) {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn a_store_grows_to_a_cluster_and_recovers_a_stale_and_a_lost_catalog() {
     let (mut store, postgres) = (filled(2), Postgres::shared());
     let (database, address) = (postgres.database(), store.cluster_address().to_string());

@@ -26,6 +26,7 @@ fn with_copies(folders: usize, copies: usize) -> OneMachine {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn the_disks_of_a_mirror_do_not_go_on_alone_in_turn() {
     let mut store = filled(2);
     store.stop();
@@ -43,6 +44,7 @@ fn the_disks_of_a_mirror_do_not_go_on_alone_in_turn() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn fewer_than_half_of_the_disks_only_read_until_others_are_forgotten() {
     let mut store = with_copies(5, 3);
     store.stop();
@@ -63,6 +65,7 @@ fn fewer_than_half_of_the_disks_only_read_until_others_are_forgotten() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_running_server_takes_no_more_writes_once_most_of_its_disks_have_failed() {
     let store = with_copies(5, 3);
     for at in 2..5 {
@@ -75,6 +78,7 @@ fn a_running_server_takes_no_more_writes_once_most_of_its_disks_have_failed() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn more_empty_folders_than_the_setting_survives_are_left_alone() {
     let mut store = with_copies(5, 2);
     store.stop();
@@ -91,6 +95,7 @@ fn more_empty_folders_than_the_setting_survives_are_left_alone() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_forgotten_disk_may_be_replaced_whatever_the_setting() {
     let mut store = with_copies(3, 1);
     store.stop();
@@ -105,6 +110,7 @@ fn a_forgotten_disk_may_be_replaced_whatever_the_setting() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_new_disk_counts_for_a_recovery_once_it_is_filled() {
     let mut store = with_copies(5, 5);
     store.stop();

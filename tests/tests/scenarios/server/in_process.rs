@@ -23,6 +23,7 @@ fn put(store: &OneMachine, key: &str, size_bytes: usize) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn bodies_of_all_sizes_and_their_ranges_pass_no_socket() {
     let mut store = filled(3);
     for size in [1, 65_535, 65_536, 65_537, 524_289, 1 << 20, (5 << 20) + 1] {
@@ -44,6 +45,7 @@ fn bodies_of_all_sizes_and_their_ranges_pass_no_socket() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_read_goes_on_with_another_copy_in_the_middle_of_a_body() {
     let store = filled(2);
     let body = put(&store, "large", 6 << 20);

@@ -17,6 +17,7 @@ fn assert_refused(output: &Output, part: &str) {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn a_pilot_becomes_a_cluster_with_its_disks_as_they_are() {
     let (mut pilot, postgres) = (filled(3), Postgres::shared());
     let _ = pilot.send("DELETE", "/photos/9", "").expect(204);

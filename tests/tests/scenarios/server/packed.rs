@@ -8,6 +8,7 @@ use lode_tests::server::LIMIT;
 use super::{assert_holds, assert_says, await_copies, filled, printed};
 
 #[test]
+#[ignore = "needs curl"]
 fn small_objects_take_no_inode_and_their_space_comes_back() {
     let store = filled(1);
     let (root, body) = (store.folders[0].join("lode.sys/data"), "x".repeat(1024));
@@ -33,6 +34,7 @@ fn small_objects_take_no_inode_and_their_space_comes_back() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn folders_are_unpacked_for_an_earlier_release_and_packed_again() {
     let mut store = filled(1);
     await_copies(&store, 1);

@@ -64,7 +64,7 @@ fn on_ext4(disks: usize) -> (OneMachine, Vec<Ext4>) {
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "needs root and a loop device"]
 fn a_power_cut_drops_what_was_not_synced() {
     let scratch = Scratch::new();
     let disk = Ext4::mount(&scratch.join("ext4"));
@@ -81,6 +81,7 @@ fn a_power_cut_drops_what_was_not_synced() {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn interrupted_puts_do_not_come_back_when_the_catalog_is_lost_later() {
     let mut store = OneMachine::with_folders(1);
     start_open(&mut store);
@@ -120,7 +121,7 @@ fn interrupted_puts_do_not_come_back_when_the_catalog_is_lost_later() {
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "needs root and a loop device"]
 fn version_ids_keep_their_bytes_when_the_catalog_is_lost_with_the_power() {
     let (mut store, disks) = on_ext4(1);
     let mut key = key(&store, "key", true);
@@ -195,19 +196,19 @@ fn survives_power_cuts(disks: usize) {
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "needs root and a loop device"]
 fn what_one_disk_has_acknowledged_outlives_power_cuts() {
     survives_power_cuts(1);
 }
 
 #[test]
-#[ignore = "needs loop devices: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn what_three_disks_have_acknowledged_outlives_power_cuts() {
     survives_power_cuts(3);
 }
 
 #[test]
-#[ignore = "needs loop devices: tests/run --all"]
+#[ignore = "needs root and a loop device"]
 fn what_six_disks_have_acknowledged_as_shards_outlives_power_cuts() {
     survives_power_cuts(6);
 }

@@ -47,6 +47,7 @@ fn assert_ledger_holds(store: &OneMachine) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn every_acknowledged_object_outlives_a_kill_and_any_one_of_six_disks() {
     let mut store = OneMachine::with_folders(6).and(&["--buckets", "ledger"]);
     store.start();
@@ -89,6 +90,7 @@ fn every_object_outlives_any_two_of_six_disks_once_all_copies_are_made() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn keys_and_settings_come_back_also_after_the_root_password_was_changed() {
     let mut store = filled(2);
     let created = printed(&store.lode(&["key", "create", "--json", "--read-only"]));
@@ -117,6 +119,7 @@ fn keys_and_settings_come_back_also_after_the_root_password_was_changed() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_key_that_is_revoked_on_a_full_disk_stays_revoked() {
     let disk = lode_tests::disks::folder::SmallDisk::mount(32 << 20);
     let mut store = OneMachine::with_folders(0).and(&["--buckets", "photos", "--reserve", "8MiB"]);
@@ -141,6 +144,7 @@ fn a_key_that_is_revoked_on_a_full_disk_stays_revoked() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_disk_that_returns_has_its_older_catalog_set_aside_and_its_objects_added() {
     let mut store = filled(2);
     store.stop();
@@ -172,6 +176,7 @@ fn a_disk_that_returns_has_its_older_catalog_set_aside_and_its_objects_added() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_catalog_that_is_removed_ends_the_server_and_comes_back() {
     let mut store = filled(3);
     fs::rename(&store.folders[0], store.scratch.join("unplugged")).expect("it can be moved");
@@ -184,6 +189,7 @@ fn a_catalog_that_is_removed_ends_the_server_and_comes_back() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_catalog_that_is_damaged_emptied_or_restored_is_mended_on_a_single_disk() {
     let mut store = filled(1);
     let (catalog, backup) = (store.folders[0].join(CATALOG), store.scratch.join("backup"));
@@ -207,6 +213,7 @@ fn a_catalog_that_is_damaged_emptied_or_restored_is_mended_on_a_single_disk() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_lost_catalog_is_not_rebuilt_unasked_while_absent_disks_could_hide_objects() {
     let mut store = filled(5);
     await_copies(&store, 3);
@@ -224,7 +231,7 @@ fn a_lost_catalog_is_not_rebuilt_unasked_while_absent_disks_could_hide_objects()
 }
 
 #[test]
-#[ignore = "needs a loop device: tests/run --all"]
+#[ignore = "needs root and a loop device"]
 fn a_file_system_that_fails_under_the_catalog_ends_the_server_and_is_left_out() {
     for fail in [Ext4::abort, Ext4::shut_down] {
         let mut store = OneMachine::with_folders(0).and(&["--buckets", "photos"]);
@@ -245,6 +252,7 @@ fn a_file_system_that_fails_under_the_catalog_ends_the_server_and_is_left_out() 
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_root_key_outlives_a_start_that_ends_after_it_has_made_a_new_disk() {
     let mut store = OneMachine::with_folders(4).and(&["--buckets", "photos"]);
     store.variables.clear();

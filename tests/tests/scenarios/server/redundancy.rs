@@ -51,6 +51,7 @@ fn await_files(store: &OneMachine, expected: &Value) {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn only_a_new_store_chooses_a_code() {
     for (folders, options, class, expected) in [
         (2, &[][..], "", None),
@@ -76,6 +77,7 @@ fn only_a_new_store_chooses_a_code() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_recovery_keeps_the_setting_and_its_absence() {
     for (options, expected) in [(["--copies", "3"], None), (["--redundancy", "3+1"], Some("3+1"))] {
         let mut store = filled_with(4, &options);
@@ -90,6 +92,7 @@ fn a_recovery_keeps_the_setting_and_its_absence() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_weak_setting_makes_a_recovery_wait_for_fewer_absent_disks() {
     let mut store = filled(4);
     set(&store, &["1", "--bucket", "photos", "--yes"]);
@@ -102,6 +105,7 @@ fn a_weak_setting_makes_a_recovery_wait_for_fewer_absent_disks() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_change_is_checked_logged_carried_out_and_shown() {
     let store = filled_with(4, &["--copies", "3", "--audit-log", "-"]);
     upload(&store, "/photos/large");
@@ -130,6 +134,7 @@ fn a_change_is_checked_logged_carried_out_and_shown() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn of_two_changes_at_once_the_weaker_does_not_replace_the_stronger() {
     let store = filled(4);
     for _ in 0..20 {
@@ -144,6 +149,7 @@ fn of_two_changes_at_once_the_weaker_does_not_replace_the_stronger() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn parts_follow_their_bucket_and_those_with_copies_of_them() {
     let store = filled_with(4, &["--redundancy", "3+1", "--buckets", "vault,archive"]);
     let copy = |to| store.send_with(to, &["-X", "PUT", "-H", "x-amz-copy-source: photos/large"]).expect(200).status;

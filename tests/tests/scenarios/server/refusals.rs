@@ -33,6 +33,7 @@ fn plant(folder: &Path, name: &str) {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn other_peoples_files_are_not_covered() {
     for (name, parts) in [
         (".minio.sys/format.json", ["data of MinIO", "lode import"]),
@@ -47,6 +48,7 @@ fn other_peoples_files_are_not_covered() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn an_address_that_cannot_be_had_is_named() {
     let mut store = OneMachine::with_folders(1);
     for (address, option) in [(store.s3, "--address :PORT"), (store.console, "--console-address :PORT")] {
@@ -60,6 +62,7 @@ fn an_address_that_cannot_be_had_is_named() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_folder_that_cannot_be_written_is_named() {
     let (disk, mut store) = (SmallDisk::mount(1 << 20), OneMachine::with_folders(1));
     store.folders.push(disk.path().join("lode"));
@@ -72,6 +75,7 @@ fn a_folder_that_cannot_be_written_is_named() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn folders_that_are_not_one_store_are_named() {
     let (mut store, mut other) = (filled(2), filled(1));
     let (own, copy) = (store.folders.clone(), store.scratch.join("copy"));
@@ -96,6 +100,7 @@ fn folders_that_are_not_one_store_are_named() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn several_machines_need_all_of_their_options() {
     let mut store = OneMachine::with_folders(1).and(&["--catalog", "postgres://db/lode"]);
     assert_refused(&mut store, 2, &["--bus", "--cluster-key", "--cluster-address"]);

@@ -48,6 +48,7 @@ fn assert_ends_and_recovers(store: &mut OneMachine) {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn damage_that_no_request_meets_is_found_after_the_start() {
     let mut store = filled(1);
     store.stop();
@@ -57,6 +58,7 @@ fn damage_that_no_request_meets_is_found_after_the_start() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn the_catalog_is_checked_as_often_as_the_disks_are_scrubbed() {
     let mut store = filled_with(1, &["--scrub-every", "1s"]);
     restart_and_await_check(&mut store);
@@ -65,6 +67,7 @@ fn the_catalog_is_checked_as_often_as_the_disks_are_scrubbed() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_scrub_tells_of_damage_in_the_catalog() {
     let mut store = filled(1);
     restart_and_await_check(&mut store);
@@ -78,6 +81,7 @@ fn a_scrub_tells_of_damage_in_the_catalog() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_start_recovers_a_catalog_that_opens_but_cannot_be_brought_up_to_date() {
     let mut store = filled(1);
     store.stop();
@@ -95,6 +99,7 @@ fn a_start_recovers_a_catalog_that_opens_but_cannot_be_brought_up_to_date() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_start_checks_first_if_the_last_run_has_failed_before_its_check() {
     let mut store = filled(1);
     store.stop();

@@ -15,6 +15,7 @@ const OPENING: [&str; 4] = [
 ];
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn an_empty_catalog_opens_nothing_before_a_data_server_is_heard() {
     let folder = Scratch::new();
     let mut store = Store::start(folder.path(), Vec::new());
@@ -47,6 +48,7 @@ fn an_empty_catalog_opens_nothing_before_a_data_server_is_heard() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_catalog_that_was_set_back_opens_nothing_but_lets_keys_be_revoked() {
     let folder = Scratch::new();
     let mut store = Store::start(folder.path(), Vec::new());

@@ -14,6 +14,7 @@ const RETENTION: &str =
     "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>2099-01-01T00:00:00Z</RetainUntilDate></Retention>";
 
 #[test]
+#[ignore = "needs root and RabbitMQ"]
 fn what_a_full_catalog_acknowledges_survives_its_loss() {
     let disk = SmallDisk::mount(16 << 20);
     let store = Store::start(disk.path(), Vec::new());
@@ -24,6 +25,7 @@ fn what_a_full_catalog_acknowledges_survives_its_loss() {
 
 /// Many kernels have no quotas, so `quota.c` plays one. As with most real ones, the file system shows free space.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_catalog_at_its_quota_is_full() {
     const QUOTA_BYTES: u64 = 64 << 20;
     let (tools, disk) = (Scratch::new(), Scratch::new());
@@ -76,6 +78,7 @@ fn changes_survive(mut store: Store, fill: impl FnOnce(), free: impl FnOnce()) {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn what_the_data_servers_cannot_take_has_an_unknown_outcome() {
     let folder = Scratch::new();
     let mut store = Store::start(folder.path(), Vec::new());

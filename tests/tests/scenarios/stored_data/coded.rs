@@ -21,27 +21,32 @@ fn with_postgres(way: &str) {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_six_folders_of_a_server_open_whole() {
     on_one_machine("opened");
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn the_six_folders_of_a_server_open_whole_without_their_catalog() {
     on_one_machine("recovered");
 }
 
 /// Only this one reads the stored parity.
 #[test]
+#[ignore = "needs Python"]
 fn four_of_the_six_folders_of_a_server_open_whole() {
     on_one_machine("degraded");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_store_with_postgres_opens_whole() {
     with_postgres("opened");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_store_with_postgres_opens_whole_without_its_catalog() {
     with_postgres("recovered");
 }

@@ -51,6 +51,7 @@ pub(super) fn check_answers(fixture: &str, port_base: u16, how: [&str; 2], datab
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_store_with_sqlite_gives_the_same_answers() {
     check("sqlite", SQLITE_PORT_BASE, ["opened", "read"], None);
 }
@@ -68,6 +69,7 @@ fn a_store_with_postgres_opens_whole() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn a_store_with_sqlite_gives_the_same_answers_after_its_move_to_postgres() {
     check("sqlite", SQLITE_PORT_BASE, ["moved", "write"], Some(Postgres::shared().database()));
 }

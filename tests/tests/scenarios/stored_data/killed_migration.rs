@@ -3,11 +3,13 @@
 use super::features::{with_postgres, with_sqlite};
 
 #[test]
+#[ignore = "needs Python"]
 fn sqlite_loses_nothing() {
     with_sqlite("killed");
 }
 
 #[test]
+#[ignore = "needs PostgreSQL and Python"]
 fn postgres_loses_nothing() {
     with_postgres("killed");
 }

@@ -16,6 +16,7 @@ use super::stage::Stage;
 const DAMAGES: [fn(&Path, &Path); 3] = [cut, removed, exchanged];
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn files_that_are_cut_removed_and_exchanged_are_found_and_mended() {
     let mut stage = Stage::new();
     // Too long to be packed.
@@ -33,6 +34,7 @@ fn files_that_are_cut_removed_and_exchanged_are_found_and_mended() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn segments_that_are_cut_or_removed_are_found_and_mended() {
     let mut stage = Stage::new();
     stage.put(60);
@@ -49,6 +51,7 @@ fn segments_that_are_cut_or_removed_are_found_and_mended() {
 
 /// Flips one bit in each of a hundred blobs, packed or not, in at most one copy of each blob.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn bits_that_flip_are_found_by_a_scrub_and_mended() {
     let mut stage = Stage::new();
     stage.put(150);

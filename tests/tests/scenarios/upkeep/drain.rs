@@ -11,6 +11,7 @@ use super::stage::Stage;
 const AFTERMATH: Duration = Duration::from_secs(5);
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_drained_server_holds_nothing_in_the_end_and_can_be_stopped_for_good() {
     let mut stage = Stage::new();
     stage.put(40);

@@ -10,6 +10,7 @@ use lode_tests::upkeep::LIMIT;
 use super::stage::Stage;
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn what_is_overwritten_deleted_or_broken_off_is_gone_after_the_garbage_age_also_where_a_server_was_away() {
     let mut stage = Stage::new();
     stage.put(20);
@@ -34,6 +35,7 @@ fn what_is_overwritten_deleted_or_broken_off_is_gone_after_the_garbage_age_also_
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn the_blobs_of_another_catalog_are_left_alone() {
     let mut stage = Stage::new();
     stage.put(20);

@@ -18,6 +18,7 @@ use lode_tests::workload::mixed::{Mixed, Plan, check_all};
 const SECONDS: u64 = 13;
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn no_request_fails_while_the_broker_is_down() {
     load_over(Broker::kill, Broker::start_again);
 }
@@ -31,6 +32,7 @@ fn no_request_fails_while_the_broker_takes_no_messages() {
 
 /// All data servers fall silent at once, although all of them are healthy.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn no_request_fails_while_only_the_data_servers_have_lost_the_broker() {
     let broker = Broker::shared();
     let (bus, cable) = (broker.vhost(), Cable::to(broker.address()));
@@ -86,6 +88,7 @@ fn clone(stream: &TcpStream) -> TcpStream {
 
 /// It learns the addresses of the data servers from the catalog.
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn an_api_server_that_starts_without_a_broker_serves() {
     let broker = Broker::start();
     let mut cluster = super::cluster(&broker.url(), None, 4);

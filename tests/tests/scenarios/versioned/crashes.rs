@@ -59,6 +59,7 @@ const USUAL_ORDER: [Victim; 10] = [
 ];
 
 #[test]
+#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn no_crash_of_anybody_loses_or_doubles_or_shows_a_part() {
     let rounds = extent::rounds("LODE_CRASH_ROUNDS", SOME_ROUNDS, ALL_ROUNDS);
     let mut world = World::start();

@@ -29,6 +29,7 @@ fn a_crash_of_the_database_costs_time_and_no_answer() {
 
 /// As in a power cut: the main process is killed, and its children notice that and exit.
 #[test]
+#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn a_kill_of_the_database_costs_time_and_no_answer() {
     outages(Postgres::kill);
 }

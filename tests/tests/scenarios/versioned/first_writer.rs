@@ -17,11 +17,13 @@ const ALL: Duration = Duration::from_secs(20);
 const LEAST_ROUNDS: u64 = 3;
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn one_of_32_is_first_on_sqlite() {
     race(None);
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn one_of_32_is_first_on_postgres() {
     race(Some(&Postgres::shared().database()));
 }

@@ -4,6 +4,7 @@ use lode_tests::peers::broker::Broker;
 use lode_tests::peers::python::python;
 
 #[test]
+#[ignore = "needs RabbitMQ and Python"]
 fn pythons_own_client_finds_all_as_documented() {
     let cluster = super::cluster(&Broker::shared().vhost(), None, 3);
     let servers = super::addresses(&cluster).into_iter().map(|address| format!("http://{address}"));

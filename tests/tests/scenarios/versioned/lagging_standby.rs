@@ -18,6 +18,7 @@ const TAKE_LOCK: Request<'_> =
     Request { method: "PUT", target: "/objects/lock", headers: &[("If-None-Match", "*")], body: b"second" };
 
 #[test]
+#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn nothing_is_denied_or_written_twice_and_reconcile_brings_everything_back() {
     let primary = Postgres::start();
     let database = primary.database();
@@ -67,6 +68,7 @@ fn nothing_is_denied_or_written_twice_and_reconcile_brings_everything_back() {
 }
 
 #[test]
+#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn a_standby_that_does_not_know_that_a_key_is_required_opens_nothing() {
     let primary = Postgres::start();
     let database = primary.database();

@@ -68,7 +68,7 @@ fn happens(cluster: &mut Cluster, event: Event) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(100))]
+    #![proptest_config(crate::base::slow_tests::slow_cases(100))]
 
     #[test]
     fn everything_has_its_copies_in_the_end_and_nothing_else_is_there(

@@ -252,7 +252,7 @@ fn rebalancing_moves_shards_without_decoding() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(40))]
+    #![proptest_config(crate::base::slow_tests::slow_cases(40))]
 
     /// In each round the setting changes, and one server is down.
     #[test]

@@ -77,7 +77,7 @@ fn healthy() -> impl Strategy<Value = Upload> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(crate::base::slow_tests::slow_cases(48))]
 
     #[test]
     fn one_slow_or_dead_server_is_abandoned_soon(upload in healthy(), server in 0..6_usize, speed in prop_oneof![Just(0), 1..=MIB]) {

@@ -12,6 +12,7 @@ fn assert_no_room(outcome: &Result<CatalogAnswer, CatalogFailure>) {
 }
 
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn a_full_disk_refuses_and_keeps_what_it_has() {
     let Some(root) = small_disk() else {
         return run_again_on_a_small_disk(
@@ -54,6 +55,7 @@ fn a_full_disk_refuses_and_keeps_what_it_has() {
 }
 
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn a_catalog_without_its_journal_opens_on_a_full_disk() {
     let Some(root) = small_disk() else {
         return run_again_on_a_small_disk(
@@ -71,6 +73,7 @@ fn a_catalog_without_its_journal_opens_on_a_full_disk() {
 }
 
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn what_removes_something_has_room_on_a_full_disk() {
     let Some(root) = small_disk() else {
         return run_again_on_a_small_disk(
@@ -112,6 +115,7 @@ fn what_removes_something_has_room_on_a_full_disk() {
 
 /// Other files fill the disk while two API servers use the catalog.
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn two_servers_delete_hundreds_of_objects_on_a_full_disk() {
     let Some(root) = small_disk() else {
         return run_again_on_a_small_disk(
@@ -134,6 +138,7 @@ fn two_servers_delete_hundreds_of_objects_on_a_full_disk() {
 
 /// While somebody reads, the journal cannot restart. With less room, it also takes the space of the reserve.
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn the_room_that_the_journal_takes_during_a_read_comes_back() {
     let Some(root) = small_disk() else {
         return run_again_on_a_small_disk(
@@ -174,6 +179,7 @@ fn the_room_that_the_journal_takes_during_a_read_comes_back() {
 /// On a file system that never overwrites in place, a full disk accepts no writes at all, not even into space that the
 /// journal has already allocated. This test imitates that with a sparse journal, whose hole has no space on the disk.
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn what_can_be_neither_written_nor_overwritten_is_not_known_until_it_is_settled() {
     let Some(root) = small_disk() else {
         return run_again_on_a_small_disk(
@@ -204,6 +210,7 @@ fn what_can_be_neither_written_nor_overwritten_is_not_known_until_it_is_settled(
 }
 
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn a_read_only_disk_is_told_of_at_the_start() {
     let Some(root) = small_disk() else {
         return run_again_on_a_small_disk(

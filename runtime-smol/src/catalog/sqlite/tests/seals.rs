@@ -302,6 +302,7 @@ fn the_way_back_removes_the_seals_and_an_upgrade_adds_them_wherever_it_is_killed
 }
 
 #[test]
+#[ignore = "needs root or user namespaces, to mount a small disk"]
 fn without_room_it_works_without_seals_until_another_start_adds_them() {
     let Some(root) = small_disk() else {
         return run_again_on_a_small_disk(

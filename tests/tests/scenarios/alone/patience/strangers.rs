@@ -94,6 +94,7 @@ fn repeat(server: SocketAddr, count: usize, request: &Request<'_>) -> Vec<u16> {
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn strangers_cost_the_server_little() {
     let mut closed = Closed::start();
     let crowd = 1000;
@@ -142,6 +143,7 @@ fn strangers_cost_the_server_little() {
 }
 
 #[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
 fn strangers_cost_a_data_server_with_tls_little() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let (address, file) = (cluster.claim.data_address(0), cluster.root(0).with_file_name("cluster.key"));

@@ -8,7 +8,7 @@ use lode_tests::peers::broker::Broker;
 use lode_tests::peers::proxy::{Proxy, Spoil};
 use lode_tests::{http, lode};
 
-use super::{LIMIT, await_form, large_blobs};
+use crate::erasure::{LIMIT, await_form, large_blobs};
 
 /// Far more than the buffers of a connection hold.
 const SHARD_BYTES: usize = 32 << 20;
@@ -25,6 +25,7 @@ fn without_waiting_for<T>(proxy: &Proxy, work: impl FnOnce() -> T) -> Option<T> 
 }
 
 #[test]
+#[ignore = "needs RabbitMQ"]
 fn a_server_that_trickles_sets_the_pace_of_neither_a_write_nor_a_read() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let roots: Vec<_> = (0..6).map(|disk| cluster.root(disk)).collect();

@@ -1,0 +1,107 @@
+//! Acknowledged objects survive a kill, lost disks and corruption.
+
+use std::os::unix::fs::FileExt as _;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::{fs, thread};
+
+use lode_tests::base::{content, wait};
+use lode_tests::disks::folder;
+use lode_tests::http::Request;
+use lode_tests::verdict::{Judged as _, commands};
+
+use crate::store::{self, assert_has_samples, put_samples};
+
+#[test]
+fn a_kill_during_writes_loses_nothing_that_was_acknowledged() {
+    let mut store = store::start(3);
+    let s3 = store.s3_client();
+    let target = |number: usize| format!("/photos/{number}");
+    let body = |number: usize| content::bytes(&target(number), 1 + number % 4 * 100_000);
+    let acknowledged = AtomicUsize::new(0);
+    let write_until_killed = || {
+        for number in 0.. {
+            let request = Request { method: "PUT", target: &target(number), headers: &[], body: &body(number) };
+            let Ok(reply) = s3.try_send(&request) else { return };
+            let _ = reply.expect(200);
+            acknowledged.fetch_add(1, Ordering::Relaxed);
+        }
+    };
+    thread::scope(|scope| {
+        scope.spawn(write_until_killed);
+        wait::until_true(wait::LIMIT, "20 writes are acknowledged", || acknowledged.load(Ordering::Relaxed) >= 20);
+        store.process().kill();
+    });
+
+    store.start();
+    let interrupted = acknowledged.into_inner();
+    for number in 0..interrupted {
+        content::assert_same(&s3.get(&target(number)).expect(200).body, &body(number), &target(number));
+    }
+    // The interrupted write is either complete or absent.
+    let reply = s3.get(&target(interrupted));
+    if reply.status() != 404 {
+        content::assert_same(&reply.expect(200).body, &body(interrupted), "the interrupted write");
+    }
+}
+
+#[test]
+fn a_lost_disk_is_reported_and_its_replacement_gets_the_data() {
+    let mut store = store::start(3);
+    put_samples(&store, "before");
+    store.await_health();
+    assert_eq!(store.catalog_folder(), 0);
+    fs::rename(&store.folders[1], store.scratch.join("unplugged")).unwrap();
+    let advice = store.await_cause("disk_failed");
+    assert_has_samples(&store, "before");
+    put_samples(&store, "meanwhile");
+
+    fs::create_dir(&store.folders[1]).unwrap();
+    store::run(&store, &commands(&advice, "replace")[0]);
+    store.await_filled();
+    store.await_health();
+
+    // Without the third disk, large objects can only be read if the replacement has its shards.
+    store.stop();
+    fs::remove_dir_all(&store.folders[2]).unwrap();
+    store.start();
+    assert_has_samples(&store, "before");
+    assert_has_samples(&store, "meanwhile");
+}
+
+#[test]
+fn two_of_six_disks_may_be_lost_even_with_the_catalog() {
+    let mut store = store::start(6);
+    put_samples(&store, "kept");
+    let _ = store.s3_client().put("/photos/deleted", b"deleted").expect(200);
+    let _ = store.s3_client().delete("/photos/deleted").expect(204);
+    store.await_health();
+    store.stop();
+
+    let with_catalog = store.catalog_folder();
+    store.wipe(with_catalog);
+    store.wipe((with_catalog + 1) % 6);
+    store.start();
+    assert_has_samples(&store, "kept");
+    let _ = store.s3_client().get("/photos/deleted").expect(404);
+}
+
+#[test]
+fn a_corrupt_only_copy_is_never_returned_as_the_object() {
+    const SIZE_BYTES: usize = 5 << 20;
+    let mut store = store::start(1);
+    let s3 = store.s3_client();
+    let _ = s3.put("/photos/large", &content::bytes("large", SIZE_BYTES)).expect(200);
+    store.stop();
+
+    let files = folder::files(&store.folders[0].join("lode.sys/data/blobs"));
+    let (path, _) = files.iter().find(|(_, size_bytes)| *size_bytes >= SIZE_BYTES as u64).unwrap();
+    let file = fs::File::options().write(true).open(path).unwrap();
+    file.write_all_at(b"corruption", 3 << 20).unwrap();
+
+    store.start();
+    // The server either refuses the request, or breaks off the body that it has begun to send.
+    if let Ok(reply) = s3.try_send(&Request { method: "GET", target: "/photos/large", ..Request::default() }) {
+        let _ = reply.expect(503);
+    }
+    store.await_cause("disk_rots");
+}
