@@ -17,11 +17,12 @@ jobs:
   tests:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    # The tests install Debian's packages and mount file systems. They need the host's /dev to see new loop devices.
+    timeout-minutes: 100
+    # The tests install Debian's packages and mount file systems. They need the host's /dev to see new loop devices,
+    # and its /var/tmp, because Lode uses no direct I/O on overlayfs.
     container:
       image: rust:1.95-bookworm
-      options: --privileged --init --shm-size 1g --volume /dev:/dev
+      options: --privileged --init --shm-size 1g --volume /dev:/dev --volume /var/tmp:/var/tmp
     steps:
       - uses: actions/checkout@v5
         with:
@@ -36,6 +37,7 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: .ci/run
+        timeout-minutes: 90
       - if: failure()
         run: tar -czf logs.tar.gz --ignore-failed-read target/tests-run
       - if: failure()

@@ -54,22 +54,15 @@ pub fn start_afresh(catalog: &str) {
     wait::until_true(wait::LIMIT, "the empty catalog is started afresh", succeeds);
 }
 
-/// A command that runs `lode` without server settings in its environment.
+/// A command that runs `lode` without the settings and keys that the user may have exported.
 #[must_use]
 pub fn command() -> Command {
     let mut command = Command::new(binary());
-    let settings = ["LISTEN_ADDRESS", "RABBITMQ_SERVER", "STORAGE_ROOT", "LODE_CATALOG"];
-    let keys = [
-        "LODE_ROOT_KEY",
-        "LODE_ROOT_SECRET",
-        "LODE_ACCESS_KEY",
-        "LODE_SECRET_KEY",
-        "LODE_KEY_FILE",
-        "LODE_CLUSTER_KEY",
-        "LODE_TLS_CA",
-    ];
-    for setting in settings.into_iter().chain(["LODE_BUCKETS"]).chain(keys) {
-        command.env_remove(setting);
+    let prefixes = ["LODE_", "MINIO_", "AWS_", "LISTEN_ADDRESS", "RABBITMQ_SERVER", "STORAGE_ROOT"];
+    for (name, _) in std::env::vars_os() {
+        if prefixes.iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+            command.env_remove(name);
+        }
     }
     command
 }

@@ -91,9 +91,6 @@ impl OneMachine {
     /// Starts it, and does not wait.
     pub fn spawn(&mut self) {
         let mut command = lode::command();
-        for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("MINIO_")) {
-            command.env_remove(name);
-        }
         command.args(["server", "--address", &self.s3.to_string()]).args(&self.folders);
         command.args(["--console-address", &self.console.to_string()]).args(&self.options).envs(self.variables.clone());
         self.starts += 1;

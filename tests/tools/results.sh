@@ -2,12 +2,17 @@
 # Remembers the commit at which each step of tests/run last passed, so that a long run can be resumed. tests/run sources this
 # file. Each function takes the directory of the records, which has one file for each step: `COMMIT SECONDS`.
 
-# The commit that is checked out, followed by `+changes` if the work tree differs from it.
+# The commit that is checked out, followed by `+changes` unless the work tree is known to equal it.
 tested_commit() {
-    local commit
-    commit=$(git rev-parse --short=12 HEAD 2>/dev/null) || commit=unknown+changes
-    [ -z "$(git status --porcelain 2>/dev/null)" ] || commit+=+changes
-    echo "$commit"
+    local commit changes
+    # Without a repository of its own, git would answer for one that merely contains this directory.
+    if [ ! -e .git ] || ! commit=$(git rev-parse --short=12 HEAD 2>/dev/null); then
+        echo unknown+changes
+    elif changes=$(git status --porcelain --untracked-files=normal 2>/dev/null) && [ -z "$changes" ]; then
+        echo "$commit"
+    else
+        echo "$commit+changes"
+    fi
 }
 
 # record_start DIRECTORY STEP. The mark stays if the step fails or is interrupted.
@@ -28,7 +33,7 @@ record_pass() {
 has_passed() {
     local commit
     [[ -s $1/$2 && ! -e $1/$2.unfinished ]] || return 1
-    read -r commit _ <"$1/$2"
+    read -r commit _ <"$1/$2" || return 1
     [[ $commit != *+changes && $commit == "$(tested_commit)" ]]
 }
 
@@ -45,7 +50,7 @@ list_results() {
         if has_passed "$directory" "$name"; then
             state=passed
         elif [ -e "$directory/$name.unfinished" ]; then
-            state='to run: the last run failed or did not finish'
+            state='to run: the last run failed, did not finish, or had custom settings'
         else
             state='to run'
         fi

@@ -15,13 +15,13 @@ const OUTAGE: Duration = Duration::from_secs(13);
 const AFTERMATH: Duration = Duration::from_secs(8);
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn no_request_fails_while_the_broker_is_stopped_and_started() {
     load_over(Broker::stop);
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn no_request_fails_while_the_broker_is_killed_and_started() {
     load_over(Broker::kill);
 }

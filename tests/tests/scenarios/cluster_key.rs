@@ -102,7 +102,7 @@ fn strangers_are_sent_nothing_and_get_nothing() {
 
 /// Without the broker, API servers hear the heartbeats over HTTP. These are checked like those on the bus.
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn an_api_server_with_a_key_starts_and_serves_without_the_broker() {
     let (broker, folder) = (Broker::start(), Scratch::new());
     let file = folder.join("key");

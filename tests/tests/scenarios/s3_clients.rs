@@ -12,6 +12,7 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 use lode_tests::base::claim::Claim;
+use lode_tests::base::needs::needs;
 use lode_tests::base::process::Process;
 use lode_tests::base::scratch::{Scratch, target_folder};
 use lode_tests::base::{content, wait};
@@ -129,6 +130,7 @@ impl Store {
 
 /// A client that was installed with `pip`.
 pub(crate) fn installed(program: &str) -> Command {
+    needs("S3 clients");
     let folder = target_folder().join("python/bin");
     if !["aws", "s3cmd"].contains(&program) {
         return Command::new(folder.join(program));
@@ -179,7 +181,7 @@ fn boto3() {
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn boto3_with_the_catalog_in_postgresql() {
     for (script, class) in [("s3_boto3.py", None), ("s3_versions.py", None), ("s3_object_lock.py", Some("Locks"))] {
         let days: &[&str] = if class.is_some() { &["--lifecycle-day", "2s"] } else { &[] };

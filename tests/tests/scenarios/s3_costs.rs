@@ -39,7 +39,6 @@ impl Catalog for Noting {
 }
 
 #[test]
-#[ignore = "needs Python"]
 fn a_put_of_any_size_asks_the_catalog_twice_and_a_completion_three_times() {
     let (folder, catalog, bus) = (Scratch::new(), Arc::new(Noting::default()), Arc::new(EmbeddedBus::new()));
     let (bucket, name) = (|| "photos".parse().expect("a bucket"), "policy".parse().expect("a name"));

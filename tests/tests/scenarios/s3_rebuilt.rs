@@ -325,7 +325,7 @@ fn a_restored_backup_gets_the_later_keys_and_settings() {
 
 /// Otherwise a later rebuild would bring back what the operator has given up.
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn the_keys_of_an_accepted_backup_are_copied_again() {
     accept_a_backup(|_| {});
 }

@@ -230,7 +230,6 @@ const HEADERS: [(&str, &str); 5] = [
 /// A response with a body of Lode's own, such as an error, must not carry the object's headers. Otherwise the client
 /// would try to decode that body.
 #[test]
-#[ignore = "needs RabbitMQ and PostgreSQL"]
 fn headers_of_an_object_go_with_what_they_are_about() {
     let cluster = Cluster::of(3);
     let ask = |method, headers: &[(&str, &str)], body| {

@@ -7,6 +7,15 @@ use super::*;
 use crate::base::chunks::{Buffer, CHUNK_BYTES};
 use crate::disk::Batch;
 
+/// On other file systems the tests below still pass, but through the page cache. CI must not be left with only that.
+#[test]
+#[ignore = "needs ext4 or XFS at /var/tmp"]
+fn these_tests_run_on_a_file_system_with_direct_writes() {
+    let directory = std::fs::File::open("/var/tmp").unwrap();
+    let has_direct_writes = crate::disk::file_system::writes_in_place(std::os::fd::AsFd::as_fd(&directory));
+    assert!(has_direct_writes, "mount ext4 or XFS at /var/tmp");
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(16))]
     #[test]

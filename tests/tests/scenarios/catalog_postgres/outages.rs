@@ -16,7 +16,7 @@ use super::{blob, commit, connect, path};
 const BOUND: Duration = Duration::from_secs(15);
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn restarts_lose_and_double_nothing() {
     outages(Postgres::stop);
 }

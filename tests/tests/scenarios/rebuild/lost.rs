@@ -22,13 +22,13 @@ fn a_lost_catalog_in_sqlite_is_rebuilt_as_it_was() {
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_lost_catalog_in_postgresql_is_rebuilt_as_it_was() {
     lost_and_rebuilt(Stage::on_postgres());
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn what_was_acknowledged_right_before_is_not_lost_with_sqlite() {
     acknowledged_right_before(Stage::on_sqlite());
 }

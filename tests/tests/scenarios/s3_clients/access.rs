@@ -77,7 +77,7 @@ fn a_policy_can_demand_tls_and_a_version_of_it() {
 
 /// Over TLS, boto3 sends its checksums behind the body.
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn boto3_over_tls() {
     let store = with_tls();
     let said = store.run(python("s3_boto3.py").args([store.endpoint(0), store.endpoint(1)]));

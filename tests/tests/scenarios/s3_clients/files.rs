@@ -39,7 +39,7 @@ fn s3cmd_puts_syncs_moves_and_gets() {
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn s3cmd_works_with_signatures_of_version_2() {
     s3cmd_with(&["--signature-v2"]);
 }

@@ -73,7 +73,7 @@ fn await_all_copies(store: &OneMachine) {
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn every_object_outlives_any_two_of_six_disks_once_all_copies_are_made() {
     let mut store = OneMachine::with_folders(6).and(&["--buckets", "ledger"]);
     store.start();

@@ -57,13 +57,13 @@ fn a_store_with_sqlite_gives_the_same_answers() {
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_store_with_sqlite_opens_whole() {
     with_sqlite("opened");
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_store_with_postgres_opens_whole() {
     with_postgres("opened");
 }
@@ -75,37 +75,37 @@ fn a_store_with_sqlite_gives_the_same_answers_after_its_move_to_postgres() {
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_backup_of_sqlite_is_restored_and_reconciled() {
     with_sqlite("restored");
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_backup_of_postgres_is_restored_and_reconciled() {
     with_postgres("restored");
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_catalog_in_sqlite_is_rebuilt_from_the_disks() {
     with_sqlite("rebuilt");
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_catalog_in_postgres_is_rebuilt_from_the_disks() {
     with_postgres("rebuilt");
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn exported_settings_are_imported_into_sqlite() {
     with_sqlite("imported");
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn exported_settings_are_imported_into_postgres() {
     with_postgres("imported");
 }

@@ -25,7 +25,7 @@ fn no_request_fails_while_the_broker_is_down() {
 
 /// No heartbeats arrive, although all data servers are healthy.
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn no_request_fails_while_the_broker_takes_no_messages() {
     load_over(Broker::lacks_memory, Broker::has_memory);
 }

@@ -16,13 +16,13 @@ use lode_tests::workload::mixed::{Mixed, Plan, Why, check_all};
 const PAUSES: [Duration; 3] = [Duration::ZERO, Duration::from_millis(700), Duration::from_secs(4)];
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_restart_of_the_database_costs_time_and_no_answer() {
     outages(Postgres::stop);
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_crash_of_the_database_costs_time_and_no_answer() {
     outages(Postgres::crash);
 }

@@ -19,7 +19,7 @@ fn nothing_acknowledged_is_lost_when_the_first_of_two_comes_back() {
 }
 
 #[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn nothing_acknowledged_is_lost_when_the_second_of_two_comes_back() {
     kill_two_and_restart(VICTIMS[1]);
 }
