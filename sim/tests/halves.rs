@@ -2,6 +2,8 @@
 //! each start, and an API server hears the heartbeats in virtual time and decides each write. No start may serve an old value.
 #![cfg(test)]
 
+mod extent;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -120,7 +122,7 @@ impl Store {
 #[test]
 fn no_part_of_a_store_goes_on_with_old_values() {
     let mut steps = Vec::new();
-    for seed in 0..3000 {
+    for seed in 0..extent::some_or_all(500, 3000) {
         let mut store = Store::new(seed);
         for (step, is_current) in (0..10).filter_map(|run| store.run(run == 0).filter(|_| run > 0)) {
             assert!(is_current, "seed {seed}, after {step:?}");

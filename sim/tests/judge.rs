@@ -3,13 +3,14 @@
 //!
 //! `LODE_JUDGE_SEEDS` sets the number of seeds; `sim/mutants.md` explains its use.
 
-mod parallel;
+use std::num::NonZeroUsize;
 
 use lode_sim::base::trace::Keep;
+use lode_sim::history::Violation;
+use lode_sim::run::Run;
 use lode_sim::scenario::{self, play};
+use lode_sim::swarm::Swarm;
 use lode_sim::{draw, run};
-
-use self::parallel::assert_all_hold;
 
 /// Default number of seeds. `tests/run simulator` continues from here with the much faster release build.
 const SEEDS: u64 = 20;
@@ -25,4 +26,23 @@ fn every_scenario_holds() {
 fn the_first_seeds_hold() {
     let runs = std::env::var("LODE_JUDGE_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap());
     assert_all_hold(runs, |seed| format!("--seed {seed}"), |seed| run::run(&draw::from_seed(seed), Keep::Nothing));
+}
+
+/// Calls `run` with each number below `runs`, on all cores, until a run violates a rule. `arguments` returns the
+/// arguments with which `lode-sim` repeats a run.
+#[track_caller]
+fn assert_all_hold(runs: u64, arguments: impl Fn(u64) -> String, run: impl Fn(u64) -> Run + Sync) {
+    let threads = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
+    let swarm = Swarm { first_seed: 0, runs, threads, collect: false };
+    let report = swarm.run(&run, &mut |_| {});
+
+    let mut message = String::new();
+    for failure in &report.failures {
+        message += &format!("this fails: cargo run --release -p lode-sim -- {}\n", arguments(failure.seed));
+        for Violation { at, checker, node, text } in &failure.violations {
+            message += &format!("{checker}: at {at:?} on {node}: {text}\n");
+        }
+    }
+    assert!(report.failures.is_empty(), "{message}");
+    assert_eq!(report.totals.runs, runs);
 }

@@ -1,29 +1,21 @@
-//! Replays the plans in `regressions/`, each of which stands for a bug that was fixed. `regressions/README.md` says how to add
-//! one.
+//! Checks that the plans in `regressions/` still mean what they say. `tests/run simulator` replays them, because that takes
+//! minutes in a debug build.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
-
-mod parallel;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use lode_sim::base::trace::Keep;
 use lode_sim::plan::Plan;
 use lode_sim::plan::validate::validate;
-use lode_sim::run::run;
 use serde_json::Value;
 
-use self::parallel::assert_all_hold;
-
 #[test]
-fn plans_that_once_failed_pass() {
+fn each_regression_is_a_valid_plan() {
     let files = plan_files();
-    let plans: Vec<Plan> = files.iter().map(|file| read_plan(file)).collect();
-    assert!(!plans.is_empty());
-
-    let position = |number: u64| usize::try_from(number).unwrap();
-    let arguments = |number| format!("--replay {}", files[position(number)].display());
-    assert_all_hold(plans.len() as u64, arguments, |number| run(&plans[position(number)], Keep::Nothing));
+    assert!(!files.is_empty());
+    for file in files {
+        assert_is_valid_plan(&file);
+    }
 }
 
 /// Everything in the directory but its README, so that a misnamed plan fails instead of being skipped.
@@ -35,8 +27,9 @@ fn plan_files() -> Vec<PathBuf> {
     files
 }
 
-fn read_plan(file: &Path) -> Plan {
+fn assert_is_valid_plan(file: &Path) {
     let name = file.display();
+    assert!(file.extension().is_some_and(|extension| extension == "json"), "{name} must end with .json");
     let text = fs::read_to_string(file).unwrap_or_else(|error| panic!("cannot read {name}: {error}"));
     let plan: Plan = serde_json::from_str(&text).unwrap_or_else(|error| panic!("{name} is not a plan: {error}"));
     assert_eq!(validate(&plan), Ok(()), "{name}");
@@ -48,5 +41,4 @@ fn read_plan(file: &Path) -> Plan {
         stored == understood,
         "{name} changes when it is read: compare it with what `lode-sim --replay` and `--save` write"
     );
-    plan
 }

@@ -1,6 +1,6 @@
 //! The harness for the tests that run real processes, in `tests/tests/` and `runtime-smol/tests/`. It provides
-//! private brokers and databases, servers as separate processes, a raw HTTP client that shares no code with Lode, nodes of the seed (the Go
-//! system that Lode started from) in Python, and a load generator that accounts for every request.
+//! private brokers and databases, servers as separate processes, a raw HTTP client that shares no code with Lode, nodes
+//! of the seed (the Go system that Lode started from) in Python, and a load generator that accounts for every request.
 //!
 //! From the bottom up. Each floor imports only from those before it.
 //!

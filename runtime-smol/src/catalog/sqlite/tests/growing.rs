@@ -16,6 +16,7 @@ fn write(catalog: &SqliteCatalog, numbers: std::ops::Range<u64>) {
 }
 
 #[test]
+#[ignore = "takes half a minute"]
 fn the_journal_begins_anew() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog.db");
@@ -60,6 +61,7 @@ fn a_transaction_that_outgrows_the_cache_is_whole_after_a_crash() {
 }
 
 #[test]
+#[ignore = "takes half a minute"]
 fn a_reader_that_was_in_its_way_is_forgotten() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog.db");

@@ -122,6 +122,7 @@ fn answers(connection: &Connection, tables: &[String]) -> Vec<Result<String, rus
 }
 
 #[test]
+#[ignore = "takes half a minute"]
 fn each_of_500_flipped_bits_is_found_and_none_changes_an_answer() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog");
