@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// A folder under `target/tmp`, removed on drop. If a test program is killed, the next one removes what it left behind.
@@ -69,7 +70,19 @@ fn sweep(base: &Path) {
         let name = entry.file_name();
         let pid = name.to_str().and_then(|name| name.split_once('-')).and_then(|(pid, _)| pid.parse::<u32>().ok());
         if pid.is_some_and(|pid| !Path::new(&format!("/proc/{pid}")).exists()) {
+            unmount_below(&entry.path());
             let _ = fs::remove_dir_all(entry.path());
         }
+    }
+}
+
+/// A killed test can leave a frozen file system behind, on which removing a file would block forever.
+fn unmount_below(folder: &Path) {
+    let mounts = fs::read_to_string("/proc/mounts").unwrap_or_default();
+    let escaped_paths = mounts.lines().rev().filter_map(|line| line.split(' ').nth(1));
+    let mount_points = escaped_paths.map(|path| PathBuf::from(path.replace(r"\040", " ")));
+    for mount_point in mount_points.filter(|path| path.starts_with(folder)) {
+        let _fails_unless_frozen = Command::new("fsfreeze").arg("--unfreeze").arg(&mount_point).output();
+        let _ = Command::new("umount").arg("--lazy").arg(&mount_point).output();
     }
 }

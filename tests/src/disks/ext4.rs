@@ -146,3 +146,24 @@ fn run(command: &mut Command) {
     let output = command.output().unwrap_or_else(|error| panic!("cannot start {command:?}: {error}"));
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::scratch::Scratch;
+
+    #[test]
+    #[ignore = "needs root and a loop device"]
+    fn a_frozen_disk_of_a_killed_test_does_not_block_the_next_run() {
+        // Scratch folders are named after their process. This one stands for the killed test.
+        let mut owner = Command::new("sleep").arg("600").spawn().unwrap();
+        let folder = Scratch::new().path().with_file_name(format!("{}-0", owner.id()));
+        let disk = Ext4::mount(&folder.join("disk"));
+        disk.freeze();
+        owner.kill().unwrap();
+        owner.wait().unwrap();
+
+        let next_run = std::thread::spawn(Scratch::new);
+        wait::until_true(wait::LIMIT, "the leftovers are removed", || next_run.is_finished() && !folder.exists());
+    }
+}
