@@ -109,11 +109,11 @@ impl fmt::Debug for SecretKey {
 /// Why something is not an access key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AccessKeyError {
-    #[error("the id of a key has 3 to 128 letters, digits and the characters . - _ @ +")]
+    #[error("an access key ID must have 3 to 128 letters, digits and the characters . - _ @ +")]
     Id,
-    #[error("the secret of a key has 8 to 1024 bytes, no control characters, and no space at its start or end")]
+    #[error("a secret key must have 8 to 1024 bytes, no control characters, and no space at its start or end")]
     Secret,
-    #[error("the name of a key has at most {MAX_KEY_NAME_CHARACTERS} characters, and no line breaks")]
+    #[error("an access key's name must have at most {MAX_KEY_NAME_CHARACTERS} characters, and no line breaks")]
     Name,
 }
 

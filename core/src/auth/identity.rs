@@ -40,7 +40,7 @@ pub struct Label(SmolStr);
 
 /// A text is no [`Label`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the name of a group or policy has 1 to 128 bytes, no commas or line breaks, and no space at its start or end")]
+#[error("a group or policy name must have 1 to 128 bytes, no commas or line breaks, and no space at its start or end")]
 pub struct LabelError;
 
 /// The name of a record.

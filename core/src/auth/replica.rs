@@ -91,7 +91,7 @@ impl Replica {
             site: site("site").ok_or("the site is missing")?,
             far_site: site("far_site"),
             url: text(&settings["url"]).ok_or("the URL is missing")?,
-            prefix: prefix.map_err(|()| "the prefix must be a text of at most 1024 bytes")?.unwrap_or_default(),
+            prefix: prefix.map_err(|()| "the prefix must be a string of at most 1024 bytes")?.unwrap_or_default(),
             deletes: flag("deletes")?.unwrap_or(true),
             removes_versions: flag("removes_versions")?.unwrap_or(false),
             rate: number("rate", 1 << 50)?,

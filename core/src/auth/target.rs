@@ -188,7 +188,7 @@ impl Target {
         };
         let limit =
             optional(&settings["queue_limit"], |limit| limit.as_u64().filter(|limit| *limit <= MAX_QUEUE_LIMIT));
-        let limit = limit.map_err(|()| format!("the limit of the queue must be a number up to {MAX_QUEUE_LIMIT}"))?;
+        let limit = limit.map_err(|()| format!("the queue limit must be a number up to {MAX_QUEUE_LIMIT}"))?;
         Ok(Self {
             id: TargetId::read(&id)
                 .ok_or("its name must have 1 to 64 letters, digits, dots, dashes and underscores")?,
@@ -231,9 +231,8 @@ impl Target {
         let made = all.iter().map(|((kind, name), settings)| {
             let target =
                 if settings["enable"] == true { Self::new(name, settings) } else { Err("ENABLE is not on".into()) };
-            target.map_err(|why| {
-                format!("the target {name} of MINIO_NOTIFY_{}_* is left out: {why}", kind.to_uppercase())
-            })
+            target
+                .map_err(|why| format!("the target {name} of MINIO_NOTIFY_{}_* is ignored: {why}", kind.to_uppercase()))
         });
         made.collect()
     }

@@ -220,7 +220,7 @@ impl CannedAcl {
     /// `InvalidArgument` if S3 has no such list; `AccessControlListNotSupported` if it is for services of Amazon.
     pub fn named(name: &str) -> Result<Self, S3Error> {
         if matches!(name, "aws-exec-read" | "log-delivery-write") {
-            let message = "This canned ACL is for services of Amazon, which cannot use this store.";
+            let message = "This canned ACL is for AWS services, which cannot use this store.";
             return Err(S3Error::new(ErrorCode::AccessControlListNotSupported).with_message(message));
         }
         let known = Self::ALL.into_iter().find(|(_, own)| *own == name).map(|(acl, _)| acl);

@@ -138,7 +138,7 @@ impl Declared {
             .chain(named(&self.keys, |(key, _)| format!("the user or key {}", key.id)));
         let mut seen = BTreeSet::new();
         all.find(|(_, name)| !seen.insert(name.clone()))
-            .map_or(Ok(()), |(line, name)| Err(Mistake { line, what: format!("{name} is there twice") }))
+            .map_or(Ok(()), |(line, name)| Err(Mistake { line, what: format!("{name} appears twice") }))
     }
 }
 
@@ -147,7 +147,7 @@ fn read_bucket(node: Node<'_>) -> Result<DeclaredBucket, Mistake> {
         node.object(&["name", "created", "versioning", "old_versions", "object_lock", "public", "quota", "settings"])?;
     let name: Bucket = bucket.needed("name")?.parsed()?;
     if name.is_hidden() {
-        return Err(node.mistake("Lode keeps this bucket for itself"));
+        return Err(node.mistake("this bucket is reserved for Lode's internal use"));
     }
     let versioning = bucket.optional("versioning", |node| {
         // An export has a time behind it.
@@ -156,11 +156,11 @@ fn read_bucket(node: Node<'_>) -> Result<DeclaredBucket, Mistake> {
             .next()
             .unwrap_or_default()
             .parse()
-            .map_err(|_| node.mistake("versioning is Enabled or Suspended"))
+            .map_err(|_| node.mistake("versioning must be Enabled or Suspended"))
     })?;
     let is_public = bucket.optional("public", |node| match &*node.text()? {
         word @ ("read" | "none") => Ok(word == "read"),
-        _ => Err(node.mistake("public is read or none")),
+        _ => Err(node.mistake("public must be read or none")),
     })?;
     let mut settings = Vec::new();
     let members = bucket.optional("settings", Node::members)?.unwrap_or_default();
@@ -256,7 +256,7 @@ fn read_account(node: Node<'_>, find: FindSecret<'_>) -> Result<DeclaredAccount,
         let made = IdentityPolicy::for_backups(&all("buckets")?, &all("prefixes")?)
             .map_err(|error| backup.mistake(error.message()))?;
         if policy.replace(made).is_some() {
-            return Err(backup.mistake("a key for backups has no policy of its own"));
+            return Err(backup.mistake("a backup key cannot have its own policy"));
         }
     }
     let user = account
@@ -298,14 +298,14 @@ fn read_key(node: Node<'_>, find: FindSecret<'_>) -> Result<(AccessKey, Option<b
 fn secret(node: Node<'_>, find: FindSecret<'_>) -> Result<SecretKey, Mistake> {
     // Taken as it is, such a secret would be easy to guess.
     if node.text().is_ok_and(|text| text.starts_with("${") && text.ends_with('}')) {
-        return Err(node.mistake(r#"variables are not replaced in a text: write {"env": "NAME"}"#));
+        return Err(node.mistake(r#"variables are not expanded in a string: write {"env": "NAME"}"#));
     }
     let text = node.text().or_else(|_| {
         let source = match node.members().ok().as_deref() {
             Some([(kind, name)]) if kind == "env" => SecretSource::Variable(name.text()?),
             Some([(kind, name)]) if kind == "file" => SecretSource::File(name.text()?),
             Some(_) | None => {
-                return Err(node.mistake(r#"write a secret as {"env": "NAME"}, as {"file": "PATH"}, or as a text"#));
+                return Err(node.mistake(r#"write a secret as {"env": "NAME"}, as {"file": "PATH"}, or as a string"#));
             }
         };
         find(&source).map_err(|why| node.mistake(why))

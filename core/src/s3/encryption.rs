@@ -157,7 +157,7 @@ impl Encryption {
 
     fn of_property(properties: &Properties, name: &str) -> Result<Option<Self>, S3Error> {
         properties.get(name).map(str::parse).transpose().map_err(|UnknownEncryption| {
-            let message = "The object is encrypted in a way that this server does not know. Upgrade it.";
+            let message = "The object is encrypted in a way that this server does not know. Upgrade the server.";
             S3Error::new(ErrorCode::ServiceUnavailable).with_message(message)
         })
     }
@@ -176,8 +176,7 @@ impl Encryption {
             }
             (Keeper::Operator, Some(_)) => Err(not_applicable()),
             (Keeper::Operator, None) => operator.and_then(|keys| keys.find(|secret| self.unlock(secret))).ok_or_else(|| {
-                let message = "The object is encrypted with a key that this API server does not have. Add the key to the file \
-                               that --encryption-key names.";
+                let message = "This API server does not have the object's encryption key. Add it to the --encryption-key file.";
                 S3Error::new(ErrorCode::ServiceUnavailable).with_message(message)
             }),
         }
@@ -264,8 +263,8 @@ fn not_applicable() -> S3Error {
 }
 
 fn no_key_asked_for() -> S3Error {
-    let message = "The multipart upload initiate did not request encryption with a key of the client. Subsequent requests must \
-                   not have one either.";
+    let message = "The multipart upload initiate did not request encryption with a customer-provided key (SSE-C). \
+         Subsequent requests must not have one either.";
     S3Error::new(ErrorCode::InvalidRequest).with_message(message)
 }
 

@@ -79,7 +79,7 @@ impl Form {
     fn add(&mut self, name: &str, value: String) -> Result<(), S3Error> {
         let name = name.to_ascii_lowercase();
         if self.get(&name).is_some() {
-            return Err(S3Error::argument("name", &name, "Each field of the form must be there once."));
+            return Err(S3Error::argument("name", &name, "Each form field must appear only once."));
         }
         self.fields.push((name, value));
         Ok(())

@@ -34,7 +34,7 @@ pub fn read(body: &[u8]) -> Result<Vec<Rule>, S3Error> {
             let rule = read_rule(element)?;
             if rules.len() == MAX_RULES || (!rule.id.is_empty() && rules.iter().any(|other| other.id == rule.id)) {
                 return Err(invalid(format!(
-                    "A bucket can have {MAX_RULES} rules for events, and their ids must differ."
+                    "A bucket can have at most {MAX_RULES} notification rules, and their ids must differ."
                 )));
             }
             rules.push(rule);
@@ -75,13 +75,14 @@ fn read_rule(rule: Received<'_, '_>) -> Result<Rule, S3Error> {
         || [&id, &arn, &prefix, &suffix].iter().any(|text| text.len() > MAX_TEXT_BYTES)
     {
         return Err(invalid(format!(
-            "A rule has 1 to {MAX_RULES} events, and texts of at most {MAX_TEXT_BYTES} bytes."
+            "A rule must have 1 to {MAX_RULES} events, and strings of at most {MAX_TEXT_BYTES} bytes."
         )));
     }
     // `mc event add` asks for reads by default, so these are refused only if they are all that a rule wants.
     if !events.iter().any(|name| Filter::is_sent(name)) {
         return Err(not_implemented(
-            "Lode sends events only for changes of objects, and this rule asks for none. The audit log has the reads.",
+            "Lode sends events only when objects change, and this rule selects no such event. Use the audit log \
+             to track reads.",
         ));
     }
     let target = TargetId::of_arn(&arn).ok_or_else(|| no_such_target(&arn))?;

@@ -80,15 +80,17 @@ impl StsCall {
         }
         let duration = |text: String| {
             let seconds = text.parse().ok().filter(|seconds| SECONDS.contains(seconds));
-            seconds
-                .map(Duration::from_secs)
-                .ok_or_else(|| invalid(format!("DurationSeconds is {} to {}.", SECONDS.start(), SECONDS.end())))
+            seconds.map(Duration::from_secs).ok_or_else(|| {
+                invalid(format!("DurationSeconds must be from {} to {}.", SECONDS.start(), SECONDS.end()))
+            })
         };
         let policy = |text: String| {
             IdentityPolicy::read(text.as_bytes(), &Claims::new())?;
             let packed = super::declared::packed(&text);
             let too_long = || {
-                invalid(format!("A session policy has at most {MAX_SESSION_POLICY_BYTES} bytes, without white space."))
+                invalid(format!(
+                    "A session policy can have at most {MAX_SESSION_POLICY_BYTES} bytes, without white space."
+                ))
             };
             Some(packed).filter(|packed| packed.len() <= MAX_SESSION_POLICY_BYTES).ok_or_else(too_long)
         };

@@ -74,7 +74,7 @@ impl Service {
         match self.query(query::change_property(path.clone(), head.version, kept::ACL, value)).await? {
             Changed::Done => Ok(answer::with_version(answer::empty(200), id.as_ref())),
             Changed::TooLong => {
-                let message = "The ACL and the other metadata of the object are larger than what is kept.";
+                let message = "The ACL and the other metadata of the object exceed the size limit.";
                 Err(S3Error::new(ErrorCode::MalformedACLError).with_message(message))
             }
             Changed::Gone => Err(replaced(ErrorCode::NoSuchVersion.into())),

@@ -156,7 +156,7 @@ impl Service {
             return Ok(login);
         }
         // Version 2 does not cover the parameters, and a link may be in the hands of anybody.
-        let refused = || denied("Administration needs a signature of version 4 in the header Authorization.");
+        let refused = || denied("Administration needs Signature Version 4 in the Authorization header.");
         let login = self.authenticate(request, Proof::Signature(claim.ok_or_else(refused)?)).await?;
         Some(login).filter(Login::is_direct).ok_or_else(refused)
     }
@@ -203,7 +203,7 @@ impl Admin<'_> {
         if is_of_minio && call.has_sealed_request() {
             let opened = host.open_admin_body(secret.clone(), core::mem::take(&mut self.body)).await;
             self.body = opened
-                .ok_or_else(|| bad_json("The body is not encrypted with the secret of the key that has signed it."))?;
+                .ok_or_else(|| bad_json("The body is not encrypted with the secret key that signed the request."))?;
         }
         let answer = (call.run)(&self).await?;
         if answer.is_null() {
@@ -231,8 +231,12 @@ impl Admin<'_> {
     }
 
     fn require_everything(&self, what: &str) -> Result<(), Failure> {
-        let why =
-            || format!("Only a key or user with all rights, such as those of the policy consoleAdmin, may do {what}.");
+        let why = || {
+            format!(
+                "Only an access key or user with all permissions, such as those of the policy consoleAdmin, may \
+                 do {what}."
+            )
+        };
         if self.may_everything() { Ok(()) } else { Err(denied(why()).into()) }
     }
 
@@ -274,7 +278,7 @@ impl Admin<'_> {
         serde_json::from_slice(&self.body)
             .ok()
             .filter(Value::is_object)
-            .ok_or_else(|| bad_json("The body is no JSON object."))
+            .ok_or_else(|| bad_json("The body is not a JSON object."))
     }
 
     fn now(&self) -> WallTime {
@@ -295,14 +299,14 @@ fn member<T: FromStr<Err: Display>>(body: &Value, name: &str) -> Result<Option<T
     let value = Some(&body[name]).filter(|value| !value.is_null() && *value != "");
     value
         .map(|value| {
-            parsed(name, value.as_str().ok_or_else(|| Failure::invalid(format!("The {name} must be a text.")))?)
+            parsed(name, value.as_str().ok_or_else(|| Failure::invalid(format!("The {name} must be a string.")))?)
         })
         .transpose()
 }
 
 /// The texts of a member that is a list.
 fn members<T: FromStr<Err: Display>>(body: &Value, name: &str) -> Result<Vec<T>, Failure> {
-    let invalid = || Failure::invalid(format!("The {name} must be a list of texts."));
+    let invalid = || Failure::invalid(format!("The {name} must be a list of strings."));
     let all = if body[name].is_null() { &[][..] } else { body[name].as_array().ok_or_else(invalid)? };
     all.iter().map(|item| parsed(name, item.as_str().ok_or_else(invalid)?)).collect()
 }
@@ -312,7 +316,7 @@ fn read_status(text: &str) -> Result<bool, Failure> {
     match text {
         "enabled" | "on" => Ok(true),
         "disabled" | "off" => Ok(false),
-        _ => Err(Failure::invalid("The status is enabled or disabled.")),
+        _ => Err(Failure::invalid("The status must be enabled or disabled.")),
     }
 }
 

@@ -161,8 +161,8 @@ impl Service {
                 grants.decide(&need, &context, |access| access.sets_up(&bucket)).map_err(denied)?;
             }
         } else if has_settings && !cx.client.access().is_some_and(|access| access.sets_up(&bucket)) {
-            let message = "This access key may create the bucket only without settings: they need a key that can read and \
-                           write the whole bucket.";
+            let message = "This access key may create the bucket only without settings: settings need an access key \
+                 that can read and write the whole bucket.";
             return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
         }
         let (steps, window) = (self.in_steps(), self.first_window(cx, &bucket)?);
@@ -346,7 +346,7 @@ pub(super) fn no_such_bucket(bucket: &Bucket) -> S3Error {
     let error = S3Error::new(ErrorCode::NoSuchBucket);
     match bucket.as_view() {
         Some((base, _)) => {
-            error.with_message(format!("The undo window of {base} no longer has the time of this view."))
+            error.with_message(format!("The undo window of {base} no longer covers the time of this view."))
         }
         None => error.with("BucketName", bucket.to_string()),
     }

@@ -51,9 +51,9 @@ const MAX_BATCH_AGE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 pub enum UnknownOutcome {
     /// The change log cannot be written.
     #[error(
-        "it is unknown whether this request lasts: what it has changed is in effect, but is not on the data servers yet, and \
-         would be lost with the catalog. Lode keeps trying; `lode status` shows whether servers are down or full, or the \
-         catalog is stale"
+        "it is unknown whether this request is durable: the change is in effect, but is not on the data servers \
+         yet, and would be lost if the catalog were lost. Lode keeps trying; `lode status` shows whether servers \
+         are down or full, or the catalog is stale"
     )]
     NotLogged,
     /// The catalog has failed between two steps.

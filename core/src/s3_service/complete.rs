@@ -217,7 +217,7 @@ impl Service {
         if let Some((chosen, given)) = chosen.zip(completion.checksum_type.as_deref())
             && !given.eq_ignore_ascii_case(chosen.type_name())
         {
-            let message = format!("The upload was begun with the checksum type {}.", chosen.type_name());
+            let message = format!("The upload was created with the checksum type {}.", chosen.type_name());
             return Err(S3Error::new(ErrorCode::BadDigest).with_message(message));
         }
         let parts = self.wanted_parts(&StoredPart::all(found.parts, layout), &list.wanted).await?;

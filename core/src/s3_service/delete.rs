@@ -16,8 +16,9 @@ use crate::s3::call::VersionId;
 use crate::s3::conditions::DeleteConditions;
 use crate::s3::error::{ErrorCode, S3Error};
 
-const MAY_LACK_LOCKS: &str = "No version is removed from a bucket with Object Lock now, whether or not it is locked: the catalog \
-    was recovered without disks that may know of locks. `lode status` tells the operator what to do.";
+const MAY_LACK_LOCKS: &str = "Versions cannot be removed from buckets with Object Lock at the moment, even if they \
+     are not locked: the catalog was recovered without some disks, which may hold records of \
+     locks. `lode status` shows the operator what to do.";
 
 /// How often a deletion by size or time is tried while others replace the object.
 const ATTEMPTS: usize = 5;

@@ -165,8 +165,8 @@ impl Service {
     /// `NotImplemented` if this server has no key of the operator.
     pub(super) fn require_operator_key(&self) -> Result<NewKey<'_>, S3Error> {
         self.config.operator_keys.as_deref().map(NewKey::Operator).ok_or_else(|| {
-            let message = "This server has no key to encrypt objects with. `lode encryption-key` makes one: start all API \
-                           servers with --encryption-key FILE.";
+            let message = "This server has no encryption key. Create one with `lode encryption-key`, and start all \
+                 API servers with --encryption-key FILE.";
             S3Error::new(ErrorCode::NotImplemented).with_message(message)
         })
     }
@@ -244,8 +244,8 @@ impl Service {
         client: Option<&CustomerKey>,
     ) -> Result<Option<ObjectKey>, S3Error> {
         if request.is_plain() && Encryption::of(properties)?.is_some_and(|found| found.keeper == Keeper::Client) {
-            let message = "the object is encrypted with a key that its client keeps: read it through the S3 interface, with \
-                           that key";
+            let message = "the object is encrypted with a customer-provided key (SSE-C): read it through the S3 API, \
+                 with that key";
             return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
         }
         self.open(properties, client)

@@ -115,19 +115,19 @@ pub trait Host: Send + Sync {
     /// Calls a provider of single sign-on, and returns the status and at most 1 MiB of body. It follows no redirect.
     #[doc(hidden)]
     fn fetch(&self, _request: Fetch) -> BoxFuture<'_, Result<(u16, Vec<u8>), String>> {
-        Box::pin(ready(Err("this server calls no other".into())))
+        Box::pin(ready(Err("this server cannot send requests to other servers".into())))
     }
 
     /// Sends one message, and waits until the target has acknowledged it. It follows no redirect. The error has no secret.
     #[doc(hidden)]
     fn send_event<'a>(&'a self, _target: &'a Target, _body: String) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(ready(Err("this server calls no other".into())))
+        Box::pin(ready(Err("this server cannot send requests to other servers".into())))
     }
 
     /// The way to the store of a replica, with its CA and its rate. The error has no secret.
     #[doc(hidden)]
     fn transport_to(&self, _replica: &Replica) -> Result<Arc<dyn Transport>, String> {
-        Err("this server calls no other".into())
+        Err("this server cannot send requests to other servers".into())
     }
 
     /// Reads these sources piece by piece. Only a host that has [transports](Self::transport_to) is asked.
@@ -244,7 +244,8 @@ pub trait Exchange: RequestBody {
     /// If there is none.
     #[doc(hidden)]
     fn take_listener_place(&mut self) -> Result<(), S3Error> {
-        Err(S3Error::new(ErrorCode::NotImplemented).with_message("This server streams no events. List the bucket."))
+        Err(S3Error::new(ErrorCode::NotImplemented)
+            .with_message("This server does not stream events. List the bucket instead."))
     }
 
     /// Stores what [`ReceivedBody::take`] yields as a new version. The driver [describes](super::describe_body) the body

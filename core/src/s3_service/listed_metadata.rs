@@ -34,7 +34,7 @@ impl Service {
         entries: Vec<Entry<'_>>,
     ) -> Result<Vec<ListedMetadata>, S3Error> {
         if client.0.is_some_and(Login::is_old_link) {
-            return Err(denied("A link to a listing with metadata needs a signature of version 4."));
+            return Err(denied("A presigned URL for a listing with metadata needs Signature Version 4."));
         }
         let (name, mut all) = (self.name_for_client(request, bucket), Vec::new());
         let mut current = self.current_of(bucket, &entries).await?.into_iter();

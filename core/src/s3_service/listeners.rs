@@ -132,9 +132,9 @@ impl Service {
         relay.into_iter().for_each(Waker::wake);
         let subscription = Subscription { service: self, number };
         let confirmed = self.host.within(RENEWAL, subscription.take(0)).await.flatten();
-        confirmed
-            .map(|_| subscription)
-            .ok_or_else(|| unavailable("The catalog takes no listener now: see `lode status`."))
+        confirmed.map(|_| subscription).ok_or_else(|| {
+            unavailable("The catalog cannot register an event listener at the moment: see `lode status`.")
+        })
     }
 
     /// Passes events on to the clients that listen. A driver runs this once for each server. It never returns, and asks nothing

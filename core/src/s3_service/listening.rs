@@ -77,7 +77,7 @@ impl Service {
         exchange.note(login.note());
         self.check_owner(&request.head)?;
         if login.is_old_link() {
-            return Err(denied("A link for listening needs a signature of version 4."));
+            return Err(denied("A presigned URL for listening to events needs Signature Version 4."));
         }
         let call = Listen::read(&request.head, &self.domains())?;
         let mut listener = Listener { service: self, request, claim, login, call, buckets: BTreeMap::new() };
@@ -87,7 +87,7 @@ impl Service {
 
     fn claim_of_listener<'a>(&self, request: &'a Request<'a>) -> Result<Claim<'a>, S3Error> {
         let claim = Claim::read_beside_token(&request.head, &self.domains(), self.host.time_of_day())?;
-        claim.ok_or_else(|| denied("Listening for events needs a key."))
+        claim.ok_or_else(|| denied("Listening for events needs an access key."))
     }
 }
 

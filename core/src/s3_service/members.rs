@@ -133,8 +133,10 @@ impl Service {
             Some(serial) => reader.owner(&Owner::User { name: token.parent.clone(), serial }).await?,
             None => Some(Member::of_key(self.find_key(token.parent.as_str()).await?, None)),
         };
-        let gone =
-            || S3Error::new(ErrorCode::InvalidAccessKeyId).with_message("The user of this temporary key was deleted.");
+        let gone = || {
+            S3Error::new(ErrorCode::InvalidAccessKeyId)
+                .with_message("The user of this temporary access key was deleted.")
+        };
         let parent = parent.ok_or_else(gone)?;
         let secret = Token::secret(sealed, of_store, &parent.key.secret);
         let mut member = parent.derive(Kind::Temporary, token.id, secret, true, token.expires);
@@ -289,14 +291,16 @@ impl Member {
     fn limit(&mut self, origin: &str, text: Option<&str>) {
         match text.map(|text| parse(text, &self.claims)) {
             Some(Ok(policy)) => self.grants.limits.push([Attached { origin: origin.into(), policy }].into()),
-            Some(Err(error)) => self
-                .suspend(format!("the policy of this key cannot be used: {}", error.message().trim_end_matches('.'))),
+            Some(Err(error)) => self.suspend(format!(
+                "the policy of this access key cannot be used: {}",
+                error.message().trim_end_matches('.')
+            )),
             None => {}
         }
     }
 
     fn suspend(&mut self, why: String) {
-        self.grants.suspension = Some(format!("The user {} may do nothing, because {why}.", self.grants.principal));
+        self.grants.suspension = Some(format!("The user {} has no permissions, because {why}.", self.grants.principal));
     }
 }
 

@@ -40,7 +40,7 @@ impl ObjectsBucket {
 }
 
 fn unanswered() -> Refusal {
-    Refusal::CatalogUnavailable { reason: "it has not said who may do this".into() }
+    Refusal::CatalogUnavailable { reason: "the permissions for this request could not be read".into() }
 }
 
 fn requires_key(settings: Option<&BucketSettings>) -> bool {

@@ -41,7 +41,7 @@ impl Service {
     ) -> Result<(), S3Error> {
         let grants = client.as_grants().filter(|grants| client.0.is_some_and(Login::is_direct) && !grants.adds_only);
         let grants = grants.ok_or_else(|| {
-            denied("An origin needs a signature of version 4 in a header, by a key that is not only for backups.")
+            denied("x-lode-origin needs Signature Version 4 in a header, and cannot be used with a backup key.")
         })?;
         let (settings, deletes) = (self.settings(&path.bucket).await?, call == ObjectCall::Delete);
         let call = S3Call::Object { path: path.clone(), version: None, call };
@@ -54,8 +54,8 @@ impl Service {
         for action in [first].into_iter().chain(skips_default.then_some("PutObjectRetention")) {
             if !settings.guard().lets_copier(&need.of_action(action), &grants, acts_for_root, &context) {
                 return Err(denied(format!(
-                    "To keep the id and the time of this version, {} needs the right s3:{action}. The root key has it, and a \
-                     policy can give it to a user, or to a key that it names.",
+                    "To keep the id and the time of this version, {} needs the permission s3:{action}. The root \
+                     key has it, and a policy can give it to a user, or to an access key that it names.",
                     grants.principal
                 )));
             }

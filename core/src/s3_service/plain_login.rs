@@ -70,7 +70,7 @@ impl Service {
         let session = request.header(SESSION_HEADER).map_or_else(in_target, str::parse).map_err(missing)?;
         session.check(self.host.time_of_day(), &cookies).map_err(missing)?;
         let outcome = self.authenticate(request, Proof::Session(&session, &cookies)).await;
-        let message = "the key of this session was disabled, deleted or changed";
+        let message = "this session's access key was disabled, deleted or changed";
         self.conclude(request, outcome, message, true).await.inspect(arrival.note_login)
     }
 
@@ -85,7 +85,7 @@ impl Service {
         match outcome {
             Ok(login) => Ok(login),
             Err(error) if error.code() == ErrorCode::ServiceUnavailable => {
-                let reason = "it has the access keys and does not answer".to_owned();
+                let reason = "it does not answer, so the access key cannot be checked".to_owned();
                 Err(Rejection::Undecided(Refusal::CatalogUnavailable { reason }))
             }
             Err(_) => {

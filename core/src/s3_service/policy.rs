@@ -215,7 +215,7 @@ impl Service {
         let Some(call) = s3_call(request.head.method, request.head.target) else { return Ok(()) };
         let (since, guard) = self.host.state(|state| (state.objects.since, state.objects.guard.clone()));
         if self.written.is_none() && since.is_none() && self.config.has_catalog {
-            let reason = "it has not said yet what the policy of the bucket denies".to_owned();
+            let reason = "the bucket policy has not been loaded yet".to_owned();
             return Err(Denial::Undecided(Refusal::CatalogUnavailable { reason }));
         }
         let guard = match &self.written {
@@ -277,7 +277,7 @@ impl Service {
         let by_key = |access: &Access| {
             if action.starts_with("admin:") { *access == Access::FULL } else { access.buckets.is_empty() }
         };
-        let grants = client.as_grants().ok_or("This needs a key.")?;
+        let grants = client.as_grants().ok_or("This request needs an access key.")?;
         self.with_global_need(request, client, action, |need, context| grants.decide(need, context, by_key))
     }
 
@@ -306,7 +306,10 @@ impl Service {
         };
         let (need, context) =
             (Need::named(&call, bucket, "CreateBucket"), self.policy_context(request, &request.head, client));
-        client.as_grants().ok_or("This needs a key.")?.decide(&need, &context, |access| access.allows(&call))
+        client
+            .as_grants()
+            .ok_or("This request needs an access key.")?
+            .decide(&need, &context, |access| access.allows(&call))
     }
 
     /// [Decides](Self::authorize) about a call in a bucket, and names the statement. Both inner results are sentences that say why.
@@ -523,7 +526,7 @@ impl Service {
                 let settings = self.current_settings(bucket).await?;
                 let blocked = settings.get(BucketSetting::PublicAccessBlock.name()).unwrap_or_default();
                 if policy.is_public() && blocked.contains("<BlockPublicPolicy>true") {
-                    let message = "The public access block of the bucket does not allow public policies.";
+                    let message = "The bucket's public access block does not allow public policies.";
                     return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
                 }
                 policy.check_bypass(&settings, cx.client.governing(bucket))?;
@@ -597,8 +600,9 @@ fn must_only_add(call: &S3Call, details: Details<'_>, rules: VersionRules) -> Re
 
 pub(super) fn would_destroy() -> S3Error {
     denied(
-        "This key for backups could destroy data with this request. It never removes a version. To overwrite, to delete, or to send a \
-         form, it needs a bucket that keeps all old versions; where versioning is suspended or limited, it needs that for each upload.",
+        "A backup key may not send this request, because it could destroy data. It can never remove a version. \
+         It can overwrite, delete or upload with a POST form only in a bucket that keeps all old versions. It \
+         cannot upload while versioning is suspended or --old-versions sets a limit.",
     )
 }
 

@@ -33,7 +33,7 @@ use crate::s3::timestamp::Timestamp;
 /// How often a record is changed while others change it. Each round has a winner.
 const ATTEMPTS: usize = 20;
 
-pub(super) const SAME_BUCKET: &str = "the target is this very bucket, so name another one";
+pub(super) const SAME_BUCKET: &str = "the target is the same bucket as the source, so name another one";
 
 /// The value of `x-amz-replication-status` for one version.
 pub(super) struct Status(Option<Version>, &'static str);
@@ -78,7 +78,7 @@ impl Service {
             let (Name::Progress(id), Identity::Standing(standing)) = record else { continue };
             let bucket = self.query_directly(query::bucket_records(Some(standing.bucket.clone()))).await?.pop();
             let stop = match rules.get(id) {
-                None => Some("its key is not in the catalog"),
+                None => Some("its access key is not in the catalog"),
                 Some(rule) => (bucket.as_ref().map(site_of) != Some(rule.site)).then_some("its bucket was deleted"),
             };
             let error = errors.iter().find(|(failed, _)| failed == id).map(|(_, error)| error.as_str());
@@ -150,7 +150,8 @@ impl Service {
                 return Ok(new);
             }
         }
-        Err(S3Error::new(ErrorCode::ServiceUnavailable).with_message("The replica or its catalog is being changed."))
+        Err(S3Error::new(ErrorCode::ServiceUnavailable)
+            .with_message("The replication rule or the catalog is being changed."))
     }
 
     /// Makes the setting of a bucket agree with its rules. A replica whose feed was missing gets a scan.
@@ -182,7 +183,8 @@ impl Service {
         if let Some(addressing) = rule.text("addressing") {
             endpoint.addressing = addressing.parse().map_err(|_| "the addressing must be auto, path or virtual")?;
         }
-        let (id, secret) = rule.text("access_key").zip(rule.text("secret_key")).ok_or("the target's key is missing")?;
+        let (id, secret) =
+            rule.text("access_key").zip(rule.text("secret_key")).ok_or("the target's access key is missing")?;
         let key = Credentials { id, secret: SecretKey::new(secret), token: rule.text("token") };
         Ok((Store::new(self.host.transport_to(rule)?, endpoint, Some(key)), bucket.unwrap_or_default()))
     }

@@ -92,7 +92,7 @@ impl Service {
             .metadata
             .authorization_url
             .as_ref()
-            .ok_or_else(|| self.unusable(provider, "it has no page for logins").error)?;
+            .ok_or_else(|| self.unusable(provider, "it has no authorization endpoint").error)?;
         let verifier = [self.random_secret()?.expose(), self.random_secret()?.expose()].concat();
         let query = form(&[
             ("response_type", "code"),
@@ -115,7 +115,7 @@ impl Service {
     pub async fn end_sign_on(&self, request: &Request<'_>, back: &SignOnReturn<'_>) -> Result<Login, S3Error> {
         let (provider, redirect) = self.provider_of_console(request, back.provider)?;
         if back.state != hash(&["state", &provider.name, back.verifier]) {
-            return Err(denied("This login was not begun in this tab of the browser. Log in again."));
+            return Err(denied("This login was not started in this browser tab. Log in again."));
         }
         let signed_on = async {
             let tokens = self.redeem(provider, back, &redirect).await?;
@@ -152,7 +152,7 @@ impl Service {
         let mut failure =
             invalid_token(match all.iter().find(|provider| token.is_for(provider)).and_then(Provider::role_arn) {
                 Some(arn) => format!("its provider has a role: send the RoleArn {arn}"),
-                None => "no provider of this server has its audience as the client id".to_owned(),
+                None => "its audience does not match the client id of any configured provider".to_owned(),
             });
         for provider in fitting {
             match self.vouched(provider, &identity.id_token, identity.access_token.as_deref(), None).await {
@@ -184,11 +184,8 @@ impl Service {
     /// Gives the code to the provider, and returns its tokens.
     async fn redeem(&self, provider: &Provider, back: &SignOnReturn<'_>, redirect: &str) -> Result<Value, Failure> {
         let documents = self.documents(provider, |_| true).await?;
-        let url = documents
-            .metadata
-            .token_url
-            .clone()
-            .ok_or_else(|| self.unusable(provider, "it has no endpoint for tokens"))?;
+        let url =
+            documents.metadata.token_url.clone().ok_or_else(|| self.unusable(provider, "it has no token endpoint"))?;
         let mut fields = Vec::from([
             ("grant_type", "authorization_code"),
             ("code", back.code),
@@ -246,7 +243,7 @@ impl Service {
             .await?;
         token.check(provider, &documents.metadata.issuer, nonce, self.host.time_of_day()).map_err(refused)?;
         if !is_signed(&documents) {
-            return Err(refused("no key of the provider has signed it".to_owned()));
+            return Err(refused("it is not signed with any of the provider's signing keys".to_owned()));
         }
         let access_token =
             access_token.filter(|token| provider.asks_userinfo && token.bytes().all(|byte| byte.is_ascii_graphic()));
@@ -311,7 +308,7 @@ impl Service {
                 .as_ref()
                 .map_or_else(|| format!("The claim {:?}", provider.claim_name), |_| "The role".to_owned());
             return Err(Failure::invalid(format!(
-                "{source} names no policy that exists, so {} would have no rights.",
+                "{source} names no policy that exists, so {} would have no permissions.",
                 person.sign_on.name
             )));
         }
@@ -368,7 +365,7 @@ impl Service {
             let metadata = Metadata::read(&self.download(&provider.config_url, None).await?, &provider.config_url)?;
             let keys = SigningKeys::read(&self.download(&metadata.keys_url, None).await?);
             Ok::<_, String>(Documents {
-                keys: keys.ok_or_else(|| format!("{} has no set of keys", metadata.keys_url))?,
+                keys: keys.ok_or_else(|| format!("{} did not return a JSON Web Key Set", metadata.keys_url))?,
                 metadata,
             })
         };
@@ -403,7 +400,7 @@ impl Service {
 const INVALID_TOKEN: &str = "InvalidIdentityToken";
 
 fn invalid_token(why: String) -> Failure {
-    Failure::named(INVALID_TOKEN, 400, format!("The ID token does not count: {why}."))
+    Failure::named(INVALID_TOKEN, 400, format!("The ID token was rejected: {why}."))
 }
 
 fn unreachable_provider(provider: &Provider, why: &str) -> Failure {

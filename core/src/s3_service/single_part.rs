@@ -116,7 +116,7 @@ impl Service {
         match self.write_manifest(&part, new, size_bytes, checksum, sums).await {
             Ok(version) => Ok(VersionResponse::Written { version, size_bytes, checksum }),
             Err(error) if error.code() == ErrorCode::NoSuchUpload => {
-                let message = "The upload has taken so long that its data was removed before the end.";
+                let message = "The upload took so long that its data was removed before it finished.";
                 Err(S3Error::new(ErrorCode::ServiceUnavailable).with_message(message))
             }
             Err(error) => {

@@ -92,12 +92,14 @@ impl Service {
 
     async fn log_in_to_sts(&self, request: &Request<'_>, form: &[u8]) -> Result<Login, S3Error> {
         let claim = Claim::read_for_sts(&request.head, form, self.host.time_of_day())?;
-        let claim =
-            claim.ok_or_else(|| denied("AssumeRole needs a signature of version 4 in the header Authorization."))?;
+        let claim = claim.ok_or_else(|| denied("AssumeRole needs Signature Version 4 in the Authorization header."))?;
         let login = self.authenticate(request, Proof::Signature(&claim)).await?;
         // The new key would not have their limits, and could outlive them.
         if login.member.as_ref().is_some_and(|member| member.kind != Kind::User) {
-            return Err(denied("A service account or a temporary key cannot make temporary keys: sign as the user."));
+            return Err(denied(
+                "A service account or a temporary access key cannot create temporary access keys: sign the \
+                 request as the user.",
+            ));
         }
         Ok(login)
     }

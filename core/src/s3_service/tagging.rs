@@ -39,7 +39,7 @@ impl Service {
             match self.query(query::change_property(path.clone(), head.version, kept::TAGGING, value)).await? {
                 Changed::Done => return Ok(answer::with_version(reply, id.as_ref())),
                 Changed::TooLong => {
-                    let message = "The tags and the other metadata of the object are larger than what is kept.";
+                    let message = "The tags and the other metadata of the object exceed the size limit.";
                     return Err(S3Error::new(ErrorCode::InvalidTag).with_message(message));
                 }
                 Changed::Gone => {}

@@ -144,7 +144,10 @@ impl Service {
     ) -> Result<String, String> {
         let call = S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::Head };
         let (need, context) = (Need::named(&call, bucket, action), self.policy_context(request, &request.head, client));
-        client.as_grants().ok_or("This needs a key.")?.decide(&need, &context, |access| *access == Access::FULL)
+        client
+            .as_grants()
+            .ok_or("This request needs an access key.")?
+            .decide(&need, &context, |access| *access == Access::FULL)
     }
 
     /// The window for the bucket that this request creates.

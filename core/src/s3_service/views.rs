@@ -86,7 +86,9 @@ impl Service {
     /// Checks the right to read what a bucket has held before. Neither the bucket's policy nor an ACL gives it.
     fn check_history_right(&self, request: &Request<'_>, client: Client<'_>, bucket: &Bucket) -> Result<(), S3Error> {
         let decided = self.decide_on(request, client, bucket, READ_HISTORY);
-        decided.map(drop).map_err(|why| denied(format!("The past of a bucket needs the right {READ_HISTORY}. {why}")))
+        decided
+            .map(drop)
+            .map_err(|why| denied(format!("Reading a bucket's history needs the permission {READ_HISTORY}. {why}")))
     }
 
     /// Refuses to write to a view, or to create a bucket that would hide one.
@@ -124,7 +126,9 @@ impl Service {
         let Some((ViewName { stem, time }, (now, all))) = named else { return Ok(None) };
         let missing = |why| no_such_bucket(name).with_message(format!("The specified bucket does not exist. {why}."));
         let Some(base) = all.first().map(|history| &history.id.bucket) else {
-            return Err(missing(format!("It is no view either, because no bucket {stem} has an undo window")));
+            return Err(missing(format!(
+                "It is not a point-in-time view either, because no bucket {stem} has an undo window"
+            )));
         };
         let covers =
             |history: &&History| span(history, now).is_some_and(|(first, last)| (first..=last).contains(&time));
@@ -134,7 +138,7 @@ impl Service {
             let spans: Vec<_> = spans
                 .map(|(first, last)| format!("from {} to {}", view_name(base, first), view_name(base, last)))
                 .collect();
-            return Err(missing(format!("The views of {base} reach {}, in UTC", spans.join(", and "))));
+            return Err(missing(format!("The views of {base} range {}, in UTC", spans.join(", and "))));
         };
         let is_deleted = history.window.as_ref().is_some_and(|window| window.deleted.is_some());
         let former =

@@ -90,7 +90,7 @@ impl Service {
                 found => return found,
             }
         }
-        let message = "No bucket has the name of this host. Open a website under the name of its bucket.";
+        let message = "No bucket matches this host name. Open the website at a host name that matches its bucket.";
         Err(S3Error::new(ErrorCode::NoSuchBucket).with_message(message))
     }
 }

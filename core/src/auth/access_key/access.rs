@@ -128,8 +128,8 @@ impl FromStr for Access {
             match name {
                 "rights" => {
                     let known = Rights::ALL.iter().find(|(_, name)| *name == value).map(|(rights, _)| *rights);
-                    let known =
-                        known.ok_or_else(|| invalid("rights are read-only, write-only or read-write".into()))?;
+                    let known = known
+                        .ok_or_else(|| invalid("permissions must be read-only, write-only or read-write".into()))?;
                     if rights.replace(known).is_some() {
                         return Err(AccessError::Rights);
                     }
@@ -150,10 +150,10 @@ impl FromStr for Access {
 /// Why a text does not say what a key may do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AccessError {
-    #[error("say once what the key may do: rights=read-only, rights=write-only or rights=read-write")]
+    #[error("give the access key's permissions exactly once: rights=read-only, rights=write-only or rights=read-write")]
     Rights,
     /// A part that this release does not know.
-    #[error("{part:?} is none of rights=RIGHTS, bucket=NAME and prefix=TEXT")]
+    #[error("{part:?} is not rights=RIGHTS, bucket=NAME or prefix=TEXT")]
     Unknown { part: String },
     #[error("{value:?}: {reason}")]
     Invalid { value: String, reason: String },

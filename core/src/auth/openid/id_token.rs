@@ -123,7 +123,7 @@ impl<'a> IdToken<'a> {
     /// # Errors
     /// If the text is no signed JSON Web Token, or has an algorithm that does not count.
     pub fn read(text: &'a str) -> Result<Self, String> {
-        let malformed = || format!("it is no JSON Web Token of at most {MAX_ID_TOKEN_BYTES} bytes");
+        let malformed = || format!("it is not a JSON Web Token of at most {MAX_ID_TOKEN_BYTES} bytes");
         let (signed, signature) =
             text.rsplit_once('.').filter(|_| text.len() <= MAX_ID_TOKEN_BYTES).ok_or_else(malformed)?;
         let (header, claims) = signed.split_once('.').ok_or_else(malformed)?;
@@ -132,7 +132,7 @@ impl<'a> IdToken<'a> {
         let name = header.get("alg").and_then(Value::as_str).unwrap_or_default();
         let algorithm = Algorithm::named(name).filter(|_| !header.contains_key("crit"));
         let algorithm = algorithm.ok_or_else(|| {
-            format!("its algorithm {name:.20} does not count: let the provider sign with RS256 or ES256")
+            format!("its algorithm {name:.20} is not supported: configure the provider to sign with RS256 or ES256")
         })?;
         let key_id = header.get("kid").and_then(Value::as_str).map(String::from);
         Ok(Self {
@@ -166,7 +166,7 @@ impl<'a> IdToken<'a> {
         } else if !self.is_for(provider) {
             format!("its audience is not {}", provider.client_id)
         } else if self.time("exp").is_none_or(|end| end <= now) {
-            "it has expired, or does not say when it does".to_owned()
+            "it has expired, or has no expiration time".to_owned()
         } else if ["nbf", "iat"]
             .iter()
             .any(|name| self.claims.contains_key(*name) && self.time(name).is_none_or(|time| time > now + SKEW))
@@ -190,7 +190,8 @@ impl<'a> IdToken<'a> {
         let more: Map<String, Value> = serde_json::from_slice(text).unwrap_or_default();
         if more.get("sub") != self.claims.get("sub") || text.len() > MAX_ID_TOKEN_BYTES {
             return Err(format!(
-                "the endpoint userinfo has not answered with at most {MAX_ID_TOKEN_BYTES} bytes of JSON about its subject"
+                "the userinfo endpoint did not answer with at most {MAX_ID_TOKEN_BYTES} bytes of JSON about its \
+                 subject"
             ));
         }
         more.into_iter().for_each(|(name, value)| _ = self.claims.entry(name).or_insert(value));

@@ -95,7 +95,9 @@ impl Metadata {
     pub fn read(text: &[u8], place: &WebUrl) -> Result<Self, String> {
         let document: Value = serde_json::from_slice(text).unwrap_or_default();
         let other = || {
-            format!("{place} is no discovery document: its address usually ends with /.well-known/openid-configuration")
+            format!(
+                "{place} is not a discovery document: its address usually ends with /.well-known/openid-configuration"
+            )
         };
         let url = |name: &str| document[name].as_str().and_then(WebUrl::read);
         let called = |name: &str| match url(name) {

@@ -87,7 +87,7 @@ impl Provider {
                     all.entry(name).or_default().0.insert(setting, (variable, value));
                 } else if prefix == "LODE_OPENID_" && variable.starts_with(prefix) {
                     return Err(format!(
-                        "{variable} is unknown: behind LODE_OPENID_, write one of {}",
+                        "{variable} is unknown: after LODE_OPENID_, write one of {}",
                         SETTINGS.join(", ")
                     ));
                 }

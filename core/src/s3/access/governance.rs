@@ -24,8 +24,8 @@ impl BucketPolicy {
             return Ok(());
         }
         Err(S3Error::new(ErrorCode::AccessDenied).with_message(
-            "The bucket has Object Lock, and the policy would allow s3:BypassGovernanceRetention, which s3:* includes. Only \
-             keys that can write to all buckets may allow that.",
+            "The bucket has Object Lock, and the policy would allow s3:BypassGovernanceRetention, which s3:* \
+             includes. Only access keys that can write to all buckets may allow that.",
         ))
     }
 }
@@ -43,7 +43,8 @@ impl BucketLock {
             return Ok(());
         }
         Err(S3Error::new(ErrorCode::AccessDenied).with_message(
-            "Only keys that can write to all buckets may shorten, weaken or remove the default retention of a bucket.",
+            "Only access keys that can write to all buckets may shorten, weaken or remove the default retention \
+             of a bucket.",
         ))
     }
 }

@@ -95,7 +95,7 @@ impl Grants {
                 Standing::Silent(action) => {
                     let origin = limit.first().map_or("its policy", |attached| &attached.origin);
                     return Standing::Refused(format!(
-                        "The key is limited by {origin}, which does not allow {}.",
+                        "The access key is limited by {origin}, which does not allow {}.",
                         Spelled(action)
                     ));
                 }
@@ -150,9 +150,11 @@ impl Grants {
         match self.standing(need, context) {
             Standing::Allowed(place) => Ok(format!("It is allowed by {place}.")),
             Standing::OfKey(access) if by_key(access) => {
-                Ok(format!("The rights of the key {} include it.", self.principal))
+                Ok(format!("The permissions of the access key {} include it.", self.principal))
             }
-            Standing::OfKey(_) => Err(format!("The rights of the key {} do not include it.", self.principal)),
+            Standing::OfKey(_) => {
+                Err(format!("The permissions of the access key {} do not include it.", self.principal))
+            }
             Standing::Silent(action) => Err(self.lack(action)),
             Standing::Refused(why) => Err(why),
         }

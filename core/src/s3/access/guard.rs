@@ -66,7 +66,7 @@ impl Lack {
 pub(crate) static FULL: Access = Access::FULL;
 static UNNAMED: KeyId = KeyId::UNNAMED;
 
-const DENIED_BY_POLICY: &str = "The policy of the bucket denies this.";
+const DENIED_BY_POLICY: &str = "The bucket policy denies this.";
 
 /// What the answer to a GET or HEAD must leave out, because the client may read the object but not that. By default nothing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -316,7 +316,7 @@ impl BucketGuard {
             }
             None => self
                 .allows(need, None, None, context)
-                .map(|allowed| allowed.ok_or_else(|| denied("Nothing allows this without a key."))),
+                .map(|allowed| allowed.ok_or_else(|| denied("Nothing allows this without an access key."))),
         };
         match decided {
             Ok(Ok(Ground::Root)) => "The root key may always read and change policies.".into(),
@@ -352,7 +352,7 @@ impl BucketGuard {
             Policy::Missing => Decision::Silent,
             Policy::Unknown => {
                 return Err(denied(
-                    "This server cannot read the policy of the bucket. Upgrade it, or set the policy again.",
+                    "This server cannot read the bucket policy. Upgrade the server, or set the policy again.",
                 ));
             }
             Policy::Known(policy) if need.is_of_several() => {
@@ -485,7 +485,7 @@ fn asks_for_public_acl(context: &RequestContext<'_>) -> bool {
 }
 
 fn public_acl_blocked() -> S3Error {
-    denied("The public access block of the bucket does not allow public ACLs.")
+    denied("The bucket's public access block does not allow public ACLs.")
 }
 
 pub(crate) fn denied(message: impl Into<Cow<'static, str>>) -> S3Error {

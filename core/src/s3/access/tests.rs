@@ -95,14 +95,14 @@ fn each_call_needs_its_rights() {
 #[test]
 fn a_text_that_says_more_than_is_known_allows_nothing() {
     for (text, error) in [
-        ("", "\"\" is none of"),
-        ("bucket=photos", "say once"),
-        ("rights=read-only&rights=read-write", "say once"),
+        ("", "\"\" is not rights="),
+        ("bucket=photos", "exactly once"),
+        ("rights=read-only&rights=read-write", "exactly once"),
         ("rights=all", "\"all\": rights are"),
         ("rights=read-only&bucket=Photos", "\"Photos\": character 1"),
         ("rights=read-only&prefix=", "\"\": the key is empty"),
-        ("rights=read-only&until=2030", "\"until=2030\" is none of"),
-        ("rights=read-only&prefix=%f", "\"prefix=%f\" is none of"),
+        ("rights=read-only&until=2030", "\"until=2030\" is not rights="),
+        ("rights=read-only&prefix=%f", "\"prefix=%f\" is not rights="),
     ] {
         let refused = text.parse::<Access>().unwrap_err().to_string();
         assert!(refused.starts_with(error), "{text}: {refused}");

@@ -73,10 +73,10 @@ impl OtherApi {
                  quotas, info and restart. See lode --help.",
             ),
             Self::MinioMonitoring => not_implemented(
-                "Lode does not implement MinIO's metrics: ask the plain interface for /metrics. Its health checks are \
+                "Lode does not implement MinIO's metrics: use /metrics on the HTTP API. The health checks are \
                  /minio/health/live, /ready, /cluster and /cluster/read, without a signature.",
             ),
-            Self::MinioEvents => not_implemented("MinIO's stream of events is served only at the address for S3."),
+            Self::MinioEvents => not_implemented("MinIO's event stream is served only at the S3 address."),
         }
     }
 }

@@ -17,7 +17,8 @@ pub(super) fn read<T>(
     root: &str,
     take: impl FnOnce(Node<'_, '_>) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let unexpected = || Error::broken(format!("its answer is no {root}: check that the URL is that of an S3 API"));
+    let unexpected =
+        || Error::broken(format!("its response is not a {root} document: check that the URL is that of an S3 API"));
     let text = str::from_utf8(bytes).map_err(|_| unexpected())?;
     let text = with_instructions(text.trim_start_matches('\u{feff}').trim_start());
     let options = ParsingOptions { allow_dtd: false, nodes_limit: MAX_NODES, ..ParsingOptions::default() };

@@ -44,7 +44,7 @@ impl Endpoint {
             _ => return Err("the URL must begin with https:// or http://".into()),
         };
         if rest.contains('@') {
-            return Err("the URL must not hold a key: put that into a key file".into());
+            return Err("the URL must not contain credentials: put them in a key file".into());
         }
         let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
         let host = host.strip_suffix(port).unwrap_or(host).to_ascii_lowercase();
@@ -59,7 +59,7 @@ impl Endpoint {
             endpoint.host = host;
         }
         if !bucket.is_empty() && !is_bucket(&bucket) {
-            return Err("the URL may name a bucket after the host, but no folder and no query".into());
+            return Err("the URL may name a bucket after the host, but not a prefix or a query".into());
         }
         Ok((endpoint, Some(bucket).filter(|bucket| !bucket.is_empty())))
     }

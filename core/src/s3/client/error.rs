@@ -8,7 +8,7 @@ use super::{Headers, document};
 
 const MAX_MESSAGE_CHARACTERS: usize = 500;
 
-const NO_STORE: &str = "a console, a proxy or a web server answers there, and no S3 store: check the host and the port";
+const NO_STORE: &str = "a console, a proxy or a web server answers there, not an S3 store: check the host and the port";
 
 const TRANSIENT: &str =
     "SlowDown RequestTimeout InternalError OperationAborted ConditionalRequestConflict IncompleteBody";
@@ -72,7 +72,7 @@ impl Error {
     /// Adds to a denial which right is missing.
     pub(super) fn needing(mut self, right: &str) -> Self {
         if self.status == 403 && !self.is_general() && self.message != NO_STORE {
-            self.message = format!("{}: the key needs {right}", self.message.trim_end_matches('.'));
+            self.message = format!("{}: the access key needs {right}", self.message.trim_end_matches('.'));
         }
         self
     }

@@ -45,10 +45,13 @@ impl<'t> Node<'t> {
         let root: &RawValue = serde_json::from_str(text).map_err(|error| {
             let told = error.to_string();
             let why = told.rsplit_once(" at line ").map_or(&*told, |(why, _)| why);
-            Mistake { line: error.line().max(1), what: format!("this is no JSON: {why}, at column {}", error.column()) }
+            Mistake {
+                line: error.line().max(1),
+                what: format!("this is not valid JSON: {why}, at column {}", error.column()),
+            }
         })?;
         match name_given_twice(text) {
-            Some(name) => Err(Mistake { line: line_of(name, text), what: format!("{name:.80} is there twice") }),
+            Some(name) => Err(Mistake { line: line_of(name, text), what: format!("{name:.80} appears twice") }),
             None => Ok(Self { json: root.get(), line: line_of(root.get(), text) }),
         }
     }
@@ -112,7 +115,7 @@ impl<'t> Node<'t> {
     }
 
     pub(super) fn text(self) -> Result<String, Mistake> {
-        serde_json::from_str(self.json).map_err(|_| self.mistake("a text in quotes is expected here"))
+        serde_json::from_str(self.json).map_err(|_| self.mistake("a string in quotes is expected here"))
     }
 
     /// A text, or else the JSON itself: a policy or a number may be written without quotes.

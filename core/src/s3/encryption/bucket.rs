@@ -105,7 +105,8 @@ pub fn permit_client_keys(kept: &str) -> Result<(), S3Error> {
     match BucketEncryption::read(kept.as_bytes()) {
         Ok(BucketEncryption { blocked: None | Some(Blocked::Nothing), .. }) => Ok(()),
         Ok(BucketEncryption { blocked: Some(Blocked::ClientKeys), .. }) | Err(_) => {
-            let message = "The encryption settings of this bucket block new objects with a key of the client (SSE-C).";
+            let message =
+                "The encryption settings of this bucket block new objects with a customer-provided key (SSE-C).";
             Err(S3Error::new(ErrorCode::AccessDenied).with_message(message))
         }
     }

@@ -116,11 +116,11 @@ impl FromStr for OperatorKeys {
 /// Why a text has no encryption keys. The error never contains the text, which may be a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum OperatorKeysError {
-    #[error("there is no key")]
+    #[error("there is no encryption key")]
     Missing,
-    #[error("there are more than {MAX_KEYS} keys")]
+    #[error("there are more than {MAX_KEYS} encryption keys")]
     TooMany,
-    #[error("a key must have 64 lower-case hexadecimal digits, as `lode encryption-key` prints it")]
+    #[error("an encryption key must have 64 lower-case hexadecimal digits, as `lode encryption-key` prints it")]
     Malformed,
 }
 

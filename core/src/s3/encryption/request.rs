@@ -184,6 +184,6 @@ const NEEDS_KMS: &str =
 
 /// The error for encryption with keys of AWS KMS.
 pub(super) fn no_kms() -> S3Error {
-    let message = "There is no AWS KMS here. Use AES256, which encrypts with the key of the operator, or send a key.";
+    let message = "Lode does not support AWS KMS. Use AES256 (SSE-S3), or a customer-provided key (SSE-C).";
     S3Error::new(ErrorCode::NotImplemented).with_message(message)
 }

@@ -7,9 +7,10 @@ use super::{ErrorCode, S3Error};
 use crate::http::refusal::Refusal;
 
 /// The plain interface has no calls that show locks or get round them, so its message is another one.
-const LOCKED: &str = "S3 Object Lock forbids this, and nothing was changed: the version has a retention or a legal hold. \
-                      GetObjectRetention tells its mode and its end, and GetObjectLegalHold whether it has a hold. Who may bypass \
-                      the mode GOVERNANCE must send x-amz-bypass-governance-retention: true.";
+const LOCKED: &str = "S3 Object Lock forbids this, and nothing was changed: the version has a retention or a legal \
+     hold. GetObjectRetention and GetObjectLegalHold show the details. Only GOVERNANCE retention can \
+     be bypassed: that needs the permission s3:BypassGovernanceRetention and the header \
+     x-amz-bypass-governance-retention: true.";
 
 impl From<&Refusal> for S3Error {
     fn from(refusal: &Refusal) -> Self {

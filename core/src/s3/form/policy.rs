@@ -55,8 +55,8 @@ impl Policy {
     /// `InvalidPolicyDocument` if the text is no policy.
     pub fn read(text: &[u8]) -> Result<Self, S3Error> {
         let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
-        let document: Value =
-            serde_json::from_slice(text).map_err(|error| invalid(&alloc::format!("The policy is no JSON: {error}")))?;
+        let document: Value = serde_json::from_slice(text)
+            .map_err(|error| invalid(&alloc::format!("The policy is not valid JSON: {error}")))?;
         let expires = document.get("expiration").and_then(Value::as_str).ok_or_else(|| invalid("No expiration."))?;
         let expires = time(expires).ok_or_else(|| invalid("The expiration must be like 2026-12-20T12:00:00.000Z."))?;
         let listed = document.get("conditions").and_then(Value::as_array).ok_or_else(|| invalid("No conditions."))?;

@@ -127,7 +127,7 @@ impl Field {
     fn read(headers: &str) -> Result<Self, S3Error> {
         let mut lines = headers.split("\r\n");
         if lines.next().is_none_or(|rest_of_delimiter| !rest_of_delimiter.trim().is_empty()) {
-            return Err(malformed("A line begins with the boundary and goes on."));
+            return Err(malformed("A line has extra characters after the multipart boundary."));
         }
         let disposition = lines.find_map(|line| {
             let (name, value) = line.split_once(':')?;

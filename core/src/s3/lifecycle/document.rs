@@ -37,7 +37,7 @@ impl Lifecycle {
                 return Err(malformed("There must be at least one rule. DeleteBucketLifecycle removes all."));
             }
             if count > MAX_RULES {
-                let message = format!("There are {count} rules. A bucket can have {MAX_RULES}.");
+                let message = format!("There are {count} rules. A bucket can have at most {MAX_RULES}.");
                 return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
             }
             let mut rules = root.children().map(Rule::read).collect::<Result<Vec<_>, _>>()?;
@@ -169,7 +169,7 @@ impl Expiration {
             (Some(days), None, None | Some(false)) => Ok(Self::Days(days)),
             (None, Some(date), None | Some(false)) => Ok(Self::Date(date)),
             (None, None, Some(are_removed)) => Ok(Self::Markers(are_removed)),
-            _ => Err(malformed("An Expiration has one of Days, Date and ExpiredObjectDeleteMarker.")),
+            _ => Err(malformed("An Expiration must have exactly one of Days, Date and ExpiredObjectDeleteMarker.")),
         }
     }
 }

@@ -33,7 +33,7 @@ impl Filter {
             (Some(filter), None) => Self::read_new(filter),
             (None, Some(old)) => Ok(Self { is_old: true, prefix: Some(prefix(old)?), ..Self::all() }),
             (None, None) => Err(malformed("A rule needs a Filter. An empty one is for all objects.")),
-            (Some(_), Some(_)) => Err(malformed("A rule has either a Filter or a Prefix.")),
+            (Some(_), Some(_)) => Err(malformed("A rule cannot have both a Filter and a Prefix.")),
         }
     }
 
@@ -44,7 +44,7 @@ impl Filter {
     fn read_new(filter: Received<'_, '_>) -> Result<Self, S3Error> {
         refuse_others(filter, &["And", "Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"])?;
         if filter.children().count() > 1 {
-            return Err(malformed("A Filter has one condition. Put several into an element And."));
+            return Err(malformed("A Filter can have only one condition. Combine several in an And element."));
         }
         let conditions = filter.one("And")?.unwrap_or(filter);
         refuse_others(conditions, &["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"])?;

@@ -91,7 +91,7 @@ const NEW_OBJECT: &[Members] = &[
     ),
     refused_when_read("x-amz-server-side-encryption", KMS),
     refused_when_read("x-amz-server-side-encryption-aws-kms-key-id", Any),
-    refused("x-amz-server-side-encryption-context", Any, "There is no AWS KMS here: use AES256 without a context."),
+    refused("x-amz-server-side-encryption-context", Any, "AWS KMS is not supported: use AES256 without a context."),
     harmless("x-amz-server-side-encryption-bucket-key-enabled", "it only saves requests to AWS KMS"),
 ];
 

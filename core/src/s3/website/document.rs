@@ -83,7 +83,7 @@ impl Rule {
             prefix = text(condition, "KeyPrefixEquals")?;
             error = status(condition, "HttpErrorCodeReturnedEquals", 400..=599)?;
             if prefix.is_none() && error.is_none() {
-                return Err(invalid("A Condition cannot be empty. Leave it out for a rule that always holds."));
+                return Err(invalid("A Condition cannot be empty. Leave it out for a rule that always applies."));
             }
         }
         let redirect = rule.one("Redirect")?.map(Redirect::read).transpose()?.unwrap_or_default();

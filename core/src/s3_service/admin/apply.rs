@@ -106,8 +106,9 @@ impl Admin<'_> {
                 for ((what, _), outcome) in some.iter().zip(outcomes) {
                     outcome.map_err(|error| {
                         let why = error.message();
-                        let message =
-                            format!("It has stopped at \"{what}\": {why} A part is done; apply the file again.");
+                        let message = format!(
+                            "Stopped at \"{what}\": {why} The file was only partly applied; apply the file again."
+                        );
                         S3Error::new(ErrorCode::ServiceUnavailable).with_message(message)
                     })?;
                 }
@@ -121,7 +122,7 @@ impl Admin<'_> {
 impl Service {
     async fn take_step(&self, step: &Step) -> Result<(), S3Error> {
         let overtaken =
-            || S3Error::new(ErrorCode::OperationAborted).with_message("Somebody else has changed that meanwhile.");
+            || S3Error::new(ErrorCode::OperationAborted).with_message("Another request changed it at the same time.");
         match step {
             Step::Identity { name, old, new } => {
                 let edit = |present: Option<&Identity>| {

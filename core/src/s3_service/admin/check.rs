@@ -32,12 +32,12 @@ impl Admin<'_> {
             self.require_unless_own(false)?;
         }
         if login.is_none() && who != "anonymous" {
-            let message = format!("There is no user or key {who:.128}. Write an id, root or anonymous.");
+            let message = format!("There is no user or access key {who:.128}. Write an id, root or anonymous.");
             return Err(Failure::named("XMinioAdminNoSuchUser", 404, message));
         }
         let name = self.parameter::<String>("action")?;
         let action = action_named(&name).ok_or_else(|| {
-            Failure::invalid(format!("{name:.80} is no action such as s3:GetObject or admin:CreateUser."))
+            Failure::invalid(format!("{name:.80} is not an action such as s3:GetObject or admin:CreateUser."))
         })?;
         let client = Client(login.as_ref());
         let request =
@@ -54,8 +54,11 @@ impl Admin<'_> {
             let (bucket, key) = (self.bucket()?, self.optional::<Key>("key")?);
             let call = call_needing(action, &bucket, key.as_ref()).ok_or_else(|| {
                 Failure::invalid(match key {
-                    Some(_) => format!("s3:{action} is no call of its own here: check the call that it belongs to."),
-                    None => format!("s3:{action} is not about a bucket: name an object, as in s3://{bucket}/KEY."),
+                    Some(_) => format!(
+                        "s3:{action} cannot be checked on its own: check the main action of the request that \
+                         needs it."
+                    ),
+                    None => format!("s3:{action} does not apply to a bucket: name an object, as in s3://{bucket}/KEY."),
                 })
             })?;
             service.explain(request, client, &call).await?

@@ -96,7 +96,8 @@ impl Admin<'_> {
         let Meant { id, window, now, .. } = self.meant(self.time("at")?).await?;
         let (since, until) = (self.time("since")?.unwrap_or(window.since), self.time("until")?.unwrap_or(now));
         let span = until.as_millis().checked_sub(since.as_millis());
-        let span = span.ok_or_else(|| Failure::invalid("The time since is later than until."))?;
+        let span =
+            span.ok_or_else(|| Failure::invalid("The start time (since) is later than the end time (until)."))?;
         let count = self.optional::<u32>("columns")?.unwrap_or(100).clamp(1, MOST_COLUMNS);
         let (step_ms, prefix) = (span.div_ceil(count.into()).max(1), self.prefix()?);
         let columns =
@@ -156,7 +157,7 @@ impl Admin<'_> {
         match (self.optional("key")?, self.prefix()?) {
             (None, prefix) => Ok(Keys::Prefix(prefix)),
             (Some(key), prefix) if prefix.is_empty() => Ok(Keys::One(key)),
-            (Some(_), _) => Err(Failure::invalid("Give a key or a prefix, not both.")),
+            (Some(_), _) => Err(Failure::invalid("Give an object key or a prefix, not both.")),
         }
     }
 
@@ -182,8 +183,8 @@ impl Admin<'_> {
             (Refused::NoSuchBucket, Ok(bucket)) => no_such_bucket(&bucket).into(),
             (Refused::NoWindow, Ok(bucket)) => {
                 let message = format!(
-                    "The bucket {bucket} has no undo window, and so no history. `lode bucket set {bucket} --undo 7d` keeps one \
-                     from now on."
+                    "The bucket {bucket} has no undo window, and so no history. `lode bucket set {bucket} --undo \
+                     7d` records history from now on."
                 );
                 Failure::named("NoUndoWindow", 409, message)
             }
@@ -193,8 +194,9 @@ impl Admin<'_> {
             (Refused::NameIsTaken, Ok(bucket)) => {
                 let view = view_name(&bucket, self.time("to").ok().flatten().unwrap_or(WallTime::EPOCH));
                 let message = format!(
-                    "The bucket {bucket} of that time was deleted, and another one has its name. Move the objects out of the new \
-                     one, delete it, and undo again. Or copy what you need from the view s3://{view}."
+                    "The bucket {bucket} was deleted after that time, and a new bucket has the same name. Move \
+                     the objects out of the new one, delete it, and undo again. Or copy what you need from the \
+                     view s3://{view}."
                 );
                 Failure::named("BucketNameTaken", 409, message)
             }

@@ -35,7 +35,9 @@ pub(super) fn check_text(text: &str) -> Result<(), Failure> {
     if is_valid {
         Ok(())
     } else {
-        Err(Failure::invalid(format!("A name or description has at most {MAX_TEXT_BYTES} bytes, and no line breaks.")))
+        Err(Failure::invalid(format!(
+            "A name or description can have at most {MAX_TEXT_BYTES} bytes, and no line breaks."
+        )))
     }
 }
 
@@ -68,7 +70,7 @@ impl Admin<'_> {
         let is_own = self.own_name().is_some_and(|own| target.as_ref().is_none_or(|target| target == own));
         self.require_unless_own(is_own)?;
         if !is_own {
-            self.require_everything("this, because the new key could have more rights than its maker")?;
+            self.require_everything("this, because the new access key could have more permissions than its creator")?;
         }
         let owner = self.owner_named(target.as_ref()).await?;
         self.check_root(&owner)?;
@@ -81,12 +83,12 @@ impl Admin<'_> {
         self.describe_by(&mut account, &body, ["name", "description", "expiration"])?;
         if let Some(places) = body.get("backup").filter(|places| !places.is_null()) {
             if !places.is_object() {
-                return Err(Failure::invalid("backup is an object with lists of buckets and prefixes."));
+                return Err(Failure::invalid("The field backup must be an object with lists of buckets and prefixes."));
             }
             let policy = IdentityPolicy::for_backups(&members(places, "buckets")?, &members(places, "prefixes")?)?;
             account.adds_only = true;
             if account.policy.replace(policy).is_some() {
-                return Err(Failure::invalid("A key for backups has no policy of its own."));
+                return Err(Failure::invalid("A backup key cannot have its own policy."));
             }
         }
         self.check_unused(&id).await?;
@@ -94,7 +96,9 @@ impl Admin<'_> {
             && self.accounts().await?.iter().filter(|(_, _, other)| other.owner == account.owner).count()
                 >= MAX_OWN_KEYS
         {
-            return Err(Failure::invalid(format!("A user can make {MAX_OWN_KEYS} keys: delete some.")));
+            return Err(Failure::invalid(format!(
+                "A user can create at most {MAX_OWN_KEYS} access keys: delete some."
+            )));
         }
         let taken =
             || Failure::named("XMinioIAMServiceAccountNotAllowed", 400, format!("The access key {id} is taken."));
@@ -121,13 +125,13 @@ impl Admin<'_> {
                 new.policy.clone_from(&policy);
             }
             if new.adds_only && new.policy != old.policy {
-                return Err(Failure::invalid("A key for backups keeps its policy: make another key."));
+                return Err(Failure::invalid("A backup key's policy cannot be changed: create another access key."));
             }
             if !is_own && (secret.is_some() || (&new.policy, new.expires) != (&old.policy, old.expires)) {
-                self.require_everything("this, because the key could get more rights than its maker")?;
+                self.require_everything("this, because the access key could get more permissions than the caller has")?;
                 self.check_root(&old.owner)?;
                 if self.parameter::<KeyId>("accessKey")? == self.login.key.id {
-                    return Err(denied("A key cannot change its own secret, policy or end.").into());
+                    return Err(denied("An access key cannot change its own secret, policy or expiration.").into());
                 }
             }
             Ok(Some(new))
@@ -235,15 +239,21 @@ impl Admin<'_> {
             (_, _) if self.may_everything() || name.is_some_and(|name| self.service.is_root(name.as_str())) => {
                 Ok(Owner::Root)
             }
-            (_, _) => Err(denied("An access key has no service accounts: only users and the root key have.").into()),
+            (_, _) => {
+                Err(denied("Only users and the root key can own service accounts, and this access key is neither.")
+                    .into())
+            }
         }
     }
 
     /// A key of the root key would outlive the user or key that has made it.
     pub(super) fn check_root(&self, owner: &Owner) -> Result<(), Failure> {
         if *owner == Owner::Root && self.login.member.is_some() {
-            Err(denied("A user, a service account or a temporary key cannot make or change keys of the root key.")
-                .into())
+            Err(denied(
+                "A user, a service account or a temporary access key cannot create or change the root key's \
+                 service accounts.",
+            )
+            .into())
         } else {
             Ok(())
         }

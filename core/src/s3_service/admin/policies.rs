@@ -226,7 +226,7 @@ impl Admin<'_> {
         let edit = |all: &mut BTreeSet<Label>| {
             edit(all);
             if all.len() > MAX_ATTACHED {
-                Err(Failure::invalid(format!("A user or group has at most {MAX_ATTACHED} policies.")))
+                Err(Failure::invalid(format!("A user or group can have at most {MAX_ATTACHED} policies.")))
             } else {
                 Ok(())
             }

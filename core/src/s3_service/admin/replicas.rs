@@ -63,11 +63,13 @@ impl Admin<'_> {
         settings["url"] = url.as_str().into();
         let rule = Replica::new(&settings).map_err(invalid)?;
         if others.iter().filter(|other| other.id != id).count() >= MAX_TARGETS {
-            return Err(invalid(format!("a store can have {MAX_TARGETS} replicas, so remove one first")));
+            return Err(invalid(format!(
+                "a store can have at most {MAX_TARGETS} replication rules, so remove one first"
+            )));
         }
         let (store, name) = service.far_store(&rule).map_err(invalid)?;
         let probed = service.host.within(PROBE_TIMEOUT, self.probe(&store, &name, &rule, &record)).await;
-        let late = || failed(&rule, "does not answer", "check its address, and the firewalls on the way");
+        let late = || failed(&rule, "does not answer", "check its address, and any firewalls in between");
         let (target, is_created, warnings) = probed.ok_or_else(late)??;
         settings["far_site"] = target.site.map(|site| site.to_string()).into();
         let rule = Arc::new(Replica::new(&settings).map_err(invalid)?);
@@ -139,7 +141,8 @@ impl Admin<'_> {
                 Origin { way: Way::Replica, site, number: None, time, etag: None, was_kms: false, id: None },
             );
         }
-        let needs = "takes no objects from this key, which needs s3:PutObject, and at a Lode s3:ReplicateObject";
+        let needs = "does not accept objects from this access key, which needs s3:PutObject, and also \
+             s3:ReplicateObject if the target is Lode";
         let upload = target.create_upload(&key, headers.clone()).await.map_err(cannot(needs))?;
         // Where the sites do not tell two buckets apart, the upload does.
         if target.site == Some(rule.site)
@@ -174,15 +177,18 @@ impl Admin<'_> {
             ),
             (
                 target.abort(&key, &upload).await.is_err(),
-                "The key cannot abort uploads, so broken ones take space there. Allow s3:AbortMultipartUpload.",
+                "The access key cannot abort uploads, so failed uploads take space at the target. Allow \
+                 s3:AbortMultipartUpload.",
             ),
             (
                 is_denied(target.head(at, None).await),
-                "The key cannot read there, so copies cannot be compared. Allow s3:GetObject and s3:GetObjectVersion.",
+                "The access key cannot read from the target, so copies cannot be compared. Allow s3:GetObject \
+                 and s3:GetObjectVersion.",
             ),
             (
                 tries_delete && is_denied(target.delete(at, headers).await),
-                "The key cannot delete, so deletions will fail. Allow s3:DeleteObject, and at a Lode s3:ReplicateDelete.",
+                "The access key cannot delete, so deletions will fail. Allow s3:DeleteObject, and also \
+                 s3:ReplicateDelete if the target is Lode.",
             ),
         ];
         Ok((target, is_created, warnings.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| text).collect()))
@@ -253,17 +259,19 @@ impl Admin<'_> {
         if let [one, other, ..] = &*found {
             let (one, other) = (one.url(), other.url());
             return Err(Failure::invalid(format!(
-                "The bucket {bucket} has several replicas. Name one, such as {one} or {other}."
+                "The bucket {bucket} has several replication targets. Name one, such as {one} or {other}."
             )));
         }
-        let message = format!("The bucket {bucket} has no such replica. See `lode replicate list`.");
+        let message = format!("The bucket {bucket} has no such replication rule. See `lode replicate list`.");
         found.pop().ok_or_else(|| Failure::named("NoSuchReplica", 404, message))
     }
 
     async fn running_replica(&self) -> Result<(TargetId, Arc<Replica>), Failure> {
         let ReplicaReport { id, rule, is_stopped, error, .. } = self.named_replica().await?;
-        let message =
-            format!("This replica has stopped, because {}. Add it again, or remove it.", error.unwrap_or_default());
+        let message = format!(
+            "This replication rule has stopped, because {}. Add it again, or remove it.",
+            error.unwrap_or_default()
+        );
         Ok((id, rule.filter(|_| !is_stopped).ok_or_else(|| Failure::invalid(message))?))
     }
 }
@@ -275,7 +283,7 @@ fn url_of(text: &str, own: &Bucket) -> Result<String, String> {
 }
 
 fn invalid(why: impl Display) -> Failure {
-    Failure::invalid(format!("The replica is refused: {why}."))
+    Failure::invalid(format!("The replication rule is refused: {why}."))
 }
 
 fn failed(rule: &Replica, what: &str, why: impl Display) -> Failure {

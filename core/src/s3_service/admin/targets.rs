@@ -31,7 +31,7 @@ impl Admin<'_> {
         let (id, record) = (target.id.clone(), Identity::Target(Arc::new(target)));
         self.refuse_variables(&id)?;
         if self.service.read_targets().await?.0.iter().filter(|other| other.id != id).count() >= MAX_TARGETS {
-            return Err(Failure::invalid(format!("A store can have {MAX_TARGETS} targets. Remove one first.")));
+            return Err(Failure::invalid(format!("A store can have at most {MAX_TARGETS} targets. Remove one first.")));
         }
         self.service.change_identity(&Name::Target(id.clone()), |_| Ok::<_, Failure>(Some(record.clone()))).await?;
         Ok(json!({ "id": id.to_string(), "arn": id.arn() }))
@@ -69,7 +69,7 @@ impl Admin<'_> {
             None => Some(Err("this server does not have its address".into())),
         };
         let failed =
-            |why| Failure::named("TargetFailed", 400, format!("The target {id} did not take the event: {why}"));
+            |why| Failure::named("TargetFailed", 400, format!("The target {id} did not accept the event: {why}"));
         sent.unwrap_or_else(|| Err(no_answer())).map(|()| Value::Null).map_err(failed)
     }
 
@@ -99,7 +99,7 @@ impl Admin<'_> {
     fn refuse_variables(&self, id: &TargetId) -> Result<(), Failure> {
         if self.service.config.targets.iter().any(|target| target.id == *id) {
             return Err(Failure::invalid(format!(
-                "The target {id} is from the server's variables MINIO_NOTIFY_*. Change it there."
+                "The target {id} is defined by the server's MINIO_NOTIFY_* environment variables. Change it there."
             )));
         }
         Ok(())

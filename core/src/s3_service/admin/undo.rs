@@ -39,8 +39,9 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
 /// A bucket has fewer settings than this.
 const MOST_SETTINGS: usize = 100;
 
-const NO_ROOM: &str = "With versioning, an undo adds versions, and the disks have no room for their records. Add a disk, start \
-    the server with a smaller --reserve, or run `lode catalog purge`, but not beyond the time that you go back to.";
+const NO_ROOM: &str = "With versioning, an undo adds versions, and the disks have no room for their records. Add a \
+     disk, start the server with a smaller --reserve, or run `lode catalog purge`, but do not purge \
+     past the time that you want to restore.";
 
 const RECOVERED: &str =
     "The catalog was recovered since then, so older tags and ACLs are unknown: objects keep their last ones.";
@@ -132,11 +133,11 @@ impl Admin<'_> {
             if self.service.query(query::bucket_configuration(bucket.clone())).await?.is_some() {
                 return Err(self.refused(Refused::NameIsTaken));
             }
-            notes.push(format!("The bucket was deleted at {}, and returns.", exact(deleted.time)));
+            notes.push(format!("The bucket was deleted at {}, and undo recreates it.", exact(deleted.time)));
             for name in LEFT_OUT.map(BucketSetting::name) {
                 let Some(text) = settings.get(name) else { continue };
                 let how = if rest_of(name, text).is_some() { "with only the Deny statements of" } else { "without" };
-                notes.push(format!("It returns {how} its {name}, which was: {text}"));
+                notes.push(format!("The bucket is recreated {how} its {name}, which was: {text}"));
                 left_out.push(json!({ "name": name, "text": text }));
             }
             settings.values.retain(|name, _| !is_left_out(name));
@@ -147,18 +148,19 @@ impl Admin<'_> {
             notes.push(format!("The setting {name} was changed at {time}. That is not undone."));
         }
         if meant.window.shorter.is_some() {
-            notes.push("Somebody has asked for a shorter undo window. `lode status` tells how to cancel that.".into());
+            notes.push("A shorter undo window was requested. `lode status` shows how to cancel the request.".into());
         }
         let lifecycle =
             settings.get(BucketSetting::Lifecycle.name()).and_then(|text| Lifecycle::read(text.as_bytes()).ok());
         let rules: Vec<_> = lifecycle.iter().flat_map(Lifecycle::ids_that_expire).collect();
         if !rules.is_empty() {
             notes.push(format!(
-                "These lifecycle rules may delete again what returns: {rules:?}. Remove a wrong one first."
+                "These lifecycle rules may delete restored objects again: {rules:?}. Check them, and first \
+                 remove any that is unwanted."
             ));
         }
         if is_public(&settings) {
-            notes.push("The bucket is public, and so is what returns to it.".into());
+            notes.push("The bucket is public, so restored objects are public too.".into());
         }
         Ok(json!({
             "view": view_name(bucket, to).as_str(),
@@ -192,7 +194,7 @@ impl Admin<'_> {
 fn note_gaps<'a>(meant: &'a Meant, keys: &Keys, to: WallTime, notes: &mut Vec<String>) -> Vec<&'a str> {
     if meant.clock + CLOCK_TOLERANCE < meant.now {
         notes.push(format!(
-            "The clock was set back: the latest change has the time {}. Changes may count as later than they were.",
+            "The clock was set back: the latest change has the time {}. Changes may appear later than they were.",
             exact(meant.now)
         ));
     }
@@ -203,7 +205,7 @@ fn note_gaps<'a>(meant: &'a Meant, keys: &Keys, to: WallTime, notes: &mut Vec<St
     let mut purged = Vec::new();
     for (prefix, until) in meant.window.purged.iter().filter(|(prefix, until)| **until > to && overlaps(prefix)) {
         notes.push(format!(
-            "Keys that begin with {prefix:?} stay as they are: their history is purged until {}.",
+            "Objects with the prefix {prefix:?} are not restored: their history was purged up to {}.",
             exact(*until)
         ));
         purged.push(prefix.as_str());
@@ -225,7 +227,8 @@ fn key_to_json(key: &KeyUndo) -> Result<Value, Failure> {
         Action::Purged => ("purged", None),
         Action::Anonymous(time) => {
             let message = format!(
-                "A recovery of the catalog has lost who changed {:?} at {}. Undo without --by, or to a time after the recovery.",
+                "After a catalog recovery, it is unknown who changed {:?} at {}. Undo without --by, or to a time \
+                 after the recovery.",
                 key.key.as_str(),
                 exact(*time)
             );

@@ -36,7 +36,7 @@ pub(super) fn secret_in(body: &Value, name: &str) -> Result<Option<SecretKey>, F
 pub(super) fn refuse_sign_on(name: &KeyId, user: &User) -> Result<(), Failure> {
     let Some(sign_on) = &user.sign_on else { return Ok(()) };
     Err(Failure::invalid(format!(
-        "{name} is {}, who signs on through a provider. That decides about their rights.",
+        "{name} is {}, who signs in through an identity provider. The provider determines their permissions.",
         sign_on.name
     )))
 }
@@ -77,7 +77,7 @@ impl Admin<'_> {
         let other = if self.service.is_root(id.as_str()) {
             "the root key"
         } else if is_id_of_person(id) {
-            "a user who signs on"
+            "a single sign-on user"
         } else if self.service.query(query::access_keys(Some(id.clone()))).await?.is_empty() {
             return Ok(());
         } else {
@@ -102,8 +102,8 @@ impl Admin<'_> {
                 .and_then(|text| BucketPolicy::read(text.as_bytes(), &record.bucket).ok());
             if let Some(name) = policy.and_then(|policy| names.iter().find(|name| policy.allows_by_name(name))) {
                 let refusal = Failure::invalid(format!(
-                    "The policy of the bucket {} allows something to {name}, and a new user must not inherit that. Take the name out \
-                     of that policy first, or choose another.",
+                    "The policy of the bucket {} grants permissions to {name}, and a new user must not inherit \
+                     them. Take the name out of that policy first, or choose another.",
                     record.bucket
                 ));
                 return Err(placed(name, refusal));

@@ -52,7 +52,7 @@ const MAX_RETRY: Duration = Duration::from_secs(60);
 /// The pause between two rounds while jobs end.
 const BUSY_POLL: Duration = Duration::from_millis(40);
 
-const PARTIAL: &str = "the last recovery has left out disks, so only new objects are copied";
+const PARTIAL: &str = "the last catalog recovery ran without some disks, so only new objects are copied";
 
 struct Job {
     lane: Lane,

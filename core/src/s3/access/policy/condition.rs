@@ -111,7 +111,9 @@ impl Condition {
             return Err(not_implemented(alloc::format!("The condition operator {}", quoted(operator))));
         };
         if matches!(test, Test::Missing(_)) && (if_exists || quantifier.is_some()) {
-            return Err(malformed("The condition operator Null stands alone."));
+            return Err(malformed(
+                "The condition operator Null cannot be combined with IfExists, ForAllValues or ForAnyValue.",
+            ));
         }
         // `aws:userid` always has a value. Who asks whether it is missing means clients without a key.
         let is_about_key = key == ConditionKey::UserId && matches!(test, Test::Missing(_));
@@ -208,26 +210,26 @@ impl Test {
     fn read(operator: &str, key: &ConditionKey, texts: Vec<String>) -> Result<Option<(bool, Self)>, S3Error> {
         let require = |kind, otherwise: &'static str| if key.is(kind) { Ok(()) } else { Err(malformed(otherwise)) };
         let of_text = |is_negated, test: fn(Vec<String>) -> Self| {
-            require(Kind::Text, "Test addresses with IpAddress, and times with the operators for dates.")?;
+            require(Kind::Text, "Test addresses with IpAddress, and times with the Date operators.")?;
             texts.iter().try_for_each(|text| variables::check(text))?;
             let texts = texts.iter().map(|text| usual_spelling(key, text)).collect::<Result<_, _>>()?;
             Ok(Some((is_negated, test(texts))))
         };
         let of_arn = |is_negated| {
-            require(Kind::Arn, "This condition key has no ARN.")?;
+            require(Kind::Arn, "This condition key is not an ARN.")?;
             of_text(is_negated, Self::Like)
         };
         let of_number = |is_negated, comparison| {
-            require(Kind::Number, "This condition key has no number.")?;
+            require(Kind::Number, "This condition key is not a number.")?;
             Ok(Some((is_negated, Self::Number(comparison, all(&texts, Number::read, "a number")?))))
         };
         let of_time = |is_negated, comparison| {
-            require(Kind::Time, "This condition key has no date.")?;
+            require(Kind::Time, "This condition key is not a date.")?;
             let times = all(&texts, time, "a date such as 2026-12-20T12:00:00Z")?;
             Ok(Some((is_negated, Self::Time(comparison, times))))
         };
         let of_address = |is_negated| {
-            require(Kind::Address, "This condition key has no address.")?;
+            require(Kind::Address, "This condition key is not an IP address.")?;
             let networks = all(&texts, Network::read, "an address or a range such as 192.0.2.0/24")?;
             Ok(Some((is_negated, Self::Address(networks))))
         };

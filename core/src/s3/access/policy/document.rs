@@ -128,7 +128,7 @@ impl Statement {
                 return Err(fault("NotPrincipal can only be used with the effect Deny.").in_member("NotPrincipal"));
             }
             Listed::Others(Clients::Everybody) => {
-                return Err(fault("A statement that excepts everybody has no effect.").in_member("NotPrincipal"));
+                return Err(fault("A statement that excludes every principal has no effect.").in_member("NotPrincipal"));
             }
             Listed::Others(Clients::Keys { all, some } | Clients::AllExcept { all, some }) => {
                 Clients::AllExcept { all, some }
@@ -156,7 +156,7 @@ impl Statement {
             let condition = Condition::read(operator, key, values)?;
             if !condition.can_hold() {
                 return Err(malformed(alloc::format!(
-                    "No request here has the condition key {}, so the statement would never apply.",
+                    "No request to Lode has the condition key {}, so the statement would never apply.",
                     quoted(key)
                 )));
             }
@@ -183,8 +183,8 @@ impl Statement {
         let is_public = self.effect == Effect::Allow && self.clients == Clients::Everybody;
         if is_public && named.iter().all(|(_, scope)| *scope == Scope::Settings) {
             return Err(malformed(alloc::format!(
-                "The settings of a bucket cannot be given to everybody: for {}, name the keys, or all keys with \
-                 arn:aws:iam::000000000000:root.",
+                "Access to bucket settings cannot be granted to everybody: for {}, name the access keys, or all \
+                 access keys with arn:aws:iam::000000000000:root.",
                 quoted(action)
             )));
         }
@@ -240,8 +240,8 @@ impl Clients {
         let read = |name: &str| {
             Principal::read(name).ok_or_else(|| {
                 malformed(alloc::format!(
-                    "Invalid principal in policy: {}. Write arn:aws:iam::000000000000:user/ID with the id of an access key, or \
-                     arn:aws:iam::000000000000:root for all keys.",
+                    "Invalid principal in policy: {}. Write arn:aws:iam::000000000000:user/ID with the id of an \
+                     access key, or arn:aws:iam::000000000000:root for all access keys.",
                     quoted(name)
                 ))
             })
@@ -297,7 +297,7 @@ pub(super) fn one_of<T>(
 
 /// Reads one text or several.
 pub(super) fn each_text<T>(value: &Value, read: impl Fn(&str) -> Result<T, S3Error>) -> Result<Vec<T>, Fault> {
-    let texts = texts(value).ok_or_else(|| malformed("This element needs a text, or a list of texts."))?;
+    let texts = texts(value).ok_or_else(|| malformed("This element needs a string, or a list of strings."))?;
     let read = |(index, text)| read(text).map_err(|error| Fault::from(error).in_item(index));
     texts.into_iter().enumerate().map(read).collect()
 }
@@ -339,7 +339,9 @@ fn actions_named(action: &str) -> Result<Vec<(&'static str, Scope)>, S3Error> {
 
 fn invalid_action(action: &str) -> S3Error {
     let action = quoted(action);
-    malformed(alloc::format!("Policy has invalid action: {action} is no action in a bucket, such as s3:GetObject."))
+    malformed(alloc::format!(
+        "Policy has invalid action: {action} is not a bucket or object action, such as s3:GetObject."
+    ))
 }
 
 /// The part after `arn:aws:s3:::`, which must be about this bucket.

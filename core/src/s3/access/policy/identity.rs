@@ -216,7 +216,7 @@ impl IdentityPolicy {
             .map_err(|error| malformed(error.to_string()))?;
         // A policy has no way to say that these are plain text.
         if prefixes.iter().any(|prefix| buckets.is_empty() || prefix.contains(['*', '?']) || prefix.contains("${")) {
-            return Err(malformed("A prefix of a key for backups needs a bucket, and cannot have * ? or ${."));
+            return Err(malformed("A backup key's prefix needs a bucket, and cannot have * ? or ${."));
         }
         let names: Vec<_> =
             if buckets.is_empty() { ["*"].into() } else { buckets.iter().map(String::as_str).collect() };
@@ -447,7 +447,7 @@ fn action_pattern(text: &str) -> Result<String, S3Error> {
         return Ok(pattern);
     }
     Err(malformed(format!(
-        "Policy has invalid action: {} is no action such as s3:GetObject or admin:CreateUser.",
+        "Policy has invalid action: {} is not an action such as s3:GetObject or admin:CreateUser.",
         quoted(text)
     )))
 }

@@ -21,7 +21,7 @@ use crate::s3::declared::{Declared, DeclaredBucket, packed};
 use crate::s3::timestamp::Length;
 use crate::s3_service::{answer, unused_bucket};
 
-const NO_WINDOW: &str = "has an invalid setting undo: write a length up to 366d, such as 7d or 12h, or off";
+const NO_WINDOW: &str = "has an invalid undo setting: write a duration up to 366d, such as 7d or 12h, or off";
 
 /// The bucket whose settings a step changes.
 pub(super) fn bucket_of(request: &CatalogRequest) -> Option<&Bucket> {
@@ -108,7 +108,8 @@ impl Admin<'_> {
         if let Some(retention) = declared.old_versions.filter(|wanted| *wanted != rules.retention) {
             if retention < present.record.retention || (retention == Retention::Old(0) && has_locks) {
                 return Err(refused(
-                    "keeps more old versions now. To delete these, use `lode bucket set --old-versions`",
+                    "currently keeps more old versions than the file allows. To delete them, use `lode bucket \
+                     set --old-versions`",
                 ));
             }
             push(
@@ -126,7 +127,7 @@ impl Admin<'_> {
         for name in names.into_iter().filter(|name| !same(name)) {
             let value = wanted.values.get(name).cloned();
             let told =
-                format!("{} the setting {} of {bucket}", if value.is_some() { "set" } else { "remove" }, name.as_str());
+                format!("{} the {} setting of {bucket}", if value.is_some() { "set" } else { "remove" }, name.as_str());
             push(told, CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name: name.clone(), value });
         }
         Ok(())
@@ -181,7 +182,7 @@ impl Admin<'_> {
             .is_some_and(|block| block.contains("<BlockPublicPolicy>true"));
         if is_blocked && policy.is_some_and(|text| BucketPolicy::may_be_public(text, &declared.name)) {
             return Err(at_line(line)(Failure::invalid(
-                "the public access block of the bucket does not allow public policies",
+                "the bucket's public access block does not allow public policies",
             )));
         }
         if declared.name == Bucket::objects() && unused_bucket::is_unused(&wanted) {
@@ -203,7 +204,8 @@ impl Admin<'_> {
         // The others have checks of their own, such as those of `lode redundancy set`. An export may still have them.
         if !is_settable && wanted.get(name) != text {
             return Err(Failure::invalid(format!(
-                "a file cannot change the setting {name}: write quota, or a setting of S3 such as policy, lifecycle, cors, tagging or encryption"
+                "a file cannot change the setting {name}: write quota, or an S3 setting such as policy, \
+                 lifecycle, cors, tagging or encryption"
             )));
         }
         if setting == Some(BucketSetting::Encryption) && text.is_some() {

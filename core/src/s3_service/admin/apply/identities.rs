@@ -209,16 +209,16 @@ impl Admin<'_> {
             Some(old) if old.is_same(key) && old.is_enabled == is_enabled => {}
             Some(old) if old.is_same(key) => {
                 push(
-                    format!("{} the key {id}", if is_enabled { "enable" } else { "disable" }),
+                    format!("{} the access key {id}", if is_enabled { "enable" } else { "disable" }),
                     KeyRequest::Enable { id, is_enabled },
                 );
             }
             old => {
                 // A key cannot be changed, only made anew.
                 if old.is_some() {
-                    push(format!("take back the key {id}"), KeyRequest::Remove { id: id.clone() });
+                    push(format!("delete the access key {id}"), KeyRequest::Remove { id: id.clone() });
                 }
-                push(format!("add the key {id}"), KeyRequest::Add(AccessKey { is_enabled, ..key.clone() }));
+                push(format!("add the access key {id}"), KeyRequest::Add(AccessKey { is_enabled, ..key.clone() }));
             }
         }
         Ok(())
