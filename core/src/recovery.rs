@@ -223,7 +223,7 @@ pub enum RecoveryError {
          with --skip-damaged-log"
     )]
     Log { blob: BlobId, reason: String },
-    #[error("the catalog did not take version {version} of {path}")]
+    #[error("the catalog did not accept version {version} of {path}")]
     Refused { path: ObjectPath, version: Version },
 }
 

@@ -22,7 +22,10 @@ pub struct Shard {
 
 /// A text or two numbers are no code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a code is written like 4+2: at least 2 data shards, at least 1 parity shard, and at most {MAX_SHARDS} in all")]
+#[error(
+    "erasure coding is written like 4+2: at least 2 data shards, at least 1 parity shard, and at most \
+     {MAX_SHARDS} in all"
+)]
 #[non_exhaustive]
 pub struct CodeError;
 

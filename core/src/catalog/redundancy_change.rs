@@ -30,9 +30,12 @@ pub enum ChangeRefusal {
     #[error("{} disks are needed for {to:#}, and the store has {servers} in service", .to.servers())]
     TooFewServers { to: Redundancy, servers: usize },
     /// `domains` is "disks", "machines" or "zones".
-    #[error("fewer {domains} may fail with {to:#} ({after}) than with {from:#} ({before})")]
+    #[error("the store would tolerate fewer failed {domains} with {to:#} ({after}) than with {from:#} ({before})")]
     Weaker { from: Redundancy, to: Redundancy, domains: &'static str, before: usize, after: usize },
-    #[error("disks are missing, so it is not known whether as many machines may fail with {to:#} as with {from:#}")]
+    #[error(
+        "disks are missing, so it is not known whether the store would tolerate as many failed machines with \
+         {to:#} as with {from:#}"
+    )]
     MayBeWeaker { from: Redundancy, to: Redundancy },
     #[error("another change of the redundancy may be under way: try again")]
     Busy,

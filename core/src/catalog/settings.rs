@@ -84,9 +84,9 @@ pub struct BucketSettings {
 /// Why something cannot be a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SettingError {
-    #[error("the name of a setting has 1 to 64 letters, digits and dashes")]
+    #[error("the name of a setting must have 1 to 64 letters, digits and dashes")]
     Name,
-    #[error("the setting is {bytes} bytes long: at most {MAX_SETTING_BYTES} are kept")]
+    #[error("the setting is {bytes} bytes long: the limit is {MAX_SETTING_BYTES}")]
     TooLong { bytes: usize },
     #[error("the setting holds the character NUL")]
     Nul,

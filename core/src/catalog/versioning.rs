@@ -44,7 +44,7 @@ pub enum Versioning {
 
 /// The text is not the name of a [`Versioning`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("versioning is enabled or suspended")]
+#[error("versioning must be enabled or suspended")]
 pub struct ParseVersioningError;
 
 /// The versioning of a bucket that was set through S3.

@@ -195,13 +195,13 @@ impl FromStr for ClusterKeys {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ClusterKeyError {
     /// There is no key.
-    #[error("there is no key")]
+    #[error("there is no cluster key")]
     Missing,
     /// There are more than two keys.
-    #[error("there are more than two keys")]
+    #[error("there are more than two cluster keys")]
     TooMany,
     /// A key is malformed.
-    #[error("a key must have 64 lower-case hexadecimal digits, as `lode cluster-key` prints it")]
+    #[error("a cluster key must have 64 lower-case hexadecimal digits, as `lode cluster-key` prints it")]
     Malformed,
 }
 

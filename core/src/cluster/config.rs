@@ -163,8 +163,8 @@ impl ApiConfig {
         let bounds = [
             ("requests at a time", self.max_requests),
             ("known data servers", self.max_members),
-            ("direct questions at a time", self.max_direct_asks),
-            ("direct questions at a time beside the bus", self.max_direct_asks_beside_bus),
+            ("concurrent direct locate queries", self.max_direct_asks),
+            ("concurrent direct locate queries alongside the message bus", self.max_direct_asks_beside_bus),
             ("attempts", self.max_attempts),
             ("copies of each version", self.copies.most()),
         ];
@@ -241,7 +241,7 @@ impl DataConfig {
             return Err(ConfigError::TooShort { setting: "heartbeat period", period: self.heartbeat_period });
         }
         if let Some(period) = self.scrub_every.filter(|period| *period < SHORTEST_PERIOD) {
-            return Err(ConfigError::TooShort { setting: "period of scrubs", period });
+            return Err(ConfigError::TooShort { setting: "scrub interval", period });
         }
         Ok(())
     }

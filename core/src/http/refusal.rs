@@ -21,7 +21,7 @@ pub enum Refusal {
     #[error("the object has no such version; GET /versions/NAME lists its versions")]
     NoSuchVersion,
     /// The server is already handling as many requests as it may.
-    #[error("this server has reached its limit of requests at the same time; try again in a moment")]
+    #[error("this server has reached its limit of concurrent requests; try again in a moment")]
     Busy,
     /// This server has not heard of any data server.
     #[error("no data server is known: start one on the same message bus, or wait until its first heartbeat arrives")]
@@ -59,9 +59,8 @@ pub enum Refusal {
     },
     /// No data server accepts the object: each one is full, has a failed disk, or is being drained.
     #[error(
-        "no data server accepts the object: their disks are full or have failed. `lode status` shows the free space, \
-         and /readyz of a data server says why it accepts nothing. Delete objects, repair the disk, or start another \
-         data server"
+        "no data server accepts the object: all are full or have failed. `lode status` shows their state and \
+         free space. Delete objects, replace a failed disk, or add a disk"
     )]
     NoSpace,
     /// The disk of the catalog is full.
@@ -82,8 +81,8 @@ pub enum Refusal {
     },
     /// A [lock](crate::catalog::lock) forbids this.
     #[error(
-        "S3 Object Lock forbids this: the version has a retention or a legal hold, the bucket must keep versions, or absent disks \
-         may know of locks (see `lode status`); nothing was changed"
+        "S3 Object Lock forbids this: the version has a retention or a legal hold, the bucket must keep \
+         versions, or missing disks may hold records of locks (see `lode status`); nothing was changed"
     )]
     Locked,
     /// At least one copy may not have been removed.
@@ -93,7 +92,9 @@ pub enum Refusal {
         left: Vec<ServerAddress>,
     },
     /// The copy is on a seed data server, which does not support DELETE.
-    #[error("{holder} has the object and is a node of the seed, which cannot delete; remove the file there by hand")]
+    #[error(
+        "{holder} has the object and runs the Go implementation, which cannot delete; remove the file there by hand"
+    )]
     CannotDelete {
         /// The seed data server that holds the copy.
         holder: ServerAddress,
@@ -119,15 +120,16 @@ pub enum Refusal {
     StaleCatalog,
     /// The catalog was never used, but the data servers hold objects. It has probably replaced one that is lost.
     #[error(
-        "the catalog is empty, but the data servers hold objects of another one, so nothing is served. Check --catalog. If \
-         that catalog is lost, run `lode catalog recover`. To begin with \
-         the empty one instead, run `lode catalog start-afresh`; it deletes nothing, and writes to the same disks. A second \
+        "the catalog is empty, but the data servers hold objects from another catalog, so nothing is served. \
+         Check --catalog. If that catalog is lost, run `lode catalog recover`. To begin with the empty one \
+         instead, run `lode catalog start-afresh`; it deletes nothing, and writes to the same disks. A second \
          store needs a vhost of its own in --bus"
     )]
     LostCatalog,
     /// The connection to the catalog broke during the change, or too few disks have recorded that it was made.
     #[error(
-        "it is unknown whether the request was carried out and will last ({reason}); read the object before you try again"
+        "it is unknown whether the request was carried out and is durable ({reason}); read the object before you \
+         try again"
     )]
     OutcomeUnknown {
         /// What has failed.

@@ -64,7 +64,7 @@ impl TransferFailure {
 /// What a data server says with this status before it looks at the request, and what to do; otherwise empty.
 const fn meaning(status: u16) -> &'static str {
     match status {
-        401 => ": it serves only those who know the cluster key, so start this server with --cluster-key",
+        401 => ": it requires the cluster key, so start this server with --cluster-key",
         426 => ": it speaks only HTTPS, so start this server with --tls-ca",
         _ => "",
     }

@@ -47,7 +47,7 @@ impl FromStr for ETag {
 
 /// The error for a text that is not a Lode entity tag. It may be a valid tag of another server.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is not an entity tag of Lode: expected 64 lower-case hexadecimal digits in double quotes")]
+#[error("{text:?} is not a Lode entity tag: expected 64 lower-case hexadecimal digits in double quotes")]
 pub struct ParseETagError {
     text: String,
 }

@@ -87,22 +87,22 @@ impl fmt::Display for ObjectPath {
 /// Why something is not a key. Positions are counted in bytes from zero; the messages count from one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
-    #[error("the key is empty")]
+    #[error("the object key is empty")]
     Empty,
     /// Longer than [`MAX_KEY_BYTES`].
-    #[error("the key has {bytes} bytes; the limit is {MAX_KEY_BYTES}")]
+    #[error("the object key has {bytes} bytes; the limit is {MAX_KEY_BYTES}")]
     TooLong {
         /// Length of the refused key.
         bytes: usize,
     },
     /// It is not UTF-8.
-    #[error("the key is not valid UTF-8 from byte {} on", .at + 1)]
+    #[error("the object key is not valid UTF-8 from byte {} on", .at + 1)]
     NotText {
         /// Position of the first invalid byte.
         at: usize,
     },
     /// It holds the character NUL.
-    #[error("the key contains the character NUL at byte {}, which is not allowed", .at + 1)]
+    #[error("the object key contains the character NUL at byte {}, which is not allowed", .at + 1)]
     Nul {
         /// Position of the character.
         at: usize,

@@ -276,8 +276,7 @@ pub enum PropertiesError {
     #[error("{name} is given twice but can have only one value")]
     Twice { name: String },
     #[error(
-        "the body has the framing aws-chunked, which only the S3 interface can decode: send the plain bytes of the \
-         object"
+        "the body has the framing aws-chunked, which only the S3 API can decode: send the plain bytes of the object"
     )]
     AwsChunked,
     #[error(

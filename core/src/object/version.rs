@@ -69,7 +69,7 @@ impl FromStr for Version {
 
 /// A text that is not a version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a version must be a whole number from 1 on, without sign and leading zeros")]
+#[error("a version must be a whole number of at least 1, without a sign or leading zeros")]
 pub struct ParseVersionError;
 
 /// The version that the catalog made of a blob. It is stored next to the blob after the catalog has committed, because

@@ -36,7 +36,8 @@ impl Mirror {
             ),
             Way::Replica => (
                 asked.is_some_and(|asked| got.is_none_or(|got| got.0 < asked.0 || got.1 < asked.1)),
-                "its retention would weaken the one at the target, in mode or in time; strengthen that one there",
+                "its retention would weaken the one at the target, in mode or in time; strengthen the retention \
+                 at the target",
             ),
         };
         (is_wrong && self.target.has_locks).then_some(Kind::Impossible(why))

@@ -170,13 +170,13 @@ impl Import {
             outcome.error = Box::pin(self.bucket(step, &mut outcome, watcher)).await.err();
             if outcome.tally.encrypted > 0 && !self.options.can_encrypt {
                 let subject = format!("{} encrypted versions in {}", outcome.tally.encrypted, outcome.source);
-                let remedy = "they cannot come until this server is started with --encryption-key";
+                let remedy = "they cannot be imported until this server is started with --encryption-key";
                 outcome.notes.push(note(&subject, State::Remark, remedy));
             }
-            let default = format!("the setting encryption of {}", outcome.target);
+            let default = format!("the encryption setting of {}", outcome.target);
             let is_due = |note: &&mut Note| note.state == State::Pending && note.subject == default;
             if let Some(due) = outcome.notes.iter_mut().find(is_due).filter(|_| !self.options.can_encrypt) {
-                let remedy = "it cannot come until this server is started with --encryption-key";
+                let remedy = "it cannot be imported until this server is started with --encryption-key";
                 *due = note(&default, State::Differs, remedy);
             }
             report.buckets.push(outcome);
@@ -231,7 +231,7 @@ impl Import {
             // Lifecycle rules come last: they would expire versions under the comparison, or in half a history.
             Step::Compare if self.options.finishes && is_settled => outcome.notes = carry(true, true).await?,
             Step::Compare if self.options.finishes => {
-                let remedy = "it is not finished: repeat --finish when the differences are mended";
+                let remedy = "it is not finished: repeat --finish when the differences are fixed";
                 outcome.notes.push(note(&format!("the import of {name}"), State::Remark, remedy));
             }
             Step::Copy { .. } | Step::Compare => {}
@@ -248,11 +248,15 @@ impl Import {
         match self.target.open(name).await {
             Err(error) if error.status == 404 => Ok(None),
             Ok(target) if target.site.is_none() => {
-                Err(Error::refused(400, "OldRelease", "this server is of an earlier release: upgrade it first"))
+                Err(Error::refused(400, "OldRelease", "this server runs an earlier release: upgrade it first"))
             }
             // The bucket `objects` was never created, so it has the same site in every store.
             Ok(target) if target.site == source.site && target.site != Some(Site::own(name, None)) => {
-                Err(Error::refused(400, "SameBucket", "the source is this very bucket: check the URL and --server"))
+                Err(Error::refused(
+                    400,
+                    "SameBucket",
+                    "the source and the destination are the same bucket: check the URL and --server",
+                ))
             }
             opened => opened.map(Some),
         }
@@ -265,7 +269,7 @@ impl Import {
         names.retain(|name| report.buckets.iter().all(|bucket| bucket.target != *name));
         names
             .iter()
-            .map(|name| note(&format!("the bucket {name}"), State::Remark, "it is only here, and stays"))
+            .map(|name| note(&format!("the bucket {name}"), State::Remark, "it exists only in this store, and is kept"))
             .collect()
     }
 }

@@ -295,7 +295,7 @@ impl<'a> Visit<'a> {
             }
             // A delete marker and an empty object answer like that.
             Err(error) if !matches!(error.status, 405 | 416) => Err(error),
-            Ok(()) | Err(_) => Err(Error::broken("the source does not list it, but has it; so it stays")),
+            Ok(()) | Err(_) => Err(Error::broken("the source has it but does not list it, so it is kept")),
         }
     }
 }

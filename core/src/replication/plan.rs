@@ -197,7 +197,7 @@ impl Planner<'_> {
             } else if version.is_archived {
                 Kind::ARCHIVED
             } else if has_stopped {
-                Kind::Impossible("an older version of its key cannot be copied; remove that one at the source")
+                Kind::Impossible("an older version of this object cannot be copied; remove that one at the source")
             } else if id.is_none() && self.is_import() && self.copies_history() {
                 Kind::Impossible("its id has more than 200 characters, or some that Lode cannot keep")
             } else {

@@ -92,13 +92,14 @@ impl Tally {
 }
 
 impl Kind {
-    pub(super) const CLIENT_KEY: Self =
-        Self::Impossible("it is encrypted with a key that only its client has (SSE-C); copy it with that client");
+    pub(super) const CLIENT_KEY: Self = Self::Impossible(
+        "it is encrypted with a customer-provided key (SSE-C); copy it with a client that has that key",
+    );
     pub(super) const HIDDEN: Self = Self::Impossible(
         "the target has it but does not list it, so no import finds it; MinIO hides a/b behind an object a",
     );
     pub(super) const CONFUSED: Self =
-        Self::Impossible("the target would drop a slash from its key, and so replace another object");
+        Self::Impossible("the target would drop a slash from its object key, and so replace another object");
     pub(super) const ARCHIVED: Self = Self::Impossible("it is archived; restore it at the source first");
 
     pub(super) fn of(self, version: &Listed) -> Difference {
@@ -134,22 +135,22 @@ impl fmt::Display for Kind {
         let cause = match self {
             Self::Missing => return f.write_str("it is not copied yet"),
             Self::Attributes => return f.write_str("its tags or its lock differ"),
-            Self::Surplus => return f.write_str("it is gone at the source, and still at the target"),
+            Self::Surplus => return f.write_str("it was deleted at the source, but still exists at the target"),
             Self::RolledBack => return f.write_str(
 "the target has a newer version from this bucket. After a restore here, import the target under another name; \
                      if this side is right, run `lode replicate resync` with --allow-removals"),
 Self::Impossible(why) => return f.write_str(why),
             Self::Failed(error) => return error.fmt(f),
-            Self::WrittenAtTarget => "a client has written it at the target",
+            Self::WrittenAtTarget => "a client wrote it directly to the target",
             Self::OtherSource => "the target has it from another source, or from another address of this one",
             Self::NewerAtTarget => "the target has a newer version",
             Self::Gap => "the target lacks it, but has later versions",
-            Self::Unequal => "it has another time, ETag or place in the history at the target",
+            Self::Unequal => "it has a different time, ETag or place in the history at the target",
         };
         write!(
             f,
-            "{cause}. To overwrite it, save it, end any replication FROM the receiving bucket, remove the key's versions in that \
-             bucket, and copy again"
+            "{cause}. To overwrite it: back up the target's copy, stop any replication from the target bucket, \
+             delete all versions of the object in that bucket, and copy again"
         )
     }
 }

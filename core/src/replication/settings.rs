@@ -103,7 +103,7 @@ pub(super) async fn ask(store: &Store, method: &'static str, target: &str, body:
     if answer.is_empty() && method != "GET" {
         return Ok(Value::Null);
     }
-    serde_json::from_slice(&answer).map_err(|_| unusable(format!("the answer to {target} is no JSON")))
+    serde_json::from_slice(&answer).map_err(|_| unusable(format!("the answer to {target} is not valid JSON")))
 }
 
 /// An answer that a second try would not mend.
@@ -130,7 +130,7 @@ struct Job<'a> {
 impl Job<'_> {
     /// Reads a setting of the source. The next notes are about it.
     async fn there(&mut self, name: &str) -> Result<Option<String>, Error> {
-        self.notes.subject = format!("the setting {name} of {}", self.name);
+        self.notes.subject = format!("the {name} setting of {}", self.name);
         read(Some(self.source), name).await
     }
 
@@ -142,8 +142,8 @@ impl Job<'_> {
         let text = match (old, new) {
             _ if old == new => return Ok(()),
             (None, _) => "",
-            (_, None) => "the one here is removed",
-            (_, _) => "it replaces the one here",
+            (_, None) => "the existing setting in this store is removed",
+            (_, _) => "it replaces the existing one in this store",
         };
         if let Some(target) = self.target.as_ref().filter(|_| self.run.changes) {
             target.set_setting(name, new.map(Vec::from)).await?;
@@ -153,7 +153,7 @@ impl Job<'_> {
     }
 
     fn keep(&mut self) {
-        self.notes.add(State::Remark, "only this store has it, and it stays");
+        self.notes.add(State::Remark, "it exists only in this store, and is kept");
     }
 
     async fn create(&mut self) -> Result<(), Error> {
@@ -173,7 +173,10 @@ impl Job<'_> {
         let mut excluded = documents::texts(&document, "Prefix");
         excluded.extend((documents::texts(&document, "ExcludeFolders") == ["true"]).then(|| "folders".into()));
         if !excluded.is_empty() {
-            let text = format!("Lode excludes nothing, so it will keep versions of {}, too", excluded.join(", "));
+            let text = format!(
+                "Lode cannot exclude objects from versioning, so it will keep versions of {}, too",
+                excluded.join(", ")
+            );
             self.notes.add(State::Lacking, text);
         }
         match (self.source.versioning, self.target.as_ref().and_then(|target| target.versioning)) {
@@ -284,7 +287,7 @@ impl Job<'_> {
             |text: String| policies::of_bucket(&text, self.make, &self.source.name, &self.name, &mut self.notes);
         let mut wanted = there.map(translate).transpose()?.flatten();
         if wanted.is_some() && !knows_block {
-            self.notes.add(State::Differs, "it allows nothing until the public access block has come");
+            self.notes.add(State::Differs, "it allows nothing until the public access block is imported");
             wanted = wanted.as_deref().and_then(BucketPolicy::only_denials);
         }
         let may_hinder = self.make != Make::Minio && !self.run.finishes && wanted != here;
@@ -292,9 +295,12 @@ impl Job<'_> {
             Some(policy) if may_hinder && BucketPolicy::only_denials(policy).is_some() => {
                 let client = ask(self.here, "GET", "/-/admin/whoami", Value::Null).await?;
                 *policy = policies::sparing(policy, &client["principal"]);
-                self.notes.add(State::Waiting, "until then it denies nothing to the key that imports");
+                self.notes.add(
+                    State::Waiting,
+                    "until then its Deny statements do not apply to the access key that runs the import",
+                );
             }
-            None if closed.is_some() => self.notes.add(State::Remark, "what it denies here stays denied"),
+            None if closed.is_some() => self.notes.add(State::Remark, "its Deny statements in this store are kept"),
             Some(_) | None => {}
         }
         let outcome = self.write("policy", here.as_deref(), wanted.as_deref().or(closed.as_deref())).await;

@@ -119,7 +119,11 @@ impl<'a> Transfer<'a> {
         let has_range =
             range.is_none_or(|range| head.get("content-range") == Some(&format!("bytes {range}/{size_bytes}")));
         if !has_range || head.get("content-length").is_some_and(|length| length.parse() != Ok(end - start)) {
-            return Err(self.error(412, "PreconditionFailed", "it sends other bytes than were listed and asked for"));
+            return Err(self.error(
+                412,
+                "PreconditionFailed",
+                "it sends different bytes from those that were listed and requested",
+            ));
         }
         Ok(response)
     }
@@ -212,7 +216,7 @@ impl<'a> Transfer<'a> {
         self.error(
             400,
             "BadDigest",
-            "its content does not fit its ETag or checksum: it is damaged, or this store's ETags are no MD5s",
+            "its content does not match its ETag or checksum: it is damaged, or this store's ETags are not MD5 hashes",
         )
     }
 

@@ -38,22 +38,23 @@ pub async fn carry(
 ) -> Result<Vec<Note>, Error> {
     let mut notes = Notes::default();
     if !is_minio(source).await? {
-        notes
-            .about(ALL)
-            .add(State::Remark, "users and keys come only from MinIO, and the source does not answer as one");
+        notes.about(ALL).add(
+            State::Remark,
+            "users and access keys can be imported only from MinIO, and the source does not appear to be MinIO",
+        );
         return Ok(notes.all);
     }
     let outcome = async {
         let exported = source.call("GET", "/minio/admin/v3/export-iam", Vec::new()).await;
         let (_, zip) =
-            exported.map_err(|error| advised(error, "the key of the source lacks the right admin:ExportIAM"))?;
+            exported.map_err(|error| advised(error, "the source's access key lacks the permission admin:ExportIAM"))?;
         let export = unzip(&zip).and_then(|files| Export::read(&files));
         let export = export.map_err(|why| unusable(format!("the export of the source cannot be read: {why}")))?;
         let root = source_key
             .filter(|key| key.token.is_none() && !export.has("users", &key.id) && !export.has("svcaccts", &key.id));
         align(&export, root, here, changes, &mut notes)
             .await
-            .map_err(|error| advised(error, "the key of this store may not add users"))
+            .map_err(|error| advised(error, "the access key for this store may not add users"))
     };
     let outcome = outcome.await;
     notes.about(ALL).refusal(State::Differs, outcome)?;
@@ -84,37 +85,41 @@ async fn align(
             if changes {
                 disable(here, kind, name).await?;
             }
-            notes.add(State::Remark, "the import disables the one here until it can come");
+            notes.add(State::Remark, "the import disables the existing one in this store until it can be imported");
         } else if !export.has("users", name) && !export.has("svcaccts", name) {
             let command = if kind == "user" { "user" } else { "key" };
             let text = format!(
-                "it works here, and the source does not have it. If it was revoked, run `lode {command} delete {name}`"
+                "it is active in this store, but the source does not have it. If it was revoked, run `lode \
+                 {command} delete {name}`"
             );
-            notes.add(State::Differs, text + "; if it belongs here, go on with --no-users");
+            notes.add(State::Differs, text + "; if it belongs here, continue with --no-users");
         }
     }
     if changes && !steps.is_empty() {
         steps = plan.apply(here, false).await?;
     }
     for (verb, subject) in steps.iter().filter_map(|step| step.split_once(' ')) {
-        notes
-            .about(subject)
-            .add(State::of_change(changes), if verb == "add" { "" } else { "it replaces the one here" });
+        notes.about(subject).add(
+            State::of_change(changes),
+            if verb == "add" { "" } else { "it replaces the existing one in this store" },
+        );
     }
     let policies =
         members(&present.policies).map(|(name, _)| &**name).filter(|name| BUILT_IN.iter().all(|(own, _)| own != name));
     let groups = items(&present.groups).iter().filter_map(Value::as_str);
     for ((file, kind), name) in policies.map(|name| (LISTS[0], name)).chain(groups.map(|name| (LISTS[1], name))) {
         if !export.has(file, name) {
-            notes.about(subject(kind, name)).add(State::Remark, "only this store has it, and it stays");
+            notes.about(subject(kind, name)).add(State::Remark, "it exists only in this store, and is kept");
         }
     }
     if !root.is_some_and(|key| here.signs_with(key)) {
         let verdict = if root.is_some() && present.client["kind"] == "root" { "does not" } else { "may not" };
-        let text = format!("it {verdict} work here. If programs use it, start Lode with the same root key");
+        let text = format!("it {verdict} work here. If applications use it, start Lode with the same root key");
         notes.about("the root key of the source").add(State::Remark, text);
     }
-    notes.about(ALL).add(State::Remark, "temporary keys (STS) and the settings for OpenID and LDAP do not come");
+    notes
+        .about(ALL)
+        .add(State::Remark, "temporary access keys (STS) and the settings for OpenID and LDAP are not imported");
     Ok(())
 }
 
@@ -187,7 +192,7 @@ impl Plan {
                     else {
                         return Ok(steps);
                     };
-                    (place, "the import runs with the key of this name here. Use the root key".into())
+                    (place, "the import itself uses the access key with this name. Use the root key".into())
                 }
                 Err(error) => mistake_in(&error).filter(|(place, _)| *place < self.items.len()).ok_or(error)?,
             };
@@ -201,7 +206,9 @@ impl Plan {
             let missing = item.needs.iter().find(|need| self.refused.contains(*need));
             match missing.map(|need| format!("it needs {need}")).or_else(|| cause(place, &item)) {
                 Some(why) => {
-                    notes.about(subject(item.kind, &item.name)).add(State::Differs, format!("it cannot come: {why}"));
+                    notes
+                        .about(subject(item.kind, &item.name))
+                        .add(State::Differs, format!("it cannot be imported: {why}"));
                     self.refused.insert(notes.subject.clone());
                 }
                 None => self.items.push(item),

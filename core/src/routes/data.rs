@@ -30,7 +30,8 @@ pub enum DataResourceError {
     After(#[from] ParseIdError),
     /// `limit` is not a number, or is zero.
     #[error(
-        "the parameter limit must be a number from 1 on; at most {MAX_BLOBS_AT_A_TIME} blobs are returned at a time"
+        "the parameter limit must be a number of at least 1; at most {MAX_BLOBS_AT_A_TIME} blobs are returned at \
+         a time"
     )]
     Limit,
 }

@@ -37,7 +37,7 @@ pub enum KeyResourceError {
     Key(#[from] AccessKeyError),
     #[error(transparent)]
     Access(#[from] AccessError),
-    #[error("the name of the key is no escaped UTF-8 text")]
+    #[error("the access key's name is not valid percent-encoded UTF-8")]
     Name,
     #[error(
         "write PUT /keys/ID?enabled=false, or true; or PUT /keys/ID?rights=read-write&bucket=NAME&prefix=TEXT&name=TEXT with the \

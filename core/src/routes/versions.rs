@@ -97,7 +97,7 @@ pub enum VersionResourceError {
         known: &'static str,
     },
     /// The limit of a listing is not a number, or is zero.
-    #[error("the parameter limit must be a number from 1 on; at most {MAX_PAGE} objects are listed at a time")]
+    #[error("the parameter limit must be a number of at least 1; at most {MAX_PAGE} objects are listed at a time")]
     Limit,
 }
 

@@ -144,7 +144,7 @@ pub struct ServerReply<'a> {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ServerRefused {
     /// The server has no key, or runs an earlier release.
-    #[error("it has not proven that it knows the cluster key: it runs without --cluster-key, or is no server of Lode")]
+    #[error("it has not proven that it knows the cluster key: it runs without --cluster-key, or is not a Lode server")]
     Silent,
     /// The server has another key.
     #[error("it does not know the cluster key: its own --cluster-key is a different one")]

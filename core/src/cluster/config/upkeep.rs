@@ -97,14 +97,14 @@ impl UpkeepConfig {
             return Err(ConfigError::PageTooLong { page: self.page });
         }
         let periods = [
-            ("delay of repair", self.repair_after),
-            ("period of copy checks", self.audit_every),
-            ("age of garbage", self.garbage_age),
-            ("period of collection", self.garbage_every),
+            ("repair delay", self.repair_after),
+            ("copy check interval", self.audit_every),
+            ("minimum garbage age", self.garbage_age),
+            ("garbage collection interval", self.garbage_every),
             ("claim on a repair", self.claim_lasts),
             ("pause between pages", self.page_pause),
-            ("period of lifecycle rules", self.lifecycle_every),
-            ("day of lifecycle rules", self.lifecycle_day),
+            ("lifecycle interval", self.lifecycle_every),
+            ("lifecycle day length", self.lifecycle_day),
         ];
         match periods.into_iter().find(|(_, period)| *period < SHORTEST_PERIOD) {
             Some((setting, period)) => Err(ConfigError::TooShort { setting, period }),
@@ -157,6 +157,6 @@ mod tests {
             assert_eq!(long.check(), Err(ConfigError::PageTooLong { page }));
         }
         let hasty = UpkeepConfig { garbage_age: Duration::ZERO, ..config };
-        assert!(matches!(hasty.check(), Err(ConfigError::TooShort { setting: "age of garbage", .. })));
+        assert!(matches!(hasty.check(), Err(ConfigError::TooShort { setting: "minimum garbage age", .. })));
     }
 }

@@ -27,8 +27,8 @@ pub enum Redundancy {
 /// A text is no [`Redundancy`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "write a number of copies from 1 to {MAX_COPIES}, or a code such as 4+2: at least 2 data shards, at least 1 parity \
-     shard, and at most {MAX_SHARDS} in all"
+    "write a number of copies from 1 to {MAX_COPIES}, or erasure coding such as 4+2: at least 2 data shards, at \
+     least 1 parity shard, and at most {MAX_SHARDS} in all"
 )]
 #[non_exhaustive]
 pub struct RedundancyError;
@@ -84,7 +84,7 @@ impl fmt::Display for Redundancy {
         match self {
             Self::Copies(1) if f.alternate() => f.write_str("1 copy"),
             Self::Copies(copies) if f.alternate() => write!(f, "{copies} copies"),
-            Self::Code(code) if f.alternate() => write!(f, "the code {code}"),
+            Self::Code(code) if f.alternate() => write!(f, "erasure coding {code}"),
             Self::Copies(copies) => copies.fmt(f),
             Self::Code(code) => code.fmt(f),
         }

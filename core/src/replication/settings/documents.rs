@@ -76,7 +76,7 @@ pub fn plain(setting: BucketSetting, text: &str, notes: &mut Notes) -> Result<Op
     }
     let mut text = String::from(text);
     if texts(&text, "SSEAlgorithm").iter().any(|algorithm| algorithm.starts_with("aws:kms")) {
-        notes.add(State::Lacking, "there is no KMS, so the bucket encrypts with this store's key (AES256)");
+        notes.add(State::Lacking, "there is no KMS, so the bucket encrypts with this store's encryption key (AES256)");
         let document = parse(&text, "ServerSideEncryptionConfiguration")?;
         let blocked: String =
             document.descendants().filter(|node| name(*node) == "BlockedEncryptionTypes").map(written).collect();
@@ -106,7 +106,7 @@ pub fn lifecycle(text: &str, notes: &mut Notes) -> Result<Option<String>, Error>
         }
         match (accept(&new).map(|_| kept.push_str(&new)), lacking.is_empty()) {
             (Ok(()), true) => {}
-            (Ok(()), false) => notes.add(State::Lacking, format!("the rule {id} comes without {lacking}")),
+            (Ok(()), false) => notes.add(State::Lacking, format!("the rule {id} is imported without {lacking}")),
             (Err(_), false) => notes.add(State::Lacking, format!("the rule {id} is left out: it has {lacking}")),
             (Err(error), true) => notes.add(State::Differs, format!("the rule {id} is left out: {}", error.message())),
         }

@@ -55,8 +55,8 @@ impl State {
 
     const fn words(self) -> (&'static str, &'static str) {
         match self {
-            Self::Pending => ("pending", " is to be carried over"),
-            Self::Changed => ("changed", " is carried over"),
+            Self::Pending => ("pending", " will be imported"),
+            Self::Changed => ("changed", " was imported"),
             Self::Waiting => ("waiting", " waits for --finish"),
             Self::Remark => ("remark", ""),
             Self::Lacking => ("lacking", " needs a feature that Lode lacks"),

@@ -130,7 +130,7 @@ pub fn of_bucket(text: &str, make: Make, old: &str, new: &Bucket, notes: &mut No
             add(statement, &["Condition", "StringEquals", "aws:PrincipalAccount"], "anonymous".into());
         }
     } else if make == Make::Minio && !kept.is_empty() {
-        notes.add(State::Remark, "what it allows without a key, Lode also allows with any key");
+        notes.add(State::Remark, "what it allows for unauthenticated clients, Lode also allows for every access key");
     }
     Ok((!kept.is_empty()).then(|| document(&kept).to_string()))
 }

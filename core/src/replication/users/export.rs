@@ -100,15 +100,15 @@ impl Export {
         let (kind, text) = ("service account", |name: &str| account[name].as_str().unwrap_or_default());
         let (notes, parent) = (notes.about(subject(kind, id)), text("parent"));
         if ["ldapUser", "sub", "roleArn"].iter().any(|claim| account["claims"].get(claim).is_some()) {
-            notes.add(State::Lacking, format!("its owner {parent} is from LDAP or OpenID. Make a new key"));
+            notes.add(State::Lacking, format!("its owner {parent} is from LDAP or OpenID. Create a new access key"));
             return None;
         }
         let user = self.has("users", parent).then_some(parent);
         if user.is_none() && root != Some(parent) {
             let (state, why) = root.map_or((State::Differs, "If that is the root key, import with it"), |_| {
-                (State::Remark, "It has no rights at the source")
+                (State::Remark, "It has no permissions at the source")
             });
-            notes.add(state, format!("it is left out, because its owner {parent} is no user. {why}"));
+            notes.add(state, format!("it is left out, because its owner {parent} is not a user. {why}"));
             return None;
         }
         // Only a wholly blank policy stands for the rights of the owner.

@@ -44,11 +44,11 @@ pub struct Session {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SessionError {
-    #[error("this needs a session of the console: log in")]
+    #[error("this needs a console session: log in")]
     Missing,
-    #[error("the session has ended: log in again")]
+    #[error("the session has expired: log in again")]
     Ended,
-    #[error("the browser has not sent the cookie of the session: allow cookies for this address, and log in again")]
+    #[error("the browser has not sent the session cookie: allow cookies for this address, and log in again")]
     NoCookie,
 }
 

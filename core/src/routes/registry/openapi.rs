@@ -25,7 +25,7 @@ pub fn openapi() -> String {
     let error = json!({ "type": "object", "properties": { "code": text, "message": text } });
     let document = json!({
         "openapi": "3.1.0",
-        "info": { "title": "Lode: the plain interface and the console", "version": env!("CARGO_PKG_VERSION") },
+        "info": { "title": "Lode: the HTTP API and the console", "version": env!("CARGO_PKG_VERSION") },
         "paths": paths,
         "components": {
             "responses": { "Error": {
@@ -36,7 +36,7 @@ pub fn openapi() -> String {
                 "password": { "type": "http", "scheme": "basic", "description": "The id and the secret of an access key." },
                 "signature": {
                     "type": "apiKey", "in": "header", "name": "Authorization",
-                    "description": "A signature of version 4 for the service `s3`.",
+                    "description": "Signature Version 4 for the service `s3`.",
                 },
                 "session": {
                     "type": "apiKey", "in": "header", "name": SESSION_HEADER,
@@ -71,13 +71,13 @@ fn operation(route: &Route) -> Value {
 const fn needs(right: Right) -> (&'static str, &'static [&'static str]) {
     const ALL: &[&str] = &["password", "signature", "session"];
     match right {
-        Right::Anybody | Right::OwnPage => ("no key", &[]),
-        Right::Key => ("any key, if the interface requires one", ALL),
+        Right::Anybody | Right::OwnPage => ("no access key", &[]),
+        Right::Key => ("any access key, if the HTTP API requires one", ALL),
         Right::Session => ("a session", &["session"]),
-        Right::Signature => ("a signature, and the rights that S3 asks for", &["signature"]),
-        Right::Object => ("a key with the right to the object, if the interface requires one", ALL),
-        Right::Operator => ("a key that may do everything, if the interface requires one", ALL),
-        Right::OperatorAlways => ("a key that may do everything", ALL),
+        Right::Signature => ("a signature, and the permissions that the S3 request requires", &["signature"]),
+        Right::Object => ("an access key with permission for the object, if the HTTP API requires one", ALL),
+        Right::Operator => ("an access key with all permissions, if the HTTP API requires one", ALL),
+        Right::OperatorAlways => ("an access key with all permissions", ALL),
     }
 }
 

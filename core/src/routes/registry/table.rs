@@ -13,7 +13,7 @@ const DRAIN: Answers = &[(200, "`{draining, kept, blobs, objects}`: what the ser
 const SCRUB: Answers = &[(200, "`{running, folder, folders, files, bytes, damaged, unreadable, found}`"), NO_SERVER];
 const IS_LIVE: (u16, &str) = (409, "`server_is_live`: drain it, or stop it first.");
 const SETTINGS: (u16, &str) = (200, "`{cluster, effective, buckets, coded_from_bytes, warning, stored, conversion}`");
-const OF_S3: Answers = &[(200, "The answer of S3. Its errors are XML.")];
+const OF_S3: Answers = &[(200, "The S3 response. Its errors are XML.")];
 
 /// All routes. The busiest come first.
 #[rustfmt::skip]
@@ -23,8 +23,8 @@ pub static ROUTES: &[Route] = &[
         .with(&[
             ("prefix", "Only names that begin with this."),
             ("delimiter", "Names that have this after the prefix are one entry of `prefixes`."),
-            ("after", "`next` of the page before."),
-            ("limit", "At most so many entries, up to 1,000."),
+            ("after", "`next` from the previous page."),
+            ("limit", "The maximum number of entries, up to 1,000."),
         ]),
     route("GET", "/objects/{key}", Right::Object, "objects", Objects, Base)
         .told("Read an object", &[(200, "Its content."), (206, "A range of it."), (404, "It does not exist.")])
@@ -39,9 +39,9 @@ pub static ROUTES: &[Route] = &[
         .with(&[("all", "`1` for all holders.")]),
     route("GET", "/versions/{key}", Right::Object, "versions", Objects, Catalog)
         .told("List the versions of an object", &[(200, "Lines of `{version, deleted, size, hash, modified}`, latest first.")])
-        .with(&[("before", "Only versions with a lower number."), ("limit", "At most so many, up to 1,000.")]),
+        .with(&[("before", "Only versions with a lower number."), ("limit", "The maximum number of versions, up to 1,000.")]),
     route("*", "/s3/{target}", Right::Signature, "s3", S3, Catalog)
-        .told("Send a request of S3, with the bucket in its path", OF_S3),
+        .told("Send an S3 request, with the bucket in its path", OF_S3),
 
     route("GET", "/healthz", Right::Anybody, "healthz", Healthz, Base)
         .told("Check that the server works", &[(200, "It works.")]),
@@ -66,41 +66,42 @@ pub static ROUTES: &[Route] = &[
         .told("Start to check all data of a data server", SCRUB),
     route("GET", "/cluster/{server}/forget", Right::OperatorAlways, "forget", Maintenance, Base)
         .told(
-            "Find out what only a lost data server has, a page at a time",
+            "Find the data that exists only on a lost data server, a page at a time",
             &[(200, "`{versions, without_copy, examples, content_is_unknown, next}`"), NO_SERVER, IS_LIVE],
         )
-        .with(&[("after", "`next` of the page before.")]),
+        .with(&[("after", "`next` from the previous page.")]),
     route("POST", "/cluster/{server}/forget", Right::OperatorAlways, "forget", Maintenance, Base)
-        .told("End the membership of a data server, whatever it has", &[(200, "`{not_told}`"), IS_LIVE]),
+        .told("Remove a data server from the cluster, even if it still holds data", &[(200, "`{not_told}`"), IS_LIVE]),
     route("POST", "/cluster/{server}/replace", Right::OperatorAlways, "replace", Maintenance, Base)
         .told(
-            "Forget a disk of this `lode server`, whatever it has, and fill the empty one in its folder",
-            &[(200, "`{disk}`: the id of the new disk."), (409, "The disk works, or its folder is not ready.")],
+            "Forget a disk of this `lode server`, even if it holds data, and rebuild onto the empty disk in its \
+             directory",
+            &[(200, "`{disk}`: the id of the new disk."), (409, "The disk works, or its directory is not ready.")],
         ),
     route("POST", "/rebalancing/pause", Right::OperatorAlways, "rebalancing", Rebalancing, Catalog)
-        .told("Pause the moving of copies to emptier disks", &[(204, "All API servers follow within 5 s.")]),
+        .told("Pause the moving of copies to emptier disks", &[(204, "Takes effect on all API servers within 5 s.")]),
     route("DELETE", "/rebalancing/pause", Right::OperatorAlways, "rebalancing", Rebalancing, Catalog)
-        .told("Resume the moving of copies to emptier disks", &[(204, "All API servers follow within 5 s.")]),
+        .told("Resume the moving of copies to emptier disks", &[(204, "Takes effect on all API servers within 5 s.")]),
     route("GET", "/redundancy", Right::Operator, "redundancy", Redundancy, Catalog)
-        .told("Read whether objects have copies or a code, and how far their conversion is", &[SETTINGS]),
+        .told("Read whether objects use copies or erasure coding, and the progress of their conversion", &[SETTINGS]),
     route("PUT", "/redundancy", Right::OperatorAlways, "redundancy", Redundancy, Catalog)
         .told(
-            "Set the copies or the code of the cluster or of a bucket",
+            "Set the redundancy of the cluster or of a bucket",
             &[SETTINGS, (404, "There is no such bucket."), (409, "`needs_confirmation`, `too_few_disks`, `change_under_way` or `reserved_bucket`.")],
         )
         .with(&[
-            ("to", "A code such as `4+2`, a number of copies, or `inherit`. Required."),
+            ("to", "Erasure coding such as `4+2`, a number of copies, or `inherit`. Required."),
             ("bucket", "By default the whole cluster."),
-            ("confirm", "`true` accepts that objects survive less than before."),
+            ("confirm", "`true` accepts lower fault tolerance than before."),
         ]),
 
     route("GET", "/buckets", Right::Operator, "buckets", Buckets, Catalog)
         .told("List the buckets", &[(200, "`{buckets: [{name, old_versions, public, website}]}`, or `[{name, objects, bytes, quota}]`.")])
-        .with(&[("sizes", "Without a value: tell the sizes instead of the settings.")]),
+        .with(&[("sizes", "Without a value: return the sizes instead of the settings.")]),
     route("PUT", "/buckets/{bucket}", Right::Operator, "buckets", Buckets, Catalog)
         .told("Change one setting of a bucket", &[(204, "It is changed."), (404, "There is no such bucket.")])
         .with(&[
-            ("old_versions", "How many old versions of each object stay, or `unlimited`."),
+            ("old_versions", "How many old versions of each object to keep, or `unlimited`."),
             ("quota", "In bytes, or `none`."),
             ("public", "`read` or `none`."),
         ]),
@@ -108,22 +109,22 @@ pub static ROUTES: &[Route] = &[
         .told("List the access keys", &[(200, "`{keys: [{id, name, enabled, rights, buckets, prefixes, created}]}`")]),
     route("PUT", "/keys/{id}", Right::Operator, "keys", Keys, Catalog)
         .told(
-            "Add a key with the secret in the header `X-Lode-Secret`; or disable or enable one",
-            &[(204, "It is done."), (404, "There is no such key."), (409, "Another key has this id.")],
+            "Add an access key with the secret in the header `X-Lode-Secret`; or disable or enable one",
+            &[(204, "It is done."), (404, "There is no such access key."), (409, "Another access key has this id.")],
         )
         .with(&[
-            ("rights", "`read-write`, `read-only` or `write-only`. Required for a new key."),
-            ("bucket", "Limits a new key to this bucket; can be repeated."),
-            ("prefix", "Limits a new key to names that begin with this; can be repeated."),
-            ("name", "What a new key is for."),
+            ("rights", "`read-write`, `read-only` or `write-only`. Required for a new access key."),
+            ("bucket", "Limits a new access key to this bucket; can be repeated."),
+            ("prefix", "Limits a new access key to object keys that begin with this; can be repeated."),
+            ("name", "What a new access key is for."),
             ("enabled", "`true` or `false`, without other parameters."),
         ]),
     route("DELETE", "/keys/{id}", Right::Operator, "keys", Keys, Catalog)
-        .told("Delete a key", &[(204, "It is deleted."), (404, "There is no such key.")]),
+        .told("Delete an access key", &[(204, "It is deleted."), (404, "There is no such access key.")]),
     route("GET", "/access", Right::Key, "access", Access, Catalog)
-        .told("Read whether the plain interface requires a key", &[(200, "`{key}`: `required` or `none`.")]),
+        .told("Read whether the HTTP API requires an access key", &[(200, "`{key}`: `required` or `none`.")]),
     route("PUT", "/access", Right::Operator, "access", Access, Catalog)
-        .told("Set whether the plain interface requires a key", &[(204, "It is set."), (409, "It always requires one.")])
+        .told("Set whether the HTTP API requires an access key", &[(204, "It is set."), (409, "It always requires one.")])
         .with(&[("key", "`required` or `none`.")]),
 
     route("GET", "/", Right::Anybody, "console", File, Console)
@@ -131,9 +132,9 @@ pub static ROUTES: &[Route] = &[
     route("GET", "/console/files/{name}", Right::Anybody, "console", File, Console)
         .told("Read a script or style of the console", &[(200, "The file."), (404, "There is no such file.")]),
     route("GET", "/session", Right::Session, "session", Session, Console)
-        .told("Read the key of the session, and what this server offers", &[(200, "`{key, s3, …}`")]),
+        .told("Read the session's access key, and what this server offers", &[(200, "`{key, s3, …}`")]),
     route("POST", "/session", Right::OwnPage, "session", LogIn, Console)
-        .told("Log in with the JSON body `{id, secret}`, or `{provider, verifier, code, state}`", &[(200, "`{session}`, and a cookie."), (401, "The key is refused.")]),
+        .told("Log in with the JSON body `{id, secret}`, or `{provider, verifier, code, state}`", &[(200, "`{session}`, and a cookie."), (401, "The access key is refused.")]),
     route("DELETE", "/session", Right::OwnPage, "session", LogOut, Console)
         .told("Log out", &[(204, "The cookie is removed.")]),
     route("GET", "/console/sign-on", Right::Anybody, "sign-on", SignOn, Console)
@@ -141,13 +142,13 @@ pub static ROUTES: &[Route] = &[
     route("POST", "/console/sign-on", Right::OwnPage, "sign-on", SignOn, Console)
         .told("Begin a login at the provider in the JSON body `{provider}`", &[(200, "`{url, verifier}`"), (503, "It does not answer.")]),
     route("GET", "/oauth_callback", Right::Anybody, "console", File, Console)
-        .told("Open the console after a login at a provider", &[(200, "Its page, which ends the login.")]),
+        .told("Open the console after a login at a provider", &[(200, "Its page, which completes the login.")]),
     route("*", "/console/s3", Right::Session, "s3", ConsoleS3, ConsoleAndCatalog)
-        .told("Send a request of S3. The query is its target: `?/photos/a.jpg?tagging`", OF_S3),
+        .told("Send an S3 request. The query is its target: `?/photos/a.jpg?tagging`", OF_S3),
     route("POST", "/console/rights", Right::Session, "rights", Rights, ConsoleAndCatalog)
-        .told("Ask which of the S3 requests in the JSON body `[[method, target]]` the key may send", &[(200, "`[boolean]`")]),
+        .told("Ask which of the S3 requests in the JSON body `[[method, target]]` the access key may send", &[(200, "`[boolean]`")]),
     route("POST", "/console/link", Right::Session, "link", Link, ConsoleAndCatalog)
-        .told("Sign a link to an object with the key of the session", &[(200, "`{url}`"), (409, "No address for S3 is known.")])
+        .told("Create a presigned URL for an object with the session's access key", &[(200, "`{url}`"), (409, "No address for S3 is known.")])
         .with(&[
             ("bucket", "Required."),
             ("key", "Required."),

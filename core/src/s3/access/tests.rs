@@ -96,11 +96,11 @@ fn each_call_needs_its_rights() {
 fn a_text_that_says_more_than_is_known_allows_nothing() {
     for (text, error) in [
         ("", "\"\" is not rights="),
-        ("bucket=photos", "exactly once"),
-        ("rights=read-only&rights=read-write", "exactly once"),
-        ("rights=all", "\"all\": rights are"),
+        ("bucket=photos", "give the access key's permissions exactly once"),
+        ("rights=read-only&rights=read-write", "give the access key's permissions exactly once"),
+        ("rights=all", "\"all\": permissions must be"),
         ("rights=read-only&bucket=Photos", "\"Photos\": character 1"),
-        ("rights=read-only&prefix=", "\"\": the key is empty"),
+        ("rights=read-only&prefix=", "\"\": the object key is empty"),
         ("rights=read-only&until=2030", "\"until=2030\" is not rights="),
         ("rights=read-only&prefix=%f", "\"prefix=%f\" is not rights="),
     ] {
