@@ -51,6 +51,20 @@ impl Answered<'_> {
     /// The address of the client. Behind a proxy its port is not known, and is 0.
     pub(crate) fn client(&self) -> SocketAddr {
         let told = self.noted.and_then(Noted::forwarded).map(Forwarded::client);
-        told.filter(|client| *client != self.peer.ip().to_canonical()).map_or(self.peer, |client| (client, 0).into())
+        let peer = self.canonical_peer();
+        told.filter(|client| *client != peer.ip()).map_or(peer, |client| (client, 0).into())
+    }
+
+    /// The address of the trusted proxy, if the request came through one.
+    pub(crate) fn proxy(&self) -> Option<SocketAddr> {
+        let peer = self.canonical_peer();
+        (self.client() != peer).then_some(peer)
+    }
+
+    /// A socket that listens on `[::]` reports an IPv4 peer as `::ffff:a.b.c.d`. This returns plain IPv4.
+    fn canonical_peer(&self) -> SocketAddr {
+        let mut peer = self.peer;
+        peer.set_ip(peer.ip().to_canonical());
+        peer
     }
 }

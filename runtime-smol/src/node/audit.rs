@@ -164,7 +164,7 @@ impl AuditLog {
             client: noted.and_then(Noted::client),
             user: noted.and_then(|noted| Some(&*noted.login()?.key.holder.as_ref()?.name)),
             from: answered.client().to_string(),
-            proxy: (answered.client() != answered.peer).then(|| answered.peer.to_string()),
+            proxy: answered.proxy().map(|proxy| proxy.to_string()),
             status: answered.status.map_or(0, u16::from),
             error: answered.error.map(|error| &*error.code).or(late_error),
             received_bytes: answered.received_bytes,
@@ -189,7 +189,7 @@ impl Losses {
     fn note(&self, lines: u64, reason: &str) {
         self.lines.fetch_add(lines, Ordering::Relaxed);
         if !self.is_logged.swap(true, Ordering::Relaxed) {
-            tracing::warn!(reason, "the audit log loses lines; the metric lode_audit_lines_lost_total counts them");
+            tracing::warn!(reason, "the audit log is losing lines; the metric lode_audit_lines_lost_total counts them");
         }
     }
 }
@@ -299,7 +299,7 @@ mod tests {
                 error: Some(&error),
                 took: Duration::from_micros(1500),
                 broken_off: None,
-                peer: ([127, 0, 0, 1], 1).into(),
+                peer: (std::net::Ipv4Addr::LOCALHOST.to_ipv6_mapped(), 1).into(),
                 received_bytes: 0,
                 sent_bytes: 9,
                 is_complete: true,
@@ -329,6 +329,7 @@ mod tests {
             assert!(text.contains(part), "{part} is not in {text}");
         }
         assert!(!text.contains("secret"));
+        assert!(!text.contains(r#""proxy":""#), "{text}");
     }
 
     #[test]
