@@ -619,7 +619,7 @@ impl ApiServer {
                 match auth.service.apply(&declared).await {
                     Err(error) if error.status() >= 500 => {
                         if std::mem::replace(&mut told, error.message().to_owned()) != error.message() {
-                            tracing::warn!(error = told, "the file of --apply is not applied yet");
+                            tracing::warn!(error = told, "the --apply file has not been applied yet");
                         }
                         Timer::after(Duration::from_secs(1)).await;
                     }

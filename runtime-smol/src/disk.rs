@@ -341,7 +341,7 @@ impl BlobStore {
     fn log_once(&self, usable: Result<Space, StoreError>) -> Result<Space, StoreError> {
         let was_told = self.shared.is_told.swap(usable.is_err(), Ordering::Relaxed);
         if let (Err(error), false) = (&usable, was_told) {
-            tracing::error!(%error, "the folder of this data server cannot be used");
+            tracing::error!(%error, "the directory of this data server cannot be used");
         }
         usable
     }

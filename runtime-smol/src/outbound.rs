@@ -86,7 +86,7 @@ impl S3Transport {
 
     async fn exchange(&self, Request { method, host, target, headers, body }: Request) -> Result<Response, Error> {
         let (Some(server), Ok(method)) = (Endpoint::address(&host, self.is_https), method.parse()) else {
-            return Err(Error::refused(400, "InvalidURI", "this is no valid host name").at(&host));
+            return Err(Error::refused(400, "InvalidURI", "this is not a valid host name").at(&host));
         };
         let mut request = client::Request::new(method, &target).host(&host).with_any_text();
         request = request.header("user-agent", concat!("lode/", env!("CARGO_PKG_VERSION")));
@@ -102,7 +102,8 @@ impl S3Transport {
         let response = if matches!(method, Method::Get | Method::Head) && length_bytes == 0 {
             self.client.send(&server, &request).await.map_err(|error| {
                 if !self.is_https && matches!(error, ClientError::ClosedBeforeAnswer { .. }) {
-                    return Error::broken("it hangs up without an answer: it is down, or needs https://").at(&host);
+                    return Error::broken("it closed the connection without an answer: it is down, or needs https://")
+                        .at(&host);
                 }
                 failed(&host, &error)
             })?
@@ -141,7 +142,7 @@ impl S3Transport {
         }
         let response = upload.finish().await.map_err(|error| failed(host, &error))?;
         if left_bytes > 0 && response.status() < 300 {
-            return Err(Error::broken("it has confirmed an upload before its end").at(host));
+            return Err(Error::broken("it confirmed an upload before all data was sent").at(host));
         }
         Ok(response)
     }

@@ -9,7 +9,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not answer Prometheus"
-          description: The server is down, or the key of Prometheus is wrong. The page of targets in Prometheus tells which.
+          description: The server is down, or Prometheus uses a wrong access key. The Targets page in Prometheus shows which.
 
       - alert: LodeTakesNoWrites
         expr: lode_ready == 0
@@ -17,7 +17,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot store objects"
-          description: Its /readyz and `lode status` tell why.
+          description: Its /readyz and `lode status` show why.
 
       - alert: LodeCatalogDown
         expr: lode_catalog_up == 0
@@ -25,7 +25,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The catalog does not answer {{ $labels.instance }}"
-          description: Reads and writes get 503. `lode status` and the log of the server have the reason.
+          description: Reads and writes get 503. `lode status` and the server's log have the reason.
 
       - alert: LodeCatalogStale
         expr: lode_catalog_stale == 1
@@ -33,7 +33,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The catalog of {{ $labels.instance }} is older than the data"
-          description: "`lode status` tells how to recover it, and so does backup.md of the manual."
+          description: "`lode status` shows how to recover it. See also backup.md in the manual."
 
       - alert: LodeDiskDead
         expr: min by (job, server, folder) (lode_disk_up) == 0
@@ -41,7 +41,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The disk {{ $labels.server }} {{ $labels.folder }} has failed or is missing"
-          description: Bring it back or replace it. `lode status` tells what the store still survives.
+          description: Reconnect or replace it. `lode status` shows the remaining fault tolerance.
 
       - alert: LodeDiskFull
         expr: max by (job, server, folder) (lode_disk_full) == 1
@@ -49,7 +49,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The disk {{ $labels.server }} {{ $labels.folder }} is full"
-          description: It takes no new objects. `lode status` tells whether it lacks space or inodes, and what to do.
+          description: It accepts no new objects. `lode status` shows whether it lacks space or inodes, and what to do.
 
       - alert: LodeDiskAlmostFull
         expr: min by (job, server, folder) (lode_disk_free_bytes / lode_disk_total_bytes) < 0.1
@@ -64,8 +64,8 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} blobs cannot be read from the disks that work"
-          description: Bring the disks back that `lode status` shows as gone. Do not wipe them. `lode unreadable` lists the objects.
+          summary: "{{ $value }} blobs cannot be read from the working disks"
+          description: Reconnect the disks that `lode status` shows as gone. Do not wipe them. `lode unreadable` lists the objects.
 
       - alert: LodeCopiesMissing
         expr: max by (job) (lode_blobs_short) > 0
@@ -80,8 +80,8 @@ groups:
         for: 15m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} blobs cannot lose another shard"
-          description: Bring back or replace the disks that `lode status` shows as gone.
+          summary: "{{ $value }} blobs become unreadable if another shard is lost"
+          description: Reconnect or replace the disks that `lode status` shows as gone.
 
       - alert: LodeTooFewDisks
         # A disk that has failed also leaves blobs without room, but calls for another remedy.
@@ -90,7 +90,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} blobs cannot be repaired, converted or drained"
-          description: All disks work, but too few have room. `lode status` tells what to do.
+          description: All disks work, but too few have room. `lode status` shows what to do.
 
       - alert: LodeBusDown
         expr: max by (job) (lode_verdict{cause="bus"}) == 1
@@ -98,23 +98,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A server cannot use the message broker
-          description: Requests go on over HTTP, but no server can join. `lode status` tells why.
+          description: Requests continue over HTTP, but no server can join. `lode status` shows why.
 
       - alert: LodeUndoShortening
         expr: max by (job) (lode_verdict{cause="undo_shortening"}) == 1
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: An undo window is going to be shorter, or to end
-          description: All that is outside the new window is then dropped at once. If none of you has asked for that, a key is stolen. `lode status` tells how to cancel it.
+          summary: An undo window is about to be shortened or turned off
+          description: Kept versions outside the new window will be erased permanently. If no administrator requested this, an access key may be stolen. `lode status` shows how to cancel it.
 
       - alert: LodeTargetDown
         expr: max by (job, target) (lode_target_failing) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The target {{ $labels.target }} does not take its events"
-          description: They wait until its queue is full. `lode target list` shows the last error.
+          summary: "The target {{ $labels.target }} is not accepting events"
+          description: Events are queued until the target's queue is full. `lode target list` shows the last error.
 
       - alert: LodeEventsMissed
         expr: max by (job, target) (lode_target_gap) == 1
@@ -122,7 +122,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The target {{ $labels.target }} may have missed events"
-          description: "`lode status` tells since when, and what to do."
+          description: "`lode status` shows since when, and what to do."
 
       - alert: LodeReplicaBehind
         expr: max by (job, bucket, target) (lode_replica_lag_seconds) > 900
@@ -138,7 +138,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Changes of the bucket {{ $labels.bucket }} do not reach {{ $labels.target }}"
-          description: "`lode replicate list` tells why."
+          description: "`lode replicate list` shows why."
 
       # The other causes have rules above.
       - alert: LodeNeedsAttention
@@ -149,7 +149,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The store reports {{ $labels.cause }}"
-          description: "`lode status` and the console tell what to do."
+          description: "`lode status` and the console show what to do."
 
       - alert: LodeRequestsFail
         expr: >-
@@ -159,7 +159,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} fails {{ $value | humanizePercentage }} of its requests"
-          description: The log of the server has the reasons.
+          description: The server's log has the reasons.
 
       - alert: LodeBucketAlmostAtQuota
         expr: max by (job, bucket) (lode_bucket_size_bytes / lode_bucket_quota_bytes) > 0.9

@@ -66,15 +66,15 @@ pub(super) async fn check_stored(
         return Err(failure_of_status(status));
     }
     let reason = if stored != Some(sent) {
-        "it has stored other bytes than were sent"
+        "the bytes it stored differ from those sent"
     } else if is_unchecked && !is_usable(client, server, name, CHECK_TIMEOUT).await? {
-        "it has not kept the properties of a shard: it is too old, or a proxy drops trailers"
+        "it did not store the shard's properties: it is too old, or a proxy drops trailers"
     } else {
         return Ok(());
     };
     if stored.is_some() {
         let removal = remove_over_http(client, server, name, CHECK_TIMEOUT).await;
-        tracing::warn!(%server, %name, reason, ?removal, "a data server has stored a useless blob");
+        tracing::warn!(%server, %name, reason, ?removal, "a data server stored an unusable blob");
     }
     Err(broken_off(&reason))
 }

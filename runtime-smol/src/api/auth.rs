@@ -71,8 +71,7 @@ impl Admitted {
             Payload::Unsigned => Ok(Self { body_sha256: None, is_sandboxed, writer }),
             Payload::Hashed(sha256) => Ok(Self { body_sha256: Some(sha256), is_sandboxed, writer }),
             Payload::Chunked(_) => {
-                let message = "signed chunks are supported only by the S3 interface: sign with UNSIGNED-PAYLOAD, or the SHA-256 of \
-                               the body";
+                let message = "signed chunks are supported only by the S3 API: sign with UNSIGNED-PAYLOAD, or the SHA-256 of the body";
                 Err(Reply::error(StatusCode::BadRequest, "bad_payload", message).into())
             }
         }
@@ -116,8 +115,9 @@ impl Auth {
             if !std::mem::replace(&mut was_open, is_open) && is_open && !is_local {
                 tracing::warn!(
                     %address,
-                    "the plain interface asks for no key: everybody who can reach this address can read, write and delete every \
-                     object, and create keys. `lode key require on` closes it; a cluster key or a firewall keeps others out of the data servers"
+                    "the HTTP API requires no access key: anyone who can reach this address can read, write and delete \
+                     every object, and create access keys. Run `lode key require on`, and protect the data servers with a \
+                     cluster key or a firewall"
                 );
             }
             let has_answered = is_known && self.service.objects_policy_can_deny().is_some();
@@ -196,7 +196,8 @@ impl Auth {
             return Reply::misunderstood(&error);
         }
         if self.is_key_required && !is_required {
-            let message = "this server was started with --require-key, so it requires a key whatever the catalog says";
+            let message = "this server was started with --require-key, so it requires an access key regardless of the \
+                 setting in the catalog";
             return Reply::error(StatusCode::Conflict, "key_always_required", message);
         }
         let value = is_required.then(|| "required".parse()).transpose();
@@ -207,7 +208,7 @@ impl Auth {
         let answered = ask(&self.engine, VersionOperation::AskCatalog(what)).await;
         if matches!(&answered, ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Done))) {
             self.service.note_key_rule(is_required);
-            tracing::info!(is_required, "it was changed whether the plain interface requires a key");
+            tracing::info!(is_required, "the HTTP API's access key requirement was changed");
         }
         reply_of(answered)
     }
@@ -253,11 +254,11 @@ fn reply_to(exchange: &Exchange, rejection: &Rejection) -> Box<Reply> {
             // A misspelt value is reported.
             Err(error) => Reply::misunderstood(&error.into()),
         },
-        Rejection::Policy => forbidden("denied_by_policy", "the policy of the bucket objects denies this"),
+        Rejection::Policy => forbidden("denied_by_policy", "the policy of the bucket `objects` denies this"),
         Rejection::OtherOrigin => forbidden(
             "other_origin",
-            "a web page of another origin cannot use the console or change the settings of this server; if there is a proxy \
-             in front, it must not change the header Host",
+            "a web page from another origin cannot use the console or change the settings of this server; if there is a \
+             proxy in front, it must not change the Host header",
         ),
         Rejection::Undecided(refusal) => Reply::refusal(refusal),
     })

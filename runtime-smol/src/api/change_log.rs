@@ -39,7 +39,7 @@ async fn compact(service: &Service) {
         Timer::after(period.mul_f32(0.5 + fastrand::f32())).await;
         period = CHECKPOINT_PERIOD;
         if let Err(error) = service.compact_changes().await {
-            tracing::debug!(%error, "the checkpoint of the change log is written later");
+            tracing::debug!(%error, "writing the change log's checkpoint is postponed");
         }
     }
 }

@@ -101,7 +101,7 @@ impl s3_service::Exchange for Client<'_> {
 
     fn take_listener_place(&mut self) -> Result<(), S3Error> {
         let taken = self.waiting.as_deref().map(|exchange| self.engine.own.slots.take(Class::Listener, exchange));
-        let message = "Too many clients listen for events on this server. End some, or use a webhook.";
+        let message = "Too many clients are listening for events on this server. Disconnect some, or use a webhook.";
         self.place = taken.transpose().map_err(|_| S3Error::new(ErrorCode::SlowDown).with_message(message))?;
         Ok(())
     }

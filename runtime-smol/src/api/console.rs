@@ -112,7 +112,11 @@ impl Console {
         };
         let mut nonce = [0; 16];
         SystemRandom::new().fill(&mut nonce).map_err(|_| {
-            Reply::error(StatusCode::InternalServerError, "no_random_bytes", "the system gives no random bytes")
+            Reply::error(
+                StatusCode::InternalServerError,
+                "no_random_bytes",
+                "the system's random number generator failed",
+            )
         })?;
         let session = Session::begin(&key, time_of_day(), nonce);
         let cookie = session.cookie(&key, &exchange.authority(), is_secure(exchange));
@@ -160,7 +164,7 @@ impl Console {
     pub(super) fn link(&self, s3: &S3Handler, exchange: &Exchange, key: &AccessKey) -> Reply {
         let Some(url) = self.s3_url(exchange) else {
             let message =
-                "this server has no address for S3: start it with --s3, or name that of another one with --s3-url";
+                "this server does not serve S3: start it with --s3, or set --s3-url to another server's S3 endpoint";
             return Reply::error(StatusCode::Conflict, "no_s3_address", message);
         };
         match LinkRequest::parse(exchange.target().as_bytes()) {

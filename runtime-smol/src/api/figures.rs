@@ -59,7 +59,7 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
             "Memory in use for uploads that are buffered until they are stored.",
             engine.own.held.taken_bytes() as u64,
         )
-        .counter("lode_heartbeats", "Heartbeats heard.", counters.heartbeats)
+        .counter("lode_heartbeats", "Heartbeats received.", counters.heartbeats)
         .counter(
             "lode_heartbeats_dropped",
             "Heartbeats ignored because too many data servers are known.",
@@ -76,7 +76,7 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
         )
         .counter(
             "lode_direct_asks",
-            "Questions to data servers over HTTP because they did not answer on the bus.",
+            "HTTP queries sent to data servers that did not answer on the message bus.",
             counters.direct_asks,
         )
         .counter("lode_malformed_messages", "Invalid messages that were dropped.", counters.malformed_messages)
@@ -119,14 +119,14 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
                 "Bytes of the versions that are kept for undo.",
                 all.iter().map(|one| one.kept.bytes).sum(),
             )
-            .gauge("lode_kept_buckets", "Deleted buckets that an undo can bring back.", deleted);
+            .gauge("lode_kept_buckets", "Deleted buckets that an undo can restore.", deleted);
     }
     if let Some(redundancy) = engine.driver.look(Redundancy::of) {
         figures = redundancy.add_to(figures);
     }
     let figures = match &engine.own.audit {
         Some(audit) => {
-            figures.counter("lode_audit_lines_lost", "Requests that are not in the audit log.", audit.lost_lines())
+            figures.counter("lode_audit_lines_lost", "Requests missing from the audit log.", audit.lost_lines())
         }
         None => figures,
     };
@@ -195,9 +195,9 @@ fn with_upkeep(figures: Figures, report: &UpkeepReport) -> Figures {
         .gauge("lode_repairs_under_way", "Blobs being repaired.", report.under_repair as u64)
         .gauge("lode_repairs_waiting", "Blobs waiting for repair.", report.waiting as u64)
         .gauge("lode_repair_bytes", "Bytes that repairs still have to copy.", report.bytes_to_copy)
-        .counter("lode_copies_made", "Copies and shards made by repairs.", counters.copies_made)
+        .counter("lode_copies_made", "Copies and shards created by repairs.", counters.copies_made)
         .counter("lode_copy_bytes", "Bytes copied by repairs.", counters.bytes_copied)
-        .counter("lode_copies_failed", "Copies that repairs could not make.", counters.copies_failed)
+        .counter("lode_copies_failed", "Copies that repairs could not create.", counters.copies_failed)
         .counter("lode_surplus_copies_removed", "Surplus copies removed.", counters.copies_retired)
         .counter("lode_garbage_removed", "Copies removed that belong to no version.", counters.garbage_removed)
         .counter("lode_lifecycle_objects", "Objects deleted by lifecycle rules.", counters.objects_expired)
@@ -213,11 +213,11 @@ fn with_upkeep(figures: Figures, report: &UpkeepReport) -> Figures {
         );
     let Some(audited) = &report.audited else { return figures };
     figures
-        .gauge("lode_blobs", "Blobs of versions, at the last copy check.", audited.tally.blobs)
+        .gauge("lode_blobs", "Blobs that belong to object versions, at the last copy check.", audited.tally.blobs)
         .gauge("lode_blobs_short", "Blobs with too few copies or shards, at the last copy check.", audited.tally.short)
         .gauge(
             "lode_blobs_without_copy",
-            "Blobs that the live servers cannot give back, at the last copy check.",
+            "Blobs that cannot be read from the live data servers, at the last copy check.",
             audited.tally.without_copy,
         )
 }

@@ -45,8 +45,8 @@ pub(super) async fn answer(
     };
     if engine.driver.look(|machine, _| works(machine, server)) && !is_drained(&engine.own.client, server).await {
         let message = format!(
-            "{server} is a live data server: `lode drain {server}` takes it out of the cluster without a loss. If it \
-             does not work, stop it, and try again when `lode status` shows it as sick or gone"
+            "{server} is a live data server: `lode drain {server}` removes it from the cluster without data loss. If it is \
+             faulty, stop it, and try again when `lode status` no longer shows it as healthy"
         );
         return Reply::error(StatusCode::Conflict, "server_is_live", &message);
     }
@@ -61,7 +61,8 @@ pub(super) async fn replace(engine: &Engine<Node>, server: &ServerAddress) -> Re
     let replaced = match engine.own.replace_disk.clone().zip(server.disk()) {
         Some((replace, disk)) => smol::unblock(move || replace(disk)).await,
         None => Err(format!(
-            "only its own `lode server` replaces a disk: run `lode forget {server}`, and start another data server"
+            "a disk can be replaced only by the `lode server` that runs it: run `lode forget {server}`, and start another \
+             data server"
         )),
     };
     match replaced {
@@ -88,7 +89,7 @@ fn search_of(query: &[u8]) -> Option<Search> {
 
 async fn forget(engine: &Engine<Node>, server: &ServerAddress) -> Reply {
     engine.feed(ApiInput::Forget { server: server.clone() });
-    tracing::info!(%server, "an operator has ended the membership of a data server");
+    tracing::info!(%server, "an operator removed a data server from the cluster");
     let (servers, all) = engine.driver.look(|machine, now| {
         let ours = machine.membership().members().filter(|(_, member)| !member.is_of_the_seed());
         let all: Vec<_> = ours.map(|(other, _)| other).chain(machine.missing_servers()).cloned().collect();

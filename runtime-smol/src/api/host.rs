@@ -238,13 +238,13 @@ impl Host for Server {
     fn report(&self, event: Event<'_>) {
         match event {
             Event::Refused { error, resource, request_id } => {
-                tracing::debug!(%error, resource, id = request_id, "an S3 request is refused");
+                tracing::debug!(%error, resource, id = request_id, "an S3 request was refused");
             }
             Event::MissingKey(error) => self.0.served.note_missing_key(error.message()),
             Event::UploadUnreadable(upload) => {
-                tracing::warn!(%upload, "a listing leaves out an upload that no data server sends");
+                tracing::warn!(%upload, "a listing omits an upload that cannot be read from any data server");
             }
-            Event::DataLeft(error) => tracing::debug!(%error, "the data of a refused upload is removed later"),
+            Event::DataLeft(error) => tracing::debug!(%error, "the data of a refused upload will be removed later"),
             Event::SignOnFailed { provider, reason } => self.0.served.note_failed_sign_on(provider, reason),
             _ => tracing::debug!(?event),
         }

@@ -28,7 +28,7 @@ const SECRET: &str = "x-lode-secret";
 const ESCAPED_SECRET: &str = "x-lode-secret-escaped";
 
 const NO_SUCH_KEY: &str =
-    "the catalog has no key with this id; to change the root key, start the API servers with another one";
+    "the catalog has no access key with this ID; to change the root key, start the API servers with another one";
 
 /// Answers a request about keys.
 ///
@@ -44,7 +44,11 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
             .await
             .is_ok_and(|found| !found.is_empty())
     {
-        return Ok(Reply::error(StatusCode::Conflict, "key_exists", "a user, or a key of a user, has this id"));
+        return Ok(Reply::error(
+            StatusCode::Conflict,
+            "key_exists",
+            "this ID is already used by a user or a user's access key",
+        ));
     }
     let answered = ask(engine, VersionOperation::AskCatalog(CatalogRequest::AccessKeys(request))).await;
     let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::AccessKeys(answer))) = answered else {
@@ -54,7 +58,9 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
         KeyAnswer::Done => Reply::empty(StatusCode::NoContent),
         KeyAnswer::Keys(keys) => Reply::json(StatusCode::Ok, &Keys { keys: keys.iter().map(KeyRow::of).collect() }),
         KeyAnswer::NoSuchKey => Reply::error(StatusCode::NotFound, "no_such_key", NO_SUCH_KEY),
-        KeyAnswer::IsTaken => Reply::error(StatusCode::Conflict, "key_exists", "there is another key with this id"),
+        KeyAnswer::IsTaken => {
+            Reply::error(StatusCode::Conflict, "key_exists", "an access key with this ID already exists")
+        }
     })
 }
 

@@ -32,10 +32,10 @@ fn log(LifecyclePass { buckets, objects, versions, uploads, failed, is_complete,
             versions,
             uploads,
             failed,
-            "lifecycle rules were carried out only in part: the next pass goes on"
+            "lifecycle rules were only partly applied: the next pass will continue"
         );
     } else if objects + versions + uploads > 0 {
-        tracing::info!(buckets, objects, versions, uploads, "lifecycle rules have removed what was due");
+        tracing::info!(buckets, objects, versions, uploads, "lifecycle rules removed expired data");
     } else {
         tracing::debug!(buckets, "lifecycle rules: nothing is due");
     }

@@ -207,7 +207,7 @@ impl Change {
             }
             Self::LeftAsItShould => tracing::info!(%server, folder, endpoint, "a data server has left the store"),
             Self::Sick(why) => {
-                let told = "a data server is sick: until it recovers, it is used only for probes";
+                let told = "a data server is unhealthy: until it recovers, it is used only for probes";
                 tracing::warn!(%server, folder, endpoint, %why, "{told}");
             }
             Self::DiskBroken => {

@@ -15,7 +15,7 @@ const ANSWER_BYTES: usize = 1 << 20;
 /// Returns the status and the body of the answer. Logins are rare, so no connection is kept.
 pub(super) async fn fetch(Fetch { url, form, authorization }: Fetch) -> Result<(u16, Vec<u8>), String> {
     let address = url.port().and_then(|port| format!("{}:{port}", url.host()).parse::<ServerAddress>().ok());
-    let address = address.ok_or_else(|| format!("{} is no address of a server", url.authority))?;
+    let address = address.ok_or_else(|| format!("{} is not a valid server address", url.authority))?;
     let mut client = HttpClient::new(ClientLimits::default());
     if url.is_secure {
         client = client.tls(smol::unblock(Trust::of_system).await.map_err(|error| error.to_string())?);

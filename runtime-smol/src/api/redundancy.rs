@@ -130,14 +130,26 @@ impl Redundancy {
             let without_spare = by_spare.get(&0).copied().unwrap_or(0);
             figures = figures
                 .gauge("lode_coded_blobs", "Blobs that are stored as shards, at the last copy check.", *coded)
-                .gauge("lode_coded_blobs_short", "Coded blobs that lack a shard.", *short)
-                .gauge("lode_coded_blobs_without_spare", "Coded blobs that need each shard they have.", without_spare)
-                .gauge("lode_blobs_lacking_room", "Blobs for whose form too few disks have room.", *lack_room);
+                .gauge("lode_coded_blobs_short", "Erasure-coded blobs with a missing shard.", *short)
+                .gauge(
+                    "lode_coded_blobs_without_spare",
+                    "Erasure-coded blobs that become unreadable if another shard is lost.",
+                    without_spare,
+                )
+                .gauge(
+                    "lode_blobs_lacking_room",
+                    "Blobs whose redundancy setting needs more disks with free space.",
+                    *lack_room,
+                );
         }
         let Some(Conversion { done, left, .. }) = &self.conversion else { return figures };
         figures
-            .gauge("lode_conversion_left_blobs", "Blobs that do not have the form of their setting yet.", left.blobs)
-            .gauge("lode_conversion_left_bytes", "Size of the blobs that are still to convert.", left.bytes)
-            .gauge("lode_conversion_done_bytes", "Size of the blobs that the latest conversion has done.", done.bytes)
+            .gauge("lode_conversion_left_blobs", "Blobs not yet converted to their redundancy setting.", left.blobs)
+            .gauge("lode_conversion_left_bytes", "Size of the blobs that are still to be converted.", left.bytes)
+            .gauge(
+                "lode_conversion_done_bytes",
+                "Size of the blobs that the latest conversion has converted.",
+                done.bytes,
+            )
     }
 }

@@ -167,7 +167,7 @@ fn guard(exchange: &mut Exchange, request: &Request<'_>) -> Result<(), Box<Reply
         exchange.add_header_to_answer("vary", "cookie, x-lode-session");
         let is_safe = is_pdf || call.as_ref().is_ok_and(is_safe_to_open);
         if exchange.header(SESSION_HEADER).is_none() && !is_safe {
-            let message = "a session in the address can only read an object as a PDF or an attachment of a safe type";
+            let message = "a session token in the URL can only read an object as a PDF or an attachment of a safe type";
             return Err(Reply::error(StatusCode::Forbidden, "not_allowed", message).into());
         }
         return Ok(());
@@ -176,7 +176,7 @@ fn guard(exchange: &mut Exchange, request: &Request<'_>) -> Result<(), Box<Reply
         exchange.add_header_to_answer(name, value);
     }
     if !is_signed(request.authorization()) {
-        let message = "this needs a signature of version 4 in the header Authorization, as `lode` sends it";
+        let message = "this request needs AWS Signature Version 4 in the Authorization header, as `lode` sends it";
         let reply = Reply::error(StatusCode::Unauthorized, KEY_MISSING, message);
         return Err(reply.header("www-authenticate", "AWS4-HMAC-SHA256").into());
     }

@@ -47,7 +47,7 @@ const SECRET_CHECK_PERIOD: Duration = Duration::from_secs(3);
 const LAST_CHANCE: Duration = Duration::from_secs(5);
 
 const NOT_COPIED: &str =
-    "keys and settings are not copied to the data servers yet: a rebuilt catalog would get older ones";
+    "access keys and settings have not been copied to the data servers yet: a rebuilt catalog would get older ones";
 
 /// Writes the copies of one API server.
 pub(super) struct Copier<'a> {

@@ -171,15 +171,15 @@ impl Slots {
     pub(super) fn add_to(&self, figures: Figures) -> Figures {
         let taken = lock(&self.clients).taken() as u64;
         figures
-            .gauge("lode_client_requests", "Requests of clients that count against --max-requests.", taken)
+            .gauge("lode_client_requests", "Client requests that count against --max-requests.", taken)
             .counter(
                 "lode_requests_displaced",
-                "Requests told to end because their client had more than its share.",
+                "Requests aborted because their client had more than its share.",
                 self.displaced.load(Ordering::Relaxed),
             )
             .counter(
                 "lode_requests_revoked",
-                "Requests told to end because their key was disabled or deleted.",
+                "Requests aborted because their access key was disabled or deleted.",
                 self.revoked.load(Ordering::Relaxed),
             )
             .counter(
@@ -245,7 +245,7 @@ pub(super) async fn watch_keys(node: &Node, service: &Service) {
         });
         for (key, requests) in ended {
             node.slots.revoked.fetch_add(requests, Ordering::Relaxed);
-            tracing::info!(%key, requests, "a key was disabled or deleted, so its running requests end");
+            tracing::info!(%key, requests, "an access key was disabled or deleted, so its running requests are aborted");
         }
     }
 }

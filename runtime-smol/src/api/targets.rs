@@ -83,7 +83,7 @@ impl Link {
         match status {
             200..=299 => Ok(()),
             300..=399 => {
-                Err(format!("it answers with the redirect {status}, which is not followed: name the final URL"))
+                Err(format!("it answers with the redirect {status}, which is not followed: use the final URL"))
             }
             401 | 403 => Err(format!("it answers with the status {status}: check the token")),
             _ => Err(format!("it answers with the status {status}")),
@@ -97,7 +97,7 @@ impl Link {
 
 async fn client_for(url: &WebUrl) -> Result<(HttpClient, ServerAddress), String> {
     let address = url.port().and_then(|port| format!("{}:{port}", url.host()).parse().ok());
-    let address = address.ok_or_else(|| format!("{} is no address of a server", url.authority))?;
+    let address = address.ok_or_else(|| format!("{} is not a valid server address", url.authority))?;
     let mut client = HttpClient::new(ClientLimits { connect: Duration::from_secs(10), ..ClientLimits::default() });
     if url.is_secure {
         client = client.tls(smol::unblock(Trust::of_system).await.map_err(|error| error.to_string())?);

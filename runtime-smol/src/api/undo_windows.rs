@@ -9,7 +9,7 @@ pub(super) async fn expire(service: &Service) {
     loop {
         Timer::after(history::TICK).await;
         if let Err(error) = service.expire_history().await {
-            tracing::debug!(%error, "undo windows pass later");
+            tracing::debug!(%error, "the expiry of kept versions is postponed");
         }
     }
 }

@@ -98,7 +98,7 @@ pub(super) async fn serve(
     let mut body = None;
     if let ApiOperation::Version(VersionOperation::Put(new)) = &mut *operation {
         if service.encrypts_all() {
-            let message = "this store encrypts all objects, which only S3 can: write to s3://objects/NAME";
+            let message = "this store encrypts all objects, which only the S3 API supports: write to s3://objects/NAME";
             let reply = Reply::error(http_types::StatusCode::Forbidden, "not_allowed", message);
             return request::respond(exchange, reply).await;
         }

@@ -108,7 +108,7 @@ pub fn exit_on_failure() {
             earlier(panic);
         }
         if !IS_CONTAINED.get() {
-            tracing::error!(status = EXIT_STATUS, "this process cannot go on and exits: start it again");
+            tracing::error!(status = EXIT_STATUS, "this process cannot continue and is exiting: start it again");
             process::exit(EXIT_STATUS.into());
         }
     }));

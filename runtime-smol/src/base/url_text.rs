@@ -31,7 +31,7 @@ pub(crate) fn check(rest: &str) -> Result<(), String> {
         return Err("it has a password in the wrong place; parameters begin with ?, and are joined by &".to_owned());
     }
     if (user == login && plain(user).contains(':')) || plain(hosts).contains('@') {
-        return Err("the : before the password and the @ behind it must not be escaped".to_owned());
+        return Err("the : before the password and the @ after it must not be escaped".to_owned());
     }
     Ok(())
 }

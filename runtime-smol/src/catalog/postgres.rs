@@ -270,7 +270,7 @@ pub enum PostgresError {
         known: i64,
     },
     /// The database has a schema `lode` with tables that do not belong to Lode.
-    #[error("the schema lode of {url} is not a catalog of Lode: use another database, or rename that schema")]
+    #[error("the schema lode of {url} is not a Lode catalog: use another database, or rename that schema")]
     Foreign {
         /// URL of the catalog.
         url: PostgresUrl,

@@ -16,10 +16,10 @@ pub struct RootKey(Arc<AccessKey>);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RootKeyError {
     /// The ID is invalid.
-    #[error("the id of a key must have 3 to 128 letters, digits and the characters . - _ @ +")]
+    #[error("an access key ID must have 3 to 128 letters, digits and the characters . - _ @ +")]
     AccessKey,
     /// The secret is invalid.
-    #[error("the secret of a key must have 8 to 1024 bytes, no control characters, and no space at its start or end")]
+    #[error("a secret key must have 8 to 1024 bytes, no control characters, and no space at its start or end")]
     Secret,
 }
 

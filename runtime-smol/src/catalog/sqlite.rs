@@ -202,8 +202,7 @@ impl Catalog for SqliteCatalog {
             backup::write_journal_back(&self.path);
         } else {
             // The current file may be a backup that was just restored, and the journal does not belong to it.
-            tracing::warn!(catalog = %self.path.display(), "the file of the catalog was replaced or removed, so its \
-                                                            journal is not written back");
+            tracing::warn!(catalog = %self.path.display(), "the catalog file was replaced or removed, so its journal is not written back");
         }
     }
 

@@ -64,8 +64,8 @@ impl Auth {
 
     fn refusal(&self) -> Reply {
         let message = format!(
-            "this data server serves only those who know the cluster key: use --cluster-key FILE or LODE_CLUSTER_KEY, \
-             and call the server at the address {}. For drain and scrub, an access key and --via API-SERVER work too",
+            "this data server requires the cluster key: use --cluster-key FILE or LODE_CLUSTER_KEY, and call the server at \
+             the address {}. For drain and scrub, an access key and --via API-SERVER work too",
             self.address
         );
         let mut reply = Reply::error(StatusCode::Unauthorized, "cluster_key", &message);

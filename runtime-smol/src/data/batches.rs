@@ -150,7 +150,7 @@ impl Batch {
                 reply
             }
             Self::Write => {
-                let malformed = || Misunderstood::Body { reason: "it is no bundle of blobs".to_owned() };
+                let malformed = || Misunderstood::Body { reason: "it is not a valid bundle of blobs".to_owned() };
                 text(store(engine, &body).await.ok_or_else(malformed)?)
             }
             Self::Remove => {
@@ -183,7 +183,7 @@ impl<'a> Pull<'a> {
             return Answer::Reply(Reply::error(StatusCode::BadRequest, "bad_source", &message));
         };
         if batches.avoided().contains_key(&from) {
-            return declined("this data server has lately failed to reach that source");
+            return declined("this data server recently failed to reach that source");
         }
         if let Some(disk) = from.disk() {
             client.disks().insert(disk, endpoint);

@@ -19,7 +19,11 @@ pub(super) fn of(engine: &Engine<Node>) -> Figures {
         .of_requests(engine.served.requests())
         .gauge("lode_accepts_writes", "Whether this server accepts objects.", u64::from(accepts_writes))
         .gauge("lode_free_bytes", "Free space on the disk.", space.free_bytes)
-        .gauge("lode_dead_bytes", "Space of deleted blobs that is not yet given back.", engine.own.store.dead_bytes())
+        .gauge(
+            "lode_dead_bytes",
+            "Space used by deleted blobs that has not been reclaimed yet.",
+            engine.own.store.dead_bytes(),
+        )
         .gauge("lode_total_bytes", "Size of the disk.", space.total_bytes)
         .gauge("lode_requests_under_way", "Requests in progress.", requests as u64)
         .counter("lode_heartbeats", "Heartbeats sent.", counters.heartbeats)

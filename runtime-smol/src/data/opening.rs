@@ -53,7 +53,8 @@ impl Opening {
         if report.created && self.whereabouts.is_none() {
             tracing::info!(
                 root = %self.root.display(),
-                "the folder was empty, so a new store was created; if it should contain objects, check that its disk is mounted"
+                "the directory was empty, so a new store was created; if it should contain objects, check that its disk is \
+                 mounted"
             );
         }
         if report.temp_files_removed > 0 {
@@ -78,7 +79,9 @@ impl Opening {
                 let hardware = Hardware::new(name, self.disk.or_else(|| hardware::disk(&self.root)));
                 machine = machine.running_on(hardware.with_file_system(hardware::file_system(&self.root)));
             }
-            None => tracing::warn!("the machine is unknown, so all copies may end up on it: name it with --machine"),
+            None => tracing::warn!(
+                "this machine cannot be identified, so all copies of an object may end up on it: name it with --machine"
+            ),
         }
         if let Some(whereabouts) = self.whereabouts {
             machine = machine.found_at(whereabouts);

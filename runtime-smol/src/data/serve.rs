@@ -283,7 +283,7 @@ impl RequestTask<'_> {
         let written = caller.write_body(writer.map_err(receive::disk)?, declared_bytes).await?;
         if has_changed(written.notes().description.as_ref(), written.checksum()) {
             tracing::warn!(%name, "a shard was damaged on its way to this data server");
-            return Err(receive::client("the shard does not have its checksum"));
+            return Err(receive::client("the shard does not match its checksum"));
         }
         let body =
             ReceivedBody { size_bytes: written.size_bytes(), checksum: written.checksum(), digests: written.digests() };

@@ -20,8 +20,8 @@ pub enum StoreError {
     },
     /// The file system is read-only.
     #[error(
-        "the file system that holds {} is read-only: find the cause in the system log, mount it for writing, and \
-         restart this data server",
+        "the file system that holds {} is read-only: find the cause in the system log, mount it read-write, and restart \
+         this data server",
         .path.display()
     )]
     ReadOnly {
@@ -72,7 +72,7 @@ pub enum StoreError {
         known: u32,
     },
     /// Another process, or another store in this one, uses the same folder.
-    #[error("{} is in use by another data server: stop that one, or use another folder", .root.display())]
+    #[error("{} is in use by another data server: stop that one, or use another directory", .root.display())]
     RootLocked {
         /// The folder.
         root: PathBuf,
@@ -80,7 +80,7 @@ pub enum StoreError {
     /// The folder contains something else, for instance the objects of a node of the seed, the older system that Lode
     /// can share a cluster with.
     #[error(
-        "{} contains files that do not belong to Lode: use an empty folder, and copy objects of other stores into it \
+        "{} contains files that do not belong to Lode: use an empty directory, and copy objects of other stores into it \
          through an API server",
         .root.display()
     )]
@@ -103,7 +103,7 @@ pub enum StoreError {
     /// The folder that was opened is gone, or another one is in its place. Or it is a mount point whose disk is not
     /// mounted.
     #[error(
-        "the data of the folder {} is not there: the folder was unmounted, moved or removed, or is not mounted yet; \
+        "the data of the directory {} is not there: the directory was unmounted, moved or removed, or is not mounted yet; \
          put it back, and restart this data server",
         .root.display()
     )]
@@ -119,8 +119,9 @@ pub enum StoreError {
     Failing,
     /// The folder is a mix of two: it has two stamps, or two segments with the same number.
     #[error(
-        "{} and {} show that one folder was copied over another: move the whole folder aside, and copy the backup into an empty \
-         one. If the backup is such a mix itself, remove its files stamp-*, and move away segments that do not belong to it",
+        "{} and {} show that one directory was copied over another: move the whole directory aside, and copy the backup \
+         into an empty one. If the backup is such a mix itself, remove its files stamp-*, and move away segments that do \
+         not belong to it",
         .first.display(),
         .second.display()
     )]
@@ -141,7 +142,7 @@ pub enum StoreError {
         root: PathBuf,
     },
     /// Too many bytes wait to be written. This is temporary.
-    #[error("too many writes wait for the disk: try again later, and check whether the disk hangs")]
+    #[error("too many writes are waiting for the disk: try again later, and check whether the disk hangs")]
     Overloaded,
 }
 

@@ -69,5 +69,5 @@ pub(crate) async fn read_bundle(
         let mut pairs = entries.iter().zip(blobs);
         entries.len() == blobs.len() && pairs.all(|(entry, wanted)| entry.iter().all(|entry| entry.blob == wanted.blob))
     });
-    if fits { Ok(read) } else { Err(invalid_response(&"it is no bundle of the blobs that were asked for")) }
+    if fits { Ok(read) } else { Err(invalid_response(&"it is not a bundle of the requested blobs")) }
 }

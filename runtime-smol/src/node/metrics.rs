@@ -27,7 +27,7 @@ const MOST_BUCKETS: usize = 10_000;
 const BUCKET_FIGURES: [(&str, &str, BucketFigure); 3] = [
     ("lode_bucket_objects", "Objects in the bucket, old versions included.", |size| Some(size.objects)),
     ("lode_bucket_size_bytes", "Size of all objects in the bucket, old versions included.", |size| Some(size.bytes)),
-    ("lode_bucket_quota_bytes", "The most that the bucket may hold, if it has a quota.", |size| size.quota_bytes),
+    ("lode_bucket_quota_bytes", "The bucket's quota, if it has one.", |size| size.quota_bytes),
 ];
 
 type BucketFigure = fn(&BucketSize) -> Option<u64>;
@@ -35,9 +35,9 @@ type BucketFigure = fn(&BucketSize) -> Option<u64>;
 /// The same for the disk of each data server.
 const DISK_FIGURES: [(&str, &str, DiskFigure); 5] = [
     ("lode_disk_up", "Whether the disk works. 0 if it has failed, hangs or is gone.", |disk| Some(disk.is_up.into())),
-    ("lode_disk_full", "Whether the disk takes no new objects for lack of space.", |disk| disk.is_full.map(u64::from)),
+    ("lode_disk_full", "Whether the disk is too full to accept new objects.", |disk| disk.is_full.map(u64::from)),
     ("lode_disk_free_bytes", "Free space on the file system of the disk.", |disk| Some(disk.space?.free_bytes)),
-    ("lode_disk_dead_bytes", "Space of deleted blobs that is not yet given back.", |disk| disk.dead_bytes),
+    ("lode_disk_dead_bytes", "Space used by deleted blobs that has not been reclaimed yet.", |disk| disk.dead_bytes),
     ("lode_disk_total_bytes", "Size of the file system of the disk.", |disk| Some(disk.space?.total_bytes)),
 ];
 
@@ -133,7 +133,7 @@ impl Figures {
     /// Adds the time for which the server's state machine has held its lock.
     pub(crate) fn of_lock(mut self, held: std::time::Duration) -> Self {
         let help =
-            "Time spent on decisions, which one thread makes at a time. At a rate near 1, more processors do not help.";
+            "Time spent in the server's single-threaded decision logic. At a rate near 1, more CPUs do not help.";
         self.figures.push(Figure { name: "lode_deciding_seconds", help, value: Value::Seconds(held.as_secs_f64()) });
         self
     }
@@ -146,7 +146,7 @@ impl Figures {
 
     /// Adds what `/readyz` says.
     pub(crate) fn of_readiness(self, is_ready: bool) -> Self {
-        self.gauge("lode_ready", "Whether a PUT would succeed, as /readyz tells.", is_ready.into())
+        self.gauge("lode_ready", "Whether a PUT would succeed, as reported by /readyz.", is_ready.into())
     }
 
     /// Adds the metrics of the HTTP requests.
@@ -281,8 +281,8 @@ fn as_plain_text(open_metrics: &str) -> String {
 type TargetFigure = (&'static str, &'static str, fn(&TargetReport) -> u64);
 
 const TARGET_FIGURES: [TargetFigure; 3] = [
-    ("lode_target_backlog", "Events that wait for the target.", TargetReport::waiting),
-    ("lode_target_failing", "Whether the target does not take the events that wait.", |report| {
+    ("lode_target_backlog", "Events queued for the target.", TargetReport::waiting),
+    ("lode_target_failing", "Whether delivery of queued events to the target is failing.", |report| {
         (report.error.is_some() || (report.target.is_none() && report.backlog.is_some())).into()
     }),
     ("lode_target_gap", "Whether the target may have missed events.", |report| report.gap().is_some().into()),
@@ -292,9 +292,9 @@ type ReplicaFigure = (&'static str, &'static str, fn(&ReplicaReport) -> u64);
 
 const REPLICA_FIGURES: [ReplicaFigure; 5] = [
     ("lode_replica_lag_seconds", "Age of the oldest change that the target may lack.", ReplicaReport::lag_seconds),
-    ("lode_replica_backlog", "Changes that wait for the target.", ReplicaReport::waiting),
-    ("lode_replica_failed_keys", "Keys that could not be copied to the target.", ReplicaReport::failed),
-    ("lode_replica_held_removals", "Removals that wait for the operator's consent.", ReplicaReport::held_removals),
+    ("lode_replica_backlog", "Changes waiting to be replicated to the target.", ReplicaReport::waiting),
+    ("lode_replica_failed_keys", "Object keys that could not be copied to the target.", ReplicaReport::failed),
+    ("lode_replica_held_removals", "Deletions waiting for an operator's confirmation.", ReplicaReport::held_removals),
     ("lode_replica_failing", "Whether nothing can be sent to the target.", |report| report.error.is_some().into()),
 ];
 
@@ -319,7 +319,7 @@ impl Collector for Figures {
         if !self.verdict.is_empty() {
             let mut family = encoder.encode_descriptor(
                 "lode_verdict",
-                "1 for each thing that is wrong.",
+                "1 for each current health problem.",
                 None,
                 MetricType::Gauge,
             )?;

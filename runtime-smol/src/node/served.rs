@@ -166,13 +166,13 @@ impl Requests {
     /// Registers the metrics with this registry.
     pub(crate) fn register(&self, registry: &mut Registry) {
         registry.register("lode_http_requests", "Requests by method, status and error", self.answers.clone());
-        let help = "Time from the end of a request's head to the end of its answer";
+        let help = "Time from receiving a request's headers to the end of its response";
         registry.register_with_unit("lode_http_request_duration", help, Unit::Seconds, self.durations.clone());
         let Calls { answers, durations, received, sent } = self.calls.clone();
         registry.register("lode_api_requests", "Requests by interface, operation, status and error", answers);
         registry.register_with_unit("lode_api_request_duration", help, Unit::Seconds, durations);
-        registry.register_with_unit("lode_api_received", "Bodies of requests that have ended", Unit::Bytes, received);
-        registry.register_with_unit("lode_api_sent", "Bodies of answers that have ended", Unit::Bytes, sent);
+        registry.register_with_unit("lode_api_received", "Body bytes of finished requests", Unit::Bytes, received);
+        registry.register_with_unit("lode_api_sent", "Body bytes of finished responses", Unit::Bytes, sent);
     }
 
     fn count(&self, answered: &Answered<'_>) {

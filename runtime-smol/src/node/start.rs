@@ -39,7 +39,7 @@ pub enum StartError {
         address: SocketAddr,
     },
     /// Two folders have the id of the same disk.
-    #[error("two folders are the disk {disk}, so one is a copy of the other: leave one of them out")]
+    #[error("two directories hold the same disk {disk}, so one is a copy of the other: leave one of them out")]
     SameDisk {
         /// The id.
         disk: DiskId,

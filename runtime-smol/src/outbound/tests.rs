@@ -47,7 +47,12 @@ fn an_early_answer_ends_an_upload_and_is_no_success() {
     let endless = |answer| put(Box::new(Damaged(usize::MAX)), 1 << 40, answer).0;
     let headers = endless(b"HTTP/1.1 403 No\r\nA: \xe4\r\nB: \xc3\xa4\r\ncontent-length: 0\r\n\r\n").unwrap();
     assert_eq!([headers.get("a"), headers.get("b")], [Some("ä"); 2]);
-    assert!(endless(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").unwrap_err().message.contains("before its end"));
+    assert!(
+        endless(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
+            .unwrap_err()
+            .message
+            .contains("before all data was sent")
+    );
 }
 
 #[test]

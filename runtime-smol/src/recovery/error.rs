@@ -9,7 +9,7 @@ pub enum ReconcileError {
     #[error("{0}; the catalog is still stale: run this command again")]
     Failed(#[from] CatalogFailure),
     /// Some data servers did not answer.
-    #[error("{}; nothing was changed. Start these data servers, or leave them out with `lode catalog recover --without`", .0.join("; "))]
+    #[error("{}; nothing was changed. Start these data servers, or skip them with `lode catalog recover --without`", .0.join("; "))]
     Missed(Vec<String>),
     /// The catalog did not accept all versions that were to be restored.
     #[error(

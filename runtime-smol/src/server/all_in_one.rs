@@ -105,7 +105,7 @@ pub(crate) fn run(args: &ServerArgs) -> Result<(), Failure> {
     let (replaced, dirs) = (store.set.replaced.clone(), store.dirs());
     replaced
         .iter()
-        .for_each(|disk| tracing::warn!("{} is replaced by a new disk, which is being filled", store.name(*disk)));
+        .for_each(|disk| tracing::warn!("{} was replaced by a new disk, which is being filled", store.name(*disk)));
     store.finish_start(disks.client())?;
     let replacer = Arc::new(Replacer::new(store, &disks, data_config(args)));
     let asked = Arc::clone(&replacer);

@@ -25,10 +25,10 @@ use crate::startup::{cluster_key, encryption_key, open_catalog, root_key, secret
 use crate::startup::{providers, targets};
 
 /// There is no default catalog, because a cluster cannot change its kind of catalog later.
-const NO_CATALOG: &str = "--catalog is missing. Set it, or LODE_CATALOG, to sqlite:PATH (versions and several copies, \
-                          for API servers on one machine), postgres://user:password@host:port/database (the same for \
-                          API servers on several machines) or none (one copy and no versions, for clusters with nodes \
-                          of the seed)";
+const NO_CATALOG: &str = "--catalog is missing. Set it, or LODE_CATALOG, to sqlite:PATH (versions and several copies, for \
+     API servers on one machine), postgres://user:password@host:port/database (the same for API \
+     servers on several machines) or none (one copy and no versions, for clusters with servers of the \
+     Go implementation)";
 
 /// Runs the server until a signal stops it.
 pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
@@ -44,8 +44,9 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
         && *catalog == CatalogUrl::None
         && root_key::of_environment()?.is_none()
     {
-        let needs =
-            format!("{option} needs a key that works without a catalog: set LODE_ROOT_KEY and LODE_ROOT_SECRET");
+        let needs = format!(
+            "{option} needs an access key that works without a catalog: set LODE_ROOT_KEY and LODE_ROOT_SECRET"
+        );
         return Err(Failure::Usage(needs));
     }
     let credentials = cluster_key::of_server(&args.cluster_key)?;
@@ -125,7 +126,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
         tracing::warn!("{warning}");
     }
     if args.s3.tls.is_given() && !has_further_address(args) && is_plain_open {
-        tracing::warn!("the certificate of --tls-cert is not used: add --tls-interfaces all for the plain interface");
+        tracing::warn!("the certificate of --tls-cert is not used: add --tls-interfaces all for the HTTP API");
     }
     if *catalog == CatalogUrl::None && !args.require_key {
         // With a catalog, the server says this itself, unless the catalog says that a key is required.
@@ -147,8 +148,8 @@ fn warn_if_nobody_has_a_key(catalog: Option<&dyn Catalog>) {
     let Some(catalog) = catalog else { return };
     if smol::block_on(catalog.query(query::access_keys(None))).is_ok_and(|keys| keys.is_empty()) {
         tracing::warn!(
-            "--require-key is set, but the catalog has no access keys, and nobody can create the first one: restart this server \
-             with LODE_ROOT_KEY and LODE_ROOT_SECRET, or import the keys with `lode catalog import-settings`"
+            "--require-key is set, but the catalog has no access keys, and nobody can create the first one: restart this \
+             server with LODE_ROOT_KEY and LODE_ROOT_SECRET, or import the access keys with `lode catalog import-settings`"
         );
     }
 }

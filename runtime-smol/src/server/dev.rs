@@ -85,7 +85,7 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
 /// Opens the catalog for all API servers, and creates the folder, in which its file and the key for S3 are.
 fn open(layout: &Layout) -> Result<Option<Arc<dyn Catalog>>, Failure> {
     if *layout.catalog() != CatalogUrl::None {
-        let failed = |error| Failure::Local { action: "create the folder", path: layout.root().to_owned(), error };
+        let failed = |error| Failure::Local { action: "create the directory", path: layout.root().to_owned(), error };
         std::fs::create_dir_all(layout.root()).map_err(failed)?;
     }
     open_catalog::open(layout.catalog())

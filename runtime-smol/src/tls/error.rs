@@ -13,8 +13,8 @@ use crate::base::flood_log;
 /// How many causes are remembered. While there are more, further ones are not logged.
 const CAUSES_MAX: usize = 64;
 
-pub(super) const OLD_VERSION: &str = "is of version 1, and so has no subjectAltName, which most clients need: issue it again \
-                                      with one (`openssl req -x509 -addext subjectAltName=DNS:NAME …`)";
+pub(super) const OLD_VERSION: &str = "is X.509 version 1, and so has no subjectAltName, which most clients need: issue it \
+     again with one (`openssl req -x509 -addext subjectAltName=DNS:NAME …`)";
 
 /// Explains why a client has no connection to a server, and what to do: a sentence about the server, without its end.
 #[must_use]
@@ -49,7 +49,7 @@ fn explain_tls(error: &Error) -> String {
         );
     }
     if let CertificateError::ExpiredContext { not_after, .. } = error {
-        return format!("its certificate has expired on {}: renew it", date(*not_after));
+        return format!("its certificate expired on {}: renew it", date(*not_after));
     }
     if let CertificateError::NotValidYetContext { not_before, .. } = error {
         return format!(

@@ -17,8 +17,8 @@ use super::validity::parse;
 /// All objects of PKCS #7 have such an id near their start. In PKCS #12 it follows the version.
 const PKCS7: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07";
 
-const KEYS: &str = "Lode takes RSA with 2048, 3072 or 4096 bits, ECDSA with the named curves P-256 and P-384, and Ed25519: make a \
-                    key with `openssl genrsa 2048`, and get a certificate for it";
+const KEYS: &str = "Lode supports RSA with 2048, 3072 or 4096 bits, ECDSA with the named curves P-256 and P-384, and \
+     Ed25519: create a private key with `openssl genrsa 2048`, and get a certificate for it";
 
 /// Why a certificate and a key cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -27,10 +27,11 @@ pub enum TlsError {
     Unreadable { file: PathBuf, error: io::Error },
     #[error("{} has no certificate: it must have lines with BEGIN CERTIFICATE (PEM)", file.display())]
     NoCertificate { file: PathBuf },
-    #[error("{} has no key that can be read: it must have lines with BEGIN PRIVATE KEY (PEM){hint}", file.display())]
+    #[error("{} has no readable private key: it must have lines with BEGIN PRIVATE KEY (PEM){hint}", file.display())]
     NoKey { file: PathBuf, hint: &'static str },
     #[error(
-        "the key in {} does not belong to the server's certificate in {}: give the key with which that was requested",
+        "the private key in {} does not belong to the server's certificate in {}: use the private key that the certificate \
+         was issued for",
         key.display(), certificate.display()
     )]
     OtherKey { certificate: PathBuf, key: PathBuf },
@@ -60,7 +61,11 @@ pub(super) fn read(certificate: &Path, key: &Path) -> Result<Pair, TlsError> {
         return Err(unusable("it is damaged: get the file from its issuer again".to_owned()));
     };
     let signing = any_supported_type(&key_in(key)?).map_err(|_| {
-        unusable(format!("the key in {} is not supported, or damaged{}. {KEYS}", key.display(), kind_of_key(&first)))
+        unusable(format!(
+            "the private key in {} is not supported, or damaged{}. {KEYS}",
+            key.display(),
+            kind_of_key(&first)
+        ))
     })?;
     // rustls would compare them, too, but it refuses certificates of version 1.
     let is_own = |one: &CertificateDer<'_>| {
@@ -108,7 +113,7 @@ fn chain_in(file: &Path) -> Result<(Vec<CertificateDer<'static>>, bool), TlsErro
         None if text.contains("BEGIN PKCS7") => convert("in PKCS #7", "pkcs7 -print_certs"),
         None if text.contains("BEGIN TRUSTED") => convert("in a format of OpenSSL", "x509"),
         None if text.contains("CERTIFICATE REQUEST") => {
-            unusable("it is only the request for one: give the file that the issuer has sent back".to_owned())
+            unusable("it is a certificate signing request: give the file that the issuer has sent back".to_owned())
         }
         None => Err(TlsError::NoCertificate { file: file.to_owned() }),
     }

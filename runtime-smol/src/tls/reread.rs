@@ -84,7 +84,7 @@ impl<T> Reread<T> {
             }
             // Perhaps only one of the files has been replaced so far.
             Err(error) if has_changed => {
-                tracing::warn!(%error, "the certificate has changed; the one from before is still used");
+                tracing::warn!(%error, "the certificate has changed; the previous one is still used");
             }
             Err(_) => {}
         }

@@ -74,7 +74,10 @@ impl Session {
                 // There is no more room.
                 Ok(0) | Err(_) if has_taken => break,
                 Ok(0) => {
-                    return Err(io::Error::new(io::ErrorKind::InvalidData, "the other side sends too long records"));
+                    return Err(io::Error::new(
+                        io::ErrorKind::InvalidData,
+                        "the peer sent a TLS record that is too long",
+                    ));
                 }
                 Err(error) => return Err(error),
             }

@@ -100,7 +100,7 @@ fn a_server_knows_why_clients_refuse_its_certificate() {
         files.flaw().unwrap_or_default()
     };
     assert_eq!(flaw("node.pem"), "");
-    assert!(flaw("expired.pem").starts_with("it has expired on Sat, 01 Feb 2020"), "{}", flaw("expired.pem"));
+    assert!(flaw("expired.pem").starts_with("it expired on Sat, 01 Feb 2020"), "{}", flaw("expired.pem"));
     assert!(flaw("elsewhere.pem").starts_with("it is for elsewhere.example, but"), "{}", flaw("elsewhere.pem"));
 }
 

@@ -98,7 +98,7 @@ impl Trust {
     pub fn session(&self, host: &str) -> io::Result<Session> {
         let invalid = |error| io::Error::new(io::ErrorKind::InvalidInput, error);
         let name = ServerName::try_from(host.to_owned())
-            .map_err(|_| invalid(format!("no certificate can be for the name {host}")))?;
+            .map_err(|_| invalid(format!("{host} is not a valid TLS server name")))?;
         let config = self.config.current(|| config(self.file.as_deref()));
         let connection = ClientConnection::new(config, name).map_err(|error| invalid(error.to_string()))?;
         Ok(Session::new(Connection::Client(connection)))

@@ -14,7 +14,7 @@ use super::error::{OLD_VERSION, date, names};
 /// Whether they trust its CA is for them to say.
 pub(super) fn flaw(certificate: &CertificateDer<'_>, host: Option<&str>) -> Option<String> {
     if let Some(expiry) = expiry(certificate).filter(|expiry| *expiry < UnixTime::now()) {
-        return Some(format!("it has expired on {}", date(expiry)));
+        return Some(format!("it expired on {}", date(expiry)));
     }
     if let Some(begin) = begin(certificate).filter(|begin| *begin > UnixTime::now()) {
         return Some(format!("it is not valid before {}", date(begin)));

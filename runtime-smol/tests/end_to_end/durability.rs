@@ -171,7 +171,7 @@ fn a_disk_that_is_swapped_during_the_start_does_not_get_the_old_id() {
     assert!(store.log().contains("/d3 no longer holds disk-"), "{}", store.log());
 
     store.start();
-    assert!(store.log().contains("is replaced by a new disk"), "{}", store.log());
+    assert!(store.log().contains("was replaced by a new disk"), "{}", store.log());
 }
 
 #[test]

@@ -86,7 +86,7 @@ pub(in crate::api) fn file(exchange: &Exchange) -> Reply {
         None => Some(("index.html", PAGE)),
     };
     let Some((name, text)) = found else {
-        return Reply::error(StatusCode::NotFound, "no_such_path", "the console has no such file: load its page again");
+        return Reply::error(StatusCode::NotFound, "no_such_path", "the console has no such file: reload the page");
     };
     let content_type = match name.rsplit('.').next() {
         Some("js") => "text/javascript; charset=utf-8",

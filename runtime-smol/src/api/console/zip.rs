@@ -121,8 +121,10 @@ impl Download<'_> {
         let first = self.next(&mut archive).await?;
         match self.send(&selection, archive, first).await {
             Ok(()) => {}
-            Err(Broken::Client(error)) => tracing::debug!(%error, "a client has broken off"),
-            Err(error @ (Broken::Object(_) | Broken::Format(_))) => tracing::warn!(%error, "a zip was not sent whole"),
+            Err(Broken::Client(error)) => tracing::debug!(%error, "a client disconnected"),
+            Err(error @ (Broken::Object(_) | Broken::Format(_))) => {
+                tracing::warn!(%error, "a zip download is incomplete")
+            }
         }
         Ok(())
     }
@@ -191,7 +193,7 @@ async fn add(
     let mut hasher = ChecksumHasher::new(ChecksumAlgorithm::Crc32);
     while file.compressed_bytes() < size_bytes {
         let bytes = content.read(chunk).await.map_err(|refusal| {
-            S3Error::from(&refusal).with_message(format!("{path} cannot be read to its end: {refusal}"))
+            S3Error::from(&refusal).with_message(format!("{path} cannot be read completely: {refusal}"))
         })?;
         hasher.update(bytes);
         file.write_all(bytes).map_err(rawzip::Error::from)?;

@@ -147,6 +147,6 @@ fn compared(stored: Option<Checksum>, sent: Sent, resendable: bool) -> UploadOut
     if stored == Some(sent.checksum) {
         return UploadOutcome::Stored { size_bytes: sent.size_bytes, checksum: Some(sent.checksum) };
     }
-    let reason = "it has stored other bytes than were sent".to_owned();
+    let reason = "the bytes it stored differ from those sent".to_owned();
     failed(TransferFailure::BrokenOff { reason }, resendable)
 }

@@ -77,11 +77,11 @@ impl FirstBytes {
     pub(in super::super) async fn pass_on(self, mut writer: BodyWriter) {
         match self.body.send_to(&mut writer).await {
             Ok(()) => {}
-            Err(Unreadable::ClientGone) => return tracing::debug!("a client has broken off"),
-            Err(reason) => return tracing::warn!(%reason, "an object was not sent whole"),
+            Err(Unreadable::ClientGone) => return tracing::debug!("a client disconnected"),
+            Err(reason) => return tracing::warn!(%reason, "an object was not sent completely"),
         }
         if let Err(error) = writer.finish().await {
-            tracing::debug!(%error, "a client has broken off");
+            tracing::debug!(%error, "a client disconnected");
         }
     }
 }

@@ -87,7 +87,7 @@ impl WantedShard {
     fn judge(&self, content: &Content, note: Option<ShardNote>) -> FetchOutcome {
         let (Range { start: first, end }, size_bytes) = (self.bytes.clone(), self.note.layout().shard_bytes());
         if note != Some(self.note) || content.size_bytes() != Some(size_bytes) {
-            tracing::warn!(server = %self.server, name = %self.name(), "a data server has something else under the name of a shard");
+            tracing::warn!(server = %self.server, name = %self.name(), "a data server returned a blob that is not the expected shard");
             FetchOutcome::Missing
         } else if content.body() == Some((first, end - first)) {
             FetchOutcome::Part { first, last: end - 1, size_bytes, etag: None }

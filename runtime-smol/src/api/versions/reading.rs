@@ -47,9 +47,9 @@ pub(super) enum Unreadable {
     Refused(Refusal),
     #[error("a stored object has changed")]
     Changed,
-    #[error("a stored object cannot be read to its end")]
+    #[error("a stored object cannot be read completely")]
     BrokenOff,
-    #[error("the client has broken off")]
+    #[error("the client disconnected")]
     ClientGone,
     #[error(transparent)]
     Damaged(#[from] Damaged),

@@ -212,7 +212,7 @@ impl<'a> Streams<'a> {
             match self.pace.check(self.engine.driver.now(), self.streams.iter().map(Stream::progress)) {
                 Step::Wait(timeout) => _ = within(timeout, self.moved.recv()).await,
                 Step::Abandon(upload) => {
-                    tracing::debug!(?upload, "a copy or shard is given up because it delays the others");
+                    tracing::debug!(?upload, "a copy or shard was abandoned because it delays the others");
                     let status = self.streams.extract_if(.., |stream| stream.upload == upload).next();
                     if let Some(stream) = status {
                         stream.break_off(self.engine, failed(TransferFailure::TimedOut, false)).await;

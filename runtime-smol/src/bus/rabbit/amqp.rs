@@ -71,9 +71,9 @@ fn remedy_for(refusal: &str) -> &'static str {
     if refusal.contains("Login was refused") {
         "correct the user and the password"
     } else if refusal.contains("amq.default") {
-        "give the user the right to write to the exchange amq.default (rabbitmqctl set_permissions)"
+        "give the user permission to write to the exchange amq.default (rabbitmqctl set_permissions)"
     } else {
-        "check the vhost, and the rights of the user (rabbitmqctl set_permissions)"
+        "check the vhost, and the user's permissions (rabbitmqctl set_permissions)"
     }
 }
 

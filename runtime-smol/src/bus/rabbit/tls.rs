@@ -68,7 +68,7 @@ impl TlsOptions {
             return Ok(builder.with_no_client_auth());
         };
         let key = PrivateKeyDer::from_pem_slice(&read("keyfile", key)?);
-        let key = key.map_err(|_| io::Error::other("keyfile must have a private key in PEM that is not encrypted"))?;
+        let key = key.map_err(|_| io::Error::other("keyfile must contain an unencrypted private key in PEM format"))?;
         builder.with_client_auth_cert(certificates("certfile", certificate)?, key).map_err(io::Error::other)
     }
 }

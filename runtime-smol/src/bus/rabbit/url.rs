@@ -29,7 +29,7 @@ pub struct BusUrl {
 
 /// The text is not a valid URL of a broker.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the URL of the message broker is invalid ({reason}): write it as amqp://user:password@host:port/vhost")]
+#[error("the message broker URL is invalid ({reason}): write it as amqp://user:password@host:port/vhost")]
 pub struct BusUrlError {
     reason: String,
 }

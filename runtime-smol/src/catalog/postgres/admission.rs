@@ -37,8 +37,8 @@ const SERVE: &str = "SELECT pg_try_advisory_lock_shared(1819239527)";
 pub(super) const OTHERS_SERVE: &str = "SELECT WHERE NOT pg_try_advisory_xact_lock(1819239527)";
 
 /// Why a database without a catalog is not used.
-pub(super) const NO_CATALOG: &str = "its database has no tables. If a backup is being restored, Lode goes on after that. If \
-                                     the catalog is lost, run `lode catalog recover`";
+pub(super) const NO_CATALOG: &str = "its database has no tables. If a backup is being restored, Lode resumes afterwards. If \
+     the catalog is lost, run `lode catalog recover`";
 
 /// What the schema `lode` contains.
 #[derive(Debug)]
@@ -74,8 +74,8 @@ impl Content {
 
     fn lacking(what: &str) -> Self {
         Self::Unfinished(format!(
-            "it is being restored, and still lacks {what}. Lode goes on when that is done. If the restore was broken off, run \
-             DROP SCHEMA lode CASCADE, and then restore again or run `lode catalog recover`"
+            "it is being restored, and still lacks {what}. Lode resumes when that is done. If the restore was interrupted, \
+             run DROP SCHEMA lode CASCADE, and then restore again or run `lode catalog recover`"
         ))
     }
 }
@@ -130,7 +130,7 @@ impl Admission {
             }
             // A migration would undo the operator's work, and replace the backup of the last one.
             Content::Whole { version } if self.lock().used == witness => {
-                format!("it was taken back to version {version}: stop this server")
+                format!("it was downgraded to version {version}: stop this server")
             }
             Content::Whole { version } => {
                 let _is_due_already = self.migration.0.try_send(());

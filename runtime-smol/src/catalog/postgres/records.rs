@@ -23,7 +23,7 @@ pub(super) async fn run<T>(session: &mut Session, procedure: Procedure<'_, T>) -
         None => sqlx::query(READ_ALL).bind(kind),
     };
     let rows = session.rows(read).await?;
-    let now = rows.first().ok_or_else(|| DbError::Refused("PostgreSQL did not tell its time".to_owned()))?;
+    let now = rows.first().ok_or_else(|| DbError::Refused("PostgreSQL did not return the current time".to_owned()))?;
     let found = each(&rows, |row| Ok(row.get::<Option<String>>("key")?.zip(row.get("value")?)))?;
     let decided = procedure.decide(Reading(now).time("now")?, found.into_iter().flatten().collect());
     let (writes, answer) = decided.map_err(|error| DbError::Refused(error.to_string()))?;

@@ -119,7 +119,7 @@ async fn version(session: &mut Session, opener: Opener) -> Result<i64, SchemaErr
         Ok(Content::Unfinished(reason)) => Err(SchemaError::Awaited(reason)),
         // It may not have created the schema yet, or not have granted the privileges.
         Ok(Content::Whole { .. } | Content::Nothing | Content::Foreign) | Err(_) if is_restoring => Err(
-            SchemaError::Awaited("pg_restore is working on its database. Lode goes on when that is done".to_owned()),
+            SchemaError::Awaited("pg_restore is working on its database. Lode resumes when that is done".to_owned()),
         ),
         Ok(Content::Nothing)
             if opener == Opener::Server && !session.rows(sqlx::query(OTHERS_SERVE)).await?.is_empty() =>

@@ -123,7 +123,7 @@ fn unverified(host: &Host, mode: PgSslMode, client: &Client) -> PgConnectOptions
 async fn verified(host: &Host, verification: Verification) -> Result<TlsStream<TcpStream>, DbError> {
     let config = smol::unblock(move || verification.config()).await.map_err(DbError::Refused)?;
     let name = ServerName::try_from(host.name.clone())
-        .map_err(|_| DbError::Refused(format!("no certificate can be for the name {}", host.name)))?;
+        .map_err(|_| DbError::Refused(format!("{} is not a valid TLS server name", host.name)))?;
     let mut stream = TcpStream::connect((host.options.get_host(), host.options.get_port())).await.map_err(failed)?;
     stream.set_nodelay(true).map_err(failed)?;
     stream.write_all(&SSL_REQUEST).await.map_err(failed)?;
@@ -159,7 +159,7 @@ impl Verification {
         let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
         let Some((certificate, key)) = &self.client else { return Ok(builder.with_no_client_auth()) };
         let key = PrivateKeyDer::from_pem_slice(&key.read("sslkey")?)
-            .map_err(|_| "sslkey must contain a private key in PEM that is not encrypted")?;
+            .map_err(|_| "sslkey must contain an unencrypted private key in PEM format")?;
         let config = builder.with_client_auth_cert(certificate.certificates("sslcert")?, key);
         config.map_err(|error| format!("sslcert and sslkey cannot be used: {error}"))
     }

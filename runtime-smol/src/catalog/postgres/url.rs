@@ -49,7 +49,7 @@ pub(super) struct Host {
 
 /// The text is not a valid URL of a database.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the URL of PostgreSQL is invalid ({reason}): write it as postgres://user:password@host:port/database")]
+#[error("the PostgreSQL URL is invalid ({reason}): write it as postgres://user:password@host:port/database")]
 pub struct PostgresUrlError {
     reason: String,
 }
@@ -141,7 +141,7 @@ fn host(parameters: &Parameters, name: &str, address: &str, port: &str) -> Resul
     let name = if name.is_empty() { address } else { name.trim_matches(['[', ']']) };
     let is_socket = name.starts_with('/');
     if name.is_empty() || (!is_socket && name.contains([' ', '@', '#', '/'])) {
-        return Err("a host is missing, or is neither a name, an address nor a folder".to_owned());
+        return Err("a host is missing, or is neither a name, an address nor a directory".to_owned());
     }
     let port = if port.is_empty() { "5432" } else { port };
     if !port.parse::<u16>().is_ok_and(|port| port > 0) {

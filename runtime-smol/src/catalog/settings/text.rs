@@ -70,10 +70,9 @@ impl Settings {
         if lode_settings != FORMAT {
             return Err(format!("its format {lode_settings} needs another release of lode"));
         }
-        let keys = keys
-            .into_iter()
-            .zip(1_usize..)
-            .map(|(row, number)| row.parse().map_err(|reason| format!("key number {number} is invalid: {reason}")));
+        let keys = keys.into_iter().zip(1_usize..).map(|(row, number)| {
+            row.parse().map_err(|reason| format!("access key number {number} is invalid: {reason}"))
+        });
         let buckets = buckets
             .into_iter()
             .zip(1_usize..)

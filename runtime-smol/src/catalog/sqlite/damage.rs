@@ -23,12 +23,11 @@ use super::vfs::{self, Seals};
 use crate::base::system;
 
 /// How each message about damage ends.
-pub(super) const ADVICE: &str = "the file of the catalog is damaged. `lode server` ends, and its next start recovers it. \
-                                 Otherwise stop all API servers, move the file and its `-wal` file aside, and run \
-                                 `lode catalog recover` with the same --catalog";
+pub(super) const ADVICE: &str = "the catalog file is damaged. `lode server` exits, and recovers it at the next start. With \
+     separate servers, stop all API servers, move the file and its `-wal` file aside, and run \
+     `lode catalog recover` with the same --catalog";
 
-const WRONG_SEAL: &str =
-    "a page has a wrong checksum, from a fault of the disk or because another program has written to it";
+const WRONG_SEAL: &str = "a page has a wrong checksum, because the disk is faulty or another program has written to it";
 
 /// This much of the file at a time is dropped from the kernel's cache, so that it is read from the disk.
 const UNCACHED_BYTES: u64 = 64 << 20;

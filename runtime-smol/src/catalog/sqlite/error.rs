@@ -8,7 +8,7 @@ use super::damage::ADVICE;
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// The folder of the path does not exist.
-    #[error("the folder {} does not exist: create it, or correct the path of the catalog", .folder.display())]
+    #[error("the directory {} does not exist: create it, or correct the path of the catalog", .folder.display())]
     NoFolder {
         /// The missing folder.
         folder: PathBuf,
@@ -21,7 +21,7 @@ pub enum OpenError {
     },
     /// The file contains something other than a catalog.
     #[error(
-        "{} is not a catalog of Lode and was not changed: give the path of a catalog, or of a new file",
+        "{} is not a Lode catalog and was not changed: give the path of a catalog, or of a new file",
         .path.display()
     )]
     NotACatalog {
@@ -44,7 +44,7 @@ pub enum OpenError {
     },
     /// The file, its folder or its file system is not writable.
     #[error(
-        "{} is read-only: allow this user to write the file and its folder, and mount the file system for writing",
+        "{} is read-only: allow this user to write the file and its directory, and mount the file system read-write",
         .path.display()
     )]
     ReadOnly {

@@ -38,9 +38,9 @@ pub(super) fn reason(error: &rusqlite::Error) -> String {
         Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => {
             "another process has locked the catalog; if this lasts, find out which process has the file open"
         }
-        Some(ErrorCode::ReadOnly) => "allow this user to write the file of the catalog and its folder",
+        Some(ErrorCode::ReadOnly) => "allow this user to write the catalog file and its directory",
         Some(ErrorCode::PermissionDenied | ErrorCode::CannotOpen) => {
-            "check that the file of the catalog exists, and its permissions"
+            "check that the catalog file exists, and its permissions"
         }
         Some(ErrorCode::SystemIoFailure) => "check the system log for a broken disk",
         _ => return error.to_string(),

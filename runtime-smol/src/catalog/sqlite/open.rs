@@ -198,9 +198,9 @@ pub(super) fn check_schema(connection: &Connection) -> Result<(), String> {
              schemas up to {}: upgrade this server as well",
             known_schema()
         )),
-        Ok(Kind::Empty | Kind::Foreign) => Err("the file of the catalog was replaced by something else: restart this \
-                                                server"
-            .to_owned()),
+        Ok(Kind::Empty | Kind::Foreign) => {
+            Err("the catalog file was replaced by something else: restart this server".to_owned())
+        }
         Err(error) => Err(reason(&error)),
     }
 }

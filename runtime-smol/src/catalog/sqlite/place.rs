@@ -78,7 +78,10 @@ pub(super) fn unsafe_links(name: &Path, file: &Path) -> Option<String> {
         ));
     }
     let link = ["-wal", "-shm"].map(|part| with_suffix(file, part)).into_iter().find(|part| part.is_symlink())?;
-    Some(format!("{} is a symbolic link, but must be in the same folder as the catalog: move it there", link.display()))
+    Some(format!(
+        "{} is a symbolic link, but must be in the same directory as the catalog: move it there",
+        link.display()
+    ))
 }
 
 /// Why the existing file at this path must not be opened as a catalog. `None` if it is safe.
@@ -91,8 +94,8 @@ pub(super) fn unsafe_name(path: &Path) -> Option<&'static str> {
         );
     }
     system::is_mounted_file(path).then_some(
-        "the file itself is a mount point, but the journal next to it is not, so writes can be lost: mount the folder \
-         of the catalog instead",
+        "the file itself is a mount point, but the journal next to it is not, so writes can be lost: mount the directory of \
+         the catalog instead",
     )
 }
 

@@ -59,7 +59,10 @@ impl UnfinishedCatalog {
         let folder = self.name.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let renamed = fs::rename(&self.file, &self.name).and_then(|()| File::open(folder)?.sync_all());
         renamed.map_err(|error| {
-            failed(format!("the new catalog is complete, but {} cannot get this name: {error}", self.file.display()))
+            failed(format!(
+                "the new catalog is complete, but {} cannot be renamed to this path: {error}",
+                self.file.display()
+            ))
         })
     }
 }

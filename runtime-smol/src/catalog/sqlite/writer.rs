@@ -55,7 +55,7 @@ pub(super) struct WriterThread {
 impl WriterThread {
     pub(super) async fn write(&self, request: CatalogRequest) -> Outcome {
         let (request, (outcome, told)) = (Arc::new(request), oneshot::channel());
-        let ended = || "the thread that writes it has ended".to_owned();
+        let ended = || "its writer thread has exited".to_owned();
         if self.orders.send(Order { request: Arc::clone(&request), outcome }).await.is_err() {
             return Err(CatalogFailure::Unavailable { reason: ended() });
         }
@@ -221,7 +221,7 @@ impl Writer {
             done = self.in_one_transaction(orders);
         }
         if matches!(done, Err(Broken::NoRoom(_))) && may_use_reserve && self.reserve.give_up() {
-            tracing::warn!("the disk of the catalog is full: until there is space, no objects are accepted");
+            tracing::warn!("the catalog's disk is full: until there is space, no objects are accepted");
             self.checkpoints.begin_anew(&self.connection);
             done = self.in_one_transaction(orders);
         }

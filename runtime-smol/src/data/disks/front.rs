@@ -56,7 +56,7 @@ impl Front {
             Reply::json(StatusCode::Ok, &self.disks().keys().map(ToString::to_string).collect::<Vec<_>>())
         } else if !matches!(Resource::parse(exchange.target().as_bytes()), Ok(Resource::Healthz)) {
             // Not 404: a client that takes this address for a data server would conclude that an object does not exist.
-            let message = "this address serves several disks: name one by its id, which `lode status` shows";
+            let message = "this address serves several disks: specify one by its ID, which `lode status` shows";
             return Reply::error(StatusCode::MisdirectedRequest, "no_disk_named", message);
         } else if self.disks().values().any(|service| service.engine.driver.has_failed()) {
             request::failed_machine()

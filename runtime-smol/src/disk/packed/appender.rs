@@ -105,7 +105,8 @@ impl Appender {
         let with_gaps = log.segments_with_gaps();
         let (blobs, root) = (shared.packed.index().rotten().count(), shared.layout.root().display());
         if blobs > 0 {
-            tracing::error!(blobs, %root, "the start has found damaged blobs; the next copy check replaces those with a good copy elsewhere");
+            tracing::error!(blobs, %root, "damaged blobs were found at startup; the next copy check replaces those \
+                that have a good copy elsewhere");
         }
         let writer = Writer {
             shared: Arc::clone(shared),
@@ -313,14 +314,15 @@ impl Writer {
         for segment in self.log.segments_with_gaps() {
             if self.told_gaps.insert(segment) {
                 let path = self.shared.segment_path(segment.file());
-                tracing::error!(path = %path.display(), "a part of a segment could not be read, or is damaged; its blobs are left out");
+                tracing::error!(path = %path.display(), "a part of a segment could not be read, or is damaged; its blobs are skipped");
             }
         }
         self.log.files().close();
         let blobs = self.log.take_lost();
         if blobs > 0 {
             let root = self.shared.layout.root().display();
-            tracing::error!(blobs, %root, "compaction has found damaged blobs; the next copy check replaces those with a good copy elsewhere");
+            tracing::error!(blobs, %root, "compaction has found damaged blobs; the next copy check replaces those \
+                that have a good copy elsewhere");
         }
     }
 }

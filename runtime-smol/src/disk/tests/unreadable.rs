@@ -146,7 +146,7 @@ fn a_folder_that_is_gone_is_told_of_and_takes_nothing() {
         let error = error.expect("the folder is gone");
         assert!(matches!(error, StoreError::Vanished { .. }), "{error:?}");
         assert!(matches!(DiskFailure::from(&error), DiskFailure::Write { .. }));
-        assert!(error.to_string().contains("the folder was unmounted, moved or removed"), "{error}");
+        assert!(error.to_string().contains("the directory was unmounted, moved or removed"), "{error}");
     };
     let begin = |store: BlobStore| smol::block_on(store.begin(&name("x"), None, WantedDigests::default())).err();
     fs::rename(&root, dir.path().join("elsewhere")).unwrap();

@@ -50,7 +50,7 @@ pub(super) async fn encrypt(
         Ok(Err(error)) => {
             let reason = tls::explain(&error);
             if tls::is_new(&format!("{server}: {reason}")) {
-                tracing::warn!(%server, reason, "there is no encrypted connection to a server, so it is sent nothing");
+                tracing::warn!(%server, reason, "a TLS connection to a server failed, so no requests are sent to it");
             }
             Err(failed(ConnectFailure::Io(io::Error::new(error.kind(), reason))))
         }

@@ -65,7 +65,7 @@ pub(super) async fn greet(
             None
         }
         Err(error) => {
-            tracing::debug!(%peer, %error, "a client does not speak TLS as this server does");
+            tracing::debug!(%peer, %error, "the TLS handshake with a client failed");
             None
         }
     }

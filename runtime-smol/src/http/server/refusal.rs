@@ -26,7 +26,7 @@ impl Refusal {
 
     /// A head was started but not completed in time.
     pub(super) fn head_too_slow() -> Self {
-        Self::new(StatusCode::RequestTimeout, "the head of the request did not arrive in time")
+        Self::new(StatusCode::RequestTimeout, "the request headers did not arrive in time")
     }
 
     /// The limit of open connections is reached.

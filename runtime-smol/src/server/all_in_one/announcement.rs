@@ -104,7 +104,7 @@ impl Facts<'_> {
         if let Some(secret) = self.secret {
             let (url, region, id) = (self.api.url(), &self.region, self.root.key.access_key());
             text += &format!(
-                "\nThe key is shown only this once. For S3 clients and the `lode` commands:\n\n  \
+                "\nThe secret key is shown only once. For S3 clients and the `lode` commands:\n\n  \
                  export AWS_ENDPOINT_URL={url} AWS_DEFAULT_REGION={region}\n  \
                  export AWS_ACCESS_KEY_ID={id} AWS_SECRET_ACCESS_KEY={secret}\n"
             );
@@ -137,7 +137,10 @@ impl Facts<'_> {
     fn capacity(&self) -> String {
         let (free, disks) = (size(self.capacity.free_bytes), counted(self.disks, "disk", "disks"));
         let copies = counted(self.capacity.copies, "copy", "copies");
-        let form = self.capacity.code.map_or_else(|| format!("{copies} of each"), |code| format!("the code {code}"));
+        let form = self
+            .capacity
+            .code
+            .map_or_else(|| format!("{copies} of each object"), |code| format!("erasure coding {code}"));
         match self.spare_disks {
             Some(_) => format!("{free} free for objects, with {form} on {disks}"),
             None => format!("this machine adds {free} for objects with {form}, on {disks}"),
@@ -151,7 +154,7 @@ impl Facts<'_> {
             Some(0) => "but not the loss of a disk".to_owned(),
             Some(spare) => format!("and the loss of any {}", counted(spare, "disk", "disks")),
             None if copies == 1 => "but not the loss of a disk".to_owned(),
-            None => format!("and among {machines} or more machines the loss of any {}", copies - 1),
+            None => format!("and, with {machines} or more machines, the loss of any {} of them", copies - 1),
         };
         format!("a crash or a power cut, {loss}")
     }
@@ -174,7 +177,7 @@ fn warnings(store: &Store, settings: &Settings, copies: usize) -> Vec<String> {
     let mut warnings = Vec::new();
     for disk in store.missing() {
         warnings.push(format!(
-            "{} is missing: bring it back, put an empty folder in its place, or run `lode forget {disk}`",
+            "{} is missing: reconnect it, mount an empty disk in its place, or run `lode forget {disk}`",
             store.name(disk)
         ));
     }
@@ -186,22 +189,26 @@ fn warnings(store: &Store, settings: &Settings, copies: usize) -> Vec<String> {
         .for_each(|(disk, name)| by_device.entry(name).or_default().push(disk.dir.to_string()));
     for folders in by_device.values().filter(|folders| folders.len() > 1) {
         warnings.push(format!(
-            "these folders are on one file system or disk, so they fail together: {}. Give one folder for each disk",
+            "these directories are on the same file system or disk, so they fail together: {}. Use one directory per disk",
             folders.join(", ")
         ));
     }
     if !store.set.takes_writes(&store.working()) {
-        let told = "nothing can be written, because more than half of the disks are missing: bring them back, or run `lode forget` for those that are lost";
+        let told = "nothing can be written, because more than half of the disks are missing: reconnect them, or run `lode \
+             forget` for those that are lost";
         warnings.push(told.to_owned());
     } else if store.disks.len() <= copies / 2 && settings.cluster.is_none() {
         warnings.push(format!(
-            "nothing can be written, because {copies} copies need at least {} disks that work",
+            "nothing can be written, because {copies} copies need at least {} working disks",
             copies / 2 + 1
         ));
     }
     if store.is_new && copies == 1 && settings.cluster.is_none() {
-        let advice =
-            if store.disks.len() == 1 { "add a folder on another disk to keep two" } else { "see `lode redundancy`" };
+        let advice = if store.disks.len() == 1 {
+            "add a directory on another disk to keep two copies"
+        } else {
+            "see `lode redundancy`"
+        };
         warnings.push(format!("this store keeps one copy of each object, so it is only as safe as its disk: {advice}"));
     }
     warnings
@@ -210,12 +217,12 @@ fn warnings(store: &Store, settings: &Settings, copies: usize) -> Vec<String> {
 fn source(root: &Root) -> String {
     match &root.source {
         Source::Given(place) => format!("{}, from {place}", root.key.access_key()),
-        Source::Kept(file) => format!("{}, kept in {}", root.key.access_key(), file.display()),
-        Source::Made(file) => format!("{}, new and kept in {}", root.key.access_key(), file.display()),
+        Source::Kept(file) => format!("{}, stored in {}", root.key.access_key(), file.display()),
+        Source::Made(file) => format!("{}, generated and stored in {}", root.key.access_key(), file.display()),
     }
 }
 
-fn counted(count: usize, one: &str, many: &str) -> String {
+pub(super) fn counted(count: usize, one: &str, many: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { many })
 }
 

@@ -70,7 +70,7 @@ impl BucketFolders {
             let (all, catalog, readiness) = (Arc::clone(self), Arc::clone(catalog), readiness.clone());
             let watch = move || all.0.get(at).into_iter().for_each(|disk| all.follow(disk, &*catalog, &readiness));
             if let Err(error) = thread::Builder::new().name("lode-folders".to_owned()).spawn(watch) {
-                tracing::warn!(%error, "new folders become buckets only at the next start");
+                tracing::warn!(%error, "new directories become buckets only at the next start");
             }
         }
     }
@@ -81,7 +81,7 @@ impl BucketFolders {
             if let Ok(mut found) = self.look(disk) {
                 let takes_writes = !found.new.is_empty() && readiness.is_ready();
                 let used = smol::block_on(disk.create(&found, takes_writes.then_some(catalog)));
-                let waits = |name| format!("{}/{name} becomes a bucket once the store takes writes", disk.dir);
+                let waits = |name| format!("{}/{name} becomes a bucket once the store accepts writes", disk.dir);
                 found.warnings.extend(found.new.difference(&used).map(waits));
                 found.warnings.difference(&warned).for_each(|warning| tracing::warn!("{warning}"));
                 if saved.as_ref() != Some(&used) {
@@ -98,15 +98,15 @@ impl BucketFolders {
         for name in folders_in(&disk.dir)? {
             let path = disk.dir.path().join(&name);
             let Some(bucket) = name.parse::<Bucket>().ok().filter(|bucket| !bucket.is_hidden()) else {
-                found
-                    .warnings
-                    .insert(format!("{path:?} becomes no bucket: use 3 to 63 lower-case letters, digits and dashes"));
+                found.warnings.insert(format!(
+                    "{path:?} cannot become a bucket: use 3 to 63 lower-case letters, digits and dashes"
+                ));
                 continue;
             };
             let is_empty = is_empty_tree(&path);
             if !is_empty {
                 found.warnings.insert(format!(
-                    "{} holds files that Lode does not show: upload them with an S3 client",
+                    "{} contains files that Lode does not serve as objects: upload them with an S3 client",
                     path.display()
                 ));
             }

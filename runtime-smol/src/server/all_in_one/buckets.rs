@@ -77,7 +77,7 @@ pub(super) async fn create(catalog: &dyn Catalog, wanted: &[Wanted]) -> Result<(
         }
         if !anonymous.is_empty() {
             catalog.ask(open_to_everybody(bucket, anonymous)).await?;
-            tracing::warn!(%bucket, actions = anonymous.join(", "), "clients without a key may use this bucket");
+            tracing::warn!(%bucket, actions = anonymous.join(", "), "this bucket allows anonymous access");
         }
     }
     Ok(())

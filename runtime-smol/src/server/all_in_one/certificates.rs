@@ -71,7 +71,7 @@ fn read(folder: &Path, minio: &mut Variables) -> Result<Certificates, Failure> {
     let key = folder.join(KEY);
     let files = TlsFiles::read_with_others(&folder.join(CERTIFICATE), &key, others).map_err(|error| {
         if matches!(&error, TlsError::Unreadable { error, .. } if error.kind() == ErrorKind::NotFound) {
-            Failure::Usage(format!("TLS cannot be used: {error}. The folder needs both {CERTIFICATE} and {KEY}"))
+            Failure::Usage(format!("TLS cannot be used: {error}. The directory needs both {CERTIFICATE} and {KEY}"))
         } else {
             unusable(error)
         }

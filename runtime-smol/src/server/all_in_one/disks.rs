@@ -90,14 +90,14 @@ impl RunningDisks {
                     watches.extend(disks.watch(disk.id).map(|watch| (disk.id, watch)));
                 }
                 Err(error) if is_dead(&error) && !disk.is_new && watches.len() + later > 0 => {
-                    tracing::warn!("a folder is left out: {error}");
+                    tracing::warn!("skipping a directory: {error}");
                 }
                 Err(StartError::Store(StoreError::Io { error: Errno::ACCESS, .. })) => {
                     return Err(Failure::Start(cannot_write(disk.dir.path(), &Errno::ACCESS.into())));
                 }
                 Err(error @ StartError::Store(StoreError::DuplicateSegment { .. })) => {
                     return Err(Failure::Start(format!(
-                        "{error}. The whole folder is {}; do the same with each one that you have restored",
+                        "{error}. The whole directory is {}; do the same with each one that you have restored",
                         disk.dir
                     )));
                 }

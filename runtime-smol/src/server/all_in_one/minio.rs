@@ -32,8 +32,10 @@ const OF_ROOT_KEY: [&str; 4] = ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD", "MINIO
 const OF_FOLDERS: [&str; 3] = ["MINIO_ARGS", "MINIO_VOLUMES", "MINIO_ENDPOINTS"];
 
 const AUTO_ENCRYPTION: &str = "MINIO_KMS_AUTO_ENCRYPTION";
-const GIVE_KEY: &str = "set MINIO_KMS_SECRET_KEY, or give a key from `lode encryption-key` with --encryption-key";
-const NO_PLUGIN: &str = "Lode asks no other server about rights: write the rules as policies, and remove the variable";
+const GIVE_KEY: &str =
+    "set MINIO_KMS_SECRET_KEY, or pass an encryption key from `lode encryption-key` with --encryption-key";
+const NO_PLUGIN: &str =
+    "Lode does not support authorization plugins: write the rules as policies, and remove the variable";
 
 /// A start without these would mislead: the name, the state of a switch that does no harm, and the advice.
 const REFUSED: [(&str, Option<bool>, &str); 7] = [
@@ -42,10 +44,10 @@ const REFUSED: [(&str, Option<bool>, &str); 7] = [
     (
         "MINIO_API_ROOT_ACCESS",
         Some(true),
-        "Lode's root key always works: give it a random secret, and remove the variable",
+        "Lode's root key cannot be disabled: give it a random secret, and remove the variable",
     ),
     ("MINIO_WORM", Some(false), "Use buckets with Object Lock, and remove the variable"),
-    ("MINIO_DISTRIBUTED_NODES", None, "Each machine would be a store of its own: join them with --bus and --catalog"),
+    ("MINIO_DISTRIBUTED_NODES", None, "Each machine would be a separate store: join them with --bus and --catalog"),
     ("MINIO_POLICY_PLUGIN_URL", None, NO_PLUGIN),
     ("MINIO_POLICY_OPA_URL", None, NO_PLUGIN),
 ];
@@ -83,7 +85,7 @@ impl Leftovers {
         }
         if !self.faults.is_empty() {
             return Err(Failure::Usage(format!(
-                "this store encrypts all new objects, and would stop that: {}. Mend that, or set {AUTO_ENCRYPTION}=off",
+                "this store encrypts all new objects, but would stop doing so: {}. Fix that, or set {AUTO_ENCRYPTION}=off",
                 self.faults.join("; ")
             )));
         }
@@ -123,7 +125,7 @@ impl Variables {
         variables.unread = of_minio.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         for (name, harmless, advice) in REFUSED {
             if variables.unread.remove(name).is_some_and(|value| harmless.is_none() || is_on(&value) != harmless) {
-                variables.refuse(format!("{name} cannot be carried out. {advice}"))?;
+                variables.refuse(format!("{name} is not supported. {advice}"))?;
             }
         }
         Ok(variables)
@@ -138,7 +140,7 @@ impl Variables {
             let fault = format!("{file} ({ENV_FILE}) does not exist");
             // MinIO starts without it. But a random root key in place of the file's would lock all clients out.
             if self.ran_without() || !(self.has_root_key || matches!(root_key::of_server(&all), Ok(Some(_)))) {
-                self.refuse(format!("{fault}: bring it back, or remove the variable"))?;
+                self.refuse(format!("{fault}: restore it, or remove the variable"))?;
             } else {
                 self.warn(format!("{fault}, and is ignored"));
                 self.faults.push(fault);
@@ -168,17 +170,17 @@ impl Variables {
                 return listed;
             }
             if self.in_given() == Glance::NoStore {
-                self.warn(format!("the folders in the arguments are ignored: {name} names others"));
+                self.warn(format!("the directories in the arguments are ignored: {name} overrides them"));
                 return listed;
             }
             self.warn(format!(
-                "{name} is ignored: the folders in the arguments hold a store. To use those in {name}, leave these out"
+                "{name} is ignored: the directories in the arguments hold a store. To use those in {name}, remove the arguments"
             ));
         }
         if !self.given.is_empty() {
             return Ok(self.given.clone());
         }
-        let missing = "a folder for the objects is missing: run `lode server DIR`, or set MINIO_VOLUMES";
+        let missing = "no data directory was given: run `lode server DIR`, or set MINIO_VOLUMES";
         let of_bitnami = self.unread.remove("MINIO_DATA_DIR").ok_or_else(|| Failure::Usage(missing.to_owned()))?;
         Ok(vec![of_bitnami.into()])
     }
@@ -198,15 +200,15 @@ impl Variables {
         };
         for name in ["MINIO_KMS_KES_ENDPOINT", "MINIO_KMS_SERVER"] {
             if keys.is_none() && self.unread.remove(name).is_some() {
-                self.refuse(format!("{name} cannot be carried out, because Lode asks no key server: {GIVE_KEY}"))?;
+                self.refuse(format!("{name} is not supported, because Lode cannot use an external KMS: {GIVE_KEY}"))?;
             }
         }
         let Some(switch) = self.unread.remove(AUTO_ENCRYPTION) else { return Ok(keys) };
         match (is_on(&switch), &keys) {
             (Some(false), _) => self.faults.clear(),
             (Some(true), Some(keys)) => return Ok(Some(Arc::new(OperatorKeys::clone(keys).for_all_objects()))),
-            (Some(true), None) => self.refuse(format!("{AUTO_ENCRYPTION} needs a key: {GIVE_KEY}"))?,
-            (None, _) => self.refuse(format!("{AUTO_ENCRYPTION} must be on or off, with no comment behind it"))?,
+            (Some(true), None) => self.refuse(format!("{AUTO_ENCRYPTION} needs an encryption key: {GIVE_KEY}"))?,
+            (None, _) => self.refuse(format!("{AUTO_ENCRYPTION} must be on or off, with no comment after it"))?,
         }
         Ok(keys)
     }
@@ -303,12 +305,12 @@ impl Variables {
             .filter(|name| !(Target::reads(name) || (has_providers && Provider::reads(name))))
             .collect();
         if !ignored.is_empty() {
-            warnings.push(format!("these variables of MinIO are ignored: {}", ignored.join(", ")));
+            warnings.push(format!("these MinIO variables are ignored: {}", ignored.join(", ")));
         }
         if let Some(folder) = given.first().filter(|_| !withheld.is_empty()) {
             warnings.push(format!(
-                "this store starts as under its earlier release, and so ignores: {}. To start it as a new store would, \
-                 create the empty file {}",
+                "this store keeps the startup behaviour of the earlier release that created it, and ignores: {}. To apply \
+                 these settings, create the empty file {}",
                 withheld.join("; "),
                 Dir::unresolved(folder).file(ALL_VARIABLES).display()
             ));

@@ -43,8 +43,8 @@ pub(super) fn admit(store: &Store, terms: Terms) -> Result<(), Failure> {
     }
     let unfilled = store.disks.iter().filter(|disk| disk.is_unfilled).map(|disk| disk.dir.to_string());
     Err(Failure::Start(format!(
-        "the disks {} are absent, and {} are empty or not filled yet, so objects may be only on the absent ones: mount \
-         these, or leave out the empty folders. If the disks are lost, add --recover-without-missing-disks",
+        "the disks {} are missing, and {} are empty or not filled yet, so objects may exist only on the missing disks: \
+         mount those, or leave out the empty directories. If the disks are lost, add --recover-without-missing-disks",
         store.absent(),
         unfilled.collect::<Vec<_>>().join(", ")
     )))
@@ -101,7 +101,7 @@ impl Replacer {
         let store = turn()?;
         let Some(folder) = store.set.disks.get(&old).map(|place| PathBuf::from(&place.folder)) else {
             return refuse(format!(
-                "{old} is not a disk of this machine: `lode status` shows the ids, and where each disk is"
+                "{old} is not a disk of this machine: `lode status` shows the IDs, and where each disk is"
             ));
         };
         if store.home().is_some_and(|home| home.id == old) {
@@ -116,7 +116,7 @@ impl Replacer {
                  not see what its host mounts later, so restart it"
             ));
         }
-        let Some(found) = survey::all(&[folder])?.pop() else { unreachable!("each folder is surveyed") };
+        let Some(found) = survey::all(&[folder])?.pop() else { unreachable!("each directory is surveyed") };
         let mut store = turn()?;
         // Writing to these might hang. They learn of the change at a later start.
         let home = store.home().map(|home| home.id);
@@ -130,11 +130,11 @@ impl Replacer {
     fn start(&self, store: &mut Store, old: DiskId, new: DiskId, dir: Dir) -> Result<DiskId, Failure> {
         self.bay.remove(old);
         self.bay.add(new, dir.data(), dir.path(), (self.config)(dir.space())).map_err(|error| {
-            Failure::Start(format!("the new disk does not start, because {error}. Mend that, and restart the server"))
+            Failure::Start(format!("the new disk does not start, because {error}. Fix that, and restart the server"))
         })?;
-        tracing::warn!("{} is replaced by a new disk, which is being filled", store.name(old));
+        tracing::warn!("{} was replaced by a new disk, which is being filled", store.name(old));
         if let Err(error) = store.finish_start(&self.client) {
-            tracing::warn!(%error, "the other disks learn of the new one at the next start");
+            tracing::warn!(%error, "the new disk will be recorded on the other disks at the next start");
         }
         let _never_closed = self.unfilled.0.try_send((new, dir));
         Ok(new)
@@ -149,7 +149,7 @@ impl Replacer {
             let folder = dir.clone();
             match smol::unblock(move || folder.remove(UNFILLED)).await {
                 Ok(()) => tracing::info!("the new disk {disk} ({dir}) is filled"),
-                Err(error) => tracing::warn!(%error, "{dir} is filled, but that cannot be noted"),
+                Err(error) => tracing::warn!(%error, "{dir} is filled, but that cannot be recorded"),
             }
         };
         self.unfilled.1.clone().for_each_concurrent(None, note).await;

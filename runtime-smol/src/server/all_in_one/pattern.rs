@@ -7,8 +7,8 @@ use crate::startup::failure::Failure;
 /// No machine has more disks, so a longer list is a mistake.
 const MOST_FOLDERS: usize = 256;
 
-const NO_URLS: &str = "a URL stands in the place of a folder: give each machine only its own folders, and join them with \
-                       --bus and --catalog, which take one URL each";
+const NO_URLS: &str = "a URL was given instead of a directory: give each machine only its own directories, and join them \
+     with --bus and --catalog, which take one URL each";
 
 /// The folders that these arguments stand for.
 ///
@@ -17,7 +17,7 @@ const NO_URLS: &str = "a URL stands in the place of a folder: give each machine 
 pub(super) fn expand(arguments: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
     let mut folders = Vec::new();
     for argument in arguments {
-        let refused = |reason| Failure::Usage(format!("the folder {} cannot be used: {reason}", argument.display()));
+        let refused = |reason| Failure::Usage(format!("the directory {} cannot be used: {reason}", argument.display()));
         match argument.to_str() {
             // It is not repeated: it may be a value of --bus or --catalog, with its password.
             Some(text) if text.contains("://") || text.contains("password=") => {
@@ -35,7 +35,7 @@ fn add(done: &str, rest: &str, folders: &mut Vec<PathBuf>) -> Result<(), &'stati
     let braces = rest.split_once('{').and_then(|(before, behind)| Some((before, behind.split_once('}')?)));
     let Some((before, (inside, behind))) = braces else {
         if folders.len() >= MOST_FOLDERS {
-            return Err("a server takes at most 256 folders");
+            return Err("a server takes at most 256 directories");
         }
         folders.push(Path::new(&[done, rest].concat()).to_owned());
         return Ok(());
@@ -45,7 +45,7 @@ fn add(done: &str, rest: &str, folders: &mut Vec<PathBuf>) -> Result<(), &'stati
         return add(&format!("{done}{before}{{{inside}}}"), behind, folders);
     };
     let range = range(first, last).filter(|range| !range.is_empty());
-    let range = range.ok_or("write a range with two rising numbers or letters, such as {1...6} or {a...d}")?;
+    let range = range.ok_or("write a range with two ascending numbers or letters, such as {1...6} or {a...d}")?;
     range.iter().try_for_each(|item| add(&format!("{done}{before}{item}"), behind, folders))
 }
 

@@ -51,7 +51,7 @@ impl Ports {
             && [s3.address(), console.address()].contains(&resolve(website, "--website-address")?)
         {
             return Err(Failure::Usage(
-                "--website-address is that of S3 or the console: give it a port of its own".to_owned(),
+                "--website-address is the same as the S3 or console address: give it a port of its own".to_owned(),
             ));
         }
         Ok(Self { s3, console, website: website.map(|address| reserve(address, "--website-address")).transpose()? })
@@ -114,7 +114,7 @@ pub(super) fn explain(error: StartError, option: &str) -> Failure {
     } else if kind == ErrorKind::AddrNotAvailable {
         format!("{host} is not an address of this machine: give one that is, or write {option} :{port} for all of them")
     } else if kind == ErrorKind::PermissionDenied {
-        format!("this user may not listen on port {port}: choose one from 1024 on with {option} :PORT")
+        format!("this user may not listen on port {port}: choose port 1024 or higher with {option} :PORT")
     } else {
         format!("{error}: choose another address with {option}")
     })

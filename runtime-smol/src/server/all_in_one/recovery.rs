@@ -22,6 +22,7 @@ use lode_smol::http::client::HttpClient;
 use lode_smol::recovery;
 use lode_smol::recovery::{AskError, Recoverer, new_id};
 
+use super::announcement::counted;
 use super::buckets::{self, Wanted};
 use super::folder::{Dir, UNCHECKED};
 use super::redundancy::{self, Wish};
@@ -124,7 +125,7 @@ async fn fit(
             (_, opened) => opened,
         };
         match &opened {
-            Ok(_) => tracing::warn!("the catalog may lack what the disks hold: comparing it with {disks} disks"),
+            Ok(_) => tracing::warn!("the catalog may be out of date: comparing it with {disks} disks"),
             Err(loss) => tracing::warn!("the catalog is lost, because {loss}: rebuilding it from {disks} disks"),
         }
         if let Some(catalog) = mend(store, client, opened, terms).await? {
@@ -164,15 +165,16 @@ pub(super) async fn assert_moved_to(catalog: &dyn Catalog, id: CatalogId) -> Res
         return Ok(());
     }
     Err(Failure::Usage(format!(
-        "the catalog of these disks was not moved to {}: give as --catalog the database of `lode catalog move --to`",
+        "the catalog of these disks was not moved to {}: set --catalog to the database that you gave to `lode catalog move \
+         --to`",
         catalog.place()
     )))
 }
 
 fn too_many_absent(store: &Store, loss: &CatalogLoss) -> Failure {
     Failure::Start(format!(
-        "the catalog is lost, because {loss}, and objects may have all their copies on the absent disks {}: bring them \
-         back, or add --recover-without-missing-disks",
+        "the catalog is lost, because {loss}, and objects may have all their copies on the missing disks {}: reconnect \
+         them, or add --recover-without-missing-disks",
         store.absent()
     ))
 }
@@ -187,7 +189,9 @@ async fn open(
         None => return Ok(Err(CatalogLoss::DiskGone)),
         Some(home) if home.dir.lacks_catalog() => return Ok(Err(CatalogLoss::FileGone)),
         Some(home) => match SqliteCatalog::open(&home.dir.catalog()) {
-            Err(OpenError::NotACatalog { .. }) => return Ok(Err(CatalogLoss::Damaged("it is no catalog".to_owned()))),
+            Err(OpenError::NotACatalog { .. }) => {
+                return Ok(Err(CatalogLoss::Damaged("it is not a Lode catalog".to_owned())));
+            }
             opened => opened.map_err(not_opened)?,
         },
     };
@@ -265,8 +269,8 @@ async fn mend(
         finish(store, &catalog, disk, &dir).await?;
         let generation = store.set.catalog.own().map_or(0, |own| own.generation);
         tracing::warn!(
-            "the catalog was rebuilt in {dir} (generation {generation}), with {} versions of objects, {}",
-            report.of_clients,
+            "the catalog was rebuilt in {dir} (generation {generation}), with {}, {}",
+            versions(report.of_clients),
             describe(&report),
         );
     } else {
@@ -276,8 +280,8 @@ async fn mend(
             home.dir.finish_restore().map_err(not_written(&home.dir))?;
         }
         tracing::warn!(
-            "the catalog is up to date: {} versions were added, {} overwritten ones removed, and {} have no copy; it got {}",
-            report.of_clients,
+            "the catalog is now up to date: {} added, {} removed as overwritten, {} without a copy; restored {}",
+            versions(report.of_clients),
             report.removed.count,
             report.without_copy.count,
             describe(&report),
@@ -290,7 +294,7 @@ async fn mend(
     if !report.unknown_buckets.is_empty() {
         let buckets = listed(&report.unknown_buckets);
         tracing::warn!(
-            "no settings were found for {buckets}: those with old versions keep all until you run `lode bucket set`"
+            "no settings were found for {buckets}: buckets with old versions keep all of them until you run `lode bucket set`"
         );
     }
     drop(driver);
@@ -304,7 +308,7 @@ fn leave_out(store: &mut Store, failed: &[(ServerAddress, AskError)]) -> Result<
         if store.disks.is_empty() {
             return Err(Failure::Start(format!("{trouble}: check that disk")));
         }
-        tracing::warn!("a folder is left out: {trouble}");
+        tracing::warn!("skipping a directory: {trouble}");
     }
     Ok(())
 }
@@ -314,7 +318,7 @@ async fn read_settings(store: &Store, client: &HttpClient, found: &[FoundSetting
     for copy in found.iter().rev() {
         match recovery::read_settings_with(client, copy, &store.settings_key).await {
             Ok(settings) => return source_of(copy.series, &settings),
-            Err(error) => tracing::error!("a copy of the access keys and the settings is left out, because {error}"),
+            Err(error) => tracing::error!("skipping a copy of the access keys and settings, because {error}"),
         }
     }
     SettingsSource::Log
@@ -322,7 +326,9 @@ async fn read_settings(store: &Store, client: &HttpClient, found: &[FoundSetting
 
 fn describe(report: &Report) -> String {
     let buckets = report.buckets.iter().filter(|bucket| **bucket != Bucket::objects());
-    format!("{} access keys and the settings of {} buckets", report.access_keys.len(), buckets.count())
+    let buckets = counted(buckets.count(), "bucket", "buckets");
+    let access_keys = counted(report.access_keys.len(), "access key", "access keys");
+    format!("{access_keys} and the settings of {buckets}")
 }
 
 /// The disk for a new catalog: the first one that has at least half as much free space as any other. So an operator can put

@@ -103,7 +103,9 @@ impl Wish {
             }
         };
         if let Some(asked) = asked.filter(|asked| Some(*asked) != setting) {
-            tracing::warn!("{source} does not change the redundancy of this store: `lode redundancy set {asked}` does");
+            tracing::warn!(
+                "{source} does not change the redundancy of this store: to change it, run `lode redundancy set {asked}`"
+            );
         }
         setting
     }

@@ -173,12 +173,14 @@ impl Settings {
         }
         if self.is_cors_of_minio {
             tracing::info!(
-                "as with MinIO, web pages of every origin may send requests to buckets without CORS rules: --cors-origin \
-                 narrows that"
+                "as with MinIO, web pages from any origin may send requests to buckets without CORS rules: restrict this \
+                 with --cors-origin"
             );
         }
         if self.root.as_ref().is_some_and(|(key, _)| key.secret().expose() == "minioadmin") {
-            tracing::warn!("everybody knows the password minioadmin: choose another one, unless this is only a test");
+            tracing::warn!(
+                "the password minioadmin is a well-known default: choose another one, unless this is only a test"
+            );
         }
         if self.cluster.is_some() {
             cluster_key::log(&args.cluster_key, Some(&self.credentials));
@@ -257,7 +259,7 @@ fn cluster(
         (machines.bus.is_some(), "--bus amqp://… (RABBITMQ_SERVER)"),
         (machines.catalog.is_some(), "--catalog postgres://… (LODE_CATALOG)"),
         (machines.cluster_address.is_some(), "--cluster-address HOST:PORT"),
-        (has_key, "--cluster-key FILE, made with `lode cluster-key`"),
+        (has_key, "--cluster-key FILE, created with `lode cluster-key`"),
         (has_root, "the same LODE_ROOT_KEY and LODE_ROOT_SECRET on each"),
     ];
     let (given, lacking): (Vec<_>, Vec<_>) = needs.into_iter().partition(|(is_given, _)| *is_given);
@@ -265,8 +267,8 @@ fn cluster(
         return Ok(None);
     }
     if machines.catalog.as_ref().is_some_and(|catalog| !matches!(catalog, CatalogUrl::Postgres(_))) {
-        let told = "--catalog (LODE_CATALOG) is for several machines, and must be postgres://…: leave it out on one machine, \
-                    which keeps its catalog in its folders";
+        let told = "--catalog (LODE_CATALOG) is for several machines, and must be postgres://…: leave it out on one \
+             machine, which keeps its catalog in its directories";
         return Err(Failure::Usage(told.to_owned()));
     }
     let (Some(catalog), Some(address), []) = (&machines.catalog, &machines.cluster_address, &lacking[..]) else {

@@ -106,10 +106,10 @@ impl Store {
                 }
                 Role::NotMounted(disk) => {
                     let point = store.set.disks.get(&disk).map_or("", |place| &place.mount_point);
-                    tracing::warn!("a folder is left out: nothing is mounted on {point}, where {disk} was");
+                    tracing::warn!("skipping a directory: nothing is mounted on {point}, where {disk} was");
                 }
                 Role::Unusable if is_forbidden => return Err(Failure::Start(trouble)),
-                Role::Unusable | _ => tracing::warn!("a folder is left out: {trouble}"),
+                Role::Unusable | _ => tracing::warn!("skipping a directory: {trouble}"),
             }
         }
         Ok(store)
@@ -376,18 +376,18 @@ fn explain(objection: Objection, found: &[Surveyed], is_shared: bool) -> Failure
             format!("{} and {} hold the same disk, so one is a copy of the other: leave it out", dir(one), dir(other))
         }
         Objection::OtherKind(at) if is_shared => format!(
-            "{} is a disk of a store with a catalog of its own: start it without --bus and --catalog, or first take its \
-             latest catalog to PostgreSQL with `lode catalog move`",
+            "{} belongs to a single-machine store with its own catalog: start it without --bus and --catalog, or first move \
+             its latest catalog to PostgreSQL with `lode catalog move`",
             dir(at)
         ),
         Objection::OtherKind(at) => format!(
-            "{} is a disk of a store on several machines: add --bus, --catalog, --cluster-key and --cluster-address",
+            "{} belongs to a store on several machines: add --bus, --catalog, --cluster-key and --cluster-address",
             dir(at)
         ),
         // A disk may yet be mounted, so a supervisor should try again.
         Objection::Unusable(at) => {
             return Failure::Start(found.get(at).and_then(|found| found.trouble.clone()).unwrap_or_default());
         }
-        other => format!("the folders cannot be used: {other:?}"),
+        other => format!("the directories cannot be used: {other:?}"),
     })
 }

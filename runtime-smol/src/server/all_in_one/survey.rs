@@ -19,8 +19,8 @@ use crate::startup::failure::Failure;
 /// A disk that sleeps answers within this time.
 const TIMEOUT: Duration = Duration::from_secs(40);
 
-const WAY_IN: &str = "start Lode on an empty folder, and copy the objects there with `lode import` (see \"Move \
-                      from MinIO\" in the manual), or plain files with `mc mirror --preserve`";
+const WAY_IN: &str = "start Lode on an empty directory, and copy the objects there with `lode import` (see \"Move from \
+     MinIO\" in the manual), or plain files with `mc mirror --preserve`";
 
 /// A folder, and what is in it.
 pub(super) struct Surveyed {
@@ -97,8 +97,8 @@ pub(super) fn assert_no_slip(dir: &Dir) -> Result<(), Failure> {
     let is_comment = |behind: &str| behind.is_empty() || (behind.parse::<u32>().is_err() && !dir.path().exists());
     if name.rsplit_once('#').is_some_and(|(_, behind)| is_comment(behind)) {
         return Err(Failure::Usage(format!(
-            "{dir} has a # in its name: in a file such as /etc/default/lode, a comment behind a value becomes part of it. Give \
-             the comment a line of its own, or choose another name"
+            "{dir} has a # in its name: in a file such as /etc/default/lode, a comment after a value becomes part of it. \
+             Give the comment a line of its own, or choose another name"
         )));
     }
     Ok(())
@@ -109,12 +109,12 @@ pub(super) fn cannot_write(path: &Path, error: &io::Error) -> String {
     let (shown, user) = (path.display(), rustix::process::geteuid().as_raw());
     if error.kind() == ErrorKind::PermissionDenied {
         format!(
-            "user {user} cannot write to {shown}: give that folder to this user (chown -R {user} {shown}), or choose another one"
+            "user {user} cannot write to {shown}: change the directory's owner (chown -R {user} {shown}), or choose another one"
         )
     } else if error.kind() == ErrorKind::ReadOnlyFilesystem {
-        format!("{shown} is on a read-only file system: mount it for writing, or choose another folder")
+        format!("{shown} is on a read-only file system: mount it read-write, or choose another directory")
     } else {
-        format!("{shown} cannot be used ({error}): check its disk, or choose another folder")
+        format!("{shown} cannot be used ({error}): check its disk, or choose another directory")
     }
 }
 
@@ -126,7 +126,7 @@ fn assert_apart(dirs: &[&Dir]) -> Result<(), Failure> {
             dirs.iter().enumerate().find(|(other, around)| *other != at && dir.path().starts_with(around.path()));
         if let Some((_, around)) = around {
             let fault = if around == dir { "is given twice".to_owned() } else { format!("is inside of {around}") };
-            return Err(Failure::Usage(format!("{dir} {fault}: give one folder for each disk")));
+            return Err(Failure::Usage(format!("{dir} {fault}: use one directory per disk")));
         }
     }
     Ok(())
@@ -149,7 +149,7 @@ fn look_into(mut found: Surveyed) -> Result<Surveyed, Failure> {
         Ok(names) => names,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(found.empty(false)),
         Err(error) if error.kind() == ErrorKind::NotADirectory => {
-            return Err(Failure::Usage(format!("{} is a file: give a folder", dir.nearest().display())));
+            return Err(Failure::Usage(format!("{} is a file: give a directory", dir.nearest().display())));
         }
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {
             found.is_forbidden = true;
@@ -158,7 +158,7 @@ fn look_into(mut found: Surveyed) -> Result<Surveyed, Failure> {
         Err(error) => return Ok(found.failing(cannot_write(dir.path(), &error))),
     };
     if names.iter().any(|name| name == ".minio.sys") {
-        return Err(Failure::Usage(format!("{dir} holds data of MinIO, which Lode cannot read in place: {WAY_IN}")));
+        return Err(Failure::Usage(format!("{dir} contains MinIO data, which Lode cannot read in place: {WAY_IN}")));
     }
     if names.iter().any(|name| name == SYSTEM) {
         match read_disk(&mut found) {
@@ -166,7 +166,7 @@ fn look_into(mut found: Surveyed) -> Result<Surveyed, Failure> {
             Ok(Some(read)) => return found.disk(read),
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
                 return Err(Failure::Start(format!(
-                    "another `lode server` uses {dir}: stop it, or choose another folder"
+                    "another `lode server` uses {dir}: stop it, or choose another directory"
                 )));
             }
             Err(error) if error.kind() == ErrorKind::PermissionDenied => {
@@ -184,11 +184,11 @@ fn look_into(mut found: Surveyed) -> Result<Surveyed, Failure> {
 
 fn foreign(dir: &Dir, name: &Path) -> String {
     if dir.path().join("lode.json").exists() {
-        format!("{dir} belongs to `lode data`: start it with that command, or give an empty folder")
+        format!("{dir} belongs to `lode data`: start it with that command, or give an empty directory")
     } else if dir.path().join("data-1/lode.json").exists() {
-        format!("{dir} belongs to `lode dev`: start it with that command, or give an empty folder")
+        format!("{dir} belongs to `lode dev`: start it with that command, or give an empty directory")
     } else {
-        format!("{dir} holds files that Lode would not show, such as {name:?}: {WAY_IN}")
+        format!("{dir} contains files that Lode cannot serve as objects, such as {name:?}: {WAY_IN}")
     }
 }
 
@@ -241,7 +241,8 @@ impl Surveyed {
                 cannot_write(dir.path(), &error)
             } else {
                 format!(
-                    "user {user} cannot create {dir}: create it for this user (install -d -o {user} {dir}), or choose another folder"
+                    "user {user} cannot create {dir}: create it for this user (install -d -o {user} {dir}), or choose \
+                     another directory"
                 )
             };
             return self.unwritable(exists, trouble);

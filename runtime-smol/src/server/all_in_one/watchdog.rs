@@ -108,12 +108,13 @@ impl Watchdog {
     fn last_words(&self, loss: &CatalogLoss) -> String {
         let hangs = *loss == CatalogLoss::DiskFailed(DiskFault::Stuck);
         let more = if hangs {
-            ". First thaw the disk, take it offline, or reboot: until then the kernel keeps this process, with its ports"
+            ". First unfreeze the disk, take it offline, or reboot: until then this process cannot exit, and its ports stay \
+             in use"
         } else {
             ""
         };
         format!(
-            "the catalog in {} is lost, because {loss}. The server ends now: start it again, and it recovers the catalog \
+            "the catalog in {} is lost, because {loss}. The server is exiting: start it again, and it recovers the catalog \
              from its disks{more}",
             self.dir
         )

@@ -89,7 +89,7 @@ impl Way {
     async fn open(recode: &Recode, holder: &Holder, of_source: Option<&Description>) -> Result<Self, TransferFailure> {
         let (name, bytes) = (holder.stored_id(recode.blob.blob).name(), recode.stored_bytes(holder));
         let description = ShardNote::describe(recode.note_of(holder), of_source, &recode.description)
-            .ok_or_else(|| broken_off(&"the properties of the blob have no room for the note of a shard"))?;
+            .ok_or_else(|| broken_off(&"the blob's properties have no room for the shard metadata"))?;
         let (description, label) = (Some(description), Some(recode.blob.label()));
         let Some(disk) = recode.local.find(&holder.server) else {
             let (notes, has_trailer) = (Notes { description, label }, holder.shard.is_some());

@@ -85,7 +85,9 @@ impl CopiesBody {
 
 impl CopiesWanted {
     pub(super) fn lack_memory(&self, engine: &Engine<Node>) {
-        tracing::debug!("there is no memory to code a body, so it is stored as copies and converted later");
+        tracing::debug!(
+            "there is not enough memory to erasure-code an upload, so it is stored as copies and converted later"
+        );
         self.all_end(engine, &failed(TransferFailure::GivenUp, true));
     }
 }

@@ -33,8 +33,8 @@ const LOOK: &str = "
     WHERE state = 'active' AND datname = current_database() AND usename = session_user AND pid <> pg_backend_pid()";
 
 /// What a request and `/readyz` are told.
-pub(super) const REASON: &str = "PostgreSQL takes no writes, because its commits wait for a synchronous standby; reads \
-                                 go on. Start the standby, or remove it from synchronous_standby_names";
+pub(super) const REASON: &str = "PostgreSQL accepts no writes, because its commits wait for a synchronous standby; reads \
+     still work. Start the standby, or remove it from synchronous_standby_names";
 
 /// How commits fare in PostgreSQL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,7 +101,7 @@ impl Stall {
         state.abandoned.retain(|write| write.at > asked || busy.contains(&write.process));
         match (state.seen.replace(commits) == Some(Commits::Stalled), commits == Commits::Stalled) {
             (false, true) => tracing::warn!("{REASON}"),
-            (true, false) => tracing::info!("PostgreSQL takes writes again"),
+            (true, false) => tracing::info!("PostgreSQL accepts writes again"),
             (false, false) | (true, true) => {}
         }
         Ok(commits)

@@ -20,8 +20,8 @@ enum Takes {
 use Takes::{Any, Number, Only};
 
 const UNSUPPORTED: Takes = Only(&[], "");
-const NO_CRL: Takes = Only(&[], "Lode reads no lists of revoked certificates");
-const USE_VERIFY_FULL: &str = "to make sure of the server, use sslmode=verify-full";
+const NO_CRL: Takes = Only(&[], "Lode does not support certificate revocation lists");
+const USE_VERIFY_FULL: &str = "to verify the server, use sslmode=verify-full";
 
 /// The parameters of libpq up to PostgreSQL 18, each with the environment variable that gives its default.
 const PARAMETERS: &[(&str, Option<&str>, Takes)] = &[
@@ -47,7 +47,7 @@ const PARAMETERS: &[(&str, Option<&str>, Takes)] = &[
     (
         "target_session_attrs",
         Some("PGTARGETSESSIONATTRS"),
-        Only(&["any", "read-write", "primary"], "a standby takes no writes, and its answers can be out of date"),
+        Only(&["any", "read-write", "primary"], "a standby accepts no writes, and its answers can be out of date"),
     ),
     ("load_balance_hosts", Some("PGLOADBALANCEHOSTS"), Only(&["disable", "random"], "")),
     // Lode has short time limits of its own for connecting and for each statement, and checks idle connections.
@@ -77,7 +77,7 @@ const PARAMETERS: &[(&str, Option<&str>, Takes)] = &[
     // These are refused.
     ("passfile", None, Only(&[], "name the file in PGPASSFILE")),
     ("service", Some("PGSERVICE"), Only(&[], "write the parameters of the service into the URL")),
-    ("sslpassword", None, Only(&[], "use a key file that is not encrypted")),
+    ("sslpassword", None, Only(&[], "use a private key file that is not encrypted")),
     ("sslcrl", Some("PGSSLCRL"), NO_CRL),
     ("sslcrldir", Some("PGSSLCRLDIR"), NO_CRL),
     ("require_auth", Some("PGREQUIREAUTH"), Only(&[], USE_VERIFY_FULL)),
@@ -187,7 +187,7 @@ impl Parameters {
             _ => return Ok(Encryption::Never),
         };
         if let Some(file) = self.get("sslcrl") {
-            return Err(format!("Lode reads no lists of revoked certificates, but there is one in {file}"));
+            return Err(format!("Lode does not support certificate revocation lists, but there is one in {file}"));
         }
         Ok(Encryption::Verified(Verification { roots, checks_name: mode == "verify-full", client }))
     }
@@ -282,9 +282,9 @@ mod tests {
             ("password=a&s3cret!=b", "a parameter is unknown"),
             ("channel_binding=require", "`channel_binding` can only be disable or prefer"),
             ("connect_timeout=5s", "`connect_timeout` must be a number"),
-            ("target_session_attrs=read-only", "a standby takes no writes"),
-            ("target_session_attrs=standby", "a standby takes no writes"),
-            ("target_session_attrs=prefer-standby", "a standby takes no writes"),
+            ("target_session_attrs=read-only", "a standby accepts no writes"),
+            ("target_session_attrs=standby", "a standby accepts no writes"),
+            ("target_session_attrs=prefer-standby", "a standby accepts no writes"),
         ] {
             let error = encryption(query, &[]).unwrap_err();
             assert!(error.contains(told) && !error.contains("s3cret"), "{query}: {error}");

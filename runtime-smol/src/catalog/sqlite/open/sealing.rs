@@ -26,7 +26,7 @@ pub(super) fn seal(connection: &Connection, path: &Path, is_checked: bool) -> Re
     let obstacle = if page_bytes != PAGE_BYTES as u64 {
         format!("another program has changed its page size: set that to {PAGE_BYTES} again")
     } else if free_bytes(path).is_some_and(|free| free < 2 * size_bytes) {
-        format!("adding them needs {} bytes: free some space on the disk that holds the catalog", 2 * size_bytes)
+        format!("adding checksums needs {} bytes: free some space on the disk that holds the catalog", 2 * size_bytes)
     } else {
         if !is_checked {
             assert_whole(connection, path)?;
@@ -35,7 +35,7 @@ pub(super) fn seal(connection: &Connection, path: &Path, is_checked: bool) -> Re
             Ok(()) => return Ok(()),
             Err(error) if damage::noted(&error).is_some() => return Err(error.into()),
             Err(error) => {
-                format!("{}. Adding them also needs {size_bytes} bytes in $TMPDIR or /var/tmp", reason(&error))
+                format!("{}. Adding checksums also needs {size_bytes} bytes in $TMPDIR or /var/tmp", reason(&error))
             }
         }
     };

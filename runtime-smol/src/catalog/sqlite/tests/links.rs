@@ -54,7 +54,7 @@ fn links_that_would_lose_writes_are_refused() {
     fs::write(&left, "the latest writes").unwrap();
     assert!(refusal(&slow).contains("moved without its journal"));
     symlink(&left, &journal).unwrap();
-    assert!(refusal(&fast).contains("must be in the same folder"));
+    assert!(refusal(&fast).contains("must be in the same directory"));
 }
 
 #[test]
