@@ -60,7 +60,7 @@ impl fmt::Display for ShardShortfall {
         let outcome = if makes_copies { "are stored as copies" } else { "lack shards" };
         write!(
             f,
-            "the code {code} has only {servers} of {} disks to write to, so new large objects {outcome}",
+            "erasure coding {code} has only {servers} of {} disks to write to, so new large objects {outcome}",
             code.total()
         )
     }
@@ -80,7 +80,10 @@ pub enum Unhealthy {
     )]
     MayLackObjects { failed: usize, copies: usize },
     /// The cluster works, but is not known to survive without one of its machines.
-    #[error("no machine can be switched off now: `lode status` does not show that the cluster survives that")]
+    #[error(
+        "no machine can be switched off now: `lode status` does not show that the cluster survives the loss of a \
+         machine"
+    )]
     NeedsEveryMachine,
     /// The catalog fails, for this reason.
     #[error("the catalog is unavailable: {0}")]

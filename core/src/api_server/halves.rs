@@ -30,8 +30,8 @@ impl OwnDisks {
         // A single disk has no other half, and it may still be able to delete.
         (all > 1 && !may_write(present, all - present, works(membership, &self.home))).then(|| {
             let reason = format!(
-                "it takes no writes with only {present} of its {all} disks, and may serve outdated objects: bring the \
-                 others back, or run `lode forget` for those that are lost"
+                "it accepts no writes with only {present} of its {all} disks, and may serve outdated objects: \
+                 bring the others back, or run `lode forget` for those that are lost"
             );
             Refusal::CatalogUnavailable { reason }
         })

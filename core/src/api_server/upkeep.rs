@@ -154,6 +154,10 @@ impl Upkeep {
         self.tasks.check.has_unchecked_loss()
     }
 
+    pub(super) fn is_count_older_than_loss(&self) -> bool {
+        self.tasks.check.is_count_older_than_loss()
+    }
+
     /// What the repairs have yet to do.
     pub(super) fn backlog(&self) -> Backlog {
         let Tasks { check, repairs, .. } = &self.tasks;

@@ -170,7 +170,7 @@ impl ApiServer {
         self.verdict(now, observed)
             .first()
             .filter(is_cause)
-            .map_or_else(|| reason.to_string(), |worst| format!("{worst} Until then, {reason}"))
+            .map_or_else(|| reason.to_string(), |worst| format!("{worst} This check fails because {reason}"))
     }
 
     /// Like [`health`](Self::health), with what the driver has observed. Pass only errors of the catalog that concern this check.

@@ -162,7 +162,8 @@ impl ApiServer {
         if request.target().starts_with(PREFIX) && response.status() == 404 && header(&response, MARK.0).is_none() {
             let server = &self.address;
             return Err(Failure::Usage(format!(
-                "{server} does not serve buckets to this command: it has no catalog, or it is of an earlier release and must be upgraded"
+                "{server} does not serve buckets to this command: it has no catalog, or it runs an earlier release \
+                 and must be upgraded"
             )));
         }
         Ok(response)
@@ -198,7 +199,8 @@ impl ApiServer {
         if self.way == Way::Guessed && response.status() != 401 {
             let server = &self.address;
             return Err(Failure::Usage(format!(
-                "the program that listens at {server} is not `lode server`: give the address of yours with --server or LODE_SERVER"
+                "the program that listens at {server} is not `lode server`: give your server's address with \
+                 --server or LODE_SERVER"
             )));
         }
         let is_served = response.status() == 200;

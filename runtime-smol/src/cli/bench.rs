@@ -103,7 +103,7 @@ impl Bench<'_> {
             return Err(Failure::NotMeasured("interrupted before the measurement began".to_owned()));
         }
         stored.failures().next().map_or(Ok(()), |(error, count)| {
-            let sentence = format!("the objects for the measurement cannot be stored: {error}: {}", count.first);
+            let sentence = format!("cannot upload the test objects: {error}: {}", count.first);
             Err(Failure::NotMeasured(sentence))
         })
     }
@@ -195,7 +195,7 @@ fn estimate(done: u64, elapsed: Duration, duration: Duration) -> u64 {
 }
 
 fn no_thread(error: io::Error) -> Failure {
-    Failure::NotMeasured(format!("the threads of the clients cannot be started: {error}"))
+    Failure::NotMeasured(format!("cannot start the client threads: {error}"))
 }
 
 #[cfg(test)]

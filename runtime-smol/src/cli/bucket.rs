@@ -66,7 +66,7 @@ async fn create(
     }
     small_body(servers.send(&request).await?).await.map_err(without_catalog)?;
     let mut said =
-        if existed { format!("the bucket {name} exists already\n") } else { format!("created the bucket {name}\n") };
+        if existed { format!("the bucket {name} already exists\n") } else { format!("created the bucket {name}\n") };
     let mut json = json!({ "name": name.as_str(), "created": !existed });
     if let Some(length) = undo {
         let (told, window) = Windows::set(cluster, name, length).await?;
@@ -129,17 +129,18 @@ async fn set(
     if let Some(Quota(quota)) = quota {
         let value = quota.map_or_else(|| "none".to_owned(), |bytes| bytes.to_string());
         change(&servers, &format!("/buckets/{bucket}?quota={value}")).await?;
-        let meaning = quota.map_or_else(|| "has no quota".to_owned(), |bytes| format!("may hold {}", ByteSize(bytes)));
+        let meaning =
+            quota.map_or_else(|| "has no quota".to_owned(), |bytes| format!("has a quota of {}", ByteSize(bytes)));
         said += &format!("{bucket} {meaning}\n");
         json["quota"] = json!(quota);
     }
     if let Some(public) = public {
         let (value, meaning) = match public {
-            Public::Read => ("read", "can be read by everybody who reaches S3, unless its policy denies it"),
-            Public::None => ("none", "can only be used with a key"),
+            Public::Read => ("read", "can be read by anyone without an access key, unless its policy denies it"),
+            Public::None => ("none", "can only be used with an access key"),
         };
         change(&servers, &format!("/buckets/{bucket}?public={value}")).await?;
-        said += &format!("{bucket} {meaning}; all API servers know within ten seconds\n");
+        said += &format!("{bucket} {meaning}; this takes effect within ten seconds\n");
         json["public"] = json!(public == Public::Read);
     }
     output.done(&said, &json)

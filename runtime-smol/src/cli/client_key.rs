@@ -26,9 +26,9 @@ pub(super) const KEY_REQUIRED: &str = "key_required";
 pub(super) const KEY_REFUSED: &str = "key_refused";
 
 /// How to give a key to a command.
-const HOW: &str = "set LODE_ACCESS_KEY and LODE_SECRET_KEY, name a file with the key in --key-file or LODE_KEY_FILE, or use --profile. \
-                   If `lode server DIR` has generated its key, set LODE_KEY_FILE=DIR/lode.sys/root.key; that of \
-                   `lode dev` is in lode-data/s3-root-key";
+const HOW: &str = "set LODE_ACCESS_KEY and LODE_SECRET_KEY, give an access key file with --key-file or LODE_KEY_FILE, or use \
+     --profile. If `lode server DIR` has generated the root key, set LODE_KEY_FILE=DIR/lode.sys/root.key; `lode \
+     dev` stores its root key in lode-data/s3-root-key";
 
 /// Some commands read the key twice.
 static SAID: Once = Once::new();

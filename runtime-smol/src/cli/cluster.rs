@@ -185,8 +185,8 @@ pub(super) fn is_of_s3_interface(response: &Response) -> bool {
 }
 
 fn at_s3_interface(status: u16) -> Failure {
-    let message = "this is the address of an S3 interface, and this command needs the plain interface: that is the \
-                   --console-address of `lode server`, usually with port 9001, or the --listen of `lode api`, usually with port 7401";
+    let message = "this is the address of the S3 API, but this command needs the HTTP API: use the --console-address of \
+         `lode server`, usually with port 9001, or the --listen of `lode api`, usually with port 7401";
     // Status 404 would end the command as if an object were missing.
     let status = if status == 404 { 400 } else { status };
     Failure::Refused { status, code: "is_s3_interface".to_owned(), message: message.to_owned() }

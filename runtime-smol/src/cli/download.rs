@@ -211,7 +211,7 @@ impl<'a> Download<'a> {
             Verdict::Unknown | Verdict::Wrong { .. } if mixed => Err(Stop::Outdated),
             Verdict::Unknown => Ok(downloaded(false)),
             Verdict::Wrong { tagged, computed } => {
-                let what = "the received bytes are not those of the object".to_owned();
+                let what = "the received bytes do not match the object".to_owned();
                 Err(Stop::Failed(Failure::Corrupt { what, expected: tagged, found: computed }))
             }
         }

@@ -46,11 +46,11 @@ pub(super) async fn run(args: &DrainArgs, output: Output) -> Result<(), Failure>
     match server.end_membership().await {
         Ok(not_told) => remark_on_untold(&args.data_server, &not_told),
         Err(failure) => remark(&format!(
-            "the other data servers may still count on {0} ({failure}): run `lode forget {0}` when it is stopped",
+            "the other data servers may still expect {0} ({failure}): run `lode forget {0}` when it is stopped",
             args.data_server
         )),
     }
-    let told = format!("{} is empty and can be stopped\n", args.data_server);
+    let told = format!("{} is empty and can be removed\n", args.data_server);
     output.done(&told, &json(&args.data_server, report))
 }
 
@@ -59,7 +59,9 @@ async fn wait(data_server: &DataServer<'_>, output: Output) -> Result<Report, Fa
     let server = data_server.address();
     let mut report = ask(data_server, Method::Post).await?;
     if !report.kept {
-        remark(&format!("{server} could not save on its disk that it is being drained: a restart would end the drain"));
+        remark(&format!(
+            "{server} could not save on its disk that it is being drained: a restart would cancel the drain"
+        ));
     }
     let progress = Counting::new(output, &format!("draining {server}"), report.blobs, "blobs");
     let (mut least, mut moved, mut has_told) = (report.blobs, Instant::now(), false);
@@ -72,8 +74,9 @@ async fn wait(data_server: &DataServer<'_>, output: Output) -> Result<Report, Fa
         } else if !has_told && moved.elapsed() >= STANDSTILL {
             has_told = true;
             progress.remark(&format!(
-                "nothing has left {server} for {} seconds. If the cluster has only as many data servers as a version has \
-                 copies or shards, start another one, or choose fewer with `lode redundancy set`. `lode status` shows the repair",
+                "no data has moved off {server} for {} seconds. If the cluster has only as many data servers as a \
+                 version has copies or shards, add a disk, or lower the redundancy with `lode redundancy set`. \
+                 `lode status` shows the repair",
                 STANDSTILL.as_secs()
             ));
         }

@@ -58,7 +58,7 @@ pub(super) async fn run(args: &ForgetArgs, output: Output) -> Result<(), Failure
         not_told = read::<Forgotten>(servers.send(&Request::new(Method::Post, &target)).await?).await?.not_told;
         remark_on_untold(server, &not_told);
         if server.disk().is_some() && !output.is_json() {
-            remark("leave its folder out at the next start, unless an empty disk is mounted there");
+            remark("omit the disk's directory when you next start the server, unless an empty disk is mounted there");
         }
     }
     let Losses { versions, without_copy, examples, content_is_unknown, .. } = &losses;
@@ -67,7 +67,10 @@ pub(super) async fn run(args: &ForgetArgs, output: Output) -> Result<(), Failure
         (Some(loss), false) => format!("{server} is forgotten, although {loss}\n"),
         (None, true) => format!("nothing would be lost: all {versions} versions on {server} can be read without it\n"),
         (None, false) => {
-            format!("{server} is forgotten. Nothing is lost, and its {versions} copies or shards are replaced\n")
+            format!(
+                "{server} is forgotten. Nothing is lost, and its {versions} copies or shards are being rebuilt on \
+                 other disks\n"
+            )
         }
     };
     let json = json!({
@@ -100,8 +103,8 @@ pub(super) async fn replace(args: &ReplaceArgs, output: Output) -> Result<(), Fa
 pub(super) fn remark_on_untold(server: &ServerAddress, not_told: &[String]) {
     if !not_told.is_empty() {
         remark(&format!(
-            "not all data servers know yet that {server} has left, because these are down or full, or run an earlier release: {}. \
-             API servers tell them later",
+            "not all data servers know yet that {server} has left, because these are down or full, or run an \
+             earlier release: {}. They will be notified later",
             not_told.join(", ")
         ));
     }
@@ -134,7 +137,8 @@ impl Losses {
     fn text(&self, server: &ServerAddress) -> Option<String> {
         if self.content_is_unknown {
             return Some(format!(
-                "nobody knows all that {server} holds: there is no catalog, or its last recovery did not read this server"
+                "cannot determine what {server} holds: there is no catalog, or its last recovery did not read this \
+                 server"
             ));
         }
         let named = self.examples.iter().map(|Example { bucket, name, version }| match version {
@@ -144,7 +148,8 @@ impl Losses {
         let lead = if self.examples.is_empty() { "" } else { ". The loss includes " };
         (self.without_copy > 0).then(|| {
             format!(
-                "the live data servers have no copy and too few shards of {} of the {} versions, parts and internal records on {server}{lead}{}",
+                "{} of the {} versions, parts and internal records on {server} cannot be read from the remaining \
+                 data servers{lead}{}",
                 self.without_copy,
                 self.versions,
                 named.collect::<Vec<_>>().join(", ")

@@ -75,7 +75,7 @@ async fn carry_out(
     let fits = space["free_bytes"].as_u64().is_none_or(|free_bytes| plan.fits(free_bytes));
     watch.planned(&plan, &report::plan(&plan, (space, fits), args.dry_run))?;
     if !fits && !args.ignore_space {
-        let remedy = "it does not fit: add disks, choose buckets with --bucket, or begin anyway with --ignore-space";
+        let remedy = "not enough space: add disks, choose buckets with --bucket, or begin anyway with --ignore-space";
         return Err(Failure::Refused { status: 507, code: "does_not_fit".to_owned(), message: remedy.to_owned() });
     }
     if args.dry_run {
@@ -96,15 +96,16 @@ fn verdict(report: &Report) -> Result<(), Failure> {
     let (code, message) = if report.is_held() {
         (
             "removals_held",
-            "STOPPED before removing more than a tenth of a bucket. See with --dry-run what the source has lost. \
-                           If that is right, run the command once with --allow-removals",
+            "STOPPED before removing more than a tenth of a bucket. Use --dry-run to list what is missing at the \
+             source. If those deletions are intended, run the command once with --allow-removals",
         )
     } else if report.is_equal() {
         return Ok(());
     } else {
         (
             "differs",
-            "the two sides differ, as listed above. Mend what is named, and repeat the command. For a source in use, add --follow",
+            "the two sides differ, as listed above. Fix these problems, and repeat the command. If clients still \
+             write to the source, add --follow",
         )
     };
     Err(Failure::Refused { status: 409, code: code.to_owned(), message: message.to_owned() })
@@ -119,7 +120,9 @@ fn chosen(in_url: Option<String>, options: &[String]) -> Result<Vec<(String, Str
     for option in in_url.iter().chain(options) {
         let (there, here) = option.split_once('=').unwrap_or((option, option));
         if there.is_empty() || there.contains('/') || names.iter().any(|(_, taken)| taken == here) {
-            return Err(format!("--bucket {option:?}: write NAME or NAME=NEW, and use each name here only once"));
+            return Err(format!(
+                "--bucket {option:?}: write NAME or NAME=NEW, and use each destination name only once"
+            ));
         }
         names.push((there.to_owned(), here.to_owned()));
     }
@@ -139,7 +142,8 @@ async fn own_store(args: &ClusterArgs) -> Result<(Store, Value), Failure> {
     let (host, trust) = server.place();
     if !view.is_null() && view["api"]["keeps_origins"] != true {
         return Err(Failure::Usage(format!(
-            "{host} cannot keep the ids and times of versions: it is of an earlier release and must be upgraded, or it has no catalog"
+            "{host} cannot preserve version IDs and timestamps: it runs an earlier release and must be upgraded, \
+             or it has no catalog"
         )));
     }
     let key = client_key::find(args)?.ok_or_else(|| Failure::Usage(client_key::missing()))?;
@@ -155,7 +159,7 @@ fn transport(endpoint: &Endpoint, trust: Option<Trust>) -> Result<S3Transport, F
 
 fn failure(error: &Error, args: &ImportStoreArgs) -> Failure {
     let advice = match (error.status, &args.source_key_file) {
-        (403, None) => " (give the key for the source with --source-key-file)",
+        (403, None) => " (give the source's access key with --source-key-file)",
         _ => "",
     };
     let (status, code) = if error.status == 0 { (503, "unreachable") } else { (error.status, &*error.code) };

@@ -59,7 +59,7 @@ pub(super) async fn run(args: &KeyArgs, output: Output) -> Result<(), Failure> {
 async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
     let key = match &args.from {
         Some(file) => root_key::of_file(file, AWS_LINES)?,
-        None => RootKey::random().map_err(|error| Failure::Start(format!("no key can be made: {error}")))?,
+        None => RootKey::random().map_err(|error| Failure::Start(format!("cannot generate an access key: {error}")))?,
     };
     // A file may also have a root key, whose id is free of these rules.
     key.access_key()
@@ -69,7 +69,7 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
     if args.backup || args.user.is_some() || args.policy.is_some() || args.expires.is_some() || admin.is_member().await
     {
         admin.add_account(&key, args).await?;
-        return print_new(&key, args, if args.backup { "backup" } else { "of its user" }, output);
+        return print_new(&key, args, if args.backup { "backup" } else { "same as user" }, output);
     }
     let target = format!("/keys/{}?name={}&{access}", key.access_key(), escape_for_query(args.name.as_ref()));
     let secret = key.secret().expose();
@@ -85,14 +85,14 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
     if !output.is_json() {
         if matches!(is_required(&servers).await, Ok(false)) {
             remark(
-                "The plain interface still needs no key: everybody who can reach an API server can do everything there. \
-                 `lode key require on` changes that.",
+                "The HTTP API does not require an access key yet: anyone who can reach an API server has full \
+                 access to that API. To require one, run `lode key require on`.",
             );
         }
         if matches!(has_cluster_key(&servers).await, Ok(false)) {
             remark(
-                "The servers have no cluster key: everybody who can reach a data server or the broker can get at the objects. \
-                 `lode cluster-key --help` says how to change that.",
+                "The servers have no cluster key: anyone who can reach a data server or the broker can access the \
+                 objects. See `lode cluster-key --help`.",
             );
         }
     }
@@ -170,7 +170,7 @@ async fn change(
         }
         outcome => drop(outcome?),
     }
-    let told = format!("{} is {done}; all API servers know within ten seconds\n", args.id);
+    let told = format!("{} is {done}; this takes effect within ten seconds\n", args.id);
     output.done(&told, &json!({ "id": args.id.as_str(), "state": done }))
 }
 
@@ -179,18 +179,18 @@ async fn require(args: &RequireKeyArgs, output: Output) -> Result<(), Failure> {
     let Some(switch) = args.switch else {
         let is_required = is_required(&servers).await.map_err(without_keys)?;
         let told = if is_required {
-            "on: the plain interface requires a key\n"
+            "on: the HTTP API requires an access key\n"
         } else {
-            "off: everybody can use the plain interface\n"
+            "off: anyone can use the HTTP API without an access key\n"
         };
         return output.answer(told, &json!({ "key_required": is_required }));
     };
     let (target, told) = match switch {
-        Switch::On => ("/access?key=required", "the plain interface requires a key"),
-        Switch::Off => ("/access?key=none", "everybody can use the plain interface"),
+        Switch::On => ("/access?key=required", "the HTTP API requires an access key"),
+        Switch::Off => ("/access?key=none", "anyone can use the HTTP API without an access key"),
     };
     small_body(servers.send(&Request::new(Method::Put, target)).await?).await.map_err(without_keys)?;
-    let told = format!("{told}; all API servers know within ten seconds\n");
+    let told = format!("{told}; this takes effect within ten seconds\n");
     output.done(&told, &json!({ "key_required": switch == Switch::On }))
 }
 
@@ -216,7 +216,7 @@ fn without_keys(failure: Failure) -> Failure {
     if !is_unknown {
         return failure;
     }
-    let message = "this API server has no catalog, and so no keys, or is older than this command";
+    let message = "this API server does not support access keys: it has no catalog, or runs an earlier release";
     Failure::Refused { status: 404, code: "no_such_path".to_owned(), message: message.to_owned() }
 }
 

@@ -41,8 +41,9 @@ type Uses = BTreeMap<Option<usize>, Use>;
 pub(super) fn run(args: &EncryptionKeysArgs, output: Output) -> Result<(), Failure> {
     let keys = encryption_key::of_server(&EncryptionKeyArgs { file: args.file.clone() })?;
     let keys = encryption_key::with_key_of_minio(keys, &Environment::of_process().with_files(&mut Vec::new())?)?;
-    let keys =
-        keys.ok_or_else(|| Failure::Usage("--encryption-key is missing: give the file with the keys".to_owned()))?;
+    let keys = keys.ok_or_else(|| {
+        Failure::Usage("--encryption-key is missing: give the file with the encryption keys".to_owned())
+    })?;
     let catalog = super::catalog::open(&args.place.catalog)?;
     let uses = smol::block_on(read(&*catalog, &keys))?;
     output.answer(&text(&uses), &as_json(&uses))
@@ -118,7 +119,7 @@ fn text(uses: &Uses) -> String {
             None => "keys that are not in the file".to_owned(),
         };
         text += &match (versions, unfinished_uploads) {
-            (0, 0) => format!("{key}: not needed\n"),
+            (0, 0) => format!("{key}: not used by any stored object\n"),
             (versions, uploads) => {
                 format!(
                     "{key}: needed for {} and {}\n",
@@ -200,7 +201,7 @@ mod tests {
                 "key 1, for new objects: needed for 1 version and 0 unfinished uploads",
                 "key 2: needed for 1 version and 0 unfinished uploads",
                 "key 3: needed for 0 versions and 1 unfinished upload",
-                "key 4: not needed",
+                "key 4: not used by any stored object",
                 "keys that are not in the file: needed for 1 version and 0 unfinished uploads",
             ]
         );

@@ -92,7 +92,10 @@ impl Parts {
         let form =
             if self.codes.is_empty() { "copies".to_owned() } else { format!("shards ({})", self.codes.join(", ")) };
         let (searched, parts, table) = (self.searched, self.parts, table.render(false));
-        format!("\nThese hold the list of its parts. The {form} of {searched} of {parts} parts are here:\n\n{table}")
+        format!(
+            "\nThe data servers above hold the object's list of parts. The {form} of {searched} of {parts} parts \
+             are here:\n\n{table}"
+        )
     }
 }
 

@@ -42,13 +42,13 @@ impl Object {
         let told = typed.to_string_lossy().into_owned();
         let Some(bucket) = bucket.filter(|_| !key.is_empty()) else {
             return Err(Failure::Usage(format!(
-                "{told} names no object: write s3://BUCKET/KEY; `lode ls {told}` shows what is there"
+                "{told} has no object key: write s3://BUCKET/KEY; `lode ls {told}` shows what is there"
             )));
         };
         let place = if is_plain(&bucket, servers) {
             Place::Plain(object_name(key.as_ref(), false)?)
         } else {
-            let key = key.parse().map_err(|error| Failure::Usage(format!("no object can have this name: {error}")))?;
+            let key = key.parse().map_err(|error| Failure::Usage(format!("invalid object key: {error}")))?;
             Place::S3(ObjectPath { bucket, key })
         };
         Ok(Self { place, told })
@@ -77,7 +77,9 @@ impl Object {
             (Place::Plain(name), None) => format!("/objects/{name}"),
             (Place::Plain(name), Some(VersionArg::Number(number))) => format!("/objects/{name}?version={number}"),
             (Place::Plain(_), Some(VersionArg::Id(_))) => {
-                return Err(Failure::Usage("the versions of this object have numbers: see `lode versions`".to_owned()));
+                return Err(Failure::Usage(
+                    "--version must be a number for this object: see `lode versions`".to_owned(),
+                ));
             }
             (Place::S3(path), None) => s3_target(path),
             (Place::S3(path), Some(version)) => {

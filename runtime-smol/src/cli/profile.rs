@@ -37,7 +37,7 @@ pub(super) fn key_of(profile: &str) -> Result<(RootKey, PathBuf), Failure> {
         let Some(id) = setting(&text, profile, KEY).map_err(wrong)? else { continue };
         let secret = setting(&text, profile, SECRET).map_err(wrong)?.ok_or_else(|| wrong(format!("no {SECRET}")))?;
         let key = RootKey::new(id.to_owned(), secret.to_owned());
-        return Ok((key.map_err(|error| wrong(format!("an invalid key: {error}")))?, file.clone()));
+        return Ok((key.map_err(|error| wrong(format!("an invalid access key: {error}")))?, file.clone()));
     }
     let [credentials, config] = files.each_ref().map(|file| file.display());
     Err(Failure::Usage(format!(

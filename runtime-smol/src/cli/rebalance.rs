@@ -14,8 +14,8 @@ use crate::startup::output::Output;
 /// Carries out the command.
 pub(super) async fn run(args: &RebalanceArgs, output: Output) -> Result<(), Failure> {
     let (method, text) = match args.action {
-        RebalanceAction::Pause => (Method::Post, "rebalancing is paused: the last moves begin within 5 s\n"),
-        RebalanceAction::Resume => (Method::Delete, "rebalancing goes on: `lode status` shows its progress\n"),
+        RebalanceAction::Pause => (Method::Post, "rebalancing is paused: it stops starting new moves within 5 s\n"),
+        RebalanceAction::Resume => (Method::Delete, "rebalancing has resumed: `lode status` shows its progress\n"),
     };
     small_body(ApiServers::new(&args.cluster).send(&Request::new(method, REBALANCING_PAUSE_TARGET)).await?).await?;
     output.done(text, &json!({ "paused": method == Method::Post }))

@@ -68,7 +68,7 @@ impl Told<'_> {
         let done = if args.dry_run { "would be put" } else { "were put" };
         let mut text = format!(
             "{copies} copies of {blobs} blobs were found on {servers} data servers\n\
-             {versions} versions of {} objects {done} into {}, {tombstones} of them tombstones\n",
+             {versions} versions of {} objects {done} into {}, {tombstones} of them delete markers\n",
             report.keys.0, args.catalog,
         );
         if report.guessed > 0 {
@@ -81,19 +81,19 @@ impl Told<'_> {
             text += &format!("blobs left out, because they are not versions: {left_out} (--json lists them)\n");
         }
         if !args.dry_run {
-            text += "Make a new backup of the catalog: earlier ones do not belong to it.\n";
+            text += "Make a new backup of the catalog: earlier backups do not match the rebuilt catalog.\n";
         }
         if let Some(settings) = settings {
             text += &format!("{settings}, {done} there\n");
         } else if !args.dry_run && (args.settings.is_given_up() || !report.unknown_buckets.is_empty()) {
-            text += "S3 keys and settings of buckets are still missing. A file from `lode catalog export-settings` brings \
-                     them back:\n";
+            text += "Access keys and bucket settings are still missing. A file from `lode catalog export-settings` \
+                 brings them back:\n";
             text += &format!("  lode catalog import-settings FILE --catalog {} --lower-old-versions\n", args.catalog);
-            text += "With --lower-old-versions, each bucket keeps as many old versions as the file says, and more are deleted.\n";
+            text += "With --lower-old-versions, each bucket keeps as many old versions as the file says, and the rest \
+                 are deleted.\n";
             text += "Without such a file, set them again:\n";
             text += "  lode bucket set NAME --old-versions N\n  lode key create --from FILE\n  lode key require on\n";
-            text +=
-                "and, with an S3 client, the encryption by default, policies, ACLs and other settings of buckets.\n";
+            text += "and, with an S3 client, default encryption, policies, ACLs and other bucket settings.\n";
         }
         text
     }

@@ -27,9 +27,9 @@ pub(super) async fn run(args: &RedundancyArgs, output: Output) -> Result<(), Fai
     let (told, json) =
         read(ApiServers::new(cluster).send(&Request::new(Method::Put, &target_of(&change))).await?).await?;
     let next = if change.to.is_some() || told.is_set() {
-        "what is stored is converted in the background: `lode redundancy` shows the progress\n"
+        "existing objects are converted in the background: `lode redundancy` shows the progress\n"
     } else {
-        "coded objects stay as they are, until you set a number of copies\n"
+        "erasure-coded objects stay as they are until you set a number of copies\n"
     };
     output.done(&(told.render_settings(usize::MAX) + next), &json)
 }
@@ -47,7 +47,7 @@ fn with_advice(mut failure: Failure) -> Failure {
     if let Failure::Refused { code, message, .. } = &mut failure {
         match code.as_str() {
             ChangeRefusal::NEEDS_CONFIRMATION => *message += ": add --yes to accept that",
-            "no_such_path" => *message = "this API server has no catalog, or is too old for erasure codes".to_owned(),
+            "no_such_path" => *message = "this API server has no catalog, or is too old for erasure coding".to_owned(),
             _ => {}
         }
     }

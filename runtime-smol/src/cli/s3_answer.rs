@@ -64,11 +64,11 @@ pub(super) fn refusal(status: u16, body: &[u8]) -> Option<Failure> {
             ),
             "AccessDenied" if said == "Access Denied" => (
                 in_snake_case(&code),
-                "the access key may not do this, or the policy of the bucket denies it: see `lode key list`".to_owned(),
+                "the access key may not do this, or the bucket policy denies it: see `lode key list`".to_owned(),
             ),
             "BucketNotEmpty" if bucket == Bucket::objects().as_str() => (
                 in_snake_case(&code),
-                format!("the bucket {bucket} cannot be deleted: it is that of the plain interface"),
+                format!("the bucket {bucket} cannot be deleted: the HTTP API stores its objects there"),
             ),
             "BucketNotEmpty" => (
                 in_snake_case(&code),

@@ -36,7 +36,8 @@ pub(super) fn export(args: &SaveArgs, output: Output) -> Result<(), Failure> {
     save(&args.file, &text).map_err(failed)?;
     let (keys, buckets) = (settings.keys.len(), settings.buckets.len());
     let told = format!(
-        "exported {keys} access keys{} and the settings of {buckets} buckets to {}\nThe file contains the secrets of the keys.\n",
+        "exported {keys} access keys{} and the settings of {buckets} buckets to {}\n\
+         The file contains secret keys: keep it private.\n",
         if users > 0 { format!(", {users} users") } else { String::new() },
         args.file.display()
     );
@@ -57,14 +58,17 @@ pub(super) fn import(args: &ImportArgs, output: Output) -> Result<(), Failure> {
         smol::block_on(settings::import(&*catalog, &settings, surplus))?;
     catalog.close();
     for key in &other_keys {
-        remark(&format!("warning: the key {key} is there with another secret or other rights, and stays as it is"));
+        remark(&format!(
+            "warning: the access key {key} already exists with a different secret key or permissions, and was not \
+             changed"
+        ));
     }
     if ["users", "groups", "policies", "service_accounts"].iter().any(|section| file.get(section).is_some()) {
         remark("warning: the file also has users or policies: add them with `lode apply FILE` when the store runs");
     }
     let stays = match surplus {
-        Surplus::Stays => "what was there already stays",
-        Surplus::Goes => "what was there already stays, except for numbers of old versions",
+        Surplus::Stays => "existing entries were not changed",
+        Surplus::Goes => "existing entries were not changed, except for limits on old versions",
     };
     let mut told = format!("added {keys} access keys, and settings of {buckets} buckets; {stays}\n");
     if !lowered.is_empty() {
@@ -84,7 +88,7 @@ pub(super) fn import(args: &ImportArgs, output: Output) -> Result<(), Failure> {
     }
     if !unlocked.is_empty() {
         told += &format!(
-            "these buckets get no Object Lock, because versioning is suspended there: {}\n",
+            "Object Lock was not enabled for these buckets, because their versioning is suspended: {}\n",
             unlocked.join(", ")
         );
     }

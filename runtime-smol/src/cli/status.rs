@@ -229,7 +229,7 @@ impl View {
         text += &self.undo.render();
         let dead_bytes = data_servers.iter().map(|server| server.dead_bytes).fold(0, u64::saturating_add);
         if dead_bytes > 0 {
-            text += &format!("dead bytes   {} of deleted copies, not yet compacted\n", size(dead_bytes));
+            text += &format!("reclaimable  {} of deleted copies, not yet compacted\n", size(dead_bytes));
         }
         text += &survives.as_ref().map(|survives| survives.render(colours)).unwrap_or_default();
         text.extend(self.used_redundancy().map(|redundancy| redundancy.render_briefly(colours)));
@@ -303,11 +303,11 @@ impl Strangers {
         if self.messages == 0 {
             return "cluster key  required\n".to_owned();
         }
-        let ignored = format!("{} from strangers ignored", counted(self.messages, "message", "messages"));
+        let ignored = format!("{} from unauthenticated senders ignored", counted(self.messages, "message", "messages"));
         let mut text = format!("cluster key  required; {}\n", Tone::Doubtful.paint(&ignored, colours));
         for Gone { address, last_heard_ms, .. } in &self.servers {
             let ago = duration(*last_heard_ms);
-            text += &format!("stranger     {address}, {ago} ago: it does not know the cluster key and is not used\n");
+            text += &format!("rejected     {address}, {ago} ago: it does not have the cluster key and is not used\n");
         }
         text
     }
@@ -353,10 +353,10 @@ impl DataServer {
     /// Describes why and since when the cluster does not rely on this data server. `None` if it does.
     fn told_trouble(&self, colours: bool) -> Option<String> {
         let (health, error) = (self.health.as_ref()?, self.trouble.as_ref()?);
-        let (health, tone) = if health == "sick" { ("sick", Tone::Bad) } else { ("suspected", Tone::Doubtful) };
+        let (health, tone) = if health == "sick" { ("unhealthy", Tone::Bad) } else { ("suspected", Tone::Doubtful) };
         let since = duration(self.trouble_ms.unwrap_or(0));
         let folder = self.folder.as_deref().map(|folder| format!(" in {}", for_people(folder))).unwrap_or_default();
-        Some(format!("{}{folder} is {} for {since}: {error}\n", self.address, tone.paint(health, colours)))
+        Some(format!("{}{folder} has been {} for {since}: {error}\n", self.address, tone.paint(health, colours)))
     }
 
     fn state(&self) -> Cell {
@@ -498,7 +498,7 @@ DATA SERVER     STATE            LAST HEARD  WRITES    ZONE    MACHINE   DISK   
         let expected = "
 127.0.0.1:7502  sick    7.0 s ago  no        -       ?         ?           ?        ?  seed
 
-127.0.0.1:7502 is sick for 1m 1s: its work stands still
+127.0.0.1:7502 has been unhealthy for 1m 1s: its work stands still
 ";
         let told = view.render(false);
         assert!(told.ends_with(expected), "{told}");
@@ -520,8 +520,8 @@ DATA SERVER     STATE            LAST HEARD  WRITES    ZONE    MACHINE   DISK   
         let server = Gone { address: "127.0.0.1:7509".to_owned(), last_heard_ms: 1250, ..Gone::default() };
         view.strangers = Some(Strangers { messages: 3, servers: vec![server] });
         let expected = "
-cluster key  required; 3 messages from strangers ignored
-stranger     127.0.0.1:7509, 1.2 s ago: it does not know the cluster key and is not used
+cluster key  required; 3 messages from unauthenticated senders ignored
+rejected     127.0.0.1:7509, 1.2 s ago: it does not have the cluster key and is not used
 ";
         assert!(view.render(false).contains(expected), "{}", view.render(false));
     }

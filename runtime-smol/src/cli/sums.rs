@@ -121,7 +121,7 @@ impl Verdict {
     /// If the server has stored others.
     pub(super) fn of_sent(self) -> Result<bool, Failure> {
         let Self::Wrong { tagged, computed } = self else { return Ok(self == Self::Right) };
-        let what = "the server has stored other bytes than were sent".to_owned();
+        let what = "the data that the server stored differs from the data that was sent".to_owned();
         Err(Failure::Corrupt { what, expected: computed, found: tagged })
     }
 }

@@ -37,14 +37,19 @@ pub(super) fn run(args: &UnpackArgs, output: Output) -> Result<(), Failure> {
         }
         let aside = unpacked.map_err(|error| {
             let remedy = if let (StoreError::NoSpace { .. }, Some(bytes)) = (&error, found.room_bytes) {
-                format!(". Unpacking needs up to {} of free space, for {} files. A start of this release packs the files again", size(bytes), found.files)
+                format!(
+                    ". Unpacking needs up to {} of free space, for {} files. Starting this release packs the files \
+                     again",
+                    size(bytes),
+                    found.files
+                )
             } else if args.large && matches!(error, StoreError::Corrupt { .. }) {
-                "; let `lode scrub` have it replaced, or unpack without --large".to_owned()
+                "; run `lode scrub` to repair it, or unpack without --large".to_owned()
             } else {
                 String::new()
             };
             Failure::Start(format!(
-                "cannot unpack {}, and later folders were not tried: {error}{remedy}",
+                "cannot unpack {}, and later directories were not tried: {error}{remedy}",
                 folder.display()
             ))
         })?;
@@ -54,8 +59,8 @@ pub(super) fn run(args: &UnpackArgs, output: Output) -> Result<(), Failure> {
     if !kept.is_empty() {
         let kept = kept.join(", ");
         return Err(Failure::Start(format!(
-            "{blobs} blobs were unpacked, but damaged ones were left out. An earlier release can use the folders. The \
-             segments are kept in {kept}: delete them once no copies are missing"
+            "{blobs} blobs were unpacked, but damaged ones were left out. An earlier release can use the \
+             directories. The segments are kept in {kept}: delete them once no copies are missing"
         )));
     }
     output.answer(&format!("blobs unpacked: {blobs}\n"), &json!({ "blobs": blobs }))
@@ -64,7 +69,7 @@ pub(super) fn run(args: &UnpackArgs, output: Output) -> Result<(), Failure> {
 /// The folder of the data server. If it may not be read, the store says so later.
 fn root_in(folder: &Path) -> Result<PathBuf, Failure> {
     let mut roots = [folder.join("lode.sys/data"), folder.to_owned()].into_iter();
-    roots
-        .find(|root| root.join("lode.json").try_exists().unwrap_or(true))
-        .ok_or_else(|| Failure::Usage(format!("{} is not a folder of `lode server` or `lode data`", folder.display())))
+    roots.find(|root| root.join("lode.json").try_exists().unwrap_or(true)).ok_or_else(|| {
+        Failure::Usage(format!("{} is not a data directory of `lode server` or `lode data`", folder.display()))
+    })
 }

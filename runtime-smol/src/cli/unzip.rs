@@ -13,7 +13,7 @@ const MAX_BYTES: usize = 32 << 20;
 /// # Errors
 /// If the zip is damaged or too large.
 pub(super) fn files(zip: &[u8]) -> Result<BTreeMap<String, Vec<u8>>, String> {
-    unpack(zip).ok_or_else(|| format!("it is no intact zip of at most {} MiB", MAX_BYTES >> 20))
+    unpack(zip).ok_or_else(|| format!("it is not a valid zip file of at most {} MiB", MAX_BYTES >> 20))
 }
 
 fn unpack(zip: &[u8]) -> Option<BTreeMap<String, Vec<u8>>> {

@@ -235,7 +235,7 @@ impl CatalogCheck {
     /// Why there is no verdict yet.
     pub(super) const fn delay(&self) -> &'static str {
         match (self.round.catalog_fails, self.round.has_answer) {
-            (true, _) => "it does not answer the check whether it is up to date",
+            (true, _) => "it does not answer, so this API server cannot check that it is up to date",
             (false, false) => "no data server has answered yet, so this API server cannot check that it is up to date",
             (false, true) => "this API server is still checking with the data servers that it is up to date",
         }

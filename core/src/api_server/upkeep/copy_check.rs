@@ -82,6 +82,8 @@ pub(super) struct CopyCheck {
     starts_over: bool,
     /// Whether a lost server is among those that were scheduled since all were last checked.
     has_loss: bool,
+    /// When a server was last declared lost.
+    lost_at: Option<Instant>,
     conversion: Progress,
 }
 
@@ -217,6 +219,7 @@ impl CopyCheck {
             turns: Vec::new(),
             starts_over: false,
             has_loss: false,
+            lost_at: None,
             conversion: Progress::default(),
         }
     }
@@ -228,9 +231,15 @@ impl CopyCheck {
     }
 
     /// The same for a server whose copies are gone for good.
-    pub(super) fn look_at_lost(&mut self, server: ServerAddress) {
+    pub(super) fn look_at_lost(&mut self, server: ServerAddress, now: Instant) {
         self.agenda.add_server(server);
         self.has_loss = true;
+        self.lost_at = Some(now);
+    }
+
+    /// Whether the last count began before a server was declared lost. It then cannot show that the repairs have succeeded.
+    pub(super) fn is_count_older_than_loss(&self) -> bool {
+        self.last.as_ref().is_some_and(|(last, _)| last.is_outdated && self.lost_at.is_some_and(|at| last.began <= at))
     }
 
     pub(super) fn has_unchecked_loss(&self) -> bool {

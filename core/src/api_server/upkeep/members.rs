@@ -80,7 +80,7 @@ impl Tasks {
         context.state.absent_holders.remove(&server);
         // A drained server is still a member, and one of another store is only dismissed.
         if context.membership.member(&server).is_none() && context.membership.is_forgotten(&server) {
-            self.check.look_at_lost(server);
+            self.check.look_at_lost(server, context.now);
         } else {
             self.check.look_at(server);
         }

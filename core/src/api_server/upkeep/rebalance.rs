@@ -188,7 +188,7 @@ impl Task for Rebalance {
 
     fn progress(&self, _: &UpkeepState) -> Option<String> {
         let state = self.report()?.state.as_str();
-        Some(if matches!(self.step, Step::Settling { .. }) { "waits for the freed space" } else { state }.into())
+        Some(if matches!(self.step, Step::Settling { .. }) { "waiting for space to be freed" } else { state }.into())
     }
 }
 

@@ -118,7 +118,7 @@ impl Task for Repairs {
 
     fn progress(&self, UpkeepState { queue, counters, .. }: &UpkeepState) -> Option<String> {
         let queued = queue.under_way() + queue.waiting();
-        Some(format!("queued: {queued}, made or moved: {}, failed: {}", counters.copies_made, counters.copies_failed))
+        Some(format!("queued: {queued}, copied or moved: {}, failed: {}", counters.copies_made, counters.copies_failed))
     }
 }
 

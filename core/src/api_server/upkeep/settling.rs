@@ -122,7 +122,7 @@ impl Task for Settling {
     }
 
     fn progress(&self, _: &UpkeepState) -> Option<String> {
-        Some(format!("blobs in doubt: {}", self.doubts.len()))
+        Some(format!("unconfirmed writes: {}", self.doubts.len()))
     }
 }
 

@@ -25,15 +25,15 @@ impl Judge<'_> {
         let server = self.server;
         if let Some(folder) = server.hung_catalog_disk().and_then(|disk| server.folder_of(disk)) {
             let summary = format!("The catalog is on {folder}, which does not respond, so writes wait.");
-            let remedy = "Thaw it if it is frozen. Otherwise take the disk offline or reboot, and start the server \
-                          without it: it recovers the catalog from its other disks.";
+            let remedy = "Unfreeze the file system if it is frozen. Otherwise take the disk offline or reboot, and start \
+                 the server without it: it recovers the catalog from its other disks.";
             self.find(Cause::CatalogDown, Critical, &summary, remedy);
         } else if let Some(error) = &self.observed.catalog_error {
             let remedy = format!("Check its database or its disk: {}.", error.trim_end_matches('.'));
             self.find(Cause::CatalogDown, Critical, "The catalog does not answer, so requests fail.", &remedy);
         }
         if server.is_catalog_full(self.now, self.observed) {
-            let summary = "The disk of the catalog is full, so new objects are refused.";
+            let summary = "The catalog's disk is full, so new objects are refused.";
             self.find(
                 Cause::CatalogFull,
                 Critical,
@@ -43,14 +43,15 @@ impl Judge<'_> {
         }
         if let Some(damage) = server.catalog_damage() {
             let summary = format!("The catalog is damaged, so nothing is written or deleted any more: {damage}.");
-            let remedy =
-                "Keep it, and run `lode catalog recover` with an empty one; `lode server` does that for its own.";
+            let remedy = "Keep the damaged catalog, and run `lode catalog recover` with an empty one. `lode server` does \
+                 this automatically for its built-in catalog.";
             self.find(Cause::CatalogDamaged, Critical, &summary, remedy);
         } else if self.obstacle == Some(Refusal::StaleCatalog) {
             let remedy = if server.own_disks.is_some() {
                 "Restart the server: it adds what is missing."
             } else {
-                "It was restored, or a standby that lagged has taken over. Run `lode catalog recover` to add what is missing."
+                "The catalog was restored from a backup, or a lagging standby has taken over. Run `lode catalog \
+                 recover` to add what is missing."
             };
             self.find(
                 Cause::CatalogStale,
@@ -60,8 +61,8 @@ impl Judge<'_> {
             );
         } else if server.is_catalog_lost() {
             let remedy = sentence(&Refusal::LostCatalog)
-                + " If `lode status` of the first store lists its disks, `lode drain` them there and empty their \
-                   folders before they move.";
+                + " If `lode status` on the original store lists these disks, run `lode drain` for them there, \
+                     and empty their directories before you move them.";
             self.find(Cause::CatalogLost, Critical, "The catalog is lost, so no object is served.", &remedy);
         } else if self.observed.may_lack_objects {
             self.incomplete_catalog();
@@ -93,10 +94,11 @@ impl Judge<'_> {
     }
 
     fn incomplete_catalog(&mut self) {
-        let summary = "The last recovery has left out disks. So no version is removed from buckets with locks, and the parts of \
-                       deleted objects stay. Undo windows do not pass, and garbage from before may keep its space.";
+        let summary = "The last recovery could not read all disks. Until a recovery is complete, no version is removed from \
+             buckets with Object Lock, the parts of deleted objects remain, kept versions do not expire, and \
+             earlier deletions may not free space.";
         let recover = if self.server.own_disks.is_some() {
-            "restart the server, without the folders of forgotten ones"
+            "restart the server, without the directories of forgotten disks"
         } else {
             "run `lode catalog recover` again"
         };
@@ -104,9 +106,9 @@ impl Judge<'_> {
             self.server.missing_servers().into_iter().filter(|server| self.is_left_out(server)).take(MOST_NAMED);
         let commands: Vec<_> = missing.map(|server| format!("`lode forget --force {server}`")).collect();
         let remedy = if commands.is_empty() {
-            format!("Once they are back, replaced, or given up with `lode forget --force`, {recover}.")
+            format!("Once the disks are back, replaced, or removed with `lode forget --force`, {recover}.")
         } else {
-            format!("Bring them back, or give them up with {}. Then {recover}.", commands.join(" and "))
+            format!("Bring the disks back, or remove them permanently with {}. Then {recover}.", commands.join(" and "))
         };
         self.find(Cause::CatalogIncomplete, Warning, summary, &remedy);
     }

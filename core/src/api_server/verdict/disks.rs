@@ -29,7 +29,10 @@ impl Judge<'_> {
             let back = if api.own_disks.is_some() { "Mount it, and restart the server" } else { "Start its server" };
             let has_its_place = |(other, _)| api.folder_of(other) == api.folder_of(server);
             let remedy = if api.own_disks.is_some() && api.membership.members().any(has_its_place) {
-                format!("Another disk is in its folder now. Restart with both, or run `lode forget {server}`.")
+                format!(
+                    "Another disk is mounted at its directory now. Restart the server with both disks, or run \
+                     `lode forget {server}`."
+                )
             } else {
                 format!("{back}. If it is lost, {}", self.how_to_replace(server))
             };
@@ -37,20 +40,20 @@ impl Judge<'_> {
                 Some(server),
                 Cause::DiskMissing,
                 severity,
-                &format!("{} is gone.", self.name(server)),
+                &format!("{} is missing.", self.name(server)),
                 &remedy,
             );
         }
         for (server, count) in api.twins.found(&api.config.timing) {
             let summary = format!("{count} data servers announce themselves as {server}, so they count as one.");
             let remedy = match server.disk() {
-                Some(_) => "One folder is a copy of another: restart its server without it.",
-                None => "Restart each with an address of its own in `--advertise`.",
+                Some(_) => "One data directory is a copy of another: restart the server without the copy.",
+                None => "Restart each with a unique address in `--advertise`.",
             };
             self.find_on(Some(server), Cause::SameAddress, severity, &summary, remedy);
         }
         for (server, _) in api.strangers().iter().flat_map(|strangers| strangers.servers(now)) {
-            let remedy = "It lacks the cluster key. Give it the key of the others, or stop it.";
+            let remedy = "It lacks the cluster key. Give it the same cluster key as the other servers, or stop it.";
             self.find_on(Some(server), Cause::NoClusterKey, severity, &format!("{server} cannot join."), remedy);
         }
         self.other_store();
@@ -76,7 +79,7 @@ impl Judge<'_> {
             );
         }
         if let Some(error) = error {
-            self.find(Cause::Bus, Warning, "The message broker refuses a part of its work.", &super::sentence(&error));
+            self.find(Cause::Bus, Warning, "The message broker refuses some operations.", &super::sentence(&error));
         }
         let cut_off = api.membership.members().filter(|(_, member)| member.warnings.lacks_bus);
         if let Some(list) = listed(cut_off.map(|(server, _)| api.endpoint_of(server).unwrap_or(server).clone())) {
@@ -90,30 +93,35 @@ impl Judge<'_> {
         let (on, period) = (Some(server), self.server.config.timing.heartbeat_period());
         if health.has_stuck_disk() {
             let remedy = format!(
-                "Thaw it if it is frozen, and see `dmesg`. It is used again once it responds. If it is dead, {}",
+                "Check `dmesg`, and unfreeze the file system if it is frozen. The disk is used again once it \
+                 responds. If it is dead, {}",
                 self.how_to_replace(server)
             );
             return self.find_on(on, Cause::DiskHangs, severity, &format!("{name} does not respond."), &remedy);
         }
         if health.sick_by_own_word().is_some() {
             let remedy = format!(
-                "The log has the error. If you can repair it, restart its server afterwards. Otherwise, {}",
+                "The log has the error. If you can repair the disk, restart its Lode process afterwards. Otherwise, {}",
                 self.how_to_replace(server)
             );
             return self.find_on(on, Cause::DiskFailed, severity, &format!("{name} has failed."), &remedy);
         }
         let is_silent = self.now - member.last_heard() > period + period / 2 && self.server.membership.is_bus_up();
         match health.ailment(self.now).map(|ailment| &ailment.symptom) {
-            _ if is_silent => {
-                self.find_on(on, Cause::DiskSlow, Notice, &format!("{name} is silent."), "Check that its server runs.")
-            }
+            _ if is_silent => self.find_on(
+                on,
+                Cause::DiskSlow,
+                Notice,
+                &format!("{name} has missed a heartbeat."),
+                "Check that its server is running.",
+            ),
             Some(symptom) if health.is_out_of_reach(self.now) && !member.is_full() => self.unreachable(server, symptom),
             Some(symptom) => self.find_on(
                 on,
                 Cause::DiskSlow,
                 Notice,
-                &format!("{name} is used last: {symptom}."),
-                "If this lasts, check its load.",
+                &format!("{name} is used only as a last resort: {symptom}."),
+                "If this continues, check its load.",
             ),
             None => {}
         }
@@ -130,13 +138,16 @@ impl Judge<'_> {
             );
         }
         if let blobs @ 1.. = member.warnings.rotten_blobs.max(member.damaged_blobs()) {
-            let summary = format!("{name} has damaged {}.", counted(blobs, "copy or shard", "copies or shards"));
+            let summary =
+                format!("{name} has {}.", counted(blobs, "damaged copy or shard", "damaged copies or shards"));
             let mending = if self.server.membership.len() > 1 {
-                format!("They are made again from the other disks. Run `lode scrub {server}` until it finds no more.")
+                format!("They are rebuilt from the other disks. Run `lode scrub {server}` until it finds no more.")
             } else {
-                "No other disk has them: upload the objects again that `lode unreadable` lists. The damaged ones go within an hour or two.".into()
+                "No other disk has them: run `lode unreadable`, and upload the listed objects again. The damaged \
+                 copies are removed within an hour or two."
+                    .into()
             };
-            let remedy = format!("{mending} If new damage keeps coming, replace the disk.");
+            let remedy = format!("{mending} If new damage keeps appearing, replace the disk.");
             self.find_on(on, Cause::DiskRots, Warning, &summary, &remedy);
         }
         if member.warnings.lost_bytes > 0 {
@@ -148,7 +159,7 @@ impl Judge<'_> {
                 Cause::Draining,
                 Notice,
                 &format!("{name} is empty."),
-                "Stop it, or leave its folder out at the next start.",
+                "Stop its data server, or omit its directory when you next start the server.",
             );
         } else if member.is_draining() {
             self.find_on(
@@ -168,8 +179,8 @@ impl Judge<'_> {
             counted(lost_bytes, "byte", "bytes")
         );
         let remedy = format!(
-            "What other disks have is copied back; what only this disk had is lost. Check it and its file system. \
-             Then run `lode scrub {server}`, which ends this warning if it finds no damage."
+            "Data that other disks also hold is restored; data that was only on this disk is lost. Check the disk \
+             and its file system. Then run `lode scrub {server}`, which clears this warning if it finds no damage."
         );
         self.find_on(Some(server), Cause::DiskRots, Warning, &summary, &remedy);
     }
@@ -177,7 +188,10 @@ impl Judge<'_> {
     fn unreachable(&mut self, server: &ServerAddress, why: &dyn fmt::Display) {
         let remedy = match self.server.own_disks {
             Some(_) => "Check its load, the log and `dmesg`.",
-            None => "Check that its server runs, that its `--advertise` has the right host and port, and the firewall.",
+            None => {
+                "Check that its server is running, that its `--advertise` has the right host and port, and the \
+                 firewall."
+            }
         };
         let summary = format!("{} cannot be used: {why}.", self.name(server));
         self.find_on(Some(server), Cause::DiskUnreachable, self.of_lost_disk(), &summary, remedy);
@@ -190,8 +204,8 @@ impl Judge<'_> {
         });
         if let Some(list) = listed(places).filter(|_| !self.server.is_catalog_lost()) {
             let summary = format!("The disks at {list} belong to another store, and are not used.");
-            let remedy = "Give each store a vhost of its own in `--bus`. If these are one store, give all servers the \
-                          same `--catalog`. To use the disks all the same, run `lode catalog share-disks`.";
+            let remedy = "Give each store its own RabbitMQ vhost in `--bus`. If these are one store, give all servers the \
+                 same `--catalog`. To use the disks anyway, run `lode catalog share-disks`.";
             self.find(Cause::OtherStore, self.of_lost_disk(), &summary, remedy);
         }
     }
@@ -206,9 +220,10 @@ impl Judge<'_> {
         let detach =
             if self.server.membership.member(server).is_some() { "detach it with `umount --lazy`, " } else { "" };
         format!(
-            "{detach}put an empty disk at {folder} and run `lode replace {force}{server}`{there}; in a container, \
-             restart that instead. To go on without one, run `lode forget {force}{server}`, and leave its folder out at \
-             the next start."
+            "{detach}mount an empty disk at {folder} and run `lode replace {force}{server}`{there}. If Lode runs \
+             in a container, restart the container instead of running that command. To continue without a \
+             replacement disk, run `lode forget {force}{server}`, and omit the directory when you next start the \
+             server."
         )
     }
 

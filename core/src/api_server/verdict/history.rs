@@ -18,7 +18,8 @@ impl Judge<'_> {
                     let (at, kept) = (Timestamp(deleted.time), counted(kept.versions, "version", "versions"));
                     let summary = format!("The bucket {bucket} was deleted at {at}, and is kept with {kept}.");
                     let remedy = format!(
-                        "`lode undo s3://{bucket} --to TIME` brings it back, with a time in the last {}.",
+                        "`lode undo s3://{bucket} --to TIME` restores it. Choose a time before the deletion, \
+                         within the last {}.",
                         Length(window.length)
                     );
                     self.find(Cause::BucketDeleted, Notice, &summary, &remedy);
@@ -26,10 +27,12 @@ impl Judge<'_> {
                 (None, Some((length, asked))) => {
                     let (from, to, at) = (Length(window.length), Length(length), Timestamp(asked.time + window.length));
                     let summary = format!(
-                        "The undo window of {bucket} changes from {from} to {to} at {at}. All that is outside the new one is then dropped at once."
+                        "The undo window of {bucket} changes from {from} to {to} at {at}. Kept versions older than \
+                         the new window are then permanently erased."
                     );
                     let remedy = format!(
-                        "If none of you has asked for that, a key is stolen. `lode bucket set {bucket} --undo {from}` cancels it."
+                        "If no administrator requested this, an access key may have been stolen. `lode bucket set \
+                         {bucket} --undo {from}` cancels the change."
                     );
                     self.find(Cause::UndoShortening, Warning, &summary, &remedy);
                 }
@@ -40,9 +43,9 @@ impl Judge<'_> {
             return;
         };
         let advice = format!(
-            " Versions that are kept for undo take up to {} MiB, and deleting adds to them. To free the most, run `lode catalog purge \
-             s3://{} --until TIME --catalog URL` on the server. The space of a purge returns only some minutes later: wait \
-             for it before you purge more.",
+            " Versions that are kept for undo take up to {} MiB, and deleting adds to them. To free the most, run \
+             `lode catalog purge s3://{} --until TIME --catalog URL` on the server. A purge takes a few minutes to \
+             free the space, so wait before you purge more.",
             all.iter().map(|one| one.kept.bytes).fold(0, u64::saturating_add).div_ceil(1 << 20),
             most.id.bucket
         );

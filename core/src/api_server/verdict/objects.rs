@@ -17,7 +17,8 @@ const WEAK_FOR: Duration = Duration::from_secs(20);
 const OF_DISKS: [Cause; 6] =
     [Cause::DiskFailed, Cause::DiskHangs, Cause::DiskMissing, Cause::DiskUnreachable, Cause::NoInodes, Cause::DiskFull];
 
-const BRING_BACK: &str = "Bring back the disks that are gone or have failed. Do not wipe them. `lode unreadable` lists the affected objects.";
+const BRING_BACK: &str = "Bring back the disks that are missing or have failed. Do not wipe them. `lode unreadable` lists the affected \
+     objects.";
 
 impl Judge<'_> {
     pub(super) fn objects(&mut self) {
@@ -53,7 +54,10 @@ impl Judge<'_> {
             // A disk that is only silent so far may have them.
             let remedy = match (self.has(&OF_DISKS[..4]) || self.has(&[Cause::DiskSlow]), is_current) {
                 (true, _) => BRING_BACK,
-                (false, false) => "This is the last count; the next one may find them. `lode unreadable` checks now.",
+                (false, false) => {
+                    "This result is from the last copy check; the next one may find the data. `lode unreadable` \
+                     checks now."
+                }
                 (false, true) => {
                     "`lode unreadable` lists the affected objects. Upload them again from a backup, or delete them. \
                      If the catalog was just restored, recover it first: see backup.md."
@@ -64,7 +68,7 @@ impl Judge<'_> {
             self.find(
                 Cause::ObjectsUnreadable,
                 Critical,
-                "More disks are out of use than the setting survives.",
+                "More disks are unavailable than the redundancy setting tolerates.",
                 BRING_BACK,
             );
         }
@@ -75,12 +79,14 @@ impl Judge<'_> {
         if let Some(shortfall) = self.server.shortfall(self.now) {
             self.find(Cause::WeakWrites, Warning, "New objects get fewer copies than usual.", &sentence(&shortfall));
         } else if upkeep.state.weak_write.is_some_and(|at| self.now < at + WEAK_FOR) {
-            let summary = "New objects were acknowledged with fewer copies or shards than the setting wants.";
+            let summary =
+                "New objects were acknowledged with fewer copies or shards than the redundancy setting requires.";
             self.find(
                 Cause::WeakWrites,
                 Warning,
                 summary,
-                "Too few disks took them in time. The rest is made once enough disks work.",
+                "Too few disks stored them in time. The missing copies or shards are created once enough disks are \
+                 available.",
             );
         }
         if tally.short == 0 && coding.conversion.is_some_and(|conversion| conversion.left.blobs > 0) {
@@ -88,7 +94,7 @@ impl Judge<'_> {
                 Cause::Converting,
                 Notice,
                 "Objects are being converted.",
-                "They can be read all the time. Leave all disks running.",
+                "They remain readable while they change to the new redundancy setting. Leave all disks running.",
             );
         } else if upkeep.backlog().blobs > 0 || upkeep.has_unchecked_loss() {
             self.find(Cause::Repairing, Notice, "Missing copies are being replaced.", "Leave all disks running.");
@@ -97,8 +103,12 @@ impl Judge<'_> {
                 Cause::Repairing,
                 Notice,
                 "Some copies were missing at the last count.",
-                "If this lasts, no disk has room for them: add one.",
+                "If this notice persists, no disk has room for them: add a disk.",
             );
+        } else if upkeep.is_count_older_than_loss() {
+            let summary =
+                "A disk was replaced or forgotten, and the server has not yet confirmed that its data is rebuilt.";
+            self.find(Cause::Repairing, Notice, summary, "Leave all disks running until the next copy check finishes.");
         }
     }
 
@@ -110,7 +120,7 @@ impl Judge<'_> {
                     Cause::Starting,
                     Notice,
                     "The server is starting.",
-                    "It waits for its disks, and checks its catalog.",
+                    "It is waiting for its disks and checking its catalog.",
                 );
             }
             Some(_) if self.findings.iter().any(|finding| finding.severity == Critical) => {
@@ -138,9 +148,10 @@ impl Judge<'_> {
                 sentence(&shortfall),
                 narrower(Code::for_disks(disks).map_or_else(|| format!("{disks}"), |code| format!("{code}"))),
             ),
-            None if disks < copies => {
-                (format!("Only {disks} disks take the {copies} copies of each object."), narrower(format!("{disks}")))
-            }
+            None if disks < copies => (
+                format!("Only {disks} disks are available for the {copies} copies of each object."),
+                narrower(format!("{disks}")),
+            ),
             None if lack_room > 0 && is_one_tight => (
                 format!("Too few disks have room for {}.", counted(lack_room, "version or part", "versions or parts")),
                 "Delete objects, or add a disk.".into(),

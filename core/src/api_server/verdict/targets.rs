@@ -15,24 +15,26 @@ impl Judge<'_> {
             let mut find = |cause, severity, what: &str, remedy: &str| {
                 self.find(cause, severity, &format!("The replication of {bucket} to {url} {what}."), remedy);
             };
-            let waiting = counted(report.waiting(), "change waits", "changes wait");
+            let waiting = counted(report.waiting(), "change is waiting", "changes are waiting");
             if let Some(error) = report.error.as_ref().filter(|_| report.is_stopped) {
                 let remedy = format!(
-                    "The target keeps what it has. Add the rule again, or run `lode replicate remove {bucket} {url}`."
+                    "Objects already copied remain at the target. Add the rule again, or run `lode replicate \
+                     remove {bucket} {url}`."
                 );
                 find(Cause::ReplicaFailing, Severity::Warning, &format!("has stopped, because {error}"), &remedy);
             } else if let Some(error) = &report.error {
-                let remedy =
-                    "Lode keeps trying, and loses no change. Mend the cause; `lode replicate add` stores a new key.";
+                let remedy = "Lode keeps trying, and loses no change. Fix the cause. To change the access key, run `lode \
+                     replicate add` again.";
                 find(Cause::ReplicaFailing, Severity::Warning, &format!("fails ({error}), and {waiting}"), remedy);
             } else if report.failed() > 0 {
-                let what = format!("fails for {}", counted(report.failed(), "key", "keys"));
-                let remedy = format!("Lode keeps trying. `lode replicate list {bucket}` names keys and causes.");
+                let what = format!("fails for {}", counted(report.failed(), "object", "objects"));
+                let remedy =
+                    format!("Lode keeps trying. `lode replicate list {bucket}` shows the objects and their errors.");
                 find(Cause::ReplicaFailing, Severity::Warning, &what, &remedy);
             } else if lag >= BEHIND_SECONDS {
                 // The first copy of a large bucket takes long.
                 let severity = if report.is_scanning() { Severity::Notice } else { Severity::Warning };
-                let remedy = "If it does not catch up, check the link and the rule's limit for the rate.";
+                let remedy = "If it does not catch up, check the network connection and the rule's rate limit.";
                 find(Cause::ReplicaBehind, severity, &format!("is {} minutes behind, and {waiting}", lag / 60), remedy);
             }
             if report.held_removals() > 0 && !report.is_stopped {
@@ -41,8 +43,8 @@ impl Judge<'_> {
                     counted(report.held_removals(), "removal", "removals")
                 );
                 let remedy = format!(
-                    "`lode replicate verify {bucket} {url}` lists them. If they are meant, run \
-                     `lode replicate resync {bucket} {url} --allow-removals`."
+                    "`lode replicate verify {bucket} {url}` lists them. If they are intended, run `lode replicate \
+                     resync {bucket} {url} --allow-removals`."
                 );
                 find(Cause::ReplicaHeld, Severity::Warning, &what, &remedy);
             }
@@ -51,26 +53,28 @@ impl Judge<'_> {
 
     pub(super) fn targets(&mut self) {
         for report in &self.observed.targets {
-            let (id, waiting) = (&report.id, counted(report.waiting(), "event waits", "events wait"));
+            let (id, waiting) = (&report.id, counted(report.waiting(), "event is waiting", "events are waiting"));
             if report.target.is_none() && report.backlog.is_some() {
-                let summary = format!("{waiting} for the target {id}, which this server does not know.");
-                let remedy = "Set its variables on all API servers, or add it with `lode target add`.";
+                let summary = format!("{waiting} for the target {id}, which is not configured on this server.");
+                let remedy = "Set its environment variables on all API servers, or add it with `lode target add`.";
                 self.find(Cause::TargetDown, Severity::Warning, &summary, remedy);
             } else if let Some(error) = &report.error {
                 let summary = format!("{waiting} for the target {id} ({error}).");
-                let remedy = format!("Lode keeps trying. Mend the target, and check it with `lode target test {id}`.");
+                let remedy = format!("Lode keeps trying. Fix the target, and check it with `lode target test {id}`.");
                 self.find(Cause::TargetDown, Severity::Warning, &summary, &remedy);
             }
             if let Some(gap) = report.gap() {
                 let summary = format!(
-                    "The target {id} may have missed events from {} to {}, because its queue was full or the catalog was \
-                     recovered. The versions written since then {} announced again, but removals and other changes may be missing.",
+                    "The target {id} may have missed events from {} to {}, because its queue was full or the \
+                     catalog was recovered. Events for versions written since then {} sent again, but removals and \
+                     other changes may be missing.",
                     Timestamp(gap.since),
                     Timestamp(gap.until),
                     if report.is_resending() { "are being" } else { "were" },
                 );
                 let remedy = format!(
-                    "If these matter, compare the receiver with a listing. Then run `lode target clear-gap {id}`."
+                    "If these matter, compare the receiver's records with a bucket listing. Then run `lode target \
+                     clear-gap {id}`."
                 );
                 self.find(Cause::EventsMissed, Severity::Warning, &summary, &remedy);
             }

@@ -30,7 +30,7 @@ pub(in crate::cli) async fn run(args: &ApplyArgs, output: Output) -> Result<(), 
     let changes = names(&answer["changes"]);
     let mut lines: Vec<_> = changes.iter().map(|change| for_people(change)).collect();
     lines.push(match (changes.len(), args.dry_run) {
-        (0, _) => "the store is as the file says\n".to_owned(),
+        (0, _) => "no changes: the store already matches the file\n".to_owned(),
         (count, true) => format!("changes that would be made: {count}\n"),
         (count, false) => format!("changes made: {count}\n"),
     });

@@ -28,7 +28,7 @@ impl Pages {
     ) -> Result<Self, Failure> {
         let WhichChanges { folder: (bucket, prefix), exact, by } = which;
         if *exact && prefix.is_empty() {
-            return Err(Failure::Usage("--exact needs a key: write s3://BUCKET/KEY".to_owned()));
+            return Err(Failure::Usage("--exact needs an object key: write s3://BUCKET/KEY".to_owned()));
         }
         let query = vec![("bucket", bucket.to_string()), (if *exact { "key" } else { "prefix" }, prefix.clone())];
         Ok(Self { admin: Admin::new(cluster), call, query, cursor: Some(String::new()) }.with("by", by.as_ref()))

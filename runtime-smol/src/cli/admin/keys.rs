@@ -24,18 +24,19 @@ impl Admin {
         let buckets: Vec<_> = args.buckets.iter().map(ToString::to_string).collect();
         let prefixes: Vec<_> = args.prefixes.iter().map(ToString::to_string).collect();
         if !args.backup && (args.read_only || args.write_only || !buckets.is_empty() || !prefixes.is_empty()) {
-            let told = "a key with an owner or an end is limited by --policy FILE or --backup, not by --bucket, --prefix, --read-only or --write-only";
+            let told = "to restrict an access key created with --user or --expires, use --policy FILE or --backup, not \
+                 --bucket, --prefix, --read-only or --write-only";
             return Err(Failure::Usage(told.to_owned()));
         }
         let end = |after: humantime::Duration| {
             let end = SystemTime::now().checked_add(*after).filter(|_| after.as_secs() < 1000 * 365 * 86_400);
             end.map(|end| humantime::format_rfc3339_seconds(end).to_string())
-                .ok_or_else(|| Failure::Usage("--expires is too far ahead".to_owned()))
+                .ok_or_else(|| Failure::Usage("--expires is too far in the future".to_owned()))
         };
         let policy = args.policy.as_deref().map(text_of).transpose()?;
         // The server would take an empty one for none, and give the key all rights of its owner.
         if policy.as_ref().is_some_and(|text| text.is_empty()) {
-            return Err(Failure::Usage("the file of --policy is empty".to_owned()));
+            return Err(Failure::Usage("the --policy file is empty".to_owned()));
         }
         let body = json!({
             "accessKey": key.access_key(),
@@ -63,7 +64,7 @@ impl Admin {
         let row = |key: &Value| {
             let rights = match (key["backup"] == true, key["impliedPolicy"] == true) {
                 (true, _) => "backup",
-                (false, true) => "as its user",
+                (false, true) => "same as user",
                 (false, false) => "own policy",
             };
             let expires = key["expiration"].as_str().filter(|end| !end.starts_with("1970"));

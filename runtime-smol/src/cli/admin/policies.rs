@@ -64,6 +64,11 @@ async fn attach(admin: &Admin, args: &Attachment, verb: &str, output: Output) ->
         outcome => outcome.map(|_| true)?,
     };
     let (holder, has) = (user.or(group).unwrap_or_default(), if verb == "attach" { "has" } else { "does not have" });
-    let told = format!("{holder} {has} {}{}\n", policies.join(", "), if is_changed { " now" } else { ", as before" });
+    let noun = if policies.len() == 1 { "policy" } else { "policies" };
+    let told = format!(
+        "{holder} {has} the {noun} {}{}\n",
+        policies.join(", "),
+        if is_changed { " now" } else { ", as before" }
+    );
     output.done(&told, &json!({ "user": user, "group": group, "policies": policies, "changed": is_changed }))
 }

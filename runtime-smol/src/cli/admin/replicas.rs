@@ -39,12 +39,13 @@ pub(in crate::cli) async fn run(action: &ReplicateAction, output: Output) -> Res
             if *waits {
                 return wait(&admin, Some(&replica.bucket), begun["id"].as_str(), output).await;
             }
-            let told = "the server compares both sides: `lode replicate list` shows its progress\n";
+            let told = "the server is comparing the bucket with its target: `lode replicate list` shows its progress\n";
             output.done(told, &json!({ "bucket": replica.bucket }))
         }
         ReplicateAction::Remove(replica @ OneReplica { bucket, .. }) => {
             admin.call(Method::Delete, "remove-replica", &query(replica, None), "").await?;
-            let told = format!("{bucket} is no longer replicated to that target, which keeps what it has\n");
+            let told =
+                format!("{bucket} is no longer replicated to that target. Objects already copied remain there\n");
             output.done(&told, &json!({ "bucket": bucket }))
         }
     }
@@ -65,7 +66,7 @@ async fn add(admin: &Admin, new: &NewReplica, output: Output) -> Result<Value, F
     }
     let mut told = format!("{} is being replicated to {}", new.bucket, text(&added["url"]));
     told.extend((added["created"] == true).then_some(", which was created"));
-    told.extend((added["replaced"] == true).then_some(", now with this key and these options"));
+    told.extend((added["replaced"] == true).then_some(", now with this access key and these options"));
     output.done(&(told + "\n"), &added).and(Ok(added))
 }
 
@@ -77,7 +78,7 @@ async fn list(admin: &Admin, bucket: Option<&str>) -> Result<Vec<Value>, Failure
 /// Shows progress until these replicas have all that they can get without the operator.
 async fn wait(admin: &Admin, bucket: Option<&str>, id: Option<&str>, output: Output) -> Result<(), Failure> {
     let is_busy = |one: &Value| one["state"] != "stopped" && (one["backlog"] != 0 || !one["scan"].is_null());
-    let (bar, mut told) = (Counting::without_end(output, "replicating", "changes wait"), String::new());
+    let (bar, mut told) = (Counting::without_end(output, "replicating", "changes pending"), String::new());
     let replicas = loop {
         let mut replicas = list(admin, bucket).await?;
         replicas.retain(|one| id.is_none_or(|id| one["id"] == id));
@@ -96,7 +97,7 @@ async fn wait(admin: &Admin, bucket: Option<&str>, id: Option<&str>, output: Out
     drop(bar);
     // A script takes success for a complete copy.
     if replicas.is_empty() {
-        let message = "there is no target to wait for: name one with `lode replicate add`".to_owned();
+        let message = "there is no target to wait for: add one with `lode replicate add`".to_owned();
         return Err(Failure::Refused { status: 404, code: "NoSuchReplica".to_owned(), message });
     }
     output.done(&table(&replicas), &json!({ "replicas": replicas }))?;
@@ -125,10 +126,11 @@ async fn verify(admin: &Admin, replica: &OneReplica, is_quick: bool, output: Out
     }
     drop(bar);
     let [keys, versions, bytes, different] = sums;
-    let mut told = format!("keys: {keys}, versions: {versions} ({}), differences: {different}\n", size(bytes));
-    told.extend(
-        can_be_mended.then_some("If `lode replicate list` shows no waiting changes, run `lode replicate resync`. After a restore here, first import the target under another name.\n"),
-    );
+    let mut told = format!("objects: {keys}, versions: {versions} ({}), differences: {different}\n", size(bytes));
+    told.extend(can_be_mended.then_some(
+        "If `lode replicate list` shows no waiting changes, run `lode replicate resync`. If this store was \
+             restored from a backup, first import the target into another bucket.\n",
+    ));
     output.done(&told, &json!({ "keys": keys, "versions": versions, "bytes": bytes, "different": different }))?;
     if different == 0 { Ok(()) } else { Err(Failure::ReplicaDiffers) }
 }
@@ -151,7 +153,10 @@ pub(in crate::cli) fn table(replicas: &[Value]) -> String {
         ]);
         let held = number(&one["held_removals"]);
         let held = (held > 0).then(|| {
-            format!("removals held back: {held}. Agree with `lode replicate resync {bucket} {url} --allow-removals`")
+            format!(
+                "removals held back: {held}. To allow them, run `lode replicate resync {bucket} {url} \
+                 --allow-removals`"
+            )
         });
         let error = one["error"].is_string().then(|| text(&one["error"]));
         let failures = items(&one["failures"]).map(|one| format!("{}: {}", text(&one["key"]), text(&one["error"])));
@@ -165,7 +170,7 @@ pub(in crate::cli) fn table(replicas: &[Value]) -> String {
 /// How far the comparison of both sides is, while one is due.
 fn scan(replica: &Value) -> Option<String> {
     let scan = &replica["scan"];
-    scan.is_object().then(|| format!("{} keys compared so far ({})", scan["keys"], size(number(&scan["bytes"]))))
+    scan.is_object().then(|| format!("{} objects compared so far ({})", scan["keys"], size(number(&scan["bytes"]))))
 }
 
 fn query<'a>(replica: &'a OneReplica, more: Option<(&'a str, &'a str)>) -> Vec<(&'a str, &'a str)> {

@@ -28,8 +28,10 @@ pub(in crate::cli) async fn run(action: &TargetAction, output: Output) -> Result
             let all = admin.get("targets", &[]).await?;
             return output.answer(&table(all["targets"].as_array().map_or(&[], Vec::as_slice)), &all);
         }
-        TargetAction::Test(target) => (&target.name, Method::Post, "test-target", "has taken the test event"),
-        TargetAction::ClearGap(target) => (&target.name, Method::Post, "clear-target-gap", "has no gap now"),
+        TargetAction::Test(target) => (&target.name, Method::Post, "test-target", "accepted the test event"),
+        TargetAction::ClearGap(target) => {
+            (&target.name, Method::Post, "clear-target-gap", "no longer has a warning about missed events")
+        }
         TargetAction::Remove(target) => (&target.name, Method::Delete, "remove-target", "is removed"),
     };
     admin.call(method, call, &[("name", name)], "").await?;

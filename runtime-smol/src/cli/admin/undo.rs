@@ -17,11 +17,11 @@ use crate::startup::progress::{Counting, size};
 /// What an undo does to a key, and what that means. The first three change it.
 const ACTIONS: [(&str, &str); 6] = [
     ("restore", "restored"),
-    ("delete", "deleted: did not exist then"),
-    ("amend", "given back older versions, tags or an ACL"),
-    ("overtaken", "left alone: somebody else has made a later change"),
-    ("blocked", "left alone: a locked version, or one with the same id, is in the way"),
-    ("purged", "left alone: the version of that time is purged"),
+    ("delete", "deleted: did not exist at that time"),
+    ("amend", "updated with earlier versions, tags or an ACL"),
+    ("overtaken", "skipped: someone else made a later change"),
+    ("blocked", "skipped: blocked by a locked version, or by one with the same version ID"),
+    ("purged", "skipped: the version to restore was purged"),
 ];
 
 /// How many keys of each kind a summary names.
@@ -78,9 +78,12 @@ pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), F
 
     let mut applying =
         pages(Method::Post)?.with("to", plan.head["to"].as_str()).with("plan", plan.head["plan"].as_str());
-    let (mut done, bar) = (Tally::default(), Counting::new(output, "undoing", plan.sum(&ACTIONS), "keys"));
+    let (mut done, bar) = (Tally::default(), Counting::new(output, "undoing", plan.sum(&ACTIONS), "objects"));
     let advise = |_: &Failure| {
-        bar.remark(&format!("A part may be done. To go on, repeat the command with --to {}", text(&json["to"])))
+        bar.remark(&format!(
+            "The undo may be incomplete. To continue, repeat the command with --to {}",
+            text(&json["to"])
+        ))
     };
     while let Some(page) = applying.next().await.inspect_err(advise)? {
         done.add(page);
@@ -89,7 +92,7 @@ pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), F
     drop(bar);
     (json["done"], json["undo_to"]) = (done.to_json(), done.head["now"].clone());
     let back = format!("lode undo {} --to {}", as_typed(&args.which), text(&json["undo_to"]));
-    output.done(&format!("Done:\n{}To undo this undo: {back}\n", done.lines(&ACTIONS[3..])), &json)?;
+    output.done(&format!("Done:\n{}To undo this undo: {back}\n", done.lines("", &ACTIONS[3..])), &json)?;
     plan.outcome().and(done.outcome())
 }
 
@@ -136,25 +139,28 @@ impl Tally {
             ["to", "now"].map(|name| text(&self.head[name]).parse().map_or(args.to, |Timestamp(time)| time));
         let by = args.which.by.as_ref().map(|who| format!(" --by {}", quoted(who))).unwrap_or_default();
         let mut told = format!("Plan for {}{by}, back to {}:\n", as_typed(&args.which), local_time::told(to, now));
-        told += &self.lines(if args.dry_run { &[] } else { &ACTIONS });
+        told += &self.lines("to be ", if args.dry_run { &[] } else { &ACTIONS });
         told.extend(self.notes.iter().map(|note| text(note) + "\n"));
-        told + &format!("S3 clients can read the bucket of that time as s3://{}\n", text(&self.head["bucket"]["view"]))
+        told + &format!(
+            "S3 clients can read the bucket as it was at that time from s3://{}\n",
+            text(&self.head["bucket"]["view"])
+        )
     }
 
     /// A line for each count, with examples of these actions and of what becomes public.
-    fn lines(&self, with_examples: &[(&str, &str)]) -> String {
+    fn lines(&self, tense: &str, with_examples: &[(&str, &str)]) -> String {
         let mut told = String::new();
-        for row @ (name, meaning) in ACTIONS.into_iter().chain([("public", "made PUBLIC by an ACL that returns")]) {
+        for row @ (name, meaning) in ACTIONS.into_iter().chain([("public", "made PUBLIC by a restored ACL")]) {
             let count @ 1.. = self.count(name) else { continue };
             let bytes = if name == "restore" { format!(", {}", size(self.count("bytes"))) } else { String::new() };
-            told += &format!("  {count} object{} {meaning}{bytes}\n", if count == 1 { "" } else { "s" });
+            told += &format!("  {count} object{} {tense}{meaning}{bytes}\n", if count == 1 { "" } else { "s" });
             if let Some(keys) = self.examples.get(name).filter(|_| name == "public" || with_examples.contains(&row)) {
                 told.extend(keys.iter().map(|key| format!("      {}\n", text(key))));
                 told.extend((count > keys.len() as u64).then_some("      … (--dry-run lists all)\n"));
             }
         }
         if self.count("versions") > self.count("restore") {
-            told += &format!("  versions that return under their ids: {}\n", self.count("versions"));
+            told += &format!("  versions {tense}restored with their original IDs: {}\n", self.count("versions"));
         }
         told
     }

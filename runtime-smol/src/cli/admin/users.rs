@@ -66,7 +66,8 @@ async fn add(
     match describe(admin, &args.user).await {
         Ok(_) => {
             let message = format!(
-                "the user {name} exists: `lode user secret` gives them another secret, and `lode policy attach` further rights"
+                "the user {name} already exists: use `lode user secret` to change the secret key, or `lode policy \
+                 attach` to add permissions"
             );
             return Err(Failure::Refused { status: 409, code: "user_exists".to_owned(), message });
         }
@@ -89,7 +90,8 @@ async fn add(
     }
     if policies.is_empty() && groups.is_empty() && !output.is_json() {
         remark(&format!(
-            "The user may do nothing yet: `lode policy attach readwrite --user {}` changes that.",
+            "The user has no permissions yet. Attach a policy, for example with `lode policy attach readwrite \
+             --user {}`.",
             quote(name)
         ));
     }
@@ -97,12 +99,13 @@ async fn add(
 }
 
 async fn set_secret(admin: &Admin, args: &WithSecret, is_enabled: bool, output: Output) -> Result<(), Failure> {
-    let random = || RootKey::random().map_err(|error| Failure::Start(format!("no secret can be made: {error}")));
+    let random = || RootKey::random().map_err(|error| Failure::Start(format!("cannot generate a secret key: {error}")));
     let secret = args.secret_file.as_deref().map_or_else(|| Ok(random()?.secret().expose().to_owned()), secret_in)?;
     let (name, body) = (args.user.name.as_str(), json!({ "secretKey": secret, "status": status(is_enabled) }));
     admin.call(Method::Put, "add-user", &[("accessKey", name)], &body.to_string()).await?;
     if args.secret_file.is_some() {
-        return output.done(&format!("the user {name} has the secret of the file\n"), &json!({ "name": name }));
+        return output
+            .done(&format!("the user {name} now has the secret key from the file\n"), &json!({ "name": name }));
     }
     let [id_line, secret_line] = AWS_LINES;
     output.answer(
@@ -128,7 +131,7 @@ fn row(name: &str, user: &Value) -> Value {
 fn table(users: &Map<String, Value>) -> String {
     let mut table = Table::new(&["NAME", "POLICIES", "GROUPS", ""]);
     for (name, user) in users {
-        let person = user["signsOnAs"].as_str().map(|person| format!("signs on as {}", for_people(person)));
+        let person = user["signsOnAs"].as_str().map(|person| format!("signs in as {}", for_people(person)));
         let notes: Vec<_> =
             person.into_iter().chain((user["status"] != status(true)).then(|| status(false).to_owned())).collect();
         table.row(

@@ -37,8 +37,9 @@ impl Windows {
         let present = length(window);
         let rest = window["shorter"]["at"].as_str().map(|at| {
             format!(
-                " until {at}; then it is {to}. The delay protects against stolen keys\nTo cancel: lode bucket set {bucket} --undo \
-                 {present}\nAt once, on the server: lode catalog set-undo {bucket} {to} --catalog URL",
+                " until {at}; then it is {to}. The delay protects against stolen access keys\n\
+                 To cancel: lode bucket set {bucket} --undo {present}\n\
+                 To apply it now, run on the server: lode catalog set-undo {bucket} {to} --catalog URL",
                 to = Length(to)
             )
         });
@@ -61,7 +62,7 @@ impl Windows {
     pub(in crate::cli) fn remark(&self, bucket: &str) -> Option<String> {
         let window = self.of(bucket)?;
         let shorter = window["shorter"]["at"].as_str().map(|at| format!(" ({} from {at})", length(&window["shorter"])));
-        Some(format!("undo {}{} keeps {}", length(window), shorter.unwrap_or_default(), size(kept(window, "bytes"))))
+        Some(format!("undo {}{}, {} kept", length(window), shorter.unwrap_or_default(), size(kept(window, "bytes"))))
     }
 
     /// For the status.
@@ -71,7 +72,10 @@ impl Windows {
         }
         let [versions, bytes] = ["versions", "bytes"].map(|name| self.0.iter().map(|one| kept(one, name)).sum::<u64>());
         let (plural, open) = (if versions == 1 { "" } else { "s" }, self.open().count());
-        format!("undo         {} in {versions} kept version{plural}; buckets with a window: {open}\n", size(bytes))
+        format!(
+            "undo         {} in {versions} kept version{plural}; buckets with an undo window: {open}\n",
+            size(bytes)
+        )
     }
 }
 

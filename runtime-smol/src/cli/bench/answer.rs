@@ -233,7 +233,7 @@ impl<'p> Answer<'p> {
 
     fn wrong_length(&self, content: Content<'_>) -> Failed {
         let (came, stored) = (self.body_bytes, content.size_bytes());
-        FailureKind::WrongLength.because(format!("{came} bytes arrived of an object of {stored}"))
+        FailureKind::WrongLength.because(format!("received {came} bytes, but the object has {stored}"))
     }
 }
 

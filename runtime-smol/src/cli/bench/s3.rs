@@ -47,7 +47,7 @@ impl S3 {
         } else if let (Some(key), Some(secret)) = (variable(KEY), variable(SECRET)) {
             (key, SecretKey::new(secret))
         } else {
-            return Err(Failure::Usage(format!("--s3 needs a key: set {KEY} and {SECRET}, or use --profile")));
+            return Err(Failure::Usage(format!("--s3 needs an access key: set {KEY} and {SECRET}, or use --profile")));
         };
         let region = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));
         let region = region.as_deref().unwrap_or(REGION);

@@ -151,7 +151,7 @@ impl Store {
 }
 
 fn reach(server: ServerAddress) -> Result<(ServerAddress, SocketAddr), Failure> {
-    let mut trouble = "the name has no address".to_owned();
+    let mut trouble = "the host name does not resolve to an address".to_owned();
     for address in (server.host(), server.port()).to_socket_addrs().into_iter().flatten() {
         match TcpStream::connect_timeout(&address, CONNECT_LIMIT) {
             Ok(_) => return Ok((server, address)),

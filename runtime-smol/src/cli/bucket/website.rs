@@ -17,7 +17,9 @@ pub(super) async fn set(servers: &ApiServers, bucket: &Bucket, args: &WebsiteArg
     let target = format!("{PREFIX}{bucket}?website");
     if args.website == Some(Switch::Off) {
         if args.index_document.is_some() || args.error_document.is_some() {
-            return Err(Failure::Usage("--website off removes the documents too: leave their options out".to_owned()));
+            return Err(Failure::Usage(
+                "--website off also clears the index and error document settings: omit those options".to_owned(),
+            ));
         }
         return small_body(servers.send(&Request::new(Method::Delete, &target)).await?).await.map(|_| None);
     }
@@ -40,10 +42,10 @@ pub(super) async fn set(servers: &ApiServers, bucket: &Bucket, args: &WebsiteArg
 /// The end of a sentence about the bucket.
 pub(super) fn told(site: Option<&Website>) -> String {
     let Some(site) = site else { return "is not a website".to_owned() };
-    let Some(index) = site.index_document() else { return "is a website that leads to another host".to_owned() };
+    let Some(index) = site.index_document() else { return "is a website that redirects to another host".to_owned() };
     let error = site.error_document().map(|key| format!(" and the error document {}", for_people(key.as_str())));
     format!(
-        "is a website with the index document {}{}; servers with --website-address serve what is public in it",
+        "is a website with the index document {}{}; servers with --website-address serve its public objects",
         for_people(index),
         error.unwrap_or_default()
     )

@@ -122,8 +122,7 @@ impl Loss {
         match self {
             Self::Known { lacks_locks: false, .. } => None,
             Self::Known { .. } => Some(
-                "S3 Object Lock protects some of what was written since the backup. Use `lode catalog recover`"
-                    .to_owned(),
+                "S3 Object Lock protects some objects written since the backup. Use `lode catalog recover`".to_owned(),
             ),
             Self::Unknown(missed) => Some(format!(
                 "data servers that were not read may have locked objects ({}). Name all of them in --data. If one is \
@@ -145,7 +144,7 @@ impl Loss {
             (lost.count > 0).then(|| format!("{} {how}: {}", versions(lost.count), lost.named()))
         };
         let unreadable = lost(unreadable, "in the catalog without any copy, which cannot be read");
-        let given_up = lost(given_up, "written since the backup and given up");
+        let given_up = lost(given_up, "written since the backup and discarded");
         let parts: Vec<String> = [unreadable, given_up].into_iter().flatten().collect();
         (!parts.is_empty()).then(|| parts.join("; "))
     }

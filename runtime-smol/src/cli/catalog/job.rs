@@ -190,9 +190,9 @@ fn keeps_earlier_buckets(survey: &Survey<'_>, decision: Option<EarlierBuckets>) 
         None => {
             let found = earlier.iter().map(|(bucket, blobs)| format!("{bucket} ({blobs} blobs)"));
             Err(Failure::Usage(format!(
-                "these buckets were created again under their names, and the data servers still have data of the earlier \
-                 ones: {}. If clients had deleted them, add --earlier-buckets drop. If the catalog was lost and an empty \
-                 one was used for a while, add --earlier-buckets keep",
+                "these buckets were recreated with the same names, and the data servers still hold data from the \
+                 earlier buckets: {}. If clients had deleted them, add --earlier-buckets drop. If the catalog was \
+                 lost and an empty one was used for a while, add --earlier-buckets keep",
                 found.collect::<Vec<_>>().join(", ")
             )))
         }
@@ -253,7 +253,7 @@ pub(super) async fn tell_successor(
 ) {
     if !matches!(recovery::tell_successor(catalog, lineage, client, servers).await, Ok(true)) {
         remark(
-            "warning: no data server has recorded the new id of the catalog. Make a new backup now: an earlier one \
+            "warning: no data server has recorded the catalog's new ID. Make a new backup now: an earlier one \
              cannot be reconciled with what is written from now on",
         );
     }

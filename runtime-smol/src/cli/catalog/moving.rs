@@ -11,12 +11,13 @@ use crate::startup::recovery_report::versions;
 
 pub(super) async fn run(args: &MoveArgs, output: Output) -> Result<(), Failure> {
     let (CatalogUrl::Sqlite(from), CatalogUrl::Postgres(url)) = (&args.place.catalog, &args.to) else {
-        let advice = "a catalog moves from SQLite to PostgreSQL: give --catalog sqlite:PATH and --to postgres://…";
+        let advice =
+            "a catalog can only be moved from SQLite to PostgreSQL: give --catalog sqlite:PATH and --to postgres://…";
         return Err(Failure::Usage(advice.to_owned()));
     };
     if !from.is_file() {
         let advice = "`lode server` has it in lode.sys/catalog/catalog.db, on one of its disks";
-        return Err(Failure::Usage(format!("the catalog {} is no file. {advice}", from.display())));
+        return Err(Failure::Usage(format!("the catalog {} is not a file. {advice}", from.display())));
     }
     let to = PostgresCatalog::connect(url).await.map_err(|error| Failure::Start(error.to_string()))?;
     let (mut copying, mut comparing) = (Some(Counting::without_end(output, "copying", "rows")), None);
@@ -31,8 +32,8 @@ pub(super) async fn run(args: &MoveArgs, output: Output) -> Result<(), Failure> 
     let count = moved.await.map_err(|error| Failure::Start(error.to_string()))?;
     drop((copying, comparing));
     let told = format!(
-        "moved the catalog with {} to {url}; both gave the same answers\nStart the servers with that catalog now. {} is no \
-         longer used\n",
+        "moved the catalog with {} to {url}; the copy was verified\n\
+         Start the servers with that catalog now. {} is no longer used\n",
         versions(usize::try_from(count).unwrap_or(usize::MAX)),
         from.display()
     );

@@ -30,14 +30,17 @@ pub(super) fn purge(catalog: &dyn Catalog, args: &PurgeArgs, output: Output) -> 
     for window in all.iter().filter_map(|one| one.window.as_ref()).filter(|_| !prefix.is_empty()) {
         if window.purged.len() >= MOST_PREFIXES && !window.purged.contains_key(prefix) {
             return Err(Failure::Usage(format!(
-                "a window remembers at most {MOST_PREFIXES} purged prefixes: purge all of s3://{bucket}, or wait \
-                 until the window has passed the earlier purges"
+                "you can purge at most {MOST_PREFIXES} prefixes per undo window: purge all of s3://{bucket}, or \
+                 wait until the earlier purges are older than the undo window"
             )));
         }
     }
     if !args.common.yes {
         let (prefix, until) = (for_people(prefix), local_time::told(until, now));
-        confirm(&format!("{} Drop for good what has left s3://{bucket}/{prefix} until {until}?", keeps(bucket, &all)))?;
+        confirm(&format!(
+            "{} Permanently erase objects in s3://{bucket}/{prefix} that were deleted or overwritten before {until}?",
+            keeps(bucket, &all)
+        ))?;
     }
     let (bar, mut versions, mut bytes) = (Counting::without_end(output, "purging", "versions"), 0, 0);
     for History { id, .. } in &all {
@@ -54,7 +57,7 @@ pub(super) fn purge(catalog: &dyn Catalog, args: &PurgeArgs, output: Output) -> 
     warn_unless_logged(catalog);
     catalog.close();
     let rest = if versions > 0 { "Servers free the space in the background" } else { "Check the prefix and the time" };
-    let told = format!("purged versions: {versions}, with {}. {rest}\n", size(bytes));
+    let told = format!("purged versions: {versions} ({}). {rest}\n", size(bytes));
     output.done(&told, &json!({ "versions": versions, "bytes": bytes, "until": Timestamp(until).to_string() }))
 }
 
@@ -63,7 +66,7 @@ pub(super) fn set_undo(catalog: &dyn Catalog, args: &SetUndoArgs, output: Output
     let (_, all) = histories(catalog, bucket)?;
     if !args.common.yes {
         confirm(&format!(
-            "{} Set its undo window to {length} now, and drop for good what is outside?",
+            "{} Set its undo window to {length} now, and permanently erase older kept versions?",
             keeps(bucket, &all)
         ))?;
     }
@@ -86,7 +89,8 @@ fn warn_unless_logged(catalog: &dyn Catalog) {
         std::thread::sleep(Duration::from_millis(100));
     }
     remark(
-        "This is not in the change log yet: no server runs, or the disks are full. If the catalog is lost before, repeat it.",
+        "This is not in the change log yet: no server is running, or the disks are full. If the catalog is lost \
+         before the change is logged, repeat this command after the recovery.",
     );
 }
 
@@ -110,9 +114,9 @@ fn ask<T>(catalog: &dyn Catalog, query: Query<Result<T, Refused>>) -> Result<T, 
         .map_err(|error| Failure::Start(format!("{error}; run the command again")))?;
     answer.map_err(|why| {
         Failure::Usage(String::from(match why {
-            Refused::NoSuchBucket => "the bucket is deleted: `lode catalog purge` drops what is kept of it",
+            Refused::NoSuchBucket => "the bucket is deleted: `lode catalog purge` erases its kept versions",
             Refused::NoWindow | Refused::TooEarly(_) | Refused::NameIsTaken | Refused::Unsupported => {
-                "the undo window has ended, and servers drop its versions by themselves"
+                "the undo window is already off, and the servers erase its kept versions automatically"
             }
         }))
     })

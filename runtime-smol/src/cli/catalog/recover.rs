@@ -86,7 +86,7 @@ async fn mend(
         let would = if dry_run { "would be " } else { "" };
         let done = match moved {
             0 => "nothing to do".to_owned(),
-            _ => format!("{would}added only the new holders of {}, moved or converted", versions(moved)),
+            _ => format!("{would}recorded: the new locations of {}, moved or converted", versions(moved)),
         };
         let mut json = as_json(&Report::default(), None, dry_run);
         json["moved"] = moved.into();
@@ -124,7 +124,7 @@ fn text(report: &Report, copied: Option<&Copied>, is_lost: bool, dry_run: bool) 
         lines.push(format!("{would}brought up to date: the buckets {}", listed(&report.buckets)));
     }
     if !report.access_keys.is_empty() {
-        lines.push(format!("{would}brought up to date: the access keys {}", listed(&report.access_keys)));
+        lines.push(format!("{would}brought up to date: the users or access keys {}", listed(&report.access_keys)));
     }
     lines.extend(copied.map(|copied| format!("read from the data servers: {copied}")));
     lines.extend(report.guesses());
@@ -134,7 +134,9 @@ fn text(report: &Report, copied: Option<&Copied>, is_lost: bool, dry_run: bool) 
             .push(format!("no settings were found for {buckets}: if they had any, use `lode catalog import-settings`"));
     }
     if !dry_run {
-        lines.extend(is_lost.then(|| "Make a new backup of the catalog: earlier ones do not belong to it.".to_owned()));
+        lines.extend(is_lost.then(|| {
+            "Make a new backup of the catalog: earlier backups do not match the recovered catalog.".to_owned()
+        }));
         lines.push("API servers accept writes again within ten seconds".to_owned());
     }
     lines.join("\n") + "\n"
@@ -152,4 +154,17 @@ fn as_json(report: &Report, copied: Option<&Copied>, dry_run: bool) -> Value {
         "buckets": report.buckets.iter().map(ToString::to_string).collect::<Vec<_>>(),
         "access_keys": report.access_keys,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recovered_name_may_be_a_user() {
+        let mut report = Report::default();
+        report.access_keys.insert("alice".to_owned());
+        let message = text(&report, None, true, false);
+        assert!(message.contains("the users or access keys alice"), "{message}");
+    }
 }

@@ -69,9 +69,10 @@ impl Servers {
         if !self.without.is_empty() {
             let without: Vec<&str> = self.without.iter().map(ServerAddress::as_str).collect();
             remark(&format!(
-                "warning: {} left out: objects whose copies are all there are missing from the catalog, and so are such \
-                 changes of tags, ACLs, keys and settings. Their data is kept: run `lode catalog recover` with all data \
-                 servers once they answer. If one never returns, run `lode forget --force` for it, and then recover again",
+                "warning: {} left out: the catalog lacks objects that are stored only there, and changes to tags, \
+                 ACLs, access keys and settings that are recorded only there. Their data is kept: run `lode catalog \
+                 recover` with all data servers once they answer. If one never returns, run `lode forget --force` \
+                 for it, and then recover again",
                 without.join(", ")
             ));
         }

@@ -24,14 +24,14 @@ pub(super) fn plan(plan: &Report, (space, fits): (&Value, bool), names_all: bool
     });
     text += &remarks(plan, (!names_all).then_some(State::Pending)).concat();
     let form = match (space["code"].as_str(), space["copies"].as_u64().unwrap_or(1)) {
-        (Some(code), _) => format!("the code {code}"),
+        (Some(code), _) => format!("erasure coding {code}"),
         (None, 1) => "1 copy of each object".to_owned(),
         (None, copies) => format!("{copies} copies of each object"),
     };
-    let (needed, verdict) = (size(plan.total().missing_bytes), if fits { "fits" } else { "DOES NOT FIT" });
+    let (needed, verdict) = (size(plan.total().missing_bytes), if fits { "Enough space" } else { "NOT ENOUGH SPACE" });
     text += &match space["free_bytes"].as_u64().map(size) {
-        Some(free) => format!("It {verdict}: {needed} to copy, and room for {free} with {form}.\n"),
-        None => format!("{needed} to copy. This key may not see whether that fits.\n"),
+        Some(free) => format!("{verdict}: {needed} to copy, {free} free with {form}.\n"),
+        None => format!("{needed} to copy. This access key has no permission to check the free space.\n"),
     };
     let mut json = to_json("plan", plan);
     (json["fits"], json["free_bytes"]) = (space.is_object().then_some(fits).into(), space["free_bytes"].clone());
@@ -67,7 +67,7 @@ pub(super) fn remarks(report: &Report, routine: Option<State>) -> Vec<String> {
     lines.extend((usual.len() > EXAMPLES).then(|| format!("… and {} more of these", usual.len() - EXAMPLES)));
     lines.extend(others.iter().map(ToString::to_string));
     for Outcome { source, tally, error, is_held, .. } in &report.buckets {
-        lines.extend(error.iter().map(|error| format!("the bucket {source} FAILS: {error}")));
+        lines.extend(error.iter().map(|error| format!("the bucket {source} FAILED: {error}")));
         lines.extend(is_held.then(|| format!("{} Removing them needs --allow-removals.", loss(source, tally))));
     }
     lines.iter().map(|line| format!("  {}\n", for_people(line))).collect()
@@ -75,7 +75,7 @@ pub(super) fn remarks(report: &Report, routine: Option<State>) -> Vec<String> {
 
 pub(super) fn loss(bucket: &str, tally: &Tally) -> String {
     format!(
-        "{} of the {} versions in {bucket} are gone at the source: MORE THAN A TENTH.",
+        "{} of the {} versions in {bucket} no longer exist at the source: MORE THAN A TENTH.",
         tally.removals, tally.target_versions
     )
 }

@@ -143,7 +143,7 @@ impl Watcher for &Watch<'_> {
             state.named_in_plan += 1;
             match state.named_in_plan.saturating_sub(EXAMPLES) {
                 0 => {}
-                1 => line = "… and more that cannot come: --dry-run lists all".to_owned(),
+                1 => line = "… and more that cannot be imported: --dry-run lists all".to_owned(),
                 _ => return,
             }
         } else if stage == "copy" && (state.said.len() >= MAX_SAID || !state.said.insert(line.clone())) {

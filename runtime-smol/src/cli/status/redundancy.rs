@@ -30,8 +30,22 @@ impl Redundancy {
 
     /// All of it.
     pub(in crate::cli) fn render(&self, colours: bool) -> String {
-        let conversion = self.0.conversion.as_ref().map_or_else(|| "not counted yet".to_owned(), progress);
+        let conversion = match &self.0.conversion {
+            None => "not counted yet".to_owned(),
+            // The server subtracts each conversion at once, but updates the shard figures only with the next count.
+            Some(conversion) if conversion.left.blobs == 0 && self.has_shards_of_earlier_setting() => {
+                "waiting for the next copy check".to_owned()
+            }
+            Some(conversion) => progress(conversion),
+        };
         format!("{}{}conversion   {conversion}\n", self.render_settings(usize::MAX), self.render_shards(colours))
+    }
+
+    /// Whether the last count found shards that no setting asks for. Without a setting, shards are not converted.
+    fn has_shards_of_earlier_setting(&self) -> bool {
+        let is_wanted =
+            |code: &String| *code == self.0.effective || self.0.buckets.values().any(|setting| setting == code);
+        self.is_set() && self.0.stored.as_ref().is_some_and(|stored| !stored.by_code.keys().all(is_wanted))
     }
 
     /// The lines for `lode status`.
@@ -76,8 +90,8 @@ impl Redundancy {
                 .map(|(spare, blobs)| format!("{blobs} can lose {}", counted(*spare as u64, "shard", "shards")));
             let state = match (short, unreadable) {
                 (0, _) => Tone::Good.paint("all shards present", colours),
-                (_, 0) => Tone::Doubtful.paint(&format!("{short} with too few shards"), colours),
-                (_, _) => Tone::Bad.paint(&format!("{short} with too few shards, {unreadable} unreadable"), colours),
+                (_, 0) => Tone::Doubtful.paint(&format!("{short} with missing shards"), colours),
+                (_, _) => Tone::Bad.paint(&format!("{short} with missing shards, {unreadable} unreadable"), colours),
             };
             text += &format!("shards       {}: {state}\n", codes.chain(spares).collect::<Vec<_>>().join(", "));
         }
@@ -112,9 +126,9 @@ mod tests {
             "conversion": {"done": {"blobs": 9, "bytes": 2048}, "left": {"blobs": 3, "bytes": 1024}, "blocked": {"blobs": 0, "bytes": 0}}
         });
         let expected = "\
-redundancy   the code 4+2, and 3 copies of objects below 1.0 KiB
+redundancy   erasure coding 4+2, and 3 copies of objects below 1.0 KiB
 bucket       cache: 1 copy
-shards       9 versions as 4+2, 7 can lose 2 shards, 1 can lose 0 shards: 2 with too few shards, 1 unreadable
+shards       9 versions as 4+2, 7 can lose 2 shards, 1 can lose 0 shards: 2 with missing shards, 1 unreadable
 warning      too few disks are working and have room for 1 version
 conversion   2.0 KiB done, 1.0 KiB in 3 versions to go
 ";
@@ -122,5 +136,19 @@ conversion   2.0 KiB done, 1.0 KiB in 3 versions to go
         assert_eq!([redundancy.render(false), redundancy.render_briefly(false)], [expected; 2]);
         redundancy.0.conversion = None;
         assert!(redundancy.render(false).ends_with("conversion   not counted yet\n"));
+    }
+
+    #[test]
+    fn a_conversion_is_not_done_while_shards_of_an_earlier_setting_are_shown() {
+        let none = serde_json::json!({"blobs": 0, "bytes": 0});
+        for (setting, expected) in [("3", "waiting for the next copy check\n"), ("4+2", "nothing to do\n")] {
+            let json = serde_json::json!({
+                "cluster": setting, "effective": setting, "buckets": {}, "coded_from_bytes": 1024,
+                "stored": {"coded": 1, "by_code": {"4+2": 1}, "by_spare": {"2": 1}, "short": 0, "unreadable": 0, "lack_room": 0},
+                "conversion": {"done": none, "left": none, "blocked": none}
+            });
+            let text = Redundancy::deserialize(&json).unwrap().render(false);
+            assert!(text.ends_with(expected), "{text}");
+        }
     }
 }

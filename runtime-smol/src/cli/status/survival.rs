@@ -27,13 +27,16 @@ impl Survival {
         }
         let (survived, fatal) = (survived.join(", "), fatal.join(" or "));
         let told = match (survived.is_empty(), fatal.is_empty()) {
-            (true, _) => Tone::Bad.paint(&format!("not the loss of {fatal}"), colours),
+            (true, _) => Tone::Bad.paint(&format!("no failures: losing {fatal} can lose data, because too few copies or shards are on separate devices"), colours),
             (false, true) => Tone::Good.paint(&survived, colours),
             (false, false) => Tone::Doubtful.paint(&format!("{survived}, but not the loss of {fatal}"), colours),
         };
         let unknown = match self.servers_without_machine {
             0 => String::new(),
-            servers => format!("; perhaps more: the machine of {} is unknown", counted(servers, "server", "servers")),
+            servers => format!(
+                "; this may be an underestimate: the machine of {} is unknown",
+                counted(servers, "server", "servers")
+            ),
         };
         format!("survives     {told}{unknown}\n")
     }
@@ -49,7 +52,11 @@ mod tests {
             ((2, 1, None, 0), "any 2 disks, any 1 machine"),
             ((2, 2, Some(1), 0), "any 2 disks, any 2 machines, any 1 zone"),
             ((1, 0, Some(0), 0), "any 1 disk, but not the loss of a machine or a zone"),
-            ((0, 0, None, 2), "not the loss of a disk or a machine; perhaps more: the machine of 2 servers is unknown"),
+            (
+                (0, 0, None, 2),
+                "no failures: losing a disk or a machine can lose data, because too few copies or shards are on \
+                 separate devices; this may be an underestimate: the machine of 2 servers is unknown",
+            ),
         ] {
             let survival = Survival { disks, machines, zones, servers_without_machine };
             assert_eq!(survival.render(false), format!("survives     {told}\n"));

@@ -27,7 +27,7 @@ impl View {
         let (mut table, mut note) = (Table::new(&["TASK", "STATE", "NEXT IN", "PROGRESS", "LAST ERROR"]), "");
         for Task { name, state, due_in_ms, progress, last_error, last_error_ms } in tasks {
             if state == "blocked" {
-                note = "\nBlocked tasks wait until the catalog can be relied on.\n";
+                note = "\nBlocked tasks wait until the catalog is known to be intact and up to date.\n";
             }
             let error = last_error
                 .zip(last_error_ms)

@@ -29,8 +29,10 @@ impl Totals {
         };
         let free = tone.paint(&format!("{} free", size(self.free_bytes)), colours);
         let (usable, copies) = (size(self.usable_bytes), counted(self.copies, "copy", "copies"));
-        let form =
-            self.code.as_ref().map_or_else(|| format!("{copies} of each object"), |code| format!("the code {code}"));
+        let form = self
+            .code
+            .as_ref()
+            .map_or_else(|| format!("{copies} of each object"), |code| format!("erasure coding {code}"));
         format!("space        {used}{free} of {usable} usable, with {form}\n")
     }
 }

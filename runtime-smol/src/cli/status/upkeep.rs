@@ -111,7 +111,7 @@ impl Rebalancing {
             "limited" => "no copy can move to the emptier ones".to_owned(),
             "moving" if *left_bytes == 0 => format!("{} moved, their space is being freed", size(*moved_bytes)),
             "moving" => format!("{} moved, about {} to go", size(*moved_bytes), size(*left_bytes)),
-            _ => format!("about {} wait to be moved", size(*left_bytes)),
+            _ => format!("about {} waiting to be moved", size(*left_bytes)),
         };
         format!("rebalancing  disks are {emptiest_percent} to {fullest_percent} % full: {doing}\n")
     }
@@ -137,7 +137,7 @@ impl Counted {
         let since = match counting {
             Some(blobs) => format!(", being counted again: {blobs} so far"),
             None if is_later(losses.gone_ms) => ", but a data server has gone since then".to_owned(),
-            None if is_later(losses.sick_ms) => ", but a data server has become sick since then".to_owned(),
+            None if is_later(losses.sick_ms) => ", but a data server has become unhealthy since then".to_owned(),
             // A server can die a heartbeat period after its last heartbeat, and so after the count.
             None if *short == 0
                 && is_later(losses.gone_ms.map(|gone_ms| gone_ms.saturating_sub(HEARTBEAT_PERIOD_MS))) =>
@@ -158,7 +158,8 @@ impl Counted {
             (0, _) => None,
             (_, _) if *outdated => Some("nothing in progress".to_owned()),
             (_, 0) => Some(format!(
-                "{short} versions cannot be repaired now: no copy can be read, or no data server takes another"
+                "{short} versions cannot be repaired now: no copy can be read, or no data server can store another \
+                 copy"
             )),
             (_, _) => Some(format!("{awaited} versions wait for data servers that may come back")),
         }
@@ -170,6 +171,7 @@ impl Repair {
         let Self { under_way, waiting, blobs_left, bytes_to_copy, time_left_ms, copies_made, copies_failed, .. } = self;
         let waiting = blobs_left.saturating_sub(*under_way).max(*waiting);
         let mut text = match (under_way, waiting) {
+            (0, 0) if counted.is_none() => "waiting for the first copy check".to_owned(),
             (0, 0) => counted.and_then(Counted::hindrance).unwrap_or_else(|| "nothing to do".to_owned()),
             (_, _) if self.time_is_known == Some(false) => format!(
                 "{under_way} in progress, at least {waiting} waiting: {} or more to copy, the time is not known yet",
@@ -207,7 +209,8 @@ mod tests {
             "without_copy": 0, "by_copies": []}}}}"#
         );
         let upkeep: Upkeep = serde_json::from_str(&json).unwrap();
-        let warns = |sick_ms| upkeep.render(Losses { gone_ms: None, sick_ms }, true, false).contains("become sick");
+        let warns =
+            |sick_ms| upkeep.render(Losses { gone_ms: None, sick_ms }, true, false).contains("become unhealthy");
         assert_eq!([Some(999), Some(1001), None].map(warns), [true, false, false]);
     }
 
@@ -277,5 +280,12 @@ mod tests {
     fn what_was_not_counted_is_not_told() {
         let json = format!(r#"{{"wanted": 3, "counting": 5, {REPAIR}, "counted": null}}"#);
         assert!(render(&json).contains("being counted, 5 versions so far"));
+    }
+
+    #[test]
+    fn repair_does_not_claim_to_be_done_before_the_first_count() {
+        let repair = REPAIR.replace(r#""under_way": 2, "waiting": 3"#, r#""under_way": 0, "waiting": 0"#);
+        let text = render(&format!(r#"{{"wanted": 3, "counting": null, {repair}, "counted": null}}"#));
+        assert!(text.contains("repair       waiting for the first copy check;"), "{text}");
     }
 }

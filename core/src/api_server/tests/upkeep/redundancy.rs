@@ -210,3 +210,21 @@ fn a_disk_that_is_forgotten_before_the_first_count_is_in_the_verdict_until_its_c
     cluster.pass(MINUTE);
     assert!(!is_repairing(&cluster) && cluster.kept()[0].holders.contains(&address(4)));
 }
+
+#[test]
+fn a_lost_disk_is_reported_until_the_copies_are_counted_again() {
+    let is_repairing = |cluster: &Cluster| {
+        let findings = cluster.apis[0].verdict(cluster.now, &Observed::default());
+        findings.iter().any(|finding| finding.cause == Cause::Repairing)
+    };
+    let mut cluster = on(&["a", "b", "c", "d"]);
+    cluster.put("o", &[1, 2, 3]);
+    cluster.pass(20 * SECOND);
+    cluster.stops(3);
+    cluster.pass(12 * SECOND);
+    cluster.feed(0, ApiInput::Forget { server: address(3) });
+    cluster.pass(Duration::from_millis(1500));
+    assert!(is_repairing(&cluster));
+    cluster.pass(MINUTE);
+    assert!(!is_repairing(&cluster));
+}

@@ -71,7 +71,7 @@ impl PutVersion {
                 self.write.stored(&server, size_bytes, checksum);
             }
             UploadOutcome::Stored { checksum: None, .. } => {
-                let reason = "it did not say what it has stored".into();
+                let reason = "it did not confirm what it stored".into();
                 self.write.failed(&server, TransferFailure::BrokenOff { reason });
             }
             UploadOutcome::Failed { failure, resendable } => {
