@@ -59,7 +59,7 @@ function sections(session) {
   const all = [
     ["/", "Overview", "overview", may(session, "ServerInfo")],
     ["/buckets", "Buckets", "bucket", has_catalog],
-    ["/keys", "Keys", "key", hasKeys],
+    ["/keys", "Access keys", "key", hasKeys],
     ["/users", "Users", "user", has_catalog && may(session, "ListUsers")],
     ["/groups", "Groups", "group", has_catalog && may(session, "ListGroups")],
     ["/policies", "Policies", "policy", has_catalog && may(session, "ListUserPolicies")],
@@ -117,8 +117,10 @@ async function route(hasMoved) {
   };
   const load = PAGES.get(`/${[section, bucket && "*", ...rest].filter(Boolean).join("/")}`);
   if (!load || !open.some(([to]) => to === `/${section}`)) {
-    const advice = load ? "Your key may not use this part of the console." : "The console has no page with this address.";
-    const title = load ? "Not for this key" : "No such page";
+    const advice = load
+      ? "You do not have permission to use this part of the console."
+      : "The console has no page with this address.";
+    const title = load ? "Access denied" : "No such page";
     return show(title, heading(title), empty(load ? "lock" : "search", "There is nothing to show", advice));
   }
   main.ariaBusy = "true";
@@ -140,7 +142,11 @@ async function route(hasMoved) {
 function problem(error, again) {
   const status = error instanceof Failure ? error.status : 0;
   const title =
-    status === 403 ? "Your key may not see this" : status === 404 ? "This does not exist" : "This page cannot be shown";
+    status === 403
+      ? "You do not have permission to see this"
+      : status === 404
+        ? "This does not exist"
+        : "This page cannot be shown";
   // A browser does not load a script again that has once failed.
   const retry = button("Try again", error instanceof Failure ? again : () => location.reload());
   return empty(status === 403 ? "lock" : "warning", title, withCode(messageOf(error) ?? ""), retry);

@@ -64,8 +64,8 @@ class Buckets(Browsing):
         self.button("Turn versioning on").click()
         self.button("Turn Object Lock on").click()
         self.confirm("Turn on")
-        self.page.get_by_label("Retention of new objects").select_option("GOVERNANCE")
-        self.page.get_by_label("For", exact=True).fill("3")
+        self.page.get_by_label("Default retention mode").select_option("GOVERNANCE")
+        self.page.get_by_label("Retention period", exact=True).fill("3")
         self.button("Save the retention").click()
         rule = until("it is saved", lambda: self.s3.get_object_lock_configuration(Bucket=bucket)["ObjectLockConfiguration"].get("Rule"))
         self.assertEqual(rule, {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 3}})
@@ -81,7 +81,7 @@ class Buckets(Browsing):
         self.button("Create a bucket").click()
         self.fill({"Name": bucket})
         self.button("Create", self.dialog).click()
-        self.sees("exists already")
+        self.sees("already exists")
 
     def test_access(self):
         def status_without_key():
@@ -95,7 +95,7 @@ class Buckets(Browsing):
         until("everybody may read", lambda: status_without_key() == 200)
         self.button("Make private").click()
         until("only keys may read", lambda: status_without_key() == 403)
-        self.sees("Clients need a key")
+        self.sees("Clients need an access key")
 
         editor, wrong = self.page.get_by_label("Policy", exact=True), self.page.locator(".gutter .wrong")
         self.button("Nobody may delete").click()
@@ -122,14 +122,14 @@ class Buckets(Browsing):
         self.log_in(page_of(bucket, "lifecycle"))
         self.check("lifecycle-empty")
         self.button("Add a rule").click()
-        self.fill({"Name": "<old> & logs", "Delete objects after days": "30"})
+        self.fill({"Name": "<old> & logs", "Delete objects after (days)": "30"})
         self.sees("this rule is for the whole bucket")
-        self.fill({"Names that begin with": "logs/"})
-        self.fill({"Remove old versions after days": "7", "But keep the latest": "2"})
+        self.fill({"Prefix": "logs/"})
+        self.fill({"Remove old versions after (days)": "7", "Old versions to keep": "2"})
         self.page.get_by_text("Only certain sizes or tags").click()
         self.fill({"Larger than": "1"})
         self.button("Add a tag").click()
-        self.fill({"Key of a tag": "kind", "Value of a tag": "log"})
+        self.fill({"Tag key": "kind", "Tag value": "log"})
         self.check("lifecycle-rule")
         self.confirm("Save")
         rule = {
@@ -165,7 +165,7 @@ class Buckets(Browsing):
             "ExposeHeaders": ["ETag"],
         }
         self.assertEqual(self.s3.get_bucket_cors(Bucket=bucket)["CORSRules"], [cors])
-        self.sees("reads ETag")
+        self.sees("exposed headers: ETag")
         self.check("cors")
         self.button("Delete rule 1").click()
         self.confirm("Delete")
@@ -187,8 +187,8 @@ class Buckets(Browsing):
         bucket = self.new_bucket()
         self.server.put(bucket, "it's/mine.txt")
         self.log_in("#/keys")
-        self.button("Create a key").click()
-        self.sees("this key may do everything")
+        self.button("Create an access key").click()
+        self.sees("this access key has full permissions")
         self.fill({"Name": "<b>backup</b>", "Buckets": bucket, "Prefixes": "it's/"})
         self.check("key-create")
         self.button("Create", self.dialog).click()
@@ -205,7 +205,7 @@ class Buckets(Browsing):
             ("restic", "sh", "", "created restic repository"),
         ]:
             self.button(name, self.dialog).click()
-            lines = self.dialog.get_by_role("group", name=f"Lines for {name}").text_content().replace("lode.test", "127.0.0.1")
+            lines = self.dialog.get_by_role("group", name=f"Setup for {name}").text_content().replace("lode.test", "127.0.0.1")
             ran = subprocess.run([shell, "-c", lines + more], env=variables, capture_output=True, text=True, check=False)
             self.assertIn(said, ran.stdout, ran)
         self.confirm("Done")
@@ -236,7 +236,7 @@ class Buckets(Browsing):
             expect(self.main.get_by_role("button")).to_have_text(buttons)
         for address in [page_of(bucket, "object", key="secret/b"), page_of("not-for-readers", "settings"), "#/keys"]:
             self.go(address)
-            self.sees("Your key may not")
+            self.sees("You do not have permission")
         self.check("refused")
 
         allowed = {"Effect": "Allow", "Principal": {"AWS": "arn:aws:iam::0:user/limited"}, "Action": "s3:PutObject"}

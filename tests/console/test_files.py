@@ -100,7 +100,7 @@ class Files(Managing):
         self.delete("old/a")
         self.fill({"New name": "new"})
         self.button("Rename", self.dialog).click()
-        expect(self.page.locator(".toast, dialog .notice")).to_contain_text("Nothing was moved. All of it is deleted")
+        expect(self.page.locator(".toast, dialog .notice")).to_contain_text("Nothing was moved. All selected objects are deleted")
         self.button("Close", self.dialog).click()
         expect(self.button("Restore old/")).to_be_visible()
         self.box("old/").check()
@@ -133,18 +133,22 @@ class Files(Managing):
         self.dialog.get_by_label("Bucket").select_option(other)
         self.fill({"Folder": "/new"})
         self.confirm("Copy")
-        self.sees("5 objects are copied")
+        self.sees("5 objects were copied")
         self.assertEqual(self.server.names(other), [f"new/{key}" for key in keys])
 
         self.deny("s3:DeleteObject", "tree/in/c")
         self.act("Move", "tree/", "a+é", "b")
-        for folder, refusal in [("tree/in", "cannot move into itself"), ("", "It is there already")]:
+        for folder, refusal in [("tree/in", "cannot move into itself"), ("", "The source and destination are the same")]:
             self.fill({"Folder": folder})
             self.button("Move", self.dialog).click()
             self.sees(refusal)
         self.button("z/", self.dialog).click()
         self.button("Move", self.dialog).click()
-        for told in ["3 objects are moved. 2 could not be moved", "z/b exists already", "z/tree/in/c is made, but the original stays"]:
+        for told in [
+            "3 objects were moved. 2 could not be moved",
+            "z/b already exists",
+            "z/tree/in/c was created, but the original was not deleted",
+        ]:
             self.sees(told, self.dialog)
         self.check("move-report")
         self.assertEqual(self.server.names(bucket), ["b", "tree/in/c", *(f"z/{key}" for key in keys)])
@@ -152,7 +156,7 @@ class Files(Managing):
         self.s3.delete_bucket_policy(Bucket=bucket)
         self.dialog.get_by_label("Replace").check()
         self.confirm("Move")
-        self.sees("2 objects are moved")
+        self.sees("2 objects were moved")
         self.assertEqual(self.server.read(bucket, "z/b"), b"b")
 
         self.lists("z")
@@ -165,7 +169,7 @@ class Files(Managing):
         self.check("deleted")
         self.act("Restore", "z/", "b")
         self.button("Restore 6 objects").click()
-        self.sees("5 objects are restored. 1 could not be restored")
+        self.sees("5 objects were restored. 1 could not be restored")
         self.assertEqual(self.server.names(bucket), ["b", *(f"z/{key}" for key in keys[:-1])])
 
     def test_one_object_moves_with_its_redirect(self) -> None:
@@ -254,9 +258,9 @@ class Files(Managing):
         self.check("object-pdf")
         self.button("Share").click()
         for length, unit, parameter, wanted in [("90", "minutes", "X-Amz-Expires", 5400), ("30", "days", "Expires", time.time() + 2592000)]:
-            self.fill({"It expires after": length})
+            self.fill({"Expires after": length})
             self.dialog.get_by_label("Unit").select_option(unit)
-            self.button("Make a link").click()
+            self.button("Create a link").click()
             link = urlsplit(self.dialog.get_by_role("group", name="Link").text_content())
             self.assertAlmostEqual(int(parse_qs(link.query)[parameter][0]), wanted, delta=120)
             answer = self.server.send("GET", f"{link.path}?{link.query}", {"host": link.netloc}, port=self.server.s3_port)
@@ -285,11 +289,11 @@ class Limits(Managing):
         self.button("Move", self.dialog).click()
         self.sees(re.compile(r"\d\d of 10,051 moved"))
         self.button("Stop").click()
-        self.sees("You have stopped it")
+        self.sees("You stopped the operation")
         names = self.server.names(bucket)
         moved = sum(name.startswith("old/") for name in names)
         self.assertEqual(len(names), 10_051)
-        self.sees(f"{moved:,} objects are moved. {10_051 - moved:,} are left")
+        self.sees(f"{moved:,} objects were moved. {10_051 - moved:,} are left")
 
         self.go(page_of(bucket, find="/08", deep=1))
         self.button("Next page").click()
@@ -305,7 +309,7 @@ class Limits(Managing):
         self.log_in(page_of(bucket))
         self.page.route(lambda url: url.endswith("/note"), lambda route: route.continue_(post_data=b"evil"), times=1)
         self.upload({"note": b"good"})
-        self.sees("damaged on its way")
+        self.sees("corrupted in transit")
         self.assertEqual(self.server.names(bucket), [])
         self.button("Try again").click()
         self.sees("1 file uploaded")
@@ -320,7 +324,7 @@ class Limits(Managing):
         self.fill({"Folder": "a"})
         self.dialog.get_by_label("Replace").check()
         self.button("Move", self.dialog).click()
-        self.sees("x would land on a/x")
+        self.sees("x would be written to a/x")
         self.assertEqual(self.server.names(bucket), ["a/x", "x"])
 
     @thorough
@@ -334,7 +338,7 @@ class Limits(Managing):
         self.page.route(lambda url: url.endswith("?delete"), lambda route: (self.server.put(bucket, "in/a", b"new"), route.continue_()))
         self.button("Restore in/").click()
         self.button("Restore 3 objects").click()
-        self.sees("2 objects are restored. 1 could not be restored")
+        self.sees("2 objects were restored. 1 could not be restored")
         self.assertEqual([self.server.read(bucket, key).decode() for key in keys], ["new", *keys[1:]])
 
 

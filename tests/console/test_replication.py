@@ -15,7 +15,7 @@ class Replication(Browsing):
         far.ready()
         url = f"http://127.0.0.1:{far.s3_port}/far"
         self.log_in("#/replication")
-        self.sees("No second site yet")
+        self.sees("No replication targets yet")
         names = [f"old-{number}" for number in range(20)]
         for name in names:
             self.server.put(bucket, name)
@@ -35,9 +35,9 @@ class Replication(Browsing):
         for name in names:
             self.s3.delete_object(Bucket=bucket, Key=name)
         self.server.admin("PUT", "add-replica", rule, bucket=bucket)
-        self.sees("holds back 20 removals")
+        self.sees("holding back 20 deletions")
         self.check("replication-held")
-        self.button(f"Carry over {bucket} to {url}").click()
+        self.button(f"Replicate deletions {bucket} to {url}").click()
         self.confirm("Remove")
         self.sees("Up to date")
         self.assertEqual(far.names("far"), [ODD])

@@ -175,7 +175,7 @@ class Sessions(Browsing):
         self.button("Switch between light and dark").click()
         other = self.context.new_page()
         other.goto(self.url + "#/keys")
-        expect(other.get_by_role("heading", level=1)).to_have_text("Keys")
+        expect(other.get_by_role("heading", level=1)).to_have_text("Access keys")
         expect(other.locator("html")).to_have_css("color-scheme", "dark")
         self.button("Log out").click()
         for page in [self.page, other]:
@@ -188,7 +188,7 @@ class Sessions(Browsing):
         self.sees_health("All is well")
         self.expected_errors += ["net::ERR_", "status of 401"]
         self.server.kill()
-        self.sees("The console has lost its server")
+        self.sees("The console cannot reach the server")
         self.check("overview-lost")
         self.server.start()
         self.sees_health("All is well")
@@ -233,7 +233,7 @@ class Sessions(Browsing):
         self.sees("500 B")
         self.assertEqual([(cookie["path"], cookie["secure"]) for cookie in self.context.cookies()], [("/lode", True)])
         self.button("Share").click()
-        self.button("Make a link").click()
+        self.button("Create a link").click()
         expect(self.dialog.get_by_role("group", name="Link")).to_contain_text("https://s3.example.org/photos/")
         self.check("share")
         (folder / "large").write_bytes(content := os.urandom(17 * MIB))

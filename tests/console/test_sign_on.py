@@ -75,7 +75,7 @@ class WithProvider(SigningOn):
         self.assertEqual(self.page.evaluate("sessionStorage.length"), 0)
         self.page.reload()
         expect(self.page.locator(".who strong")).to_have_text(ODD)
-        expect(self.sections()).to_have_text(["Buckets", "Keys", "Check access"])
+        expect(self.sections()).to_have_text(["Buckets", "Access keys", "Check access"])
         self.button("New folder").click()
         self.fill({"Name": "by-ada"})
         self.confirm("Create")
@@ -114,7 +114,7 @@ class WithProvider(SigningOn):
         self.sign_on("bob", "Guests", page_of("photos", "object", key="a.txt"))
         expect(self.page.get_by_role("group", name="Content")).to_have_text("for guests")
         expect(self.page.locator(".who strong")).to_have_text("bob@example.org")
-        expect(self.sections()).to_have_text(["Buckets", "Keys", "Check access"])
+        expect(self.sections()).to_have_text(["Buckets", "Access keys", "Check access"])
         expect(self.main.get_by_role("button")).to_have_text(["Share"])
 
     def test_a_refused_login_says_why(self):
@@ -127,13 +127,13 @@ class WithProvider(SigningOn):
         self.check("login-refused")
         self.visit_provider()
         self.button("Refuse").click()
-        self.sees("The provider has not logged you in: <b>not today</b>")
+        self.sees("The identity provider refused the login: <b>not today</b>")
         self.page.goto(f"{self.server.url}oauth_callback?error=call-this-number")
-        self.sees("This login was not begun in this tab")
+        self.sees("This login was not started in this browser tab")
         self.visit_provider()
         expect(self.page.get_by_label("Person")).to_be_visible()
         self.page.goto(f"{self.server.url}oauth_callback?code=a&state=of-another-login")
-        self.sees("This login was not begun in this tab")
+        self.sees("This login was not started in this browser tab")
 
 
 class WithChangingProvider(SigningOn):
@@ -165,4 +165,4 @@ class WithChangingProvider(SigningOn):
             return self.button("Log out").is_visible()
 
         until("the server has the new keys", is_in, limit=20)
-        expect(self.sections()).to_have_text(["Buckets", "Keys", "Check access"])
+        expect(self.sections()).to_have_text(["Buckets", "Access keys", "Check access"])

@@ -5,7 +5,7 @@ import json
 from harness import Browsing, Server, code_of, expect, page_of, shared_server
 
 ODD = "<img src=x> & a+b/#?%"
-EVERYTHING = ["Overview", "Buckets", "Keys", "Users", "Groups", "Policies", "Check access", "Events", "Replication", "Servers"]
+EVERYTHING = ["Overview", "Buckets", "Access keys", "Users", "Groups", "Policies", "Check access", "Events", "Replication", "Servers"]
 
 
 def allowing(action, resource, **more):
@@ -37,7 +37,7 @@ class Team(Browsing):
         text = json.dumps(policy(allowing("s3:PutObject", f"{bucket}/*", Sid="Uploads")), indent=2)
         self.fill({"Name": "readonly", "Policy": text}, self.main)
         self.button("Save the policy").click()
-        self.sees("A policy with this name exists already")
+        self.sees("A policy with this name already exists")
         self.fill({"Name": ODD, "Policy": text.replace('"Allow"', '"Perhaps"')}, self.main)
         self.button("Save the policy").click()
         expect(self.main.get_by_role("alert")).to_contain_text("Effect")
@@ -68,7 +68,7 @@ class Team(Browsing):
         self.assertIsNone(self.writing(ada))
 
         self.go("#/check")
-        self.fill({"Who": ada[0], "Action": "s3:PutObject", "Bucket": bucket, "Key": "a"}, self.main)
+        self.fill({"Who": ada[0], "Action": "s3:PutObject", "Bucket": bucket, "Object key": "a"}, self.main)
         self.button("Check").click()
         for part in ["Allowed", "Uploads", f"the policy {ODD} of the group {ODD}"]:
             expect(self.main.get_by_role("status")).to_contain_text(part)
@@ -123,7 +123,7 @@ class Team(Browsing):
         self.button("Add a user").click()
         self.fill({"Name": "bob"})
         self.button("Add", self.dialog).click()
-        self.sees("A user with this name exists already")
+        self.sees("A user with this name already exists")
         self.confirm("Cancel")
         self.button("Edit bob").click()
         self.dialog.get_by_label("readonly").uncheck()
@@ -145,7 +145,7 @@ class Team(Browsing):
         self.button("Delete bob").click()
         self.confirm("Delete")
         self.assertEqual(self.writing(renewed), "InvalidAccessKeyId")
-        for section in ["Servers", "Keys", "Buckets", "Overview"]:
+        for section in ["Servers", "Access keys", "Buckets", "Overview"]:
             self.sections().filter(has_text=section).click()
             expect(self.main.get_by_role("heading", level=1)).to_have_text(section)
 
@@ -158,7 +158,7 @@ class Team(Browsing):
         self.server.admin("PUT", "add-canned-policy", policy(allowing("s3:*", bucket + "/${aws:username}/*"), listing), name="home")
         self.server.admin("PUT", "add-service-account", {"name": "of root"})
         self.log_in(key=self.server.add_user("eve", "home"))
-        expect(self.sections()).to_have_text(["Buckets", "Keys", "Check access"])
+        expect(self.sections()).to_have_text(["Buckets", "Access keys", "Check access"])
         expect(self.page.locator("tbody a")).to_have_text([bucket])
         expect(self.main.get_by_role("button")).to_have_text(["Open another bucket"])
         self.link(bucket).click()
@@ -171,12 +171,12 @@ class Team(Browsing):
         expect(self.page.locator(".bad")).to_have_count(0)
         for address in ["#/users", "#/policies?name=home", page_of("not-for-eve")]:
             self.go(address)
-            self.sees("Your key may not")
+            self.sees("You do not have permission")
 
         self.go("#/keys")
         self.sees("No service accounts yet")
         self.button("Create a service account").click()
-        self.dialog.get_by_label("Rights").select_option("policy")
+        self.dialog.get_by_label("Permissions").select_option("policy")
         self.fill({"Name": ODD, "Expires": "2099-01-31T12:00"})
         self.button("Create", self.dialog).click()
         self.sees("The policy is missing")
@@ -192,10 +192,10 @@ class Team(Browsing):
         self.assertIsNotNone(self.writing(key, "eve/ci/a"))
 
         self.button("Change your secret").click()
-        self.fill({"New secret": "one of my own", "The same again": "one of my 0wn"})
+        self.fill({"New secret": "one of my own", "Confirm the secret": "one of my 0wn"})
         self.button("Change", self.dialog).click()
         self.sees("The two secrets differ")
-        self.fill({"The same again": "one of my own"})
+        self.fill({"Confirm the secret": "one of my own"})
         self.confirm("Change")
         self.assertIsNone(self.writing(("eve", "one of my own"), "eve/a"))
         self.button(f"Delete {key[0]}").click()
@@ -203,7 +203,7 @@ class Team(Browsing):
         self.sees("No service accounts yet")
 
         self.go("#/check")
-        self.fill({"Action": "s3:GetObject", "Bucket": bucket, "Key": "other/theirs"}, self.main)
+        self.fill({"Action": "s3:GetObject", "Bucket": bucket, "Object key": "other/theirs"}, self.main)
         self.button("Check").click()
         expect(self.main.get_by_role("status")).to_contain_text("Denied")
         self.expected_errors.append("status of 401")
@@ -218,7 +218,7 @@ class Team(Browsing):
         self.server.admin("PUT", "add-canned-policy", rights, name="desk")
         self.server.add_user("idle")
         self.log_in(key=self.server.add_user("desk", "desk"))
-        expect(self.sections()).to_have_text(["Buckets", "Keys", "Users", "Check access"])
+        expect(self.sections()).to_have_text(["Buckets", "Access keys", "Users", "Check access"])
         self.button("Create a bucket").click()
         self.fill({"Name": "desk-notes"})
         self.confirm("Create")
@@ -229,15 +229,15 @@ class Team(Browsing):
         self.server.admin("PUT", "set-user-or-group-policy", userOrGroup="desk", policyName="diagnostics")
         self.page.goto(self.url)
         self.sees_health("All is well")
-        expect(self.sections()).to_have_text(["Overview", "Buckets", "Keys", "Check access", "Events", "Replication"])
+        expect(self.sections()).to_have_text(["Overview", "Buckets", "Access keys", "Check access", "Events", "Replication"])
         self.go("#/buckets")
-        self.sees("Your policies show you no bucket")
+        self.sees("No buckets are visible with your policies")
 
     def test_a_key_for_backups_cannot_destroy(self):
         bucket = self.new_bucket()
         self.log_in("#/keys")
         self.button("Create a service account").click()
-        self.dialog.get_by_label("Rights").select_option("backup")
+        self.dialog.get_by_label("Permissions").select_option("backup")
         self.fill({"Name": "nightly", "Buckets": bucket, "Prefixes": "laptop/"})
         self.check("account-backup")
         self.button("Create", self.dialog).click()

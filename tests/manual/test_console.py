@@ -46,7 +46,7 @@ class Console(TerminalTest):
 
         photo.click()
         page.get_by_role("button", name="Share", exact=True).click()
-        page.get_by_role("button", name="Make a link").click()
+        page.get_by_role("button", name="Create a link").click()
         link = page.get_by_role("dialog").get_by_role("group", name="Link")
         expect(link).to_contain_text("/photos/photo.jpg?")
         url = link.text_content()

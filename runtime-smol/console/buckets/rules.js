@@ -31,7 +31,7 @@ export async function showRules(page, { tags: [rootTag, ruleTag], ...kind }) {
   /** The other rules stay as they were sent. @param {number} at @param {string} [replacement] */
   const save = async (at, replacement) => {
     if ((await setting(bucket, kind.setting))?.outerHTML !== stored?.outerHTML) {
-      throw new Failure(409, "", "Somebody else has changed the rules meanwhile. Load the page again.");
+      throw new Failure(409, "", "Somebody else has changed the rules since you opened this page. Reload it.");
     }
     const all = rules
       .map((rule) => rule.outerHTML)

@@ -29,7 +29,7 @@ export async function websiteCard({ bucket, session, signal }, save) {
     );
   const end = () => {
     if (index === INDEX && error === ERROR && !rules) return save("");
-    const told = h("p", {}, "Its redirects and its choice of documents are forgotten. The objects stay.");
+    const told = h("p", {}, "This removes the redirect rules and the index and error document settings. No objects are deleted.");
     return ask({ title: "Turn the website off?", submit: "Turn off", isDangerous: true, action: () => save("") }, told);
   };
   const access = h("a", { href: bucketPage(bucket, "access") }, "Access");
@@ -37,16 +37,16 @@ export async function websiteCard({ bucket, session, signal }, save) {
   return card(
     "Website",
     { actions: stored ? badge("On", session.website && !isRefusing ? "good" : "warning") : badge("Off") },
-    h("p", {}, "A website serves only public objects. This switch makes nothing public."),
+    h("p", {}, "A website serves only public objects. Turning it on does not make any object public."),
     isRefusing &&
       notice("warning", "This bucket is private, so visitors get 403. Make it or a folder public under ", access, "."),
     whereabouts(bucket, session, Boolean(stored)),
     stored &&
       facts([
-        ["Page of a folder", index && name(index)],
-        ["Page for errors", error && name(error)],
-        ["Rules for redirects", rules > 0 && String(rules)],
-        ["Redirects all to", elsewhere && name(text(elsewhere, "HostName"))],
+        ["Index document", index && name(index)],
+        ["Error document", error && name(error)],
+        ["Redirect rules", rules > 0 && String(rules)],
+        ["Redirects all requests to", elsewhere && name(text(elsewhere, "HostName"))],
       ]),
     (stored ? may.end : may.start) &&
       h("footer", {}, stored ? button("Turn the website off", end) : button("Turn the website on", start)),
@@ -64,11 +64,11 @@ function whereabouts(bucket, { website }, isOn) {
     return isOn ? h("a", { href, target: "_blank", rel: "noreferrer" }, name(href)) : name(href);
   };
   return [
-    h("p", {}, isOn ? "It is at " : "It will be at ", link(bucket)),
+    h("p", {}, isOn ? "The website is at " : "The website will be at ", link(bucket)),
     h(
       "p",
       { class: "hint" },
-      "The bucket's name is the host's name, and DNS must lead it to this server. On the server's own machine, use ",
+      "The bucket name is the host name, so its DNS record must point to this server. On the server's own machine, use ",
       link(`${bucket}.localhost`),
     ),
   ];

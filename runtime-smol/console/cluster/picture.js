@@ -43,7 +43,7 @@ export class Picture {
     const awaited = upkeep?.counted?.awaited;
     if (!left && !awaited) return rebalancing(upkeep);
     if (!upkeep || !left) {
-      const waiting = `${counted(awaited ?? 0, "blob lacks", "blobs lack")} a copy or a shard. The repair waits, because the disks may come back.`;
+      const waiting = `${counted(awaited ?? 0, "blob lacks", "blobs lack")} a copy or a shard. Repair is delayed, because the disks may come back.`;
       return h("div", { class: "repair" }, h("p", {}, h("strong", {}, "Repair"), h("span", { class: "muted" }, waiting)));
     }
     const { bytes_to_copy, time_left_ms, time_is_known } = upkeep.repair;

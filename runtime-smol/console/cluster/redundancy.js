@@ -23,7 +23,7 @@ const MOST_BUCKETS = 5;
 export function formOf(setting) {
   const [first = 1, parity] = setting.split("+").map(Number);
   return parity
-    ? { disks: first + parity, spare: parity, told: `the code ${setting}` }
+    ? { disks: first + parity, spare: parity, told: `erasure coding ${setting}` }
     : { disks: first, spare: first - 1, told: counted(first, "copy", "copies") };
 }
 
@@ -36,8 +36,8 @@ export function drawRedundancy(redundancy) {
   const shards = Array.from({ length: disks }, (_, at) =>
     h("li", { class: at < data ? "busy" : "good" }, at < data ? "data" : "parity"),
   );
-  const meaning = `Any ${data} of these ${disks} shards give a large object back. Objects below ${size(coded_from_bytes)} have ${spare + 1} copies.`;
-  const own = Object.entries(buckets).map(([bucket, setting]) => `${bucket} has ${formOf(setting).told}`);
+  const meaning = `Any ${data} of these ${disks} shards are enough to read a large object. Objects below ${size(coded_from_bytes)} have ${spare + 1} copies.`;
+  const own = Object.entries(buckets).map(([bucket, setting]) => `${bucket} uses ${formOf(setting).told}`);
   if (own.length > MOST_BUCKETS) own.splice(MOST_BUCKETS, Infinity, `${number(own.length - MOST_BUCKETS)} more`);
   const counts = Object.entries(stored?.by_spare ?? {}).map(
     ([left, blobs]) => `${counted(blobs, "blob")} can lose ${counted(Number(left), "shard")}`,
@@ -45,7 +45,7 @@ export function drawRedundancy(redundancy) {
   if (stored?.unreadable) counts.unshift(`${counted(stored.unreadable, "blob")} cannot be read`);
   const parts = [
     data > 1 && h("ol", { class: "shards", "aria-label": "The shards of an object" }, shards),
-    data > 1 && line(`Code ${effective}`, meaning),
+    data > 1 && line(`Erasure coding ${effective}`, meaning),
     own.length > 0 && line("Buckets", own.join(" · ")),
     counts.length > 0 && line("Shards", counts.join(" · ")),
     ...conversion(redundancy),

@@ -56,7 +56,7 @@ import { Failure, call, repeat } from "../lib/http.js";
 
 /**
  * @typedef {object} Condition
- * @property {"Healthy" | "Silent" | "Gone" | "Sick" | "Suspected" | "Draining" | "Drained" | "Full" | "Damaged"} state
+ * @property {"Healthy" | "Silent" | "Gone" | "Unhealthy" | "Suspected" | "Draining" | "Drained" | "Full" | "Damaged"} state
  * @property {Tone} tone
  * @property {string} why Empty while it is healthy.
  */
@@ -103,8 +103,8 @@ function hostOf(address) {
 
 /** @param {Told} told @returns {Condition} */
 function conditionOfGone({ never_heard, last_heard_ms, folder }) {
-  const unheard = folder ? "It could not be used at the start: the log says why" : "No heartbeat since the start";
-  const why = never_heard ? unheard : `Last heard ${duration(last_heard_ms)} ago`;
+  const unheard = folder ? "Unusable at startup: see the server log" : "No heartbeat since startup";
+  const why = never_heard ? unheard : `Last heartbeat ${duration(last_heard_ms)} ago`;
   return { state: "Gone", tone: "bad", why };
 }
 
@@ -112,16 +112,16 @@ function conditionOfGone({ never_heard, last_heard_ms, folder }) {
 function conditionOf(told, { api, bus }) {
   const left = api.expiry_ms - told.last_heard_ms;
   if (told.last_heard_ms > api.heartbeat_period_ms + GRACE_MS) {
-    const ending = bus.state === "up" && left > 0 ? `, expires in ${duration(Math.ceil(left / 1000) * 1000)}` : "";
+    const ending = bus.state === "up" && left > 0 ? `, counts as gone in ${duration(Math.ceil(left / 1000) * 1000)}` : "";
     return { state: "Silent", tone: "warning", why: `No heartbeat for ${duration(told.last_heard_ms)}${ending}` };
   }
-  if (told.health === "sick") return { state: "Sick", tone: "bad", why: told.trouble ?? "Requests to it fail" };
+  if (told.health === "sick") return { state: "Unhealthy", tone: "bad", why: told.trouble ?? "Requests to it fail" };
   if (told.drained) return { state: "Drained", tone: "busy", why: "It is empty and can be removed" };
-  if (told.draining) return { state: "Draining", tone: "busy", why: "Its copies move to the others" };
+  if (told.draining) return { state: "Draining", tone: "busy", why: "Its data is moving to the other disks" };
   if (told.health === "doubted")
     return { state: "Suspected", tone: "warning", why: told.trouble ?? "Requests to it have failed" };
-  if (told.damaged_blobs) return { state: "Damaged", tone: "warning", why: `Damaged copies to replace: ${told.damaged_blobs}` };
-  if (!told.accepts_writes) return { state: "Full", tone: "warning", why: "It takes no new objects" };
+  if (told.damaged_blobs) return { state: "Damaged", tone: "warning", why: `Corrupt copies to repair: ${told.damaged_blobs}` };
+  if (!told.accepts_writes) return { state: "Full", tone: "warning", why: "It accepts no new objects" };
   return { state: "Healthy", tone: "good", why: "" };
 }
 

@@ -29,8 +29,12 @@ export function verdict(cluster, servers, failure) {
 /** @param {import("../lib/http.js").Failure} failure @returns {Verdict} */
 function ofFailure({ code, message }) {
   return code.includes("catalog")
-    ? ["bad", "The catalog does not answer, so requests fail.", "Your key is in it, too. Log in with the root key to see more."]
-    : ["bad", "The console has lost its server.", `${sentence(message)} Check that it runs. This page keeps trying.`];
+    ? [
+        "bad",
+        "The catalog does not answer, so requests fail.",
+        "Your access key cannot be verified without it. Log in with the root key to see more.",
+      ]
+    : ["bad", "The console cannot reach the server.", `${sentence(message)} Check that it is running. This page keeps trying.`];
 }
 
 /** @param {Cluster} cluster @param {Server[]} servers @returns {Verdict} */

@@ -71,7 +71,7 @@ export function pastFolder({ view, prefix, find }, addressOf, restore, signal) {
       ...folders.map((key) => row(key)),
       ...entries.filter(({ key }) => key !== prefix).map(({ key, bytes }) => row(key, bytes)),
     ];
-    const nothing = empty("folder", "Nothing was here then", find ? "Try fewer letters." : "Pick another moment.");
+    const nothing = empty("folder", "No objects at that time", find ? "Try a shorter search term." : "Pick another time.");
     return [rows.length ? table([["Name"], ["Size", "number"], ["", "tools"]], rows) : nothing, next];
   });
 }
@@ -94,7 +94,7 @@ export function changes(scope, [from, until], pick, signal) {
         objectName(key.slice(scope.prefix.length) || key),
         h("p", { class: "hint" }, exactly(Date.parse(time)), " · ", h("b", {}, name(who)), more && name(` · ${more}`)),
       ],
-      button("Pick the moment before", () => pick(Date.parse(time) - 1), { icon: "clock", kind: "bare", about: plainName(key) }),
+      button("Pick the time before", () => pick(Date.parse(time) - 1), { icon: "clock", kind: "bare", about: plainName(key) }),
     ];
   };
   // The server filters after it has read a page.
@@ -106,11 +106,7 @@ export function changes(scope, [from, until], pick, signal) {
       page = await admin("GET", "history", { ...scope, since: iso(from), until: iso(until), limit, ...start }, { signal });
       start = { cursor: page.cursor ?? undefined };
     } while (page.cursor && !page.events.length);
-    const nothing = empty(
-      "clock",
-      "No changes in this time",
-      scope.by ? "Type the whole name of a user, or the id of a key." : "",
-    );
+    const nothing = empty("clock", "No changes in this period", scope.by ? "Enter a complete user name or access key ID." : "");
     return [
       page.events.length ? table([["Change"], ["", "tools"]], page.events.map(row)) : nothing,
       page.cursor ? start : undefined,

@@ -14,8 +14,8 @@ import { counted, exactly, number } from "../lib/format.js";
 /** A pointer that is this near to a bar means it, and one that moves further drags. */
 const NEAR_PIXELS = 10;
 
-const HINT = "Click a spike to pick the moment just before it. Drag to zoom.";
-const KEYS = "Keys: ← and → move, Page Up and Page Down go to the next bar, Enter picks, + and − zoom.";
+const HINT = "Click a spike to pick the time just before it. Drag to zoom.";
+const KEYS = "Keyboard: ← and → move, Page Up and Page Down go to the next bar, Enter picks, + and − zoom.";
 
 export class Timeline {
   /** @type {Counts} */
@@ -26,7 +26,7 @@ export class Timeline {
   #cursor;
   /** @type {PointerEvent | undefined} */
   #pressed;
-  #plot = h("div", { class: "plot", role: "slider", tabindex: 0, "aria-label": "Time line", "aria-description": KEYS });
+  #plot = h("div", { class: "plot", role: "slider", tabindex: 0, "aria-label": "Timeline", "aria-description": KEYS });
   #caption = h("figcaption");
   #scale = h("div", { class: "scale" });
   #times = h("div", { class: "times" });

@@ -13,17 +13,17 @@ import { countIn, nothingToDo, offer } from "../objects/job.js";
 
 /** Those with a reason leave the key as it is. */
 const ACTIONS = /** @type {const} */ ({
-  restore: { title: "Restore", tone: "good", about: "to the content of that moment", why: "" },
+  restore: { title: "Restore", tone: "good", about: "to the content at that time", why: "" },
   delete: { title: "Delete", tone: "bad", about: "that did not exist then", why: "" },
-  amend: { title: "Amend", tone: "busy", about: "whose older versions, tags or ACLs return", why: "" },
-  overtaken: { title: "Leave", tone: "warning", about: "that others have changed since", why: "Somebody has changed it since." },
+  amend: { title: "Update", tone: "busy", about: "whose older versions, tags or ACLs will be restored", why: "" },
+  overtaken: { title: "Skip", tone: "warning", about: "that others have changed since", why: "Somebody has changed it since." },
   blocked: {
-    title: "Leave",
+    title: "Skip",
     tone: "warning",
-    about: "with a lock or a version in the way",
-    why: "A lock or a version is in the way.",
+    about: "blocked by Object Lock or a conflicting version",
+    why: "Object Lock or a conflicting version prevents the restore.",
   },
-  purged: { title: "Leave", tone: "warning", about: "whose old content is purged", why: "Its old content is purged." },
+  purged: { title: "Skip", tone: "warning", about: "whose old content was purged", why: "Its old content was purged." },
 });
 
 /** How many keys the plan names for each action. It counts all. */
@@ -77,7 +77,7 @@ export async function undo(selection, to, done) {
       }
       left = job.total - job.done;
     }
-    return `${revives ? `The bucket ${bucket} is back. ` : ""}The changes to ${counted(job.done, "object")} are undone.`;
+    return `${revives ? `The bucket ${bucket} was restored. ` : ""}The changes to ${counted(job.done, "object")} were undone.`;
   };
   const parts = groups.map(({ title, tone, about, count, bytes, named }) => {
     const told = ` ${counted(count, "object")}${bytes ? ` (${size(bytes)})` : ""} ${about}`;
@@ -90,15 +90,15 @@ export async function undo(selection, to, done) {
     h(
       "p",
       {},
-      "This undoes what ",
+      "This undoes the changes made by ",
       by ? h("strong", {}, name(by)) : "anybody",
-      " has changed since ",
+      " since ",
       h("strong", {}, exactly(to)),
       ".",
     ),
     parts,
-    exposed > 0 && notice("warning", `${counted(exposed, "object becomes", "objects become")} public by an ACL.`),
+    exposed > 0 && notice("warning", `${counted(exposed, "object becomes", "objects become")} public through an ACL.`),
     [...notes].map((note) => notice("warning", withCode(sentence(note)))),
-    h("p", { class: "hint" }, "What it replaces or deletes is kept, so you can undo this, too."),
+    h("p", { class: "hint" }, "Objects that this restore overwrites or deletes are kept, so you can undo it too."),
   );
 }

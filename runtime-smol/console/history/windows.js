@@ -50,8 +50,8 @@ export async function readWindows({ bucket, signal }) {
 /** What a question before a deletion says about the window, if there is one. @param {string} bucket */
 export async function undoPromise(bucket) {
   const live = (await readWindows({ bucket }))?.windows.find(({ deleted }) => !deleted);
-  if (live?.shorter) return "The history of the bucket can undo this, but its window is being shortened.";
-  return live && `The history of the bucket can undo this for ${lengthOf(live.seconds)}.`;
+  if (live?.shorter) return "You can undo this under History, but the bucket's undo window is being shortened.";
+  return live && `You can undo this for ${lengthOf(live.seconds)} from the bucket's history.`;
 }
 
 /** @param {string} bucket @param {number} seconds */
@@ -66,7 +66,8 @@ export function windowOffer(usual) {
     Object.fromEntries(lengths.map((seconds) => [seconds, seconds ? lengthOf(seconds) : "Off"])),
     String(usual),
   );
-  const hint = "For this long, every overwrite and deletion can be undone, also those of a stolen key. What is kept takes space.";
+  const hint =
+    "For this long, every overwrite and deletion can be undone, even one made with a stolen access key. The kept versions use disk space.";
   return {
     shown: field("Undo window", control, hint),
     headers: () => (Number(control.value) === usual ? null : { "x-lode-undo": control.value }),
@@ -81,11 +82,15 @@ export function shortening({ session, refresh }, { bucket, seconds, shorter, del
     toast(`The undo window stays at ${lengthOf(seconds)}.`);
     refresh();
   };
-  const change = shorter.seconds ? `shrinks to ${lengthOf(shorter.seconds)}` : "ends";
+  const change = shorter.seconds ? `shrinks to ${lengthOf(shorter.seconds)}` : "will be turned off";
   const keep =
     may(session, "SetUndoWindow") && button(`Keep ${lengthOf(seconds)}`, cancel, { kind: "small", about: `for ${bucket}` });
   const title = h("strong", {}, `The undo window of ${bucket} ${change} on `, moment(shorter.at), ".");
-  return notice("warning", title, h("p", { class: "actions" }, "If nobody meant this, a key may be stolen.", keep));
+  return notice(
+    "warning",
+    title,
+    h("p", { class: "actions" }, "If this change is unexpected, an access key may be stolen.", keep),
+  );
 }
 
 /** @param {Page} page @param {UndoWindow | undefined} live */
@@ -107,8 +112,8 @@ export function windowCard({ bucket, session, refresh }, live) {
   return card(
     "Undo window",
     { about: live && `${keptBy(live)}.`, actions: live ? badge(lengthOf(seconds), "good") : badge("Off") },
-    h("p", {}, "Within the window, every overwrite and deletion can be undone, also those of the root key."),
-    h("p", { class: "hint" }, "Shortening it, or turning it off, takes effect only when the present window has passed."),
+    h("p", {}, "Within the window, every overwrite and deletion can be undone, even one made with the root key."),
+    h("p", { class: "hint" }, "Shortening it, or turning it off, takes effect only after a delay as long as the current window."),
     form(options, h("div", { class: "columns" }, field("Keep changes for", length), field("Unit of the window", unit))),
   );
 }
@@ -119,10 +124,10 @@ export function deletedBuckets({ session }, windows) {
     const link = {
       class: "button small",
       href: bucketPage(bucket, "history", { created }),
-      "aria-label": `Bring back ${bucket}`,
+      "aria-label": `Restore ${bucket}`,
     };
     const title = deleted && [h("strong", { class: "name" }, bucket), h("p", { class: "hint" }, "Deleted on ", moment(deleted))];
-    return title ? [[title, size(kept.bytes), may(session, "ReadHistory") && h("a", link, "Bring back")]] : [];
+    return title ? [[title, size(kept.bytes), may(session, "ReadHistory") && h("a", link, "Restore")]] : [];
   });
   const about = "They are kept until their undo window has passed.";
   return rows.length > 0 && card("Deleted buckets", { about }, table([["Name"], ["Kept", "number"], ["", "tools"]], rows));

@@ -35,7 +35,7 @@ export function isInPerson({ member }) {
 
 /** The calls that add something also replace it. @param {Promise<unknown>} found @param {string} what */
 export async function refuseExisting(found, what) {
-  if (await unless(found, 403, 404)) throw new Failure(409, "", `A ${what} with this name exists already.`);
+  if (await unless(found, 403, 404)) throw new Failure(409, "", `A ${what} with this name already exists.`);
 }
 
 /**

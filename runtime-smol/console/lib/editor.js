@@ -29,7 +29,7 @@ export function policyEditor(text, placeholder, changed) {
       area.setSelectionRange(start, start);
       area.focus();
     }
-    error.message = error.message.replace(/^Policies must be valid JSON[^:]*/, "This is no valid JSON");
+    error.message = error.message.replace(/^Policies must be valid JSON[^:]*/, "This is not valid JSON");
     throw error;
   };
   /** Adds a statement to those that are there. @param {object} statement */

@@ -66,15 +66,9 @@ export function sizeField(label, bytes, hint) {
 export function tagFields(tags) {
   const rows = h("div", { class: "pairs" });
   const add = (/** @type {[string, string]} */ [key, value]) => {
-    const first = input(key, { "aria-label": "Key of a tag", placeholder: "Key", required: true });
+    const first = input(key, { "aria-label": "Tag key", placeholder: "Key", required: true });
     const remove = button("Remove the tag", () => row.remove(), { icon: "close", kind: "bare" });
-    const row = h(
-      "div",
-      { class: "joined" },
-      first,
-      input(value, { "aria-label": "Value of a tag", placeholder: "Value" }),
-      remove,
-    );
+    const row = h("div", { class: "joined" }, first, input(value, { "aria-label": "Tag value", placeholder: "Value" }), remove);
     rows.append(row);
     return first;
   };
@@ -109,7 +103,7 @@ export function form({ submit, action, isDangerous, isLocked, beside }, ...conte
     }
     go.ariaDisabled = null;
   };
-  const footer = isLocked ? h("p", { class: "hint" }, "Your key may not change this.") : h("footer", {}, beside, go);
+  const footer = isLocked ? h("p", { class: "hint" }, "You do not have permission to change this.") : h("footer", {}, beside, go);
   return h("form", { onsubmit }, h("fieldset", { disabled: isLocked }, ...content), problem, footer);
 }
 

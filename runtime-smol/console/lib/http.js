@@ -113,7 +113,7 @@ export function send(method, address, { headers = {}, body, signal, type = "", o
       clearTimeout(timer);
       signal?.removeEventListener("abort", abort);
       if (signal?.aborted) reject(signal.reason);
-      else if (request.status === 0) reject(new Failure(0, "no_answer", "The server does not answer."));
+      else if (request.status === 0) reject(new Failure(0, "no_answer", "The server is not responding."));
       else if (request.status === 401) reject(refuse(request, session));
       else resolve(request);
     };
@@ -135,13 +135,13 @@ function refuse(request, session) {
 
 /** For answers without a text of ours: those to HEAD, and those of proxies. @type {Record<number, string>} */
 const REASONS = {
-  401: "The session has ended: log in again.",
-  403: "Your key may not do this.",
+  401: "Your session is no longer valid. Log in again.",
+  403: "You do not have permission to do this.",
   404: "It does not exist.",
   413: "A proxy in front of Lode refuses a request of this size (nginx: client_max_body_size 0).",
-  502: "The proxy in front of Lode does not reach it.",
+  502: "The proxy in front of Lode cannot reach the server.",
   503: "The server cannot do this now. Try again in a moment.",
-  504: "The proxy in front of Lode has waited too long for it.",
+  504: "The proxy in front of Lode timed out waiting for the server.",
 };
 
 /** The error in an answer. @param {XMLHttpRequest} request @param {number} [status] */
@@ -152,7 +152,7 @@ export function failureOf(request, status = request.status) {
   return new Failure(
     status,
     error?.code ?? Code ?? "",
-    error?.message ?? Message ?? REASONS[status] ?? `The server has answered with status ${status}.`,
+    error?.message ?? Message ?? REASONS[status] ?? `The server responded with status ${status}.`,
   );
 }
 

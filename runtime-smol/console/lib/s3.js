@@ -63,7 +63,7 @@ function rootOf(request) {
 /** The root of the document that a request returns. @param {string} method @param {string} to @param {Options} [options] */
 export async function xml(method, to, options) {
   const root = rootOf(await s3(method, to, options));
-  if (!root) throw new Failure(502, "no_document", "The answer of the server is incomplete.");
+  if (!root) throw new Failure(502, "no_document", "The server's response is incomplete.");
   return root;
 }
 

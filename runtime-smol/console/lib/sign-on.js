@@ -20,9 +20,11 @@ export async function endSignOn() {
   sessionStorage.removeItem(BEGUN);
   history.replaceState(null, "", `./${begun?.hash ?? ""}`);
   // Anybody can make a link with a text of their own in `error`.
-  if (!begun) throw new Error("This login was not begun in this tab of the browser. Log in again.");
+  if (!begun) throw new Error("This login was not started in this browser tab. Log in again.");
   const [code, state] = [back.get("code"), back.get("state") ?? ""];
   if (!code)
-    throw new Error(`The provider has not logged you in: ${back.get("error_description") ?? back.get("error") ?? "no reason"}`);
+    throw new Error(
+      `The identity provider refused the login: ${back.get("error_description") ?? back.get("error") ?? "no reason given"}`,
+    );
   await logIn({ provider: begun.provider, verifier: begun.verifier, code, state });
 }

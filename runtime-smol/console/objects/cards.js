@@ -50,11 +50,11 @@ export function lockCard({ refresh }, place, head, may) {
     );
   const retain = () => {
     const chosen = select(
-      { GOVERNANCE: "Governance: operators can end it early", COMPLIANCE: "Compliance: nobody can end it early" },
+      { GOVERNANCE: "Governance: can be bypassed with permission", COMPLIANCE: "Compliance: nobody can bypass it" },
       mode,
     );
     const date = input(isRetained ? until.slice(0, 10) : "", { type: "date", required: true });
-    const bypass = checkbox("Override the present retention, to shorten it", false);
+    const bypass = checkbox("Bypass the current retention period to shorten it", false);
     const action = () => {
       const body = group("Retention", leaf("Mode", chosen.value), leaf("RetainUntilDate", `${date.value}T23:59:59Z`));
       const headers = { "x-amz-bypass-governance-retention": String(bypass.control.checked) };
@@ -69,7 +69,7 @@ export function lockCard({ refresh }, place, head, may) {
   };
   const retention = isRetained ? [mode === "COMPLIANCE" ? "Compliance" : "Governance", " until ", moment(until)] : "None";
   const tools = [
-    may.retain && button("Set a retention", retain, { kind: "small" }),
+    may.retain && button("Set retention", retain, { kind: "small" }),
     may.hold && button(isHeld ? "Lift the legal hold" : "Place a legal hold", hold, { kind: "small" }),
   ];
   const state = isRetained || isHeld ? badge("Locked", "busy") : badge("Not locked");
@@ -105,8 +105,8 @@ export function versionsCard({ refresh, signal }, place, first, may) {
     const remove = () => {
       const action = () => s3("DELETE", targetOf(one)).then(toCurrent);
       const told = isMarker
-        ? "This is a delete marker. Without it, the version before it counts again."
-        : "Its content is gone for good, unless the bucket has an undo window.";
+        ? "This is a delete marker. If it is the latest version, removing it makes the previous version current."
+        : "Its content will be deleted permanently, unless the bucket has an undo window.";
       ask({ title: `Remove ${about}?`, submit: "Remove", isDangerous: true, action }, h("p", {}, told));
     };
     const link = h("a", { href: objectPage(isLatest ? { ...place, version: undefined } : one) }, moment(modified));
@@ -155,7 +155,7 @@ export function versionsCard({ refresh, signal }, place, first, may) {
 
 /** The data servers are asked, so this fills in a moment later. @param {Page} page @param {Place} place */
 export function copiesCard({ session, signal }, place) {
-  const shown = h("div", { class: "stack" }, h("p", { class: "muted" }, "Asking the disks…"));
+  const shown = h("div", { class: "stack" }, h("p", { class: "muted" }, "Checking the disks…"));
   const draw = async () => {
     const [answer, cluster] = await Promise.all([
       s3("GET", targetOf(place, { "x-lode-locate": "parts" }), { signal }),
@@ -174,10 +174,10 @@ export function copiesCard({ session, signal }, place) {
     const wanted = formOf(own ?? cluster?.redundancy?.effective ?? "1").spare + 1;
     const shards = (/** @type {number} */ worth) => (worth ? counted(worth - 1, "spare shard") : "too few shards");
     const copies = codes.length
-      ? `the code ${codes.join(" or ")}, with ${shards(fewest_copies)}`
+      ? `erasure coding ${codes.join(" or ")}, with ${shards(fewest_copies)}`
       : counted(fewest_copies, "copy", "copies");
     const advice = cluster ? `It should have ${codes.length ? shards(wanted) : wanted}.` : "";
-    const sample = searched < parts ? `the ${number(searched)} that were checked of ` : "";
+    const sample = searched < parts ? `${number(searched)} sampled from ` : "";
     const told = parts > 1 ? `Each of ${sample}its ${number(parts)} parts has ${copies} or more.` : `It has ${copies}.`;
     fill(
       shown,

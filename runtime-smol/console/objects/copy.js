@@ -42,7 +42,7 @@ async function copy(source, head, to, conditions) {
  */
 async function carry({ from, to, isMove, replaces }, job) {
   const head = await job.send(() => unless(s3("HEAD", targetOf(from)), 404));
-  if (!head) throw new Error("It is no longer there.");
+  if (!head) throw new Error("The object no longer exists.");
   const [etag, which] = [etagOf(head), JSON.stringify([from, to])];
   await job.send(async () => {
     // Two folders that merge may both have the empty object that keeps a folder.
@@ -59,14 +59,14 @@ async function carry({ from, to, isMove, replaces }, job) {
     begun.delete(which);
     throw new Error(
       replaces
-        ? "It has just changed."
-        : `The object ${to.key} exists already${present ? "" : ", or this one has just changed"}.`,
+        ? "The object has just been modified."
+        : `The object ${to.key} already exists${present ? "" : ", or the source has just been modified"}.`,
     );
   });
   try {
     if (isMove) await job.send(() => unless(s3("DELETE", targetOf(from), { headers: { "if-match": etag } }), 404));
   } catch (error) {
-    throw new Error(`The copy ${to.key} is made, but the original stays. ${messageOf(error)}`, { cause: error });
+    throw new Error(`The copy ${to.key} was created, but the original was not deleted. ${messageOf(error)}`, { cause: error });
   }
   begun.delete(which);
 }
@@ -88,21 +88,23 @@ async function carryAll(left, route, job) {
     const landing = to.key + key.slice(from.key.length);
     // On the way from a/b/ to a/, the object a/b/b/c would land in a/b/ again, and be moved twice.
     if (isSelected(landing))
-      throw new Error(`The object ${key} would land on ${landing}, in the selection. Choose another place.`);
-    if (!landing) throw new Error(`The object ${key} would have no name. Choose another place.`);
+      throw new Error(
+        `The object ${key} would be written to ${landing}, which is part of the selection. Choose another destination.`,
+      );
+    if (!landing) throw new Error(`The object ${key} would have an empty name. Choose another destination.`);
     return { ...route, from: { ...from, key }, to: { ...to, key: landing } };
   };
-  if (targetOf(from) === targetOf(to)) throw new Error("It is there already. Choose another folder or name.");
+  if (targetOf(from) === targetOf(to)) throw new Error("The source and destination are the same. Choose another folder or name.");
   if (isSelected(to.key)) throw new Error(`A folder cannot ${isMove ? "move" : "be copied"} into itself.`);
   for await (const entries of objectsOf(from.bucket, items, job.signal)) {
     const [first] = entries.map(({ key }) => routeOf(key));
     if (isMove && first && !job.total && !(await rights({ delete: ["DELETE", targetOf(first.from)] }, job.signal)).delete) {
-      throw new Error("Your key may not delete the old name.");
+      throw new Error("You do not have permission to delete the original.");
     }
     job.total += entries.length;
   }
-  if (!job.total) job.remark = "All of it is deleted. If the bucket keeps versions, restore it first.";
-  else if (items.some(({ isDeleted }) => isDeleted)) job.remark = "What is deleted stays where it is.";
+  if (!job.total) job.remark = "All selected objects are deleted. If the bucket has versioning, restore them first.";
+  else if (items.some(({ isDeleted }) => isDeleted)) job.remark = "Deleted objects were skipped.";
   for await (const entries of objectsOf(from.bucket, items, job.signal)) {
     const keys = entries.map(({ key }) => key);
     await job.each(keys, async (key) => {
@@ -156,12 +158,12 @@ function newName({ key, entry }, { value, defaultValue }) {
 export function rename(bucket, item, done) {
   const { key, entry } = item;
   const title = input(key, { required: true });
-  const merge = checkbox("Merge with the folder that exists. No object is overwritten", false);
+  const merge = checkbox("Merge with the existing folder, without overwriting objects", false);
   merge.shown.hidden = true;
   const to = { bucket, key };
   const work = async (/** @type {Job} */ job) => {
     to.key = newName(item, title);
-    if (to.key === key) return "The name stays as it is.";
+    if (to.key === key) return "The name is unchanged.";
     if (!entry && !to.key.startsWith(key)) {
       const present = await unless(list(bucket, "objects", { prefix: to.key, "max-keys": 1 }, job.signal), 403);
       merge.shown.hidden = !present?.entries.length;
@@ -169,9 +171,9 @@ export function rename(bucket, item, done) {
         throw new Error("A folder with this name exists. Merge them, or choose another name.");
     }
     await carryAll(new Map([[key, item]]), { from: { bucket, key }, to, isMove: true, replaces: false }, job);
-    return job.done > 0 && ["It is now ", name(to.key), ". ", !entry && job.report("")];
+    return job.done > 0 && ["Renamed to ", name(to.key), ". ", !entry && job.report("")];
   };
-  const hint = "The whole name in the bucket: change the folder to move it. Old versions stay under the old name.";
+  const hint = "The full path within the bucket. Change the folder part to move it. Old versions stay under the old name.";
   offer(
     dialog(entry ? "Rename the object" : "Rename the folder"),
     { submit: "Rename", verb: "moved", work, done: (isComplete) => done(isComplete ? to : undefined) },
@@ -191,7 +193,7 @@ export async function restore(version, done) {
   if (text(await setting(version.bucket, "versioning"), "Status") === "Enabled") return action();
   const warning = notice(
     "warning",
-    "Versioning is suspended. What was written under this name since then is overwritten for good, unless the bucket has an undo window.",
+    "Versioning is suspended. Any content written to this object since the suspension will be overwritten permanently, unless the bucket has an undo window.",
   );
   ask({ title: "Restore this version?", submit: "Restore", isDangerous: true, action }, warning);
 }

@@ -34,7 +34,7 @@ export async function deleteObjects(bucket, items, done) {
     undoPromise(bucket),
   ]);
   if (!tally) return;
-  if (!tally.count) return nothingToDo(shown, "There is nothing to delete: all of it is deleted already.");
+  if (!tally.count) return nothingToDo(shown, "There is nothing to delete: all selected objects are already deleted.");
   const work = (/** @type {Job} */ job) => removeAll(bucket, objectsOf(bucket, items, job.signal), tally, job);
   const outcome =
     text(versioning, "Status") === "Enabled"
@@ -49,7 +49,7 @@ export async function deleteObjects(bucket, items, done) {
     {},
     "This deletes ",
     h("strong", {}, counted(tally.count, "object")),
-    ` with ${size(tally.bytes)}. ${outcome}`,
+    ` (${size(tally.bytes)}). ${outcome}`,
   );
   offer(
     shown,
@@ -82,16 +82,20 @@ export async function deleteBucket(bucket) {
       if (job.failed) return;
     }
     await s3("DELETE", target(bucket));
-    return `The bucket ${bucket} is deleted.`;
+    return `The bucket ${bucket} was deleted.`;
   };
   const done = (/** @type {boolean} */ isComplete) => isComplete && location.assign("#/buckets");
-  const warning = `This removes ${counted(tally.count, "object or version", "objects and versions")} with ${size(tally.bytes)}. ${promise ?? "You cannot undo it."}`;
+  const warning = `This removes ${counted(tally.count, "object or version", "objects and versions")} (${size(tally.bytes)}). ${promise ?? "You cannot undo it."}`;
   const content = tally.count
     ? [
-        notice("bad", warning, locks && " If a version is locked, it stays with the bucket, and all others still go."),
+        notice(
+          "bad",
+          warning,
+          locks && " If a version is locked, that version and the bucket remain, but all other versions are still deleted.",
+        ),
         field("Type the name of the bucket", typed),
       ]
-    : h("p", {}, "It is empty. Its settings go with it. ", promise);
+    : h("p", {}, "The bucket is empty. Its settings will be deleted too. ", promise);
   offer(shown, { submit: "Delete the bucket", verb: "deleted", isDangerous: true, work, done }, content);
 }
 
@@ -136,7 +140,7 @@ async function removeAll(bucket, all, tally, job) {
     // A second try begins with the rest.
     tally.count = Math.max(job.total - job.done, 0);
     newer += page.length - entries.length;
-    if (newer) job.remark = `${counted(newer, "newer object stays", "newer objects stay")}.`;
+    if (newer) job.remark = `${counted(newer, "newer object was", "newer objects were")} not deleted.`;
   }
 }
 
@@ -178,6 +182,6 @@ function conditionOf({ version, etag, modified, isMarker }) {
 
 /** @param {string} key @param {string} code @param {string} message */
 function refusal(key, code, message) {
-  if (code === "PreconditionFailed") return { key, code, why: "It has changed meanwhile." };
+  if (code === "PreconditionFailed") return { key, code, why: "It was modified in the meantime." };
   return { key, code, why: message.includes("GetObjectRetention") ? "It is locked." : message };
 }

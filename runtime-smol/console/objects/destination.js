@@ -10,7 +10,7 @@ import { button, messageOf, report } from "../lib/widgets.js";
 /** @param {string} bucket @param {string} prefix Where it begins. @param {AbortSignal} closed */
 export function destination(bucket, prefix, closed) {
   const buckets = select({ [bucket]: bucket }, bucket, { onchange: () => enter("") });
-  const path = input(prefix, { placeholder: "The top of the bucket", oninput: () => browse(200) });
+  const path = input(prefix, { placeholder: "Bucket root", oninput: () => browse(200) });
   const folders = h("div", { class: "choices destinations", role: "group", "aria-label": "Folders to choose", tabindex: -1 });
   // People write /a/b for a/b. Only who is in a folder without a name means that one.
   const typed = () => (prefix.startsWith("/") ? path.value : path.value.replace(/^\/+/, ""));

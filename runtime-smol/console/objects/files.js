@@ -40,7 +40,7 @@ export function acceptDrops(shown, signal, begin) {
 async function walk(folder, take) {
   const reader = folder.createReader();
   const unreadable = (/** @type {FileSystemEntry} */ entry) =>
-    report(new Error(`${entry.fullPath} cannot be read, and is not uploaded.`));
+    report(new Error(`${entry.fullPath} cannot be read, and was not uploaded.`));
   for (let isFirst = true; ; isFirst = false) {
     /** A browser gives a hundred at a time. @type {FileSystemEntry[] | void} */
     const entries = await new Promise((resolve, reject) => reader.readEntries(resolve, reject)).catch(() => unreadable(folder));

@@ -86,7 +86,7 @@ export class Job {
     const left = total - done - failed;
     const sentences = [
       ending,
-      done ? `${counted(done, "object is", "objects are")} ${verb}.` : `Nothing was ${verb}.`,
+      done ? `${counted(done, "object was", "objects were")} ${verb}.` : `Nothing was ${verb}.`,
       failed && `${number(failed)} could not be ${verb}.`,
       ending && left > 0 && `${counted(left, "is", "are")} left.`,
       this.#isUnsure && "The server may have carried out requests that it did not confirm.",
@@ -126,7 +126,7 @@ export function offer(shown, { submit, verb, isDangerous, work, done }, ...conte
     [beside.textContent, fields.disabled] = ["Stop", true];
     fill(outcome);
     let ending = "";
-    const success = await work(job).catch((error) => void (ending = messageOf(error) ?? "You have stopped it."));
+    const success = await work(job).catch((error) => void (ending = messageOf(error) ?? "You stopped the operation."));
     clearInterval(timer);
     fill(progress);
     running.abort();

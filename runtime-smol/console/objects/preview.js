@@ -60,7 +60,7 @@ export function preview(place, stored, signal) {
   const media = { src: contentAddress(place, type), onerror };
   const picture = () => fill(shown, h("img", { ...media, alt: `Preview of ${plainName(place.key)}` }));
   const pdf = () => {
-    if (!navigator.pdfViewerEnabled) return none("This browser shows no PDF within a page. Download it instead.");
+    if (!navigator.pdfViewerEnabled) return none("This browser cannot show a PDF within a page. Download it instead.");
     // The answer has the sandbox as a header. With the attribute, browsers would not start their viewer.
     fill(
       shown,
@@ -69,7 +69,7 @@ export function preview(place, stored, signal) {
   };
   if (!stored.bytes) none("The object is empty.");
   else if (kind === "image" && stored.bytes > PICTURE_BYTES)
-    none(`The picture has ${size(stored.bytes)}.`, button("Load it", picture));
+    none(`The image is ${size(stored.bytes)}.`, button("Load it", picture));
   else if (kind === "image") picture();
   else if (kind === "audio" || kind === "video") fill(shown, h(kind, { ...media, controls: true, preload: "metadata" }));
   else if (stored.isEncoded && stored.bytes > TEXT_BYTES) none("It is compressed. Download it instead.");
@@ -79,7 +79,7 @@ export function preview(place, stored, signal) {
         const start = String.fromCharCode(...bytes.subarray(0, 1024)).indexOf("%PDF-");
         if (start === 0 || (start > 0 && (stored.type === PDF || /\.pdf$/i.test(place.key)))) return pdf();
         const text = textOf(bytes, stored.type);
-        if (text === null) return none("It is neither text nor a PDF, picture, sound or video. Download it instead.");
+        if (text === null) return none("Only text, PDF, image, audio and video files have a preview. Download it instead.");
         const cut = stored.bytes > TEXT_BYTES && h("p", { class: "hint" }, `These are the first ${size(TEXT_BYTES)}.`);
         fill(shown, h("pre", { tabindex: 0, role: "group", "aria-label": "Content" }, text), cut);
       },

@@ -44,10 +44,10 @@ async function* hiddenIn(bucket, prefix, what, signal) {
 export async function undelete({ bucket, key }) {
   const job = new Job("restored", new AbortController().signal);
   const [hidden] = (await Array.fromAsync(hiddenIn(bucket, key, "object", job.signal))).flat();
-  if (!hidden) throw new Error("No version of this object is left, or it is back already.");
+  if (!hidden) throw new Error("No version of this object is left, or it has already been restored.");
   const [refusal] = await remove(bucket, hidden.markers, job);
   if (refusal) throw new Error(refusal.why);
-  toast([name(key), " is back."]);
+  toast([name(key), " was restored."]);
 }
 
 /** @param {string} bucket @param {Item[]} items @param {() => void} done It is also called if only some are restored. */
@@ -66,7 +66,7 @@ export async function restoreObjects(bucket, items, done) {
     if (hidden.deleted > last) last = hidden.deleted;
   });
   if (count === null) return;
-  if (!count) return nothingToDo(shown, "There is nothing to restore: no object here is deleted and has a version left.");
+  if (!count) return nothingToDo(shown, "There is nothing to restore: no deleted object here has an earlier version.");
   let left = count;
   const work = async (/** @type {Job} */ job) => {
     job.total = left;
@@ -81,14 +81,6 @@ export async function restoreObjects(bucket, items, done) {
   };
   const when =
     Date.parse(last) - Date.parse(first) < 60_000 ? ["on ", moment(last)] : ["between ", moment(first), " and ", moment(last)];
-  const told = h(
-    "p",
-    {},
-    "This brings back ",
-    h("strong", {}, counted(count, "object")),
-    ` with ${size(bytes)}, deleted `,
-    when,
-    ".",
-  );
+  const told = h("p", {}, "This restores ", h("strong", {}, counted(count, "object")), ` (${size(bytes)}), deleted `, when, ".");
   offer(shown, { submit: `Restore ${counted(count, "object")}`, verb: "restored", work, done }, told);
 }

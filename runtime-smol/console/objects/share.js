@@ -38,11 +38,13 @@ export function share({ s3_url, s3_url_is_set, member }, { bucket, key, version 
     ];
     const ends = moment(Date.now() + seconds * 1000);
     const isTemporary = member?.kind === "signed on" || member?.kind === "temporary key";
-    const sooner = isTemporary ? ", but no longer than the temporary key of this login." : ", or until your key is disabled.";
+    const sooner = isTemporary
+      ? ", or until this session's temporary credentials expire."
+      : ", or until your access key is disabled.";
     fill(result, copyable(url, "Link"), h("p", { class: "hint" }, "It works until ", ends, sooner, elsewhere));
     result.querySelector("button")?.focus();
   };
-  const told = h("p", {}, "Everybody with the link can download this object, without a key.");
-  const fields = h("div", { class: "columns" }, field("It expires after", length), field("Unit", unit));
-  show(form({ submit: "Make a link", action, beside: button("Close", close) }, told, fields, result));
+  const told = h("p", {}, "Anyone with the link (a presigned URL) can download this object without an access key.");
+  const fields = h("div", { class: "columns" }, field("Expires after", length), field("Unit", unit));
+  show(form({ submit: "Create a link", action, beside: button("Close", close) }, told, fields, result));
 }

@@ -75,7 +75,7 @@ export class Transfer {
     if (!this.#uploadId) {
       // The server checks the condition only at the end. Nobody should wait for gigabytes to learn that.
       const exists = !this.replaces && (await s3("HEAD", target(bucket, key), { signal }).catch(() => null));
-      if (exists) throw new Failure(412, "PreconditionFailed", "It exists already.");
+      if (exists) throw new Failure(412, "PreconditionFailed", "It already exists.");
       const headers = { ...type, ...WHOLE_CHECKSUM };
       this.#uploadId = text(
         await this.#persist(() => xml("POST", target(bucket, key, { uploads: "" }), { headers, signal }), signal),

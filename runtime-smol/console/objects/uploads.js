@@ -20,8 +20,8 @@ const NAMED = 3;
 
 /** Shorter than what the server tells programs. */
 const REASONS = new Map([
-  ["QuotaExceeded", "It does not fit into the quota of the bucket."],
-  ["BadDigest", "It was damaged on its way, and is not stored."],
+  ["QuotaExceeded", "The file would exceed the bucket's quota."],
+  ["BadDigest", "The file was corrupted in transit, and was not stored."],
 ]);
 
 /** Has the event `stored` when there are new objects, at most every two seconds. */
@@ -171,7 +171,7 @@ class Batch {
           .slice(0, NAMED)
           .map((transfer) => h("li", {}, name([transfer.key, failed.get(transfer)].filter(Boolean).join(": ")))),
       );
-    const exists = [h("strong", {}, `${counted(existing.size, "file exists", "files exist")} already`), named(existing)];
+    const exists = [h("strong", {}, `${counted(existing.size, "file already exists", "files already exist")}`), named(existing)];
     const fails = [h("strong", {}, `${counted(failed.size, "file has", "files have")} failed`), named(failed)];
     return [
       existing.size > 0 &&

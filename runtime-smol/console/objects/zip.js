@@ -15,12 +15,14 @@ export async function downloadZip(bucket, folder, keys) {
   const checked = await sendQuietly("POST", "console/zip?check=1", {
     headers: { "content-type": "application/x-www-form-urlencoded" },
     body: query([["selection", selection]]),
-  }).catch((/** @type {Error} */ error) => Promise.reject(new Error(`No zip is made. ${error.message}`, { cause: error })));
+  }).catch((/** @type {Error} */ error) =>
+    Promise.reject(new Error(`Cannot create the zip file. ${error.message}`, { cause: error })),
+  );
   /** @type {{ files: number, bytes: number, is_complete: boolean }} */
   const { files, bytes, is_complete } = JSON.parse(checked.responseText);
   // Without a frame, a refusal would replace the console and end its uploads. It stays: nothing tells when a download has begun.
   const frame = h("iframe", { name: `zip-${++downloads}`, hidden: true });
-  frame.onload = () => frame.contentDocument?.URL === "about:blank" || toast("The download has failed. Try it again.", "bad");
+  frame.onload = () => frame.contentDocument?.URL === "about:blank" || toast("The download failed. Try again.", "bad");
   const action = `console/zip?${query([["x-lode-session", storedSession() ?? ""]])}`;
   const form = h(
     "form",
@@ -30,5 +32,5 @@ export async function downloadZip(bucket, folder, keys) {
   document.body.append(frame, form);
   form.submit();
   form.remove();
-  toast(`Your browser downloads a zip of ${is_complete ? "" : "at least "}${counted(files, "file")} with ${size(bytes)}.`);
+  toast(`Downloading a zip of ${is_complete ? "" : "at least "}${counted(files, "file")} (${size(bytes)}).`);
 }

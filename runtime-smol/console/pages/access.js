@@ -13,7 +13,8 @@ import { badge, button, card, copyable, notice, toast, withCode } from "../lib/w
 /** What was typed and not saved, by the bucket and its stored policy. @type {Map<string, string>} */
 const drafts = new Map();
 
-const OPEN = "Everybody who reaches the plain interface can read and write this bucket. `lode key require on` closes it.";
+const OPEN =
+  "Anyone who can reach the HTTP API can read and write this bucket. Run `lode key require on` to require an access key.";
 
 /** @param {Page} page */
 export async function open(page) {
@@ -43,13 +44,13 @@ function visibility({ bucket, session, refresh }, isPublic) {
       h(
         "p",
         {},
-        "Everybody who reaches the server can then read each object whose name they know. Listing and writing still need a key.",
+        "Anyone who can reach the server can then read any object whose name they know. Listing and writing still need an access key.",
       ),
     );
   const actions = isOperator(session) && (isPublic ? button("Make private", () => set("none")) : button("Make public", publish));
   const told = isPublic
-    ? "Clients without a key can use this bucket, as far as its policy or ACL allows."
-    : "Clients need a key or a link, unless the policy or the ACL of an object lets them in.";
+    ? "Unauthenticated clients can use this bucket, as far as its policy or ACL allows."
+    : "Clients need an access key or a presigned URL, unless the bucket policy or an object's ACL allows public access.";
   const state = h("p", {}, isPublic ? badge("Public", "warning") : badge("Private", "good"), " ", told);
   return card(
     "Visibility",
@@ -64,7 +65,7 @@ function examples(bucket) {
   const [whole, objects] = [`arn:aws:s3:::${bucket}`, `arn:aws:s3:::${bucket}/*`];
   return Object.entries({
     "A public folder": { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: `${whole}/public/*` },
-    "One key may read": {
+    "One access key may read": {
       Effect: "Allow",
       Principal: { AWS: "arn:aws:iam::000000000000:user/KEY-ID" },
       Action: ["s3:GetObject", "s3:ListBucket"],
@@ -87,7 +88,7 @@ function policy({ bucket, refresh }, stored, mayChange) {
   const editor = policyEditor(drafts.get(draft) ?? inLines(stored), placeholder, (typed) => drafts.set(draft, typed));
   const action = async () => {
     if (((await unless(s3("GET", to), 404))?.responseText ?? "") !== stored) {
-      throw new Error("Somebody else has changed the policy meanwhile. Copy your text, and load the page again.");
+      throw new Error("Somebody else has changed the policy since you opened it. Copy your text, then reload the page.");
     }
     const body = editor.read();
     await (body.trim() ? s3("PUT", to, { body }) : s3("DELETE", to)).catch(editor.blame);
@@ -102,7 +103,7 @@ function policy({ bucket, refresh }, stored, mayChange) {
     "Policy",
     {
       about:
-        "Rules in the language of Amazon S3. What they deny is refused, whatever a key may do. Save an empty text to remove them.",
+        "A bucket policy in Amazon S3's JSON format. A Deny overrides an access key's permissions. To remove the policy, clear the text and save.",
     },
     form(
       { submit: "Save the policy", action, isLocked: !mayChange },

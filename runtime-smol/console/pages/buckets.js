@@ -52,7 +52,7 @@ export async function open(page) {
     const kept = window && window.kept.bytes > 0 && h("p", { class: "hint" }, `+ ${size(window.kept.bytes)} kept`);
     const marks = [
       set?.public && badge("Public", "warning"),
-      Boolean(set?.old_versions) && badge("Versions"),
+      Boolean(set?.old_versions) && badge("Versioning"),
       window && badge(`Undo: ${lengthOf(window.seconds)}`, window.shorter ? "warning" : "good"),
     ];
     const title = h("div", { class: "entry" }, h("a", { href: bucketPage(name) }, icon("bucket"), name), marks);
@@ -76,10 +76,10 @@ export async function open(page) {
     const advice = mayCreate
       ? "A bucket holds objects. Create one, and drop files into it."
       : member
-        ? "Your policies show you no bucket. If they let you into one, open it by its name."
-        : "None of the buckets of your key exists. If a policy lets it into another one, open that by its name.";
+        ? "No buckets are visible with your policies. If you have access to one, open it by name."
+        : "None of your access key's buckets exist. If a policy gives you access to another bucket, open it by name.";
     if (!buckets.length) fill(listed, empty("bucket", "No buckets yet", advice, create()));
-    else if (!found.length) fill(listed, empty("search", "No bucket has this in its name", "Try fewer letters."));
+    else if (!found.length) fill(listed, empty("search", "No matching buckets", "Try a shorter search term."));
     else fill(listed, table([...columns, ["Created", "wide when"]], found.slice(0, MOST_ROWS).map(row)), more);
   };
   draw();
@@ -128,12 +128,12 @@ function openByName() {
 /** @param {ReturnType<typeof windowOffer> | null} undo */
 function createBucket(undo) {
   const { control, shown } = nameField();
-  const versions = checkbox("Keep old versions, which S3 clients can list, read and remove", false);
-  const locks = checkbox("Allow Object Lock. This keeps old versions, too, and cannot be turned off", false);
+  const versions = checkbox("Enable versioning: S3 clients can list, read and remove old versions", false);
+  const locks = checkbox("Enable Object Lock. This also enables versioning, and cannot be turned off", false);
   const action = async () => {
     const bucket = control.value;
     // S3 answers 200 if the bucket exists, and the form would then change its settings.
-    if (await unless(s3("HEAD", target(bucket)), 403, 404)) throw new Failure(409, "", "A bucket with this name exists already.");
+    if (await unless(s3("HEAD", target(bucket)), 403, 404)) throw new Failure(409, "", "A bucket with this name already exists.");
     await s3("PUT", target(bucket), {
       headers: { ...(locks.control.checked && { "x-amz-bucket-object-lock-enabled": "true" }), ...undo?.headers() },
     });

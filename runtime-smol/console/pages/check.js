@@ -27,13 +27,17 @@ export async function open({ session, show }) {
   const fields = h(
     "div",
     { class: "columns", oninput: () => fill(answer) },
-    field("Who", who, mayAskAboutAll ? "A user, the id of a key, root or anonymous." : "You, or the id of one of your keys."),
-    field("Action", what, "As a policy names it."),
+    field(
+      "Who",
+      who,
+      mayAskAboutAll ? "A user name, an access key ID, root or anonymous." : "Your user name, or one of your access key IDs.",
+    ),
+    field("Action", what, "A policy action, such as s3:GetObject."),
     field("Bucket", bucket),
-    field("Key", key, "The name of an object. Leave it empty to ask about the bucket."),
+    field("Object key", key, "Leave it empty to check access to the bucket itself."),
     h("datalist", { id: "actions" }, ...ACTIONS.map((known) => h("option", { value: `s3:${known}` }))),
   );
-  const about = "This names the statement that allows or denies a request. It changes nothing.";
+  const about = "Shows which policy statement allows or denies a request, without running the request.";
   show(
     "Check access",
     heading("Check access"),

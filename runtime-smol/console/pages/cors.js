@@ -11,9 +11,10 @@ export function open(page) {
     setting: "cors",
     tags: ["CORSConfiguration", "CORSRule"],
     title: "CORS rules",
-    about: "Web pages of these origins may use the bucket from a browser. They still need a key, a link or a public bucket.",
+    about:
+      "Web pages of these origins may use the bucket from a browser. They still need an access key, a presigned URL or a public bucket.",
     icon: "globe",
-    advice: "A rule lets a web page of another origin use this bucket from a browser, for example to upload to a link.",
+    advice: "A rule lets a web page of another origin use this bucket from a browser, for example to upload to a presigned URL.",
     describe,
     edit,
   });
@@ -28,7 +29,11 @@ function all(rule, tag) {
 function describe(rule) {
   const listed = (/** @type {string} */ title, /** @type {string} */ tag) =>
     all(rule, tag).length > 0 && `${title} ${all(rule, tag).join(", ")}`;
-  const details = [all(rule, "AllowedMethod").join(", "), listed("sends", "AllowedHeader"), listed("reads", "ExposeHeader")];
+  const details = [
+    all(rule, "AllowedMethod").join(", "),
+    listed("allowed headers:", "AllowedHeader"),
+    listed("exposed headers:", "ExposeHeader"),
+  ];
   return [
     h("strong", {}, name(all(rule, "AllowedOrigin").join(", "))),
     h("p", { class: "muted" }, name(details.filter(Boolean).join(" · "))),
@@ -59,7 +64,7 @@ function edit(rule) {
     return leaf("ID", text(rule, "ID")) + lists + leaf("MaxAgeSeconds", age.value);
   };
   const shown = [
-    field("Origins", origins.control, "One in each line. * stands for anything."),
+    field("Origins", origins.control, "One per line. Use * as a wildcard."),
     h(
       "fieldset",
       { class: "inline" },
@@ -72,7 +77,7 @@ function edit(rule) {
       field("Headers that pages may send", sent.control),
       field("Headers that pages may read", exposed.control),
     ),
-    field("Seconds for which browsers remember this", age),
+    field("Preflight cache time (seconds)", age),
   ];
   return { shown, read };
 }

@@ -22,7 +22,7 @@ import { badge, button, card, empty, facts, heading, messageOf, notice, toast, w
 /** @param {import("../app.js").Page} page */
 export async function open({ session, signal, show }) {
   const shown = h("div", { class: "stack targets" });
-  const advice = "Lode tells webhooks and AMQP exchanges what happens in buckets. Name one with `lode target add`.";
+  const advice = "Lode can send bucket notifications to webhooks and AMQP exchanges. Add a target with `lode target add`.";
   const draw = async () => {
     /** @type {{ targets: Target[] }} */
     const { targets } = await admin("GET", "targets", {}, { signal });
@@ -36,7 +36,7 @@ export async function open({ session, signal, show }) {
 
 /** @param {Target} target @param {boolean} mayAct @param {() => Promise<void>} changed */
 function targetCard({ id, arn, address, source, backlog, oldest, error, gap, resending }, mayAct, changed) {
-  const test = () => admin("POST", "test-target", { name: id }).then(() => toast([name(id), " has taken the test event."]));
+  const test = () => admin("POST", "test-target", { name: id }).then(() => toast([name(id), " accepted the test event."]));
   const clear = () => admin("POST", "clear-target-gap", { name: id }).then(changed);
   const [isMissing, tool] = [source === "missing", { kind: "small", key: id }];
   const state =
@@ -45,15 +45,15 @@ function targetCard({ id, arn, address, source, backlog, oldest, error, gap, res
       : backlog
         ? badge("Sending", "busy")
         : gap
-          ? badge("Gap", "warning")
+          ? badge("Event gap", "warning")
           : badge("Up to date", "good");
   const missed = gap && [
-    h("strong", {}, "It may have missed events of ", exactly(Date.parse(gap.since), Date.parse(gap.until)), "."),
+    h("strong", {}, "This target may have missed events during ", exactly(Date.parse(gap.since), Date.parse(gap.until)), "."),
     h(
       "p",
       { class: "actions" },
-      `What was written then ${resending ? "is being" : "was"} announced again. Deletions may be missing.`,
-      mayAct && !resending && button("Dismiss", clear, { ...tool, about: `the gap of ${id}` }),
+      `Events for objects written in that period ${resending ? "are being" : "were"} sent again. Deletion events may be missing.`,
+      mayAct && !resending && button("Dismiss", clear, { ...tool, about: `the event gap of ${id}` }),
     ),
   ];
   return card(
@@ -67,7 +67,8 @@ function targetCard({ id, arn, address, source, backlog, oldest, error, gap, res
       ["Last error", error && name(sentence(error))],
       ["ARN", h("span", { class: "mono" }, arn)],
     ]),
-    isMissing && notice("bad", "This server knows no such target. Add it again, or remove the rules that name it."),
+    isMissing &&
+      notice("bad", "This target is not configured on this server. Add it again, or remove the notification rules that use it."),
     missed && notice("warning", missed),
   );
 }

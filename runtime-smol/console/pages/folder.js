@@ -195,7 +195,7 @@ class Folder {
   #drawControls() {
     const { isDeep, order } = this.view;
     [this.#deep.control.checked, this.#order.value] = [isDeep, order];
-    this.#search.placeholder = isDeep ? "Name contains…" : "Name begins…";
+    this.#search.placeholder = isDeep ? "Name contains…" : "Name starts with…";
   }
 
   /** @param {boolean} hasVersions */
@@ -260,8 +260,8 @@ class Folder {
         {},
         this.#isReading && "Reading… ",
         told,
-        isWaiting && order !== "name" && " The order holds only among these.",
-        isWaiting && isFull && " The console holds no more: type more of a name, or open a subfolder.",
+        isWaiting && order !== "name" && " Only these names are sorted.",
+        isWaiting && isFull && " The console cannot load more results. Narrow the search, or open a subfolder.",
       ),
       isWaiting && !isFull && further,
     );
@@ -312,11 +312,11 @@ class Folder {
     if (!this.#mayList)
       return empty(
         "lock",
-        "Your key may not list this folder",
-        this.rows.may.write ? "It can upload: drop files here." : "Ask for a key with more rights.",
+        "You do not have permission to list this folder",
+        this.rows.may.write ? "You can still upload: drop files here." : "Ask your administrator for access.",
       );
-    if (this.scan.next) return empty("search", "Nothing found so far", "There are more names to read.");
-    if (Object.keys(this.start).length) return empty("folder", "No more objects", "What was on this page is gone.");
+    if (this.scan.next) return empty("search", "Nothing found so far", "There are more names to search.");
+    if (Object.keys(this.start).length) return empty("folder", "No more objects", "The objects on this page no longer exist.");
     if (isDeep)
       return empty(
         "search",
@@ -328,7 +328,7 @@ class Folder {
       return empty("search", "Nothing found", ["No name in this folder begins with ", name(find), ". Case matters."], deeper);
     }
     const title = this.prefix ? "This folder is empty" : "This bucket is empty";
-    if (!this.rows.may.write) return empty("folder", title, "Your key may not upload here.");
+    if (!this.rows.may.write) return empty("folder", title, "You do not have permission to upload here.");
     const command =
       !this.prefix &&
       s3_url &&

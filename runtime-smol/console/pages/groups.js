@@ -38,7 +38,7 @@ async function createGroup(page, existing) {
   const [title, members, policies] = [input("", { required: true }), membersField(), await policyChooser(page, [])];
   const action = async () => {
     const group = title.value.trim();
-    if (existing.includes(group)) throw new Failure(409, "", "A group with this name exists already.");
+    if (existing.includes(group)) throw new Failure(409, "", "A group with this name already exists.");
     await changeMembers(group, members.read(), false);
     await policies.save({ group }).finally(page.refresh);
   };
@@ -55,13 +55,13 @@ async function openGroup(page, group) {
   const disable = () =>
     ask(
       { title: ["Disable the group ", name(group), "?"], submit: "Disable", isDangerous: true, action: change },
-      h("p", {}, "Its members lose all their rights, also those that do not come from this group."),
+      h("p", {}, "Its members lose all their permissions, even those that do not come from this group."),
     );
   const erase = () => changeMembers(group, [], true).then(() => location.assign("#/groups"));
-  const remove = () => askToDelete("group", group, erase, "It must have no members.");
+  const remove = () => askToDelete("group", group, erase, "Only a group without members can be deleted.");
   const edit = async () => {
     const { shown, save } = await policyChooser(page, namesIn(policy));
-    ask({ title: ["Rights of ", name(group)], submit: "Save", action: () => save({ group }).finally(refresh) }, shown);
+    ask({ title: ["Permissions for ", name(group)], submit: "Save", action: () => save({ group }).finally(refresh) }, shown);
   };
   const add = () => {
     const { control, shown, read } = membersField();
@@ -79,7 +79,7 @@ async function openGroup(page, group) {
       mayChange && button("Delete", remove, { icon: "trash", kind: "danger" }),
       mayChange && button("Add members", add, { icon: "plus", kind: "primary" }),
     ),
-    !isEnabled && notice("warning", "This group is disabled, so its members may do nothing."),
+    !isEnabled && notice("warning", "This group is disabled, so its members are denied all access."),
     card("Policies", { actions: editing }, links(page, "policies", namesIn(policy))),
     listing("members", members, {
       columns: [["Member"], ["", "tools"]],

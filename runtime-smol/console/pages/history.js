@@ -27,7 +27,7 @@ const LEAST_SPAN_MS = 200;
 /** @param {Page} page */
 export async function open(page) {
   const told = await readWindows(page);
-  if (!told) throw new Failure(403, "", "The history needs the right `admin:GetUndoWindow`.");
+  if (!told) throw new Failure(403, "", "Viewing the history requires the permission `admin:GetUndoWindow`.");
   const named = told.windows.find(({ created }) => created === page.parameters.get("created"));
   const window = named ?? told.windows.find(({ deleted }) => !deleted);
   if (window) await new History(page, window, Date.parse(told.now)).open();
@@ -35,7 +35,7 @@ export async function open(page) {
     await showTab(
       page,
       "history",
-      notice("busy", "A bucket has a history once it has an undo window."),
+      notice("busy", "Turn on an undo window to record this bucket's history."),
       windowCard(page, window),
     );
 }
@@ -48,8 +48,8 @@ class History {
   #crumbs = h("div");
   #past = h("div", { class: "stack", tabindex: -1 });
   #changes = h("div", { class: "stack", tabindex: -1 });
-  #moment = input("", { type: "datetime-local", step: "0.001", "aria-label": "Moment" });
-  #find = input("", { type: "search", placeholder: "Name begins…", "aria-label": "Find names" });
+  #moment = input("", { type: "datetime-local", step: "0.001", "aria-label": "Point in time" });
+  #find = input("", { type: "search", placeholder: "Name starts with…", "aria-label": "Find names" });
   /** A later reading for a part of the page ends the one before. @type {Map<Element, AbortController>} */
   #readings = new Map();
 
@@ -92,8 +92,8 @@ class History {
     }
     const by = input(this.state.by ?? "", {
       type: "search",
-      placeholder: "Only this user or key",
-      "aria-label": "Only this user or key",
+      placeholder: "Filter by user or access key",
+      "aria-label": "Filter by user or access key",
     });
     by.oninput = () => this.#change({ by: by.value.trim() || undefined });
     this.#find.oninput = () => this.#drawPast();
@@ -107,8 +107,8 @@ class History {
       h(
         "div",
         { class: "columns" },
-        card("As it was", { actions: this.#moment }, this.#find, this.#past),
-        card("Who did what", { actions: by }, this.#changes),
+        card("Point-in-time view", { actions: this.#moment }, this.#find, this.#past),
+        card("Activity", { actions: by }, this.#changes),
       ),
     );
     if (!window.deleted) return showTab(page, "history", shortening(page, window), content);
@@ -133,7 +133,7 @@ class History {
       button("Later", () => move(1, 0.5), { icon: "right", kind: "bare" }),
       button("Zoom in", () => move(1 / 4), { icon: "plus", kind: "bare" }),
       button("Zoom out", () => move(4), { icon: "minus", kind: "bare" }),
-      button("All until now", () => this.#reload(), { kind: "small" }),
+      button("Reset zoom", () => this.#reload(), { kind: "small" }),
     ];
   }
 
@@ -212,7 +212,7 @@ class History {
     const [from, until] = this.#range;
     const { by, last = until } = this.state;
     return this.#draw(this.#changes, async (signal) => [
-      last < until && h("p", { class: "muted" }, `Until ${exactly(last)}, the latest first.`),
+      last < until && h("p", { class: "muted" }, `Until ${exactly(last)}, newest first.`),
       await changes({ ...this.#scope, by }, [from, last], (to) => this.#change({ to }), signal),
     ]);
   }
@@ -226,7 +226,8 @@ class History {
     if (to && document.activeElement !== this.#moment)
       this.#moment.valueAsNumber = to - new Date(to).getTimezoneOffset() * 60_000;
     return this.#draw(this.#past, async (signal) => {
-      if (!to) return empty("clock", "Pick a moment", "Click the time line, or type a time. Then browse, download and restore.");
+      if (!to)
+        return empty("clock", "Pick a point in time", "Click the timeline, or type a time. Then browse, download and restore.");
       /** @type {{ name: string }} */
       const { name: view } = await admin("GET", "view-name", { bucket, at: iso(to) }, { signal });
       const restore =
@@ -239,7 +240,7 @@ class History {
       return [
         h("div", { class: "actions" }, actions),
         await pastFolder({ view, prefix, find: this.#find.value }, addressOf, restore, signal).catch(problem),
-        h("p", { class: "hint" }, "S3 clients read this moment as ", h("span", { class: "mono name" }, `s3://${view}`)),
+        h("p", { class: "hint" }, "S3 clients can read this view as ", h("span", { class: "mono name" }, `s3://${view}`)),
       ];
     });
   }

@@ -22,15 +22,16 @@ export async function open(page) {
   const create =
     (isOperator(session) || isInPerson(session)) &&
     button("Create a service account", () => createAccount(page), { icon: "plus", kind: keys ? "" : "primary" });
-  if (!keys) return show("Keys", heading("Keys", change, create), accounts);
-  const about = "Keys of a user or of the root key. They can expire, have a policy, or make backups that they cannot destroy.";
+  if (!keys) return show("Access keys", heading("Access keys", change, create), accounts);
+  const about =
+    "Access keys that belong to a user or to the root key. They can expire, have their own policy, or be limited to writing backups that they cannot destroy.";
   const between = h(
     "header",
     { class: "heading later" },
     h("div", {}, h("h2", {}, "Service accounts"), h("p", { class: "muted" }, about)),
     create,
   );
-  show("Keys", heading("Keys", change, keys.create), keys.shown, between, accounts);
+  show("Access keys", heading("Access keys", change, keys.create), keys.shown, between, accounts);
 }
 
 /** @param {Page} page */
@@ -38,10 +39,10 @@ async function keyList(page) {
   /** @type {{ keys: Key[] }} */
   const { keys } = await call("GET", "keys", { signal: page.signal });
   keys.sort((one, other) => other.created.localeCompare(one.created));
-  const create = () => button("Create a key", () => createKey(page), { icon: "plus", kind: "primary" });
+  const create = () => button("Create an access key", () => createKey(page), { icon: "plus", kind: "primary" });
   const rows = keys.map((key) => [
     [
-      h("strong", {}, name(key.name || "Without a name")),
+      h("strong", {}, name(key.name || "Unnamed")),
       " ",
       !key.enabled && badge("Disabled", "warning"),
       h("p", { class: "hint mono" }, key.id),
@@ -51,15 +52,20 @@ async function keyList(page) {
     tools(page, key),
   ]);
   const listed = keys.length
-    ? table([["Key"], ["Rights"], ["Created", "wide when"], ["", "tools"]], rows)
-    : empty("key", "No access keys yet", "Give each program a key of its own, with no more rights than it needs.", create());
-  const note = h("p", { class: "hint" }, "The root key is not listed: the server gets it at its start.");
+    ? table([["Access key"], ["Permissions"], ["Created", "wide when"], ["", "tools"]], rows)
+    : empty(
+        "key",
+        "No access keys yet",
+        "Give each application its own access key, with only the permissions it needs.",
+        create(),
+      );
+  const note = h("p", { class: "hint" }, "The root key is not listed: it is set when the server starts.");
   return { create: keys.length > 0 && create(), shown: [h("div", { class: "card flush keys" }, listed), note] };
 }
 
 /** @param {Key} key */
 function rightsOf(key) {
-  if (isUnlimited(key)) return [badge("Everything", "busy"), h("p", { class: "hint" }, "Also keys and servers")];
+  if (isUnlimited(key)) return [badge("Full access", "busy"), h("p", { class: "hint" }, "Can manage access keys and servers")];
   const where = (key.buckets.join(", ") || "All buckets") + (key.prefixes.length ? `, below ${key.prefixes.join(" or ")}` : "");
   return [RIGHTS[key.rights], h("p", { class: "hint" }, name(where))];
 }
@@ -67,19 +73,19 @@ function rightsOf(key) {
 /** @param {Page} page @param {Key} key */
 function tools({ session, refresh }, { id, name: title, enabled }) {
   const address = `keys/${encodeURIComponent(id)}`;
-  const own = session.key.id === id && notice("warning", "You are logged in with this key, so your session ends, too.");
+  const own = session.key.id === id && notice("warning", "You are logged in with this access key, so you will be logged out.");
   const change = () => call("PUT", `${address}?enabled=${!enabled}`).then(refresh);
   const toggle = () =>
-    own ? ask({ title: "Disable your own key?", submit: "Disable", isDangerous: true, action: change }, own) : change();
+    own ? ask({ title: "Disable your own access key?", submit: "Disable", isDangerous: true, action: change }, own) : change();
   const remove = () =>
     ask(
       {
-        title: ["Delete the key ", name(title || id), "?"],
+        title: ["Delete the access key ", name(title || id), "?"],
         submit: "Delete",
         isDangerous: true,
         action: () => call("DELETE", address).then(refresh),
       },
-      h("p", {}, "Its programs, links and sessions stop working within ten seconds. You cannot undo this."),
+      h("p", {}, "Applications, presigned URLs and sessions that use it stop working within ten seconds. You cannot undo this."),
       own,
     );
   return [
@@ -104,8 +110,12 @@ async function createKey(page) {
     const missing = named().filter((bucket) => !known.some((other) => other.name === bucket));
     fill(
       warning,
-      hasNoLimit && notice("warning", "Without a limit, this key may do everything: also create keys and drain servers."),
-      missing.length > 0 && notice("busy", "Not created yet: ", name(missing.join(", "))),
+      hasNoLimit &&
+        notice(
+          "warning",
+          "Without restrictions, this access key has full permissions: it can also create access keys and drain servers.",
+        ),
+      missing.length > 0 && notice("busy", "These buckets do not exist yet: ", name(missing.join(", "))),
     );
   };
   // They stay the same if the form is sent again, so an answer that got lost leaves no second key.
@@ -134,15 +144,15 @@ async function createKey(page) {
   const fields = h(
     "div",
     { class: "stack", oninput: warn },
-    field("Name", title, "What the key is for."),
-    field("Rights", rights),
+    field("Name", title, "What the access key is for."),
+    field("Permissions", rights),
     field("Buckets", buckets, "Separated by commas."),
     field(
       "Prefixes",
       prefixes.control,
-      "One in each line, such as reports/2026/. The key works only for names that begin with one.",
+      "One per line, such as reports/2026/. Access is limited to objects under these prefixes.",
     ),
   );
   warn();
-  ask({ title: "Create a key", submit: "Create", action }, fields, warning);
+  ask({ title: "Create an access key", submit: "Create", action }, fields, warning);
 }

@@ -13,9 +13,9 @@ export function open(page) {
     setting: "lifecycle",
     tags: ["LifecycleConfiguration", "Rule"],
     title: "Lifecycle rules",
-    about: "Lode removes what is due shortly after midnight (UTC).",
+    about: "Lode applies these rules shortly after midnight (UTC).",
     icon: "clock",
-    advice: "A rule removes old objects, old versions or unfinished uploads on its own.",
+    advice: "A rule removes old objects, old versions or unfinished uploads automatically.",
     describe,
     edit,
   });
@@ -26,7 +26,7 @@ function describe(rule) {
   const value = (/** @type {string} */ tag) => text(rule, tag);
   const days = (/** @type {string} */ tag) => counted(Number(value(tag)), "day");
   const filters = [
-    value("Prefix") && `names that begin with ${value("Prefix")}`,
+    value("Prefix") && `the prefix ${value("Prefix")}`,
     ...tagsIn(rule).map(([key, wanted]) => `the tag ${key}=${wanted}`),
     value("ObjectSizeGreaterThan") && `more than ${size(Number(value("ObjectSizeGreaterThan")))}`,
     value("ObjectSizeLessThan") && `less than ${size(Number(value("ObjectSizeLessThan")))}`,
@@ -36,7 +36,7 @@ function describe(rule) {
     value("Days") && `Deletes objects after ${days("Days")}.`,
     value("Date") && `Deletes objects from ${value("Date").slice(0, 10)} on.`,
     value("NoncurrentDays") && `Removes old versions after ${days("NoncurrentDays")}${kept}.`,
-    value("ExpiredObjectDeleteMarker") === "true" && "Removes delete markers that hide nothing.",
+    value("ExpiredObjectDeleteMarker") === "true" && "Removes delete markers with no versions left.",
     value("DaysAfterInitiation") && `Aborts unfinished uploads after ${days("DaysAfterInitiation")}.`,
   ];
   return [
@@ -65,7 +65,7 @@ function edit(rule) {
     count(value("NewerNoncurrentVersions")),
     count(value("DaysAfterInitiation")),
   ];
-  const markers = checkbox("Remove delete markers that hide nothing", value("ExpiredObjectDeleteMarker") === "true");
+  const markers = checkbox("Remove delete markers with no versions left", value("ExpiredObjectDeleteMarker") === "true");
   const [tags, enabled] = [tagFields(tagsIn(rule)), checkbox("The rule is enabled", value("Status") !== "Disabled")];
   const sure = checkbox("I know that this rule is for the whole bucket, or that its date has passed", false);
   const askIfSweeping = () => {
@@ -77,7 +77,7 @@ function edit(rule) {
   askIfSweeping();
   const read = () => {
     askIfSweeping();
-    if (sure.control.required && !sure.control.checked) throw new Error("Confirm what the rule deletes.");
+    if (sure.control.required && !sure.control.checked) throw new Error("Tick the checkbox to confirm what this rule deletes.");
     const sizes = [leaf("ObjectSizeGreaterThan", above.read()), leaf("ObjectSizeLessThan", below.read())];
     const filters = [leaf("Prefix", prefix.value), ...tags.read().map(tagXml), ...sizes].filter(Boolean);
     const expiry = [
@@ -89,21 +89,23 @@ function edit(rule) {
       group("Expiration", ...expiry) +
       group("NoncurrentVersionExpiration", leaf("NoncurrentDays", oldDays.value), leaf("NewerNoncurrentVersions", kept.value)) +
       group("AbortIncompleteMultipartUpload", leaf("DaysAfterInitiation", abortDays.value));
-    if (!actions) throw new Error("Say what the rule removes: fill in a number of days.");
+    if (!actions) throw new Error("The rule has no action. Enter a number of days.");
     if (expiry.filter(Boolean).length > 1)
-      throw new Error("A rule deletes objects after days, or on a date, or removes delete markers. Choose one.");
-    if (kept.value && !oldDays.value) throw new Error("Say after how many days old versions are removed.");
+      throw new Error(
+        "Choose only one: delete objects after a number of days, delete them from a date, or remove delete markers.",
+      );
+    if (kept.value && !oldDays.value) throw new Error("Enter the number of days after which old versions are removed.");
     const filter = `<Filter>${filters.length > 1 ? group("And", ...filters) : filters.join("")}</Filter>`;
     return leaf("ID", id.value) + filter + leaf("Status", enabled.control.checked ? "Enabled" : "Disabled") + actions;
   };
   const hasMore = tagsIn(rule).length > 0 || Boolean(value("ObjectSizeGreaterThan") || value("ObjectSizeLessThan"));
   const more = h("div", { class: "stack" }, h("div", { class: "columns" }, above.shown, below.shown), tags.shown);
   const shown = [
-    h("div", { class: "columns" }, field("Name", id), field("Names that begin with", prefix)),
+    h("div", { class: "columns" }, field("Name", id), field("Prefix", prefix)),
     h("details", { open: hasMore }, h("summary", {}, "Only certain sizes or tags"), more),
-    h("div", { class: "columns" }, field("Delete objects after days", days), field("Or from this date on", date)),
-    h("div", { class: "columns" }, field("Remove old versions after days", oldDays), field("But keep the latest", kept)),
-    field("Abort unfinished uploads after days", abortDays),
+    h("div", { class: "columns" }, field("Delete objects after (days)", days), field("Or from this date on", date)),
+    h("div", { class: "columns" }, field("Remove old versions after (days)", oldDays), field("Old versions to keep", kept)),
+    field("Abort unfinished uploads after (days)", abortDays),
     markers.shown,
     enabled.shown,
     sure.shown,

@@ -24,8 +24,8 @@ export function showLogin(frame, reason, done) {
     reason && notice("warning", name(sentence(reason))),
     form({ submit: "Log in", action }, field("Access key", id), field("Secret key", secret)),
     others,
-    h("p", { class: "hint" }, "New here? The server has printed its root key at its first start."),
-    isExposed && h("p", { class: "hint" }, "This connection is not encrypted: others in the network can read the secret."),
+    h("p", { class: "hint" }, "New here? The server printed its root key when it first started."),
+    isExposed && h("p", { class: "hint" }, "This connection is not encrypted: others on the network can read your secret key."),
   );
   fill(frame, h("main", { class: "login" }, box));
   id.focus();

@@ -177,7 +177,7 @@ function details(head, bytes) {
       ["ETag", h("span", { class: "mono" }, etagOf(head).replaceAll('"', ""))],
       ...checksums,
       ["Version", header("x-amz-version-id")],
-      ["Expires by a rule", expiry && moment(expiry)],
+      ["Lifecycle expiration", expiry && moment(expiry)],
       ...stored,
     ]),
     metadata.length > 0 && [h("h3", {}, "Metadata"), facts(metadata)],

@@ -31,13 +31,13 @@ export async function open({ session, signal, show }) {
       { about: "Each spike is a heartbeat.", actions: isOperator(session) && h("a", { href: "#/servers" }, "Manage servers") },
       drawing,
     ),
-    card("Traffic", { about: "Requests of clients to this API server." }, traffic),
+    card("Traffic", { about: "Client requests to this API server." }, traffic),
   );
 }
 
 /** @param {Cluster} cluster */
 function openDoor({ api: { address } }) {
-  const warning = `Everybody who reaches ${address} can use the bucket objects and create keys. \`lode key require on\` closes it.`;
+  const warning = `Anyone who can reach ${address} can use the bucket \`objects\` and create access keys. Run \`lode key require on\` to require an access key.`;
   return !/^(127\.|\[::1\])/.test(address) && notice("warning", withCode(warning));
 }
 
@@ -59,7 +59,7 @@ function figures(cluster) {
       "Used",
       used_bytes === null ? "–" : size(used_bytes),
       kept > 0 && note(`${size(kept)} kept for undo`),
-      note(code ? `new objects get the code ${code}` : `new objects get ${counted(copies, "copy", "copies")}`),
+      note(code ? `new objects use erasure coding ${code}` : `new objects get ${counted(copies, "copy", "copies")}`),
     ),
     figure(
       "Free",
@@ -82,6 +82,6 @@ function survival({ survives, catalog, space }) {
   const { disks, machines, zones } = survives;
   const any = (/** @type {number} */ count, /** @type {string} */ what) => `Any ${counted(count, what)}`;
   if (!disks) return ["No disk", space.copies > 1 ? "some data depends on one device" : "each object has one copy"];
-  if (!machines) return [any(disks, "disk"), "but no whole machine"];
+  if (!machines) return [any(disks, "disk"), "but not a whole machine"];
   return [any(disks, "disk"), `or ${any(machines, "machine")}${zones ? `, or ${any(zones, "zone")}` : ""}`.toLowerCase()];
 }

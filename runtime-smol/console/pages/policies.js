@@ -30,7 +30,7 @@ export async function open(page) {
   /** @type {Record<string, Policy>} */
   const policies = await admin("GET", "list-canned-policies", {}, { signal });
   const listed = listing("policies", Object.entries(policies), {
-    columns: [["Policy"], ["Actions that it allows"]],
+    columns: [["Policy"], ["Allowed actions"]],
     row: ([label, policy]) => [
       [h("strong", {}, linkTo(page, "policies", label)), " ", BUILT_IN.includes(label) && badge("Built in")],
       h("span", { class: "muted" }, name(summary(policy))),
@@ -44,7 +44,9 @@ export async function open(page) {
 
 /** @param {Policy} policy */
 function summary({ Statement = [] }) {
-  const all = [...new Set(Statement.flatMap(({ Effect, Action = ["all but some"] }) => (Effect === "Allow" ? Action : [])))];
+  const all = [
+    ...new Set(Statement.flatMap(({ Effect, Action = ["all, with exceptions"] }) => (Effect === "Allow" ? Action : []))),
+  ];
   return (all.slice(0, 3).join(", ") || "None") + (all.length > 3 ? ` and ${all.length - 3} more` : "");
 }
 
@@ -67,7 +69,7 @@ function edit({ session, show, refresh }, label, stored) {
         "policy",
       );
     else if (textOf(await read(label)) !== textOf(stored)) {
-      throw new Error("Somebody else has changed the policy meanwhile. Copy your text, and load the page again.");
+      throw new Error("Somebody else has changed the policy since you opened it. Copy your text, then reload the page.");
     }
     await admin("PUT", "add-canned-policy", { name: saved }, { body: editor.read() }).catch(editor.blame);
     toast("The policy is saved.");
@@ -75,7 +77,7 @@ function edit({ session, show, refresh }, label, stored) {
     else location.assign("#/policies");
   };
   const erase = () => admin("DELETE", "remove-canned-policy", { name: label }).then(() => location.assign("#/policies"));
-  const effect = `No user or group may have it.${BUILT_IN.includes(label) ? " The built-in policy of this name comes back." : ""}`;
+  const effect = `The policy must not be attached to any user or group.${BUILT_IN.includes(label) ? " The built-in policy with this name will be restored." : ""}`;
   // A built-in policy has no date until somebody replaces it.
   const mayDelete = Boolean(stored?.CreateDate) && may(session, "DeletePolicy");
   const remove = button("Delete", () => askToDelete("policy", label, erase, effect), { icon: "trash", kind: "danger" });
@@ -88,8 +90,7 @@ function edit({ session, show, refresh }, label, stored) {
     mayChange && h("div", { class: "actions" }, h("span", { class: "muted" }, "Add an example:"), offered),
     editor.shown,
   );
-  const about =
-    "In the language of Amazon S3. ${aws:username} stands for the name of the user. What one rule denies, no other allows.";
+  const about = "An IAM policy in JSON. ${aws:username} is replaced with the user's name. A Deny overrides any Allow.";
   const shown = label || "New policy";
   show(plainName(shown), headingBelow("Policies", shown, mayDelete && remove), card("Rules", { about }, fields));
 }

@@ -30,7 +30,7 @@ const STATES = {
   current: () => badge("Up to date", "good"),
   copying: () => badge("Copying", "busy"),
   scanning: () => badge("Comparing", "busy"),
-  held: () => badge("Removals held", "warning"),
+  held: () => badge("Deletions on hold", "warning"),
   failing: () => badge("Failing", "bad"),
   stopped: () => badge("Stopped", "bad"),
 };
@@ -43,7 +43,10 @@ export async function open({ session, signal, show }) {
     /** @type {{ replicas: Replica[] }} */
     const { replicas } = await admin("GET", "replicas", {}, { signal });
     const cards = replicas.map((replica) => replicaCard(replica, isOperator(session), draw));
-    patch(shown, cards.length ? cards : h("div", { class: "card" }, empty("copy", "No second site yet", withCode(advice))));
+    patch(
+      shown,
+      cards.length ? cards : h("div", { class: "card" }, empty("copy", "No replication targets yet", withCode(advice))),
+    );
   };
   await draw();
   repeat(2000, signal, () => draw().catch((error) => patch(shown, notice("bad", name(messageOf(error) ?? "")))));
@@ -58,10 +61,18 @@ function replicaCard(replica, mayAct, changed) {
   const resync = (removals) => admin("POST", "resync-replica", { bucket, target: id, removals }).then(changed);
   const allow = () =>
     ask(
-      { title: "Carry the removals over?", submit: "Remove", isDangerous: true, action: () => resync("true") },
-      h("p", {}, "What is gone from ", name(bucket), " is then deleted at ", name(url), ". That may be its last copy."),
+      { title: "Replicate these deletions?", submit: "Remove", isDangerous: true, action: () => resync("true") },
+      h(
+        "p",
+        {},
+        "Objects that no longer exist in ",
+        name(bucket),
+        " will be deleted from ",
+        name(url),
+        ". These may be their last copies.",
+      ),
     );
-  const held = `Lode holds back ${counted(held_removals, "removal")}: more than a tenth of the target is gone here.`;
+  const held = `Lode is holding back ${counted(held_removals, "deletion")}, because more than 10% of the target's objects no longer exist in this bucket.`;
   const failures = replica.failures.map(({ key, error }) => h("p", {}, objectName(key), ": ", name(error)));
   return card(
     bucket,
@@ -72,13 +83,14 @@ function replicaCard(replica, mayAct, changed) {
     facts([
       ["Behind by", duration(replica.lag_seconds * 1000)],
       ["Backlog", counted(replica.backlog, "change")],
-      ["Compared so far", scan && `${counted(scan.keys, "key")}, ${size(scan.bytes)}`],
+      ["Compared so far", scan && `${counted(scan.keys, "object")}, ${size(scan.bytes)}`],
       ["Prefix", prefix ? objectName(prefix) : null],
-      ["Deletes there", replica.removes_versions ? "Objects and versions" : replica.deletes ? "Objects only" : "Nothing"],
+      ["Deletes on the target", replica.removes_versions ? "Objects and versions" : replica.deletes ? "Objects only" : "Nothing"],
       ["Rate limit", rate ? `${size(rate)}/s` : null],
       ["Last error", error && withCode(error)],
     ]),
-    failed > 0 && notice("bad", h("strong", {}, `${counted(failed, "key")} could not be copied.`), failures),
-    held_removals > 0 && notice("warning", h("p", { class: "actions" }, held, mayAct && button("Carry over", allow, tool))),
+    failed > 0 && notice("bad", h("strong", {}, `${counted(failed, "object")} could not be copied.`), failures),
+    held_removals > 0 &&
+      notice("warning", h("p", { class: "actions" }, held, mayAct && button("Replicate deletions", allow, tool))),
   );
 }

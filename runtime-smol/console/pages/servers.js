@@ -101,7 +101,7 @@ export async function open({ signal, show }) {
 
 /** Nodes of the seed know neither drain nor scrub. @param {Server} server */
 function isReachable({ state, kind }) {
-  return kind === "lode" && !["Gone", "Silent", "Sick", "Drained"].includes(state);
+  return kind === "lode" && !["Gone", "Silent", "Unhealthy", "Drained"].includes(state);
 }
 
 /** @param {Server} server */
@@ -126,26 +126,29 @@ function condition(server, { drains, scrubs }, hasRoom) {
     isReachable(server) && scrubs.get(server.address),
   ];
   const found =
-    scrub && (scrub.damaged || scrub.unreadable ? `${scrub.damaged} damaged, ${scrub.unreadable} unreadable` : "no damage");
+    scrub && (scrub.damaged || scrub.unreadable ? `${scrub.damaged} corrupt, ${scrub.unreadable} unreadable` : "no corruption");
   return [
     badge(server.state, server.tone),
     !drain && server.why && hint(sentence(server.why)),
     drain && [bar(drain.most ? 1 - drain.blobs / drain.most : 1, "Progress of the drain"), hint(drainText(drain))],
-    drain && drain.blobs > 0 && !hasRoom && notice("warning", "Too few other disks take copies. Add one, or cancel the drain."),
+    drain &&
+      drain.blobs > 0 &&
+      !hasRoom &&
+      notice("warning", "Too few other disks can accept the data. Add one, or cancel the drain."),
     scrub &&
       scrub.running && [
         bar(scrub.folder / scrub.folders, "Progress of the scrub"),
         hint(`Scrubbing: ${size(scrub.bytes)} read, ${found}.`),
       ],
-    scrub && !scrub.running && scrub.ended_ms_ago !== null && hint(`The last scrub has read ${size(scrub.bytes)}: ${found}.`),
+    scrub && !scrub.running && scrub.ended_ms_ago !== null && hint(`The last scrub read ${size(scrub.bytes)}: ${found}.`),
   ];
 }
 
 /** @param {Drain} drain */
 function drainText({ blobs, objects, kept }) {
-  if (blobs) return `${counted(blobs, "copy", "copies")} left to move.${kept ? "" : " A restart would end the drain."}`;
+  if (blobs) return `${counted(blobs, "copy", "copies")} left to move.${kept ? "" : " A restart would cancel the drain."}`;
   return objects
-    ? `${counted(objects, "object")} that no catalog knows cannot be moved.`
+    ? `${counted(objects, "object")} without a catalog entry cannot be moved.`
     : "It is empty, and leaves the cluster in a moment.";
 }
 
@@ -172,10 +175,10 @@ function beginDrain({ address, label }, work, hasRoom) {
     h(
       "p",
       {},
-      "It takes no new objects, and its copies move to the other disks. Clients notice nothing. You can cancel at any time.",
+      "The disk stops accepting new objects, and its data moves to the other disks. Clients are not affected. You can cancel at any time.",
     ),
     !hasRoom &&
-      notice("warning", "The other disks are too few for all copies and shards. The drain cannot end until you add one."),
+      notice("warning", "There are not enough other disks for all copies and shards. The drain cannot finish until you add one."),
   );
 }
 
@@ -206,11 +209,11 @@ async function forget({ address, label }) {
   const isSafe = !all.without_copy && !all.content_is_unknown;
   const action = async () => {
     await call("POST", workOn(address, "forget"));
-    toast([name(label), " is forgotten."]);
+    toast([name(label), " was removed from the cluster."]);
     close();
   };
   const loss = all.content_is_unknown
-    ? "Nobody knows all that it holds, so data may be lost."
+    ? "Lode cannot determine everything that this disk holds, so data may be lost."
     : `${number(all.without_copy)} of its ${counted(all.versions, "blob")} would be lost: the working disks have no copy and too few shards.`;
   const examples = h(
     "ul",
@@ -220,9 +223,16 @@ async function forget({ address, label }) {
   show(
     form(
       { submit: "Forget", action, isDangerous: true, beside: button("Cancel", close) },
-      h("p", {}, "Do this only if the disk is lost for good. What the other disks have a copy of is then copied again at once."),
+      h(
+        "p",
+        {},
+        "Do this only if the disk is permanently lost. Lode immediately starts to rebuild its data from the other disks.",
+      ),
       isSafe
-        ? notice("good", `Nothing is lost: all it holds (${counted(all.versions, "blob")}) can be read without it.`)
+        ? notice(
+            "good",
+            `No data will be lost: everything on this disk (${counted(all.versions, "blob")}) can be read without it.`,
+          )
         : [notice("bad", loss, examples), checkbox("I accept the loss", false, { required: true }).shown],
     ),
   );

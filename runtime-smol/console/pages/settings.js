@@ -47,7 +47,7 @@ export async function open(page) {
     website,
     may.delete &&
       bucket !== "objects" &&
-      card("Delete this bucket", { about: "With all its objects and their versions.", actions: remove }),
+      card("Delete this bucket", { about: "This also deletes all its objects and their versions.", actions: remove }),
   );
 }
 
@@ -63,7 +63,7 @@ async function usage({ bucket, signal, refresh }) {
   /** @type {{ buckets: import("./buckets.js").Size[] }} */
   const { buckets } = await call("GET", "buckets?sizes", { signal });
   const held = buckets.find(({ name }) => name === bucket);
-  const quota = sizeField("Quota", held?.quota, "What does not fit is refused. Leave it empty for no limit.");
+  const quota = sizeField("Quota", held?.quota, "Uploads that would exceed the quota are refused. Leave it empty for no limit.");
   const action = async () => {
     if (quota.read() === "0") throw new Error("A quota of 0 would refuse every upload. For no limit, leave the field empty.");
     if (Number(quota.read()) > 1024 ** 6) throw new Error("This is more than 1,024 PiB. For no limit, leave the field empty.");
@@ -88,7 +88,7 @@ function versioning(page, status, mayChange, hasLocks) {
   const toggle = () => save(page, "versioning", group("VersioningConfiguration", leaf("Status", isOn ? "Suspended" : "Enabled")));
   const told = isOn
     ? "Overwriting and deleting keep the old version, so both can be undone. A lifecycle rule can remove old versions."
-    : `Without an undo window, overwriting and deleting are final.${status ? " The old versions that exist stay." : ""}`;
+    : `Without an undo window, overwriting and deleting are final.${status ? " Existing old versions are kept." : ""}`;
   return card(
     "Versioning",
     { actions: isOn ? badge("On", "good") : badge(status || "Off") },
@@ -106,20 +106,20 @@ function lock(page, stored, mayChange, versions) {
     const enable = () =>
       ask(
         { title: "Turn Object Lock on?", submit: "Turn on", action: () => store("") },
-        h("p", {}, "Neither this nor versioning can be turned off again."),
+        h("p", {}, "Neither Object Lock nor versioning can be turned off again."),
       );
     return card(
       "Object Lock",
       { actions: badge("Off") },
-      h("p", {}, "A locked version cannot be removed before its time, not even with a stolen key."),
+      h("p", {}, "A locked version cannot be removed until its retention period expires, not even with a stolen access key."),
       versions !== "Enabled" && h("p", { class: "hint" }, "Turn versioning on first."),
       versions === "Enabled" && mayChange && h("footer", {}, button("Turn Object Lock on", enable)),
     );
   }
   const modes = {
     "": "None",
-    GOVERNANCE: "Governance: operators can end it early",
-    COMPLIANCE: "Compliance: nobody can end it early",
+    GOVERNANCE: "Governance: can be bypassed with permission",
+    COMPLIANCE: "Compliance: nobody can bypass it",
   };
   const mode = select(modes, text(stored, "Mode"), { onchange: () => adjust() });
   const [length, unit] = [
@@ -138,8 +138,8 @@ function lock(page, stored, mayChange, versions) {
     );
   };
   const fields = [
-    field("Retention of new objects", mode),
-    h("div", { class: "columns" }, field("For", length), field("Unit", unit)),
+    field("Default retention mode", mode),
+    h("div", { class: "columns" }, field("Retention period", length), field("Unit", unit)),
   ];
   return card(
     "Object Lock",
@@ -162,13 +162,15 @@ function encryption(page, stored, mayChange) {
     h(
       "p",
       {},
-      isOn ? "New objects are encrypted with the server's key." : "New objects are encrypted only if their client asks for it.",
+      isOn
+        ? "New objects are encrypted with the server's encryption key."
+        : "New objects are encrypted only if their client asks for it.",
     ),
     h(
       "p",
       { class: "hint" },
       canChange
-        ? "Objects that exist stay as they are."
+        ? "Existing objects are not changed."
         : ["To turn it on, start the server with ", h("code", {}, "--encryption-key"), "."],
     ),
     canChange && mayChange && h("footer", {}, button(isOn ? "Turn encryption off" : "Turn encryption on", toggle)),

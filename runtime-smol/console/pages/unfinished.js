@@ -64,10 +64,14 @@ export async function open(page) {
           advice,
           rows.length > 1 && button(`Abort these ${rows.length}`, () => abort(shown), { kind: "danger" }),
         ),
-        table([["Name"], ["Uploaded", "number"], ["Begun", "wide when"], ["", "tools"]], rows),
+        table([["Name"], ["Uploaded", "number"], ["Started", "wide when"], ["", "tools"]], rows),
         next && h("div", { class: "paging" }, h("a", { class: "button", href: next }, "Next page")),
       ]
-    : empty("upload", "No unfinished uploads", "Large uploads show here while they run, and when their client has given up.");
+    : empty(
+        "upload",
+        "No unfinished uploads",
+        "Multipart uploads appear here while they are in progress, or if a client abandons them.",
+      );
   await showTab(page, "uploads", h("div", { class: "card flush" }, content));
   for (const upload of shown) {
     upload.held.textContent = await uploaded(bucket, upload, signal).catch(() => "–");

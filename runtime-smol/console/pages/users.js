@@ -47,7 +47,7 @@ function tools(page, user) {
   const small = { kind: "small", about: accessKey };
   const edit = async () => {
     const { shown, save } = await rightsFields(page, namesIn(user.policyName), user.memberOf);
-    ask({ title: `Rights of ${accessKey}`, submit: "Save", action: () => save(accessKey).finally(refresh) }, shown);
+    ask({ title: `Permissions for ${accessKey}`, submit: "Save", action: () => save(accessKey).finally(refresh) }, shown);
   };
   const renew = () => {
     const secretKey = randomText(40);
@@ -58,7 +58,11 @@ function tools(page, user) {
       await admin("PUT", "add-user", { accessKey }, { body: { secretKey, status } });
       setTimeout(() => showLogin("The new secret is ready", accessKey, secretKey));
     };
-    const effect = h("p", {}, "The old secret stops working, and so do their sessions and links. Their service accounts stay.");
+    const effect = h(
+      "p",
+      {},
+      "The old secret stops working, and so do their sessions and presigned URLs. Their service accounts keep working.",
+    );
     ask({ title: `Give ${accessKey} a new secret?`, submit: "Replace the secret", isDangerous: true, action }, effect);
   };
   const toggle = () => admin("PUT", "set-user-status", { accessKey, status: isEnabled ? "disabled" : "enabled" }).then(refresh);
@@ -67,8 +71,8 @@ function tools(page, user) {
       "user",
       signsOnAs ?? accessKey,
       () => admin("DELETE", "remove-user", { accessKey }).then(refresh),
-      "Their sessions end, and their service accounts are deleted. Their objects stay.",
-      !isLocal && notice("warning", "They can sign on again. To keep them out, disable them instead."),
+      "Their sessions end, and their service accounts are deleted. Their objects are kept.",
+      !isLocal && notice("warning", "They can log in again with single sign-on. To keep them out, disable them instead."),
     );
   const mayEdit = may(session, "AttachUserOrGroupPolicy") || may(session, "AddUserToGroup");
   return [
@@ -127,7 +131,7 @@ function showLogin(title, id, secret) {
   const use = h(
     "p",
     { class: "muted" },
-    "These work in the console and in S3 clients. The user can change the secret under Keys.",
+    "These work in the console and in S3 clients. The user can change the secret under Access keys.",
   );
   const content = h(
     "div",

@@ -23,10 +23,14 @@ import { showSecret } from "./secrets.js";
  * @property {string} expiration 1970 stands for none.
  */
 
-const RIGHTS = { all: "All rights of its owner", backup: "For backups: cannot destroy", policy: "Limited by a policy" };
+const RIGHTS = {
+  all: "Same permissions as its owner",
+  backup: "For backups: cannot destroy data",
+  policy: "Limited by a policy",
+};
 
 const BACKUPS =
-  "It reads, lists and adds, but cannot remove a version or change a setting. Without versioning it cannot overwrite or delete.";
+  "It can read, list and upload objects, but cannot remove a version or change a setting. Without versioning it cannot overwrite or delete.";
 
 /** The table of all service accounts that the session may see. @param {Page} page */
 export async function accountList(page) {
@@ -43,7 +47,7 @@ export async function accountList(page) {
     const end = Date.parse(account.expiration);
     return [
       [
-        h("strong", {}, name(account.name || "Without a name")),
+        h("strong", {}, name(account.name || "Unnamed")),
         " ",
         account.accountStatus === "off" && [badge("Disabled", "warning"), " "],
         end > 0 && end < Date.now() && badge("Expired", "warning"),
@@ -53,28 +57,34 @@ export async function accountList(page) {
         RIGHTS[account.backup ? "backup" : account.impliedPolicy ? "all" : "policy"],
         seesAll && h("p", { class: "hint" }, "Belongs to ", name(ownerOf(account))),
       ],
-      end > 0 ? ["Until ", moment(end)] : "No end",
+      end > 0 ? ["Until ", moment(end)] : "Never expires",
       tools(page, account),
     ];
   };
   return listing("service accounts", accounts, {
-    columns: [["Key"], ["Rights"], ["Valid", "when"], ["", "tools"]],
+    columns: [["Access key"], ["Permissions"], ["Valid", "when"], ["", "tools"]],
     row,
     words: (account) => [account.accessKey, account.name, account.parentUser, ownerOf(account)],
-    none: empty("key", "No service accounts yet", "Such a key is for a program. It never has more rights than its owner."),
+    none: empty(
+      "key",
+      "No service accounts yet",
+      "A service account is an access key for an application. It never has more permissions than its owner.",
+    ),
   });
 }
 
 /** @param {Page} page @param {Account} account */
 function tools({ session, refresh }, { accessKey, parentUser, accountStatus, name: title }) {
   const isOwn = isInPerson(session) && parentUser === session.user;
-  const own = session.key.id === accessKey && notice("warning", "You are logged in with this key, so your session ends, too.");
+  const own =
+    session.key.id === accessKey && notice("warning", "You are logged in with this access key, so you will be logged out.");
   const body = { newStatus: accountStatus === "on" ? "off" : "on" };
   const change = () => admin("POST", "update-service-account", { accessKey }, { body }).then(refresh);
   const toggle = () =>
-    own ? ask({ title: "Disable your own key?", submit: "Disable", isDangerous: true, action: change }, own) : change();
+    own ? ask({ title: "Disable your own access key?", submit: "Disable", isDangerous: true, action: change }, own) : change();
   const erase = () => admin("DELETE", "delete-service-account", { accessKey }).then(refresh);
-  const remove = () => askToDelete("key", title || accessKey, erase, "Its programs, links and sessions stop working.", own);
+  const remove = () =>
+    askToDelete("key", title || accessKey, erase, "Applications, presigned URLs and sessions that use it stop working.", own);
   return [
     (isOwn || may(session, "UpdateServiceAccount")) &&
       button(accountStatus === "on" ? "Disable" : "Enable", toggle, { kind: "small", about: accessKey }),
@@ -91,13 +101,16 @@ export function createAccount({ session, refresh }) {
     input("", { type: "datetime-local" }),
   ];
   const [buckets, prefixes] = [input("", { placeholder: "All buckets" }), lines([], { placeholder: "All objects" })];
-  const editor = policyEditor("", "Paste a policy. The key may do only what both this and its owner allow.");
+  const editor = policyEditor(
+    "",
+    "Paste a policy. The service account can do only what both this policy and its owner's permissions allow.",
+  );
   const places = h(
     "div",
     { class: "stack" },
     notice("busy", BACKUPS),
     field("Buckets", buckets, "Separated by commas."),
-    field("Prefixes", prefixes.control, "One in each line, such as laptop/."),
+    field("Prefixes", prefixes.control, "One per line, such as laptop/."),
   );
   const reveal = () => ([places.hidden, editor.shown.hidden] = [rights.value !== "backup", rights.value !== "policy"]);
   const rights = select(RIGHTS, "all", { onchange: reveal });
@@ -119,11 +132,12 @@ export function createAccount({ session, refresh }) {
   reveal();
   ask(
     { title: "Create a service account", submit: "Create", action },
-    field("Name", title, "What the key is for."),
-    isOperator(session) && field("Owner", owner, "The user whose rights it has. It stops when they are disabled."),
-    field("Rights", rights),
+    field("Name", title, "What the access key is for."),
+    isOperator(session) &&
+      field("Owner", owner, "The user whose permissions it inherits. It stops working if that user is disabled."),
+    field("Permissions", rights),
     places,
     editor.shown,
-    field("Expires", end, "Leave it empty for a key without an end."),
+    field("Expires", end, "Leave it empty for an access key that never expires."),
   );
 }

@@ -38,7 +38,7 @@ export function listing(what, items, { columns, row, words, none }) {
     kept = { place, wanted };
     const found = items.filter((_, at) => texts[at]?.includes(wanted));
     const more = found.length - MOST_ROWS;
-    if (!found.length) return fill(listed, items.length ? empty("search", "Nothing found", "Try fewer letters.") : none);
+    if (!found.length) return fill(listed, items.length ? empty("search", "Nothing found", "Try a shorter search term.") : none);
     const rest = more > 0 && h("p", { class: "paging muted" }, `${number(more)} more: use the filter.`);
     fill(listed, table(columns, found.slice(0, MOST_ROWS).map(row)), rest);
   };

@@ -38,15 +38,15 @@ export function showSecret({ s3_url, region }, { id, secret, bucket, prefix, may
   const [tabs, code] = [h("div", { class: "segments", role: "group", "aria-label": "Client" }), h("div")];
   const choose = (/** @type {string} */ client) => {
     for (const tab of tabs.children) tab.ariaPressed = String(tab.textContent === client);
-    fill(code, copyable(clients.get(client) ?? "", `Lines for ${client}`));
+    fill(code, copyable(clients.get(client) ?? "", `Setup for ${client}`));
   };
   fill(
     tabs,
     [...clients.keys()].map((client) => button(client, () => choose(client), { kind: "small" })),
   );
   choose("aws-cli");
-  const { show, close, signal } = dialog("The key is ready");
-  signal.addEventListener("abort", () => toast("The key is created."));
+  const { show, close, signal } = dialog("The access key is ready");
+  signal.addEventListener("abort", () => toast("The access key was created."));
   const key = facts([
     ["Access key", copyable(id, "Access key")],
     ["Secret key", copyable(secret, "Secret key")],
@@ -71,12 +71,16 @@ export function changeOwnSecret(id) {
     await admin("PUT", "add-user", { accessKey: id }, { body: { secretKey: secret.value } });
     // This session has ended with the old secret.
     await logIn({ id, secret: secret.value });
-    toast("Your secret is changed.");
+    toast("Your secret was changed.");
   };
   ask(
     { title: "Change your secret", submit: "Change", action },
-    h("p", {}, "The old secret stops working, and so do your other sessions and your links. Your service accounts stay."),
+    h(
+      "p",
+      {},
+      "The old secret stops working, and so do your other sessions and your presigned URLs. Your service accounts keep working.",
+    ),
     field("New secret", secret, "At least 8 characters."),
-    field("The same again", again),
+    field("Confirm the secret", again),
   );
 }
