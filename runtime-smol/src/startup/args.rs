@@ -11,6 +11,7 @@ mod cors;
 mod dev;
 mod encryption_key;
 mod health;
+mod help;
 mod import;
 mod key;
 mod list;
@@ -71,13 +72,15 @@ use super::exit::EXIT_STATUS_HELP;
 
 const EXAMPLES: &str = "\
 Examples:
-  A store for S3 clients on this machine, with one folder for each disk:
+  A store for S3 clients on this machine, with one directory for each disk:
     lode server /srv/lode
     export LODE_KEY_FILE=/srv/lode/lode.sys/root.key
     lode bucket create photos
     lode put s3://photos/holiday.jpg photo.jpg
     lode status
+";
 
+const CLUSTER_EXAMPLES: &str = "
   A cluster of API and data servers in one process, for trying things out:
     lode dev
     lode put holiday/photo.jpg photo.jpg
@@ -91,8 +94,8 @@ Examples:
 
 /// Lode: a distributed object store
 ///
-/// `lode server` runs a whole store. Its parts also run alone: API servers answer clients and store nothing, and data servers
-/// store the objects. A data server joins the cluster when you start it on the same message bus.
+/// `lode server` runs a complete store. You can also run its parts separately: API servers answer clients, and data servers
+/// store the objects.
 #[derive(Debug, Parser)]
 #[command(
     name = "lode",
@@ -101,7 +104,7 @@ Examples:
     arg_required_else_help = true,
     subcommand_required = true,
     after_help = EXAMPLES,
-    after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"),
+    after_long_help = format!("{EXAMPLES}{CLUSTER_EXAMPLES}\n{EXIT_STATUS_HELP}"),
 )]
 pub(crate) struct Cli {
     #[command(subcommand)]
@@ -152,27 +155,27 @@ pub(crate) enum Command {
     Catalog(CatalogArgs),
     RebuildCatalog(RebuildArgs),
     Bench(BenchArgs),
-    /// Print a new cluster key: the secret that all servers of a cluster can share, to keep strangers out
+    /// Generate a cluster key, with which servers authenticate each other
     #[command(after_help = "\
 Examples:
   (umask 077; lode cluster-key > /etc/lode/cluster.key)
   lode data --cluster-key /etc/lode/cluster.key --listen 10.0.0.11:7501 --root /srv/lode
   lode api --cluster-key /etc/lode/cluster.key --listen 10.0.0.1:7401 --catalog postgres://db/lode")]
     ClusterKey,
-    /// Print a new key for API servers to encrypt S3 objects with
+    /// Generate an encryption key for S3 objects
     #[command(after_help = "\
 Examples:
   (umask 077; lode encryption-key > /etc/lode/encryption.key)
   lode api --encryption-key /etc/lode/encryption.key --s3 0.0.0.0:7601 --listen 10.0.0.1:7401")]
     EncryptionKey,
-    /// Print a script that completes the arguments of `lode` in a shell
+    /// Print a shell completion script
     #[command(after_help = "\
 Examples:
   bash:  lode completions bash > ~/.local/share/bash-completion/completions/lode
   zsh:   lode completions zsh > ~/.zfunc/_lode        (with ~/.zfunc in $fpath)
   fish:  lode completions fish > ~/.config/fish/completions/lode.fish")]
     Completions {
-        /// Shell that runs the script
+        /// Shell to generate the script for
         shell: Shell,
     },
 }
@@ -184,7 +187,7 @@ pub(crate) fn parse() -> Cli {
     let translated = minio::translate(without_program_name(std::env::args_os()).collect());
     let (arguments, ignored) =
         translated.unwrap_or_else(|message| clap::Error::raw(ErrorKind::InvalidValue, message + "\n").exit());
-    let matches = without_empty_variables(Cli::command()).try_get_matches_from(arguments);
+    let matches = without_empty_variables(help::arrange(Cli::command())).try_get_matches_from(arguments);
     let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
     let mut cli = parsed.unwrap_or_else(|error| without_passwords(error).exit());
     if let Command::Server(args) = &mut cli.command {

@@ -27,7 +27,9 @@ pub(crate) fn print_new() -> Result<(), Failure> {
 pub(crate) fn of_server(args: &ClusterKeyArgs) -> Result<Option<Credentials>, Failure> {
     let Some(keys) = keys(args.file.as_deref())? else {
         return match args.mode {
-            Some(_) => Err(Failure::Usage(format!("--cluster-key-mode needs a key: use --cluster-key or {VARIABLE}"))),
+            Some(_) => {
+                Err(Failure::Usage(format!("--cluster-key-mode needs a cluster key: use --cluster-key or {VARIABLE}")))
+            }
             None => Ok(None),
         };
     };
@@ -53,10 +55,10 @@ pub(crate) fn log(args: &ClusterKeyArgs, credentials: Option<&Credentials>) {
     }
     match credentials.map(|credentials| credentials.guard().is_strict()) {
         Some(true) => tracing::info!(
-            "only servers that know the cluster key take part; nodes of the seed and earlier releases cannot"
+            "only servers that know the cluster key can join; the Go implementation and earlier releases cannot"
         ),
         Some(false) => tracing::warn!(
-            "this server knows the cluster key, but accepts everybody: once all servers have the key, restart them \
+            "this server knows the cluster key, but also accepts servers without it: once all servers have the key, restart them \
              without --cluster-key-mode offer"
         ),
         None => {}

@@ -91,7 +91,7 @@ fn secret_of_minio(text: &str) -> Option<[u8; 32]> {
 pub(crate) fn assert_separate(keys: Option<&OperatorKeys>, cluster: Option<&Credentials>) -> Result<(), Failure> {
     if keys.zip(cluster).is_some_and(|(keys, cluster)| keys.are_shared_with(cluster.guard())) {
         let told = "the same key is used as cluster key and as encryption key, so every data server could decrypt the objects: \
-                    make another one with `lode encryption-key`, or with `lode cluster-key` if there are encrypted objects";
+                    generate another one with `lode encryption-key`, or with `lode cluster-key` if there are encrypted objects";
         return Err(Failure::Usage(told.to_owned()));
     }
     Ok(())

@@ -37,15 +37,15 @@ impl From<Exit> for ExitCode {
 
 pub(crate) const EXIT_STATUS_HELP: &str = "\
 Exit status:
-  0    success; a server: clean stop after SIGTERM or SIGINT
-  1    failed for a reason that has no number below
+  0    success; for a server, a clean shutdown after SIGTERM or SIGINT
+  1    any failure not listed below
   2    invalid argument or setting
   3    there is no object with this name
   4    unavailable, try again: no server reached, connection lost, or 503
   5    corrupt: the checksum is wrong, or the object changed while it was read
   70   a server has failed an assertion, which is a bug: start it again
   130  a server was stopped at once by a second SIGINT
-  141  the reader of the standard output closed it
+  141  standard output was closed (broken pipe)
   143  a server was stopped at once by a second SIGTERM, or because nobody reads its log";
 
 #[cfg(test)]

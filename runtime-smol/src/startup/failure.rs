@@ -32,7 +32,9 @@ pub(crate) enum Failure {
     )]
     IsApiServer { server: ServerAddress },
     /// A command for data servers was given another address.
-    #[error("{server} is not a data server of Lode. It may be a node of the seed, which does not support this command")]
+    #[error(
+        "{server} is not a data server of Lode. It may be a server of the Go implementation, which does not support this command"
+    )]
     IsNoDataServer { server: ServerAddress },
     /// No server could be reached, so nothing was done.
     #[error("{}{}", joined(.0), address_advice(.0))]
@@ -43,7 +45,7 @@ pub(crate) enum Failure {
     /// The connection broke, or the server stopped answering, so the request may have been carried out.
     #[error("{0}")]
     Broken(#[source] ClientError),
-    #[error("the answer of the server is invalid; is it a server of Lode? {0}")]
+    #[error("the server's response is invalid; is it a Lode server? {0}")]
     InvalidResponse(String),
     /// The server has refused the request.
     #[error("{message}")]
@@ -71,7 +73,7 @@ pub(crate) enum Failure {
     )]
     ObjectsLeft { server: ServerAddress, objects: u64 },
     /// A data server is not forgotten, because of what it may hold.
-    #[error("{0}. Nothing was changed: bring the data servers back that are gone, or give this up with --force")]
+    #[error("{0}. Nothing was changed: bring the missing data servers back, or accept the loss with --force")]
     WouldLose(String),
 
     #[error("{0}")]
@@ -113,14 +115,14 @@ pub(crate) enum Failure {
     /// Another user or command has stopped the operation that this command waited for.
     #[error("{0}")]
     Cancelled(String),
-    #[error("not all can be undone: some versions are purged, or others are in their way")]
+    #[error("some changes cannot be undone: their versions were purged, or conflict with other versions")]
     NotAllUndone,
     #[error("the target differs from the bucket")]
     ReplicaDiffers,
     /// The answer of `lode access check`, which has said why.
-    #[error("this is denied")]
+    #[error("this action is denied")]
     Denied,
-    #[error("the reader of the standard output has closed it")]
+    #[error("standard output was closed (broken pipe)")]
     ReaderGone,
 }
 
@@ -232,7 +234,7 @@ fn address_advice(errors: &[ClientError]) -> &'static str {
     if errors.iter().any(ClientError::is_distrust) {
         ""
     } else {
-        "; give the address of a running API server with --server or LODE_SERVER (of `lode server`, its --console-address)"
+        "; give the address of a running API server with --server or LODE_SERVER (for `lode server`, use its --console-address)"
     }
 }
 

@@ -41,7 +41,8 @@ fn read_in(text: &str, now: WallTime, zone: Option<&TimeZone>) -> Result<WallTim
     if let Ok(Timestamp(time)) = text.parse() {
         return Ok(time);
     }
-    let zone = zone.ok_or("this machine does not know the zone in TZ: write a time such as 2027-01-05T09:00:00Z")?;
+    let zone =
+        zone.ok_or("this machine does not know the time zone in TZ: write a time such as 2027-01-05T09:00:00Z")?;
     let today = format!("{:.10}", on_the_clock(now, zone));
     let (date, time) =
         text.split_once(['T', ' ']).unwrap_or(if text.contains(':') { (&today, text) } else { (text, "00:00") });
@@ -52,9 +53,9 @@ fn read_in(text: &str, now: WallTime, zone: Option<&TimeZone>) -> Result<WallTim
     offsets.retain(|offset| offset_millis(shifted(clock, -offset), zone) == *offset);
     match offsets[..] {
         [offset] => Ok(shifted(clock, -offset)),
-        _ => Err(format!(
-            "clocks were changed then, so that is not one moment: add an offset, as in {date}T{time}+01:00"
-        )),
+        _ => {
+            Err(format!("a clock change skipped or repeated this local time: add an offset, as in {date}T{time}+01:00"))
+        }
     }
 }
 
@@ -86,8 +87,8 @@ mod tests {
             ("2027-01-05", "2027-01-04T23:00:00"),
             ("2026-07-01 09:00", "2026-07-01T07:00:00"),
             ("2026-10-25T03:00:00.5", "2026-10-25T02:00:00.500"),
-            ("2026-10-25 02:30", "clocks were changed"),
-            ("2026-03-29 02:30", "clocks were changed"),
+            ("2026-10-25 02:30", "a clock change skipped or repeated"),
+            ("2026-03-29 02:30", "a clock change skipped or repeated"),
             ("2h", "write a time"),
         ] {
             let found = read_in(typed, now, Some(&zone)).map_or_else(|why| why, |time| Timestamp(time).to_string());

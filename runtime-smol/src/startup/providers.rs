@@ -29,11 +29,11 @@ pub(crate) fn of(environment: &Environment) -> Result<Vec<Provider>, Failure> {
 pub(crate) fn log(providers: &[Provider]) {
     for provider in providers {
         let (name, url, role_arn) = (&provider.name, &provider.config_url, provider.role_arn());
-        tracing::info!(provider = name, %url, role_arn, "people can sign on");
+        tracing::info!(provider = name, %url, role_arn, "single sign-on is enabled");
         if matches!(provider.redirect, Redirect::Unset) {
             tracing::warn!(
                 provider = name,
-                "the console cannot use this provider until LODE_CONSOLE_URL says where the console is"
+                "the console cannot use this provider until LODE_CONSOLE_URL is set to the console's URL"
             );
         }
     }

@@ -159,7 +159,7 @@ impl Report {
         let keys = first.iter().map(|path| format!("{:?}", path.to_string())).collect();
         let versions = versions(*count);
         (*count > 0).then(|| {
-            format!("the id of {versions} could not be read from any disk, and may be another now: {}", listed(&keys))
+            format!("the id of {versions} could not be read from any disk, and may have changed: {}", listed(&keys))
         })
     }
 
@@ -176,7 +176,7 @@ impl Report {
         let mut warnings = Vec::new();
         if renumbered.count > 0 {
             warnings.push(format!(
-                "{} written after the catalog was restored got a higher number, because older versions came back below: {}",
+                "{} written after the catalog was restored got a higher number, because older versions were recovered: {}",
                 versions(renumbered.count),
                 named(renumbered.first.iter().map(|(new, _)| new), renumbered.count)
             ));
@@ -184,7 +184,7 @@ impl Report {
         if without_copy.count > 0 {
             let (count, names) = (versions(without_copy.count), without_copy.named());
             warnings.push(format!(
-                "warning: {count} without any copy or enough shards, deleted for good after the backup or lost: {names}"
+                "warning: {count} without any copy or enough shards, permanently deleted after the backup or lost: {names}"
             ));
         }
         if !unreadable_keys.is_empty() {

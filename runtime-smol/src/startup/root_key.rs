@@ -34,7 +34,7 @@ static WARNED: Once = Once::new();
 /// If there is no key, or it is invalid.
 pub(crate) fn required(file: Option<&Path>) -> Result<RootKey, Failure> {
     given(file)?
-        .ok_or_else(|| Failure::Usage(format!("--s3 needs a key: set {KEY} and {SECRET}, or use --s3-key-file")))
+        .ok_or_else(|| Failure::Usage(format!("--s3 needs a root key: set {KEY} and {SECRET}, or use --s3-key-file")))
 }
 
 /// Returns the key from the environment, or else from this file, if there is one.
@@ -58,7 +58,7 @@ pub(crate) fn kept_in(file: &Path) -> Result<RootKey, Failure> {
     }
     match of_file(file, LINES) {
         Err(Failure::Local { error, .. }) if error.kind() == io::ErrorKind::NotFound => {
-            create(file).map_err(local("save a new key in", file))
+            create(file).map_err(local("save a new root key in", file))
         }
         read => read,
     }
@@ -100,7 +100,7 @@ pub(crate) fn of_variables([id, secret]: [&str; 2]) -> Result<Option<RootKey>, F
 /// # Errors
 /// If the file cannot be read, if a line is missing or unclear, or if the key is invalid.
 pub(crate) fn of_file(file: &Path, usual: [&str; 2]) -> Result<RootKey, Failure> {
-    let text = secret_file::read(file).map_err(local("read the key in", file))?;
+    let text = secret_file::read(file).map_err(local("read the access key in", file))?;
     let (key, warnings) = of_text(&text, &file.display().to_string(), usual).map_err(Failure::Usage)?;
     if !warnings.is_empty() {
         WARNED.call_once(|| warnings.iter().for_each(|warning| remark(&format!("warning: {warning}"))));
@@ -112,7 +112,8 @@ pub(crate) fn of_file(file: &Path, usual: [&str; 2]) -> Result<RootKey, Failure>
 pub(crate) fn of_foreign_file(file: &Path) -> Result<(RootKey, Option<String>), Failure> {
     const MINIO_LINES: [&str; 2] = ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"];
     const TOKEN: &str = "AWS_SESSION_TOKEN";
-    let (text, place) = (secret_file::read(file).map_err(local("read the key in", file))?, file.display().to_string());
+    let (text, place) =
+        (secret_file::read(file).map_err(local("read the access key in", file))?, file.display().to_string());
     let has = |name: &str| text.lines().flat_map(assignments).any(|found| found.name == name);
     let usual = if has(MINIO_LINES[0]) { MINIO_LINES } else { AWS_LINES };
     let (key, warnings) = of_text(&text, &place, usual).map_err(Failure::Usage)?;
@@ -137,19 +138,19 @@ fn of_text(text: &str, place: &str, usual: [&str; 2]) -> Result<(RootKey, Vec<St
     let mut warnings = Vec::new();
     if secret.doubt == Some(Doubt::Literal) {
         warnings.push(format!(
-            "{place}, line {line}: {secret_name} is taken as it stands, but a shell would read another secret: put it in \
+            "{place}, line {line}: {secret_name} is read literally, but a shell would read another secret: put it in \
              single quotes"
         ));
     }
     if names != usual && present.len() > 1 {
-        warnings.push(format!("{place} has several keys, and {id_name} in line {id_line} counts"));
+        warnings.push(format!("{place} has several access keys; using {id_name} in line {id_line}"));
     }
     // Outside of quotes, other characters are more likely a slip than a part of the id.
     let is_quoted = ['\'', '"'].iter().any(|quote| text.contains(&format!("{quote}{}{quote}", id.text)));
     let key = if is_quoted { RootKey::with_any_id(&id.text, secret.text) } else { RootKey::new(id.text, secret.text) };
     let key = key.map_err(|error| {
         let line = if error == RootKeyError::AccessKey { id_line } else { line };
-        format!("the key in {place} is invalid: line {line}: {error}")
+        format!("the access key in {place} is invalid: line {line}: {error}")
     })?;
     Ok((key, warnings))
 }
@@ -166,7 +167,7 @@ fn value_in(text: &str, place: &str, name: &str) -> Result<(usize, Value), Strin
                 Some((_, earlier)) if earlier.text == value.text => {}
                 Some((earlier, _)) => {
                     return Err(format!(
-                        "{place}, line {number}: {name} has another value in line {earlier}: keep only one key in the file"
+                        "{place}, line {number}: {name} has another value in line {earlier}: keep only one access key in the file"
                     ));
                 }
             }
@@ -179,7 +180,7 @@ fn value_in(text: &str, place: &str, name: &str) -> Result<(usize, Value), Strin
 
 fn parse(key: String, secret: String, place: &str) -> Result<RootKey, Failure> {
     RootKey::with_any_id(&key, secret)
-        .map_err(|error| Failure::Usage(format!("the key in {place} is invalid: {error}")))
+        .map_err(|error| Failure::Usage(format!("the access key in {place} is invalid: {error}")))
 }
 
 fn local(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Failure {
@@ -223,7 +224,7 @@ mod tests {
         assert_eq!(of_text(both, "a file", CLIENT_LINES).unwrap().0.access_key(), "user");
         assert_eq!(
             of_text(both, "f", AWS_LINES).unwrap().1,
-            ["f has several keys, and LODE_ACCESS_KEY in line 3 counts"]
+            ["f has several access keys; using LODE_ACCESS_KEY in line 3"]
         );
     }
 

@@ -36,7 +36,7 @@ impl S3Url {
             name => Some(bucket_named(&String::from_utf8_lossy(name)).map_err(|reason| refused(&reason))?),
         };
         let key = if is_escaped { percent_decode(key).collect() } else { key.to_vec() };
-        let key = String::from_utf8(key).map_err(|_| refused("the key of an object must be UTF-8"))?;
+        let key = String::from_utf8(key).map_err(|_| refused("an object key must be UTF-8"))?;
         Ok(Some(Self { bucket, key }))
     }
 }
@@ -54,7 +54,7 @@ pub(crate) fn bucket_named(typed: &str) -> Result<Bucket, String> {
     let name = if is_s3_url(typed.as_ref()) { typed.get(SCHEME.len()..).unwrap_or_default() } else { typed };
     match name.split_once('/').unwrap_or((name, "")) {
         (name, "") => name.parse::<Bucket>().map_err(|error| error.to_string()),
-        _ => Err("the name of a bucket has no slash: leave out what follows it".to_owned()),
+        _ => Err("a bucket name cannot contain a slash: leave out what follows it".to_owned()),
     }
 }
 
@@ -96,7 +96,7 @@ mod tests {
         assert!(parsed("s3:///a", false).contains("the bucket is missing"));
         assert!(parsed("s3://Photos/a", false).starts_with("s3://Photos/a: character 1 of the bucket's name"));
         assert!(parsed("s3://photos/%E9", true).contains("UTF-8"));
-        assert!(bucket_named("s3://photos/a").unwrap_err().contains("no slash"));
+        assert!(bucket_named("s3://photos/a").unwrap_err().contains("cannot contain a slash"));
         for typed in ["photos", "s3://photos", "s3://photos/"] {
             assert_eq!(bucket_named(typed).unwrap().as_str(), "photos");
         }

@@ -57,7 +57,7 @@ pub(crate) fn exposed(file: &Path, secret: &str) -> Option<String> {
 /// the server is in.
 pub(crate) fn exposed_tls_key(file: &Path) -> Option<String> {
     let is_exposed = fs::metadata(file).is_ok_and(|metadata| metadata.permissions().mode() & 0o004 != 0);
-    is_exposed.then(|| format!("all users can read the TLS key in {0}: run chmod o-r {0}", file.display()))
+    is_exposed.then(|| format!("all users can read the TLS private key in {0}: run chmod o-r {0}", file.display()))
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ impl Process {
         scheduling::let_others_finish();
         open_files::raise_limit();
         let Machine { memory, processors } = Machine::this();
-        tracing::debug!(memory = %ByteSize::b(memory), processors, "the default limits follow this machine or container");
+        tracing::debug!(memory = %ByteSize::b(memory), processors, "the default limits are sized for this machine or container");
         let failed =
             |action: &'static str| move |error| Failure::Local { action, path: PathBuf::from("this process"), error };
         let shutdown = signals::watch().map_err(failed("catch the signals of"))?;
@@ -123,7 +123,7 @@ pub(crate) fn resolve(address: &PortAddress, option: &str) -> Result<SocketAddr,
         PortAddress::Everywhere(port) => Ok((Ipv4Addr::UNSPECIFIED, *port).into()),
         PortAddress::At(address) => address.resolve().map_err(|_| {
             Failure::Usage(format!(
-                "the host in {option} {address} is unknown: leave it out, or give one of this machine"
+                "the host in {option} {address} is unknown: leave it out, or use an address of this machine"
             ))
         }),
     }

@@ -25,9 +25,9 @@ use super::root_key;
 const OLD_KEY_ADVICE: &str = "Nothing was recovered. If the root secret was changed, run this command again and add the old \
                               root key with --old-key-file FILE. After `lode catalog move`, that FILE is \
                               lode.sys/disk.json on a disk of the first machine. If the secret is lost, \
-                              --skip-undecryptable permanently gives up what it has encrypted";
+                              --skip-undecryptable permanently discards what it has encrypted";
 
-const WITHOUT: &str = "To permanently give up all access keys, users and settings, add --settings none";
+const WITHOUT: &str = "To permanently discard all access keys, users and settings, add --settings none";
 
 /// Reads copies as the command line says.
 pub(crate) struct SettingsReader {
@@ -146,7 +146,7 @@ impl SettingsReader {
             "the data servers have no such copy of the settings. Use one of these options:"
         } else {
             "the data servers have access keys and settings of several catalogs. Choose those of the lost one, and not those \
-             of an empty one that was used in its place. The others are given up. Add one of these options:"
+             of an empty one that was used in its place. The others are discarded. Add one of these options:"
         });
         for copy in found {
             let read = self.read(client, copy).await.map_err(|error| self.explain(&error));
@@ -175,7 +175,7 @@ impl SettingsReader {
                     LODE_ROOT_SECRET".to_owned();
         }
         if self.keys.len() > 1 && matches!(error, ReadSettingsError::OtherKey) {
-            return format!("{error}, and no key of --old-key-file fits either");
+            return format!("{error}, and no root key from --old-key-file decrypts it either");
         }
         error.to_string()
     }

@@ -6,7 +6,7 @@ use lode_core::auth::target::Target;
 pub(crate) fn logged(found: &[Result<Target, String>]) -> Vec<Target> {
     for target in found {
         match target {
-            Ok(Target { id, address, .. }) => tracing::info!(arn = id.arn(), address, "buckets can send events"),
+            Ok(Target { id, address, .. }) => tracing::info!(arn = id.arn(), address, "event target is configured"),
             Err(why) => tracing::warn!("{why}"),
         }
     }

@@ -20,7 +20,7 @@ pub(crate) fn with_tls(client: HttpClient, args: &CommandTlsArgs) -> HttpClient 
 /// complete. Call it once the log is started.
 pub(crate) fn log(tls: Option<&ServerTls>, key: Option<&Path>) {
     if let Some(reason) = tls.and_then(ServerTls::flaw) {
-        tracing::warn!(reason, "clients refuse the certificate of this server");
+        tracing::warn!(reason, "clients will reject this server's certificate");
     }
     if let Some(warning) = key.and_then(exposed_tls_key) {
         tracing::warn!("{warning}");

@@ -26,22 +26,22 @@ use super::undo::DefaultUndoArgs;
 use super::values::{CatalogParser, ListenAddress, bytes, listed};
 use crate::startup::exit::EXIT_STATUS_HELP;
 
-/// Run a store for S3 clients on this machine's disks, alone or together with other machines
+/// Run an S3 store on this machine's disks, alone or in a cluster
 ///
-/// Give one folder for each disk. One folder keeps one copy of each object, and two keep two. A new store with more
-/// gets an erasure code: see `lode redundancy`.
+/// Give one directory per disk. With one or two directories, each holds a copy of every object. A new store with three or more
+/// uses erasure coding: see `lode redundancy`.
 ///
-/// Each disk is known by an id in its folder, so their order and paths may change. Add a folder to grow, and put an empty one
-/// in the place of a dead disk.
+/// Lode identifies each disk by an ID in its directory, so their order and paths may change. Add a directory to grow the store.
+/// Replace a failed disk with an empty directory.
 ///
-/// Every request needs a key. Set the root key with LODE_ROOT_KEY and LODE_ROOT_SECRET, or with MinIO's variables. Otherwise the
-/// first start makes one, shows it, and keeps it in DIR/lode.sys/root.key.
+/// Clients need an access key. Set the root key with LODE_ROOT_KEY and LODE_ROOT_SECRET, or with MinIO's variables. Otherwise
+/// the first start generates one, prints it, and saves it in DIR/lode.sys/root.key.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{VARIABLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct ServerArgs {
-    /// Folders for the objects; /mnt/d{1...6} stands for six of them
+    /// Data directories, one per disk; /mnt/d{1...6} expands to six
     ///
-    /// A new folder must be empty, or is created. `mkdir DIR/NAME` makes a bucket.
+    /// A new directory must be empty, and is created if it is missing. `mkdir DIR/NAME` creates a bucket.
     #[arg(value_name = "DIR")]
     pub(crate) folders: Vec<PathBuf>,
 
@@ -53,18 +53,18 @@ pub(crate) struct ServerArgs {
     #[arg(long, value_name = "[HOST]:PORT", env = "LODE_ADDRESS")]
     pub(crate) address: Option<PortAddress>,
 
-    /// Address for the console in the browser, the `lode` commands and metrics [default: :9001, or a free port]
+    /// Address for the web console, the `lode` commands and metrics [default: :9001, or a free port]
     #[arg(long, value_name = "[HOST]:PORT", env = "LODE_CONSOLE_ADDRESS")]
     pub(crate) console_address: Option<PortAddress>,
 
-    /// Serve no console: only the commands and metrics use --console-address
+    /// Disable the web console; --console-address still serves the `lode` commands and metrics
     #[arg(long)]
     pub(crate) no_console: bool,
 
-    /// Address for buckets that are websites [default: they are not served]
+    /// Address for static websites [default: disabled]
     ///
-    /// The host name of a request is the name of the bucket, and only what is public is served: see `lode bucket set`. It
-    /// speaks HTTPS if there is a certificate.
+    /// The request's host name selects the bucket, and only public objects are served: see `lode bucket set`. It uses HTTPS if
+    /// there is a certificate.
     #[arg(long, value_name = "[HOST]:PORT", env = "LODE_WEBSITE_ADDRESS")]
     pub(crate) website_address: Option<PortAddress>,
 
@@ -72,7 +72,7 @@ pub(crate) struct ServerArgs {
     #[arg(long, value_name = "NAME,…", env = "LODE_BUCKETS", value_delimiter = ',', value_parser = listed::<Bucket>)]
     pub(crate) buckets: Vec<Bucket>,
 
-    /// File that declares buckets, users, policies and keys, to apply at each start: see `lode apply --help`
+    /// File that declares buckets, users, policies and access keys, to apply at each start: see `lode apply --help`
     #[arg(long, value_name = "FILE", env = "LODE_APPLY")]
     pub(crate) apply: Option<PathBuf>,
 
@@ -80,11 +80,11 @@ pub(crate) struct ServerArgs {
     #[arg(long)]
     pub(crate) json: bool,
 
-    /// Print only the addresses at the start, and a root key that is new
+    /// At startup, print only the addresses and a newly generated root key
     #[arg(long, short)]
     pub(crate) quiet: bool,
 
-    /// Do not print the secret of a new root key, only the file that keeps it
+    /// Do not print the secret of a new root key, only the path of its file
     #[arg(long)]
     pub(crate) anonymous: bool,
 
@@ -125,10 +125,10 @@ pub(crate) struct ServerArgs {
     ///
     /// Reads that need parity may take four times as much.
     /// [default: 1/32 of the memory of the machine or container, from 16MiB to 4GiB]
-    #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Bounds")]
+    #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Limits")]
     pub(crate) held_memory: Option<ByteSize>,
 
-    /// File to which one line of JSON is added for each request of a client; - for standard output [default: none]
+    /// Append one line of JSON per client request to this file; - for standard output [default: none]
     #[arg(long, value_name = "FILE", help_heading = "Process")]
     pub(crate) audit_log: Option<PathBuf>,
 
@@ -142,17 +142,17 @@ pub(crate) struct ServerArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "S3")]
 pub(crate) struct StoreS3Args {
-    /// Domain of the store, if buckets have host names of their own; can be repeated
+    /// Domain for virtual-hosted-style requests; can be repeated
     ///
     /// With s3.example.org, the bucket photos can also be reached as photos.s3.example.org.
     #[arg(long = "s3-domain", value_name = "DOMAIN")]
     pub(crate) domains: Vec<String>,
 
-    /// Address of S3 in the console's links, with http or https before it [default: the port of --address]
+    /// Public URL of the S3 API, for the console's presigned URLs [default: the port of --address]
     #[arg(long = "s3-url", value_name = "URL", env = "LODE_S3_URL")]
     pub(crate) url: Option<S3Url>,
 
-    /// Region that S3 clients are told [default: us-east-1]
+    /// Region reported to S3 clients [default: us-east-1]
     #[arg(long = "s3-region", value_name = "NAME")]
     pub(crate) region: Option<Region>,
 
@@ -166,30 +166,30 @@ pub(crate) struct StoreS3Args {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "TLS")]
 pub(crate) struct StoreTlsArgs {
-    /// File with the certificate, in PEM, followed by those of its issuers [default: plain HTTP]
+    /// PEM certificate chain [default: plain HTTP]
     ///
     /// When the file changes, new connections use the new certificate; no restart is needed.
     #[arg(long = "tls-cert", value_name = "FILE", requires = "key")]
     pub(crate) certificate: Option<PathBuf>,
 
-    /// File with the key of the certificate, in PEM; it may be the same file
+    /// PEM private key; may be the same file as the certificate
     #[arg(long = "tls-key", value_name = "FILE", requires = "certificate")]
     pub(crate) key: Option<PathBuf>,
 
-    /// Folder with the certificate in public.crt and its key in private.key, as for MinIO
+    /// Directory with the certificate (public.crt) and private key (private.key), as in MinIO
     ///
-    /// Subfolders with such files serve further host names. Without both files, the server speaks plain HTTP.
+    /// Subdirectories with these files serve additional host names. If both files are missing, the server uses plain HTTP.
     #[arg(long, short = 'S', value_name = "DIR", conflicts_with = "certificate")]
     pub(crate) certs_dir: Option<PathBuf>,
 
-    /// Addresses that speak TLS: only --address (s3), or --console-address too (all)
+    /// Addresses that use TLS: only --address (s3), or --console-address too (all)
     #[arg(long = "tls-interfaces", value_name = "WHICH", default_value = "all", hide_possible_values = true)]
     pub(crate) interfaces: Interfaces,
 
     #[command(flatten)]
     pub(crate) mode: TlsModeArgs,
 
-    /// Speak TLS with other machines, and use only those whose certificate one of the CAs in this file has signed
+    /// Use TLS between machines, and verify their certificates against the CAs in this file
     ///
     /// `system` stands for the CAs that this machine trusts. The certificate must also be for the host of --cluster-address.
     #[arg(long = "tls-ca", value_name = "FILE", value_parser = tls::trust_parser(), requires = "bus")]
@@ -199,7 +199,8 @@ pub(crate) struct StoreTlsArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Disks")]
 pub(crate) struct DiskArgs {
-    /// Code or number of copies of a new store on one machine [default: 2+1, 2+2, 3+2 or 4+2 for 3, 4, 5 or more disks]
+    /// Erasure coding or number of copies of a new store on one machine [default: 2+1, 2+2, 3+2 or 4+2 for 3, 4, 5 or more
+    /// disks]
     ///
     /// After the first start, `lode redundancy set` changes it.
     #[arg(long, value_name = "K+M|N", env = "LODE_REDUNDANCY", conflicts_with = "copies")]
@@ -207,7 +208,8 @@ pub(crate) struct DiskArgs {
 
     /// Number of copies while no redundancy is set [default: one on each disk, and at most 3; with several machines 3]
     ///
-    /// With this option, a new store gets no code. A write needs more than half of this number, however many disks have failed.
+    /// With this option, a new store does not use erasure coding. A write needs more than half of this number, however many
+    /// disks have failed.
     #[arg(long, value_name = "N")]
     pub(crate) copies: Option<usize>,
 
@@ -215,18 +217,18 @@ pub(crate) struct DiskArgs {
     #[arg(long, value_name = "SIZE", value_parser = bytes)]
     pub(crate) reserve: Option<ByteSize>,
 
-    /// How often all data is read to find damage; 0 for never
+    /// How often all data is read to find corruption (a scrub); 0 for never
     #[arg(long, value_name = "DURATION", default_value = "7days")]
     pub(crate) scrub_every: Duration,
 
-    /// Bytes per second that this check may read on each disk; 0 for no limit [default: enough to end in time]
+    /// Bytes per second that a scrub may read on each disk; 0 for no limit [default: enough to finish in time]
     #[arg(long, value_name = "SIZE", value_parser = bytes)]
     pub(crate) scrub_rate: Option<ByteSize>,
 
-    /// Rebuild a lost catalog, or replace disks by empty folders, although objects may be only on absent disks
+    /// Rebuild a lost catalog, or replace disks with empty directories, even if some objects may exist only on missing disks
     ///
-    /// Until one of these disks is back, such objects do not exist for clients, and what was overwritten or deleted only there
-    /// has its old content.
+    /// Until one of those disks returns, such objects are missing. If only those disks recorded an overwrite or a deletion, the
+    /// object has its old content.
     #[arg(long)]
     pub(crate) recover_without_missing_disks: bool,
 }
@@ -249,7 +251,7 @@ pub(crate) struct MachinesArgs {
     #[arg(long, value_name = "[HOST]:PORT", env = "LODE_CLUSTER_ADDRESS")]
     pub(crate) cluster_address: Option<PortAddress>,
 
-    /// That address as the others know it, if it means every interface or is behind NAT
+    /// Address to announce to other machines, if --cluster-address listens on all interfaces or is behind NAT
     #[arg(long, value_name = "HOST:PORT", requires = "cluster_address", value_parser = super::values::advertised)]
     pub(crate) advertise: Option<ServerAddress>,
 
@@ -257,7 +259,7 @@ pub(crate) struct MachinesArgs {
     #[arg(long, value_name = "NAME")]
     pub(crate) zone: Option<Zone>,
 
-    /// Name of this machine; virtual machines that share a host need the same [default: found out]
+    /// Name of this machine; use the same name for virtual machines that share a host [default: detected]
     #[arg(long, value_name = "NAME", env = "LODE_MACHINE")]
     pub(crate) machine: Option<HardwareName>,
 }
@@ -292,7 +294,7 @@ Examples:
 ";
 
 const VARIABLES: &str = "\
-Variables of MinIO that count if the setting is not made in another way:
+MinIO variables that apply unless Lode's own option or variable is set:
   MINIO_ROOT_USER, MINIO_ROOT_PASSWORD   the root key; also with _FILE
   MINIO_ACCESS_KEY, MINIO_SECRET_KEY     their older names
   MINIO_REGION, MINIO_SITE_REGION        --s3-region; also MINIO_REGION_NAME
@@ -303,18 +305,18 @@ Variables of MinIO that count if the setting is not made in another way:
   MINIO_SERVER_URL                       --s3-url
   MINIO_STORAGE_CLASS_STANDARD=EC:N      --redundancy with N parity shards, over all disks
   MINIO_BROWSER=off                      --no-console
-With any of them, --cors-origin is every origin by default. These count, too:
-  MINIO_VOLUMES                          the folders, unless those in the arguments hold a store
-  MINIO_CONFIG_ENV_FILE                  a file with MinIO's variables; it wins over the environment
+If any of them is set, --cors-origin allows every origin by default. Also supported:
+  MINIO_VOLUMES                          data directories, unless the DIR arguments hold a store
+  MINIO_CONFIG_ENV_FILE                  a file with MinIO's variables; overrides the environment
   MINIO_KMS_SECRET_KEY=NAME:BASE64       one more encryption key; also with _FILE
   MINIO_KMS_AUTO_ENCRYPTION=on           encrypt all new objects
-  MINIO_BROWSER_REDIRECT=off             do not lead browsers from --address to the console
-The log names the other variables and options of MinIO as ignored.
+  MINIO_BROWSER_REDIRECT=off             do not redirect browsers from --address to the console
+The log lists the MinIO variables and options that are ignored.
 
-Single sign-on by OpenID Connect; MINIO_IDENTITY_OPENID_… counts like LODE_OPENID_…:
+Single sign-on with OpenID Connect; MINIO_IDENTITY_OPENID_… works like LODE_OPENID_…:
   LODE_OPENID_CONFIG_URL                 https://…/.well-known/openid-configuration
-  LODE_OPENID_CLIENT_ID, …_CLIENT_SECRET this store as a client of the provider
+  LODE_OPENID_CLIENT_ID, …_CLIENT_SECRET this store's client credentials at the provider
   LODE_OPENID_CLAIM_NAME                 the claim that names policies [default: policy]
-  LODE_OPENID_ROLE_POLICY                instead: the policies of everybody who signs on
-  LODE_CONSOLE_URL                       browsers come back to this address and /oauth_callback
+  LODE_OPENID_ROLE_POLICY                instead: the policies of everyone who signs in
+  LODE_CONSOLE_URL                       the redirect URI is this URL plus /oauth_callback
 ";

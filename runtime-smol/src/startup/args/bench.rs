@@ -11,7 +11,7 @@ use super::client::{ClusterArgs, OutputArgs};
 use super::values::{ObjectsUrl, bytes};
 use crate::startup::exit::EXIT_STATUS_HELP;
 
-/// Measure the speed of Lode, of any other store with a plain HTTP interface, or of an S3 store
+/// Benchmark Lode, another S3 store, or a plain HTTP store
 ///
 /// Each client has its own connection and sends the next request when the last answer is complete. If there are several
 /// servers, the clients are divided among them. Objects that are to be read or deleted are stored before the
@@ -21,27 +21,26 @@ use crate::startup::exit::EXIT_STATUS_HELP;
 /// Latency is the time from the first byte of a request to the last byte of its answer. Requests that are still running
 /// at the end of the measurement are finished. They count in proportion to the part that was within the measured time.
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+#[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}{MORE_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct BenchArgs {
     /// Kind of requests
     #[arg(value_enum)]
     pub(crate) workload: Workload,
 
-    /// Where another store has its objects: http://host:port/path/, or the same with https; a query in it is sent with each request
+    /// Base URL of a plain HTTP store: http(s)://host:port/path/; a query string is sent with each request
     ///
     /// PUT, GET and DELETE append the name of the object to this address. `list` reads the address itself.
     #[arg(long, value_name = "URL")]
     pub(crate) url: Option<ObjectsUrl>,
 
-    /// A bucket of an S3 store, which may be Lode: http://host:port/bucket; the key is in AWS_ACCESS_KEY_ID and
-    /// AWS_SECRET_ACCESS_KEY
+    /// S3 bucket to test: http://host:port/bucket; uses AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
     ///
-    /// The bucket must exist. With https, the certificate is checked: see --tls-ca. Requests have signatures of version 4 for the region in
-    /// AWS_REGION, or else us-east-1. The signatures do not cover the content of objects.
+    /// The bucket must exist. With https, the certificate is checked: see --tls-ca. Requests use Signature Version 4 for the
+    /// region in AWS_REGION, or else us-east-1. The signatures do not cover the content of objects.
     #[arg(long, value_name = "URL", conflicts_with = "url")]
     pub(crate) s3: Option<ObjectsUrl>,
 
-    /// Store objects in parts of this size, one part after another; all of it counts as one request
+    /// Use multipart uploads with sequential parts of this size; each upload counts as one request
     #[arg(long, value_name = "SIZE", value_parser = bytes, requires = "s3")]
     pub(crate) part_size: Option<ByteSize>,
 
@@ -49,7 +48,7 @@ pub(crate) struct BenchArgs {
     #[arg(short = 'z', long, value_name = "SIZE", value_parser = bytes, value_delimiter = ',', default_value = "4KiB")]
     pub(crate) size: Vec<ByteSize>,
 
-    /// Number of clients, and so of requests at the same time
+    /// Number of concurrent clients
     #[arg(short, long, value_name = "N", default_value = "16")]
     pub(crate) clients: NonZeroUsize,
 
@@ -73,7 +72,7 @@ pub(crate) struct BenchArgs {
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100), default_value = "90")]
     pub(crate) reads: u8,
 
-    /// Beginning of the objects' names [default: different in each run]
+    /// Prefix of the object keys [default: different in each run]
     ///
     /// Eight digits follow it. The content of an object is computed from its name.
     #[arg(long, value_name = "TEXT", value_parser = name_prefix)]
@@ -147,9 +146,12 @@ Examples:
   lode bench get --size 1MiB --clients 64 --server 10.0.0.1:7401,10.0.0.2:7401
   lode bench mixed --reads 70 --choose hot --duration 1m --plot mixed.svg
   lode bench get --url http://127.0.0.1:8888/bucket/   SeaweedFS, nginx with WebDAV, …
-  lode bench put --s3 http://127.0.0.1:7601/objects    S3, with the key in AWS_ACCESS_KEY_ID, …
+  lode bench put --s3 http://127.0.0.1:7601/objects    S3; access key in AWS_ACCESS_KEY_ID, …
   lode bench put --s3 http://127.0.0.1:7601/objects --size 1GiB --part-size 16MiB --clients 4
-Objects to use again:
+";
+
+const MORE_EXAMPLES: &str = "
+Reuse objects across runs:
   lode bench put --prefix mine- --keys 100000 --choose in-turn --count 100000 --keep
   lode bench get --prefix mine- --keys 100000 --stored
   lode bench delete --prefix mine- --keys 100000 --stored

@@ -13,10 +13,10 @@ use super::values::{SizeError, bytes};
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::s3_url::bucket_named;
 
-/// Create, show and delete buckets, and set what they keep, how much they may hold and who can read them
+/// Create, list, configure and delete buckets
 ///
-/// Objects stored over the plain HTTP interface are in the bucket `objects`. By default a bucket keeps only the current
-/// version of each object, and S3 clients need a key to read it. This command needs API servers with a catalog.
+/// Objects stored over the HTTP API are in the bucket `objects`. By default a bucket keeps only the current version of each
+/// object, and S3 clients need an access key to read it. This command needs API servers with a catalog.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct BucketArgs {
@@ -26,22 +26,26 @@ pub(crate) struct BucketArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BucketAction {
-    /// Create a bucket, unless it exists. This needs an access key that may write to it
+    /// Create a bucket if it does not exist
+    ///
+    /// This needs an access key that may write to the bucket.
     Create {
         #[command(flatten)]
         bucket: OneBucketArgs,
 
-        /// For how long changes can be undone, such as 7d, or off [default: the server's --default-undo]
+        /// How long changes can be undone, such as 7d, or off [default: the server's --default-undo]
         #[arg(long, value_name = "DURATION", value_parser = window)]
         undo: Option<Duration>,
     },
-    /// Delete a bucket that has no objects, old versions or delete markers. This needs an access key
-    Delete(OneBucketArgs),
-    /// Show all buckets, how much they hold and may hold, how many old versions they keep, and whether they are public or websites
+    /// Delete an empty bucket
     ///
-    /// Lode uses two more buckets itself, once it needs them. `lode.uploads` contains the parts of uploads, also
-    /// those of finished objects, which count in their own bucket too. `lode.buckets` has the change log, for the
-    /// recovery of the catalog.
+    /// The bucket must have no objects, old versions or delete markers. This needs an access key.
+    Delete(OneBucketArgs),
+    /// List buckets with their usage, quota and settings
+    ///
+    /// Lode creates two internal buckets when it needs them. `lode.uploads` holds the parts of multipart uploads, including
+    /// completed ones, which also count toward their own bucket. `lode.buckets` holds the change log, which is used to recover
+    /// the catalog.
     List {
         #[command(flatten)]
         cluster: ClusterArgs,
@@ -49,8 +53,9 @@ pub(crate) enum BucketAction {
         #[command(flatten)]
         output: OutputArgs,
     },
-    /// Set the undo window of a bucket, how many old versions it keeps, how much it may hold, and whether it is public or a website
+    /// Change a bucket's undo window, version limit, quota, public access or website
     #[command(group = ArgGroup::new("setting").required(true).multiple(true))]
+    #[command(override_usage = "lode bucket set <OPTIONS> <NAME>")]
     Set {
         /// Name of the bucket, with or without s3://
         #[arg(value_parser = bucket_named)]
@@ -58,25 +63,26 @@ pub(crate) enum BucketAction {
 
         /// Number of old versions to keep besides the current one, or unlimited
         ///
-        /// If that is fewer than before, the surplus is removed in the background.
+        /// If you lower the number, excess versions are deleted in the background.
         #[arg(long, value_name = "N", allow_negative_numbers = true, group = "setting")]
         old_versions: Option<Retention>,
 
-        /// For how long changes can be undone, such as 7d, or off: see `lode undo --help`
+        /// How long changes can be undone, such as 7d, or off: see `lode undo --help`
         ///
-        /// A shorter window begins only when the present one has passed. To cancel that, set the present length again.
+        /// A shorter window takes effect only after the current window has passed. To cancel the change, set the current length
+        /// again.
         #[arg(long, value_name = "DURATION", value_parser = window, group = "setting")]
         undo: Option<Duration>,
 
-        /// The most that the bucket may hold, such as 10GiB, or none
+        /// Maximum size of the bucket, such as 10GiB, or none
         ///
-        /// Old versions count. New objects that do not fit are refused. What is there stays, even if it is more.
+        /// Old versions count toward the quota. Uploads that would exceed it are refused. Existing objects are never deleted.
         #[arg(long, value_name = "SIZE", group = "setting")]
         quota: Option<Quota>,
 
-        /// What S3 clients can do without a key: read objects whose names they know, or nothing
+        /// Access for unauthenticated clients; `read` allows downloads but not listing
         ///
-        /// This replaces what the policy of the bucket allows to everybody. With `none`, public ACLs are ignored too.
+        /// This replaces what the bucket policy grants to everyone. With `none`, public ACLs are ignored too.
         #[arg(long, value_name = "WHAT", group = "setting")]
         public: Option<Public>,
 
@@ -106,17 +112,17 @@ pub(crate) struct OneBucketArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct WebsiteArgs {
-    /// Whether servers with --website-address serve the bucket as a website
+    /// Serve the bucket as a website on --website-address
     ///
-    /// They serve it under the host name that is the name of the bucket. Visitors get only what is public: see --public.
+    /// The website's host name is the bucket name. Visitors can read only public objects: see --public.
     #[arg(long, value_name = "STATE", group = "setting")]
     pub(crate) website: Option<Switch>,
 
-    /// Object that the website shows for each folder; this turns it on [at first: index.html]
+    /// Index page of each folder; enables the website [initially: index.html]
     #[arg(long, value_name = "NAME", group = "setting")]
     pub(crate) index_document: Option<String>,
 
-    /// Object that the website shows in place of a missing one, or none; this turns it on
+    /// Page to show for missing objects, or none; enables the website
     #[arg(long, value_name = "NAME", group = "setting")]
     pub(crate) error_document: Option<Key>,
 }

@@ -19,7 +19,7 @@ use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::local_time;
 use crate::startup::s3_url::bucket_named;
 
-/// Back up the catalog, recover it, or move it to PostgreSQL
+/// Back up, recover or move the catalog (the metadata database)
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct CatalogArgs {
@@ -33,68 +33,70 @@ pub(crate) enum CatalogAction {
     ///
     /// The backup is one complete file. For a catalog in PostgreSQL, use its own tools, such as pg_dump.
     Backup(SaveArgs),
-    /// Mend a catalog that is lost, restored from a backup, or behind
+    /// Recover a catalog that is lost, restored from a backup, or out of date
     ///
-    /// The command reads all data servers and the change log on them, and changes nothing there. What clients were told is
-    /// done holds again: objects, deletions, tags, locks, ACLs, buckets and access keys. A missing file is created, and a
-    /// database must exist. If the API servers have a root key, give the command the same one.
+    /// The command reads all data servers and the change log on them, and changes nothing there. It restores all acknowledged
+    /// changes: objects, deletions, tags, locks, ACLs, buckets and access keys. A missing SQLite file is created; a PostgreSQL
+    /// database must already exist. If the API servers have a root key, give the command the same one.
     ///
     /// API servers can keep running; they refuse writes until the command has finished. If it is interrupted, run it again. It
     /// sorts in a temporary file of about 3 KB for each object: in TMPDIR, or else beside an SQLite catalog or in /var/tmp.
     Recover(RecoverArgs),
 
-    /// Like `recover`, for a catalog that exists, with all data servers named
+    /// Like `recover`, but needs an existing catalog and a list of all data servers
     Reconcile(ReconcileArgs),
-    /// Use a restored catalog as it is, and give up what was written since its backup
+    /// Use a restored catalog as it is, and discard everything written since its backup
     ///
     /// Writes are possible again within seconds. Later, data that the catalog does not know is deleted from the data
     /// servers. Objects that were overwritten or deleted since the backup have no copies left: they are listed, but
     /// cannot be read. The command says how many these are. `lode catalog recover` is safer: it loses nothing.
     ///
-    /// Nothing is changed if locked versions or their locks would be given up, or if a data server cannot be read.
+    /// Nothing is changed if locked versions or their locks would be lost, or if a data server cannot be read.
     Accept(AcceptArgs),
     /// Use an empty catalog, although the data servers hold objects of another one
     ///
-    /// API servers refuse such a catalog, because it has probably replaced one that is lost. Use this command if you give that
-    /// one up, or if two clusters share their data servers. Nothing is deleted, and API servers can keep running.
+    /// API servers refuse such a catalog, because it has probably replaced one that is lost. Use this command if you want to
+    /// abandon the lost catalog, or if two clusters share their data servers. Nothing is deleted, and API servers can keep
+    /// running.
     ///
-    /// The empty catalog has no keys and settings: its plain interface is open until you run `lode key require on`. To get the
+    /// The empty catalog has no access keys or settings: its HTTP API is open until you run `lode key require on`. To get the
     /// objects of a lost catalog back, use `lode catalog recover`.
     StartAfresh(StartAfreshArgs),
     /// Let this store use the disks of all other stores on its bus
     ///
-    /// Its objects then depend on those disks, and that cannot be taken back. To keep two stores apart, give each a
-    /// vhost of its own.
+    /// Its objects then depend on those disks, and you cannot undo this. To keep two stores apart, give each a vhost of its
+    /// own.
     ShareDisks(StartAfreshArgs),
     /// Move an SQLite catalog to PostgreSQL, so that more machines can join
     ///
     /// Stop the API servers first; the data stays where it is. The command copies the catalog into an empty database and
     /// compares the two. After that, the SQLite file can no longer be opened. If the command is interrupted, run it again.
     Move(MoveArgs),
-    /// Write the S3 keys and the settings of all buckets to a file
+    /// Export access keys and bucket settings to a file
     ///
-    /// A lost catalog can be rebuilt from the data servers, but these come back only with the root key. The file contains
-    /// the secrets of the keys, and only its owner can read it. A backup of the catalog has them too.
+    /// A lost catalog can be rebuilt from the data servers, but access keys and settings can be recovered only with the root
+    /// key. The file contains the secret keys, and only its owner can read it. A backup of the catalog has them too.
     ExportSettings(SaveArgs),
-    /// Add S3 keys and settings of buckets from such a file to a catalog
+    /// Import access keys and bucket settings from an exported file
     ///
-    /// Keys and settings that are there already stay as they are. API servers can keep running, and know the new ones
-    /// within ten seconds. Keys and buckets that were deleted after the export come back. A bucket that keeps more old
-    /// versions than it did at the time of the export goes on to do so, unless you use --lower-old-versions.
+    /// Existing access keys and settings are not changed. API servers can keep running, and see the new ones within ten
+    /// seconds. Access keys and buckets that were deleted after the export are restored. A bucket's limit on old versions is
+    /// lowered only with --lower-old-versions.
     ImportSettings(ImportArgs),
-    /// Tell which keys of the operator are still needed to read encrypted objects
+    /// Show which encryption keys are still needed to read objects
     ///
-    /// A key that is not needed can be removed from the file of the API servers, once they encrypt with another one. Complete or
-    /// abort unfinished uploads first. Versions that are kept for undo count; objects with keys of clients do not.
+    /// You can remove an unused encryption key from the API servers' key file once they encrypt with another one. Complete or
+    /// abort unfinished uploads first. The check includes versions kept for undo, but not objects with customer-provided keys
+    /// (SSE-C).
     EncryptionKeys(EncryptionKeysArgs),
-    /// Drop versions that are kept for undo, to free space or because they must go
+    /// Permanently erase versions that are kept for undo
     ///
-    /// This cannot be undone, so it needs the catalog itself: no key allows it. That of `lode server` is
-    /// sqlite:DIR/lode.sys/catalog/catalog.db. Servers can keep running, and the disk may be full.
+    /// This cannot be undone, so it needs direct access to the catalog: no access key permits it. The catalog of `lode server`
+    /// is sqlite:DIR/lode.sys/catalog/catalog.db. Servers can keep running, and the disk may be full.
     Purge(PurgeArgs),
-    /// Shorten or end the undo window of a bucket at once
+    /// Shorten or turn off a bucket's undo window immediately
     ///
-    /// With `lode bucket set --undo`, that waits until the present window has passed. Servers can keep running.
+    /// With `lode bucket set --undo`, the change waits until the current window has passed. Servers can keep running.
     SetUndo(SetUndoArgs),
 }
 
@@ -131,9 +133,9 @@ pub(crate) struct ImportArgs {
     #[command(flatten)]
     pub(crate) place: CatalogPlace,
 
-    /// Let each bucket keep as many old versions as the file says, even if these are fewer than now
+    /// Apply the file's limits on old versions even if they are lower than the current ones
     ///
-    /// What is too much is deleted in the background. Use this after `lode rebuild-catalog --old-versions unlimited`.
+    /// Excess versions are deleted in the background. Use this after `lode rebuild-catalog --old-versions unlimited`.
     #[arg(long)]
     pub(crate) lower_old_versions: bool,
 
@@ -143,7 +145,7 @@ pub(crate) struct ImportArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct EncryptionKeysArgs {
-    /// File with the keys, as the API servers have it [default: the keys in LODE_ENCRYPTION_KEY]
+    /// The API servers' encryption key file [default: the keys in LODE_ENCRYPTION_KEY]
     #[arg(long = "encryption-key", value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
 
@@ -167,7 +169,8 @@ pub(crate) struct RecoverArgs {
     #[arg(long, value_name = "URL", env = "RABBITMQ_SERVER", hide_env_values = true)]
     pub(crate) bus: Option<String>,
 
-    /// What to do with objects of a bucket that was created again under its name, if its deletion is not in the change log
+    /// What to do with objects of a bucket that was later recreated with the same name, if its deletion is not in the change
+    /// log
     ///
     /// `drop`: clients had deleted the earlier bucket. `keep`: the catalog was lost, an empty one was used for a while, and
     /// clients created the bucket again there. Without this option, the command stops if there are such objects.
@@ -211,7 +214,8 @@ pub(crate) struct RecoveryArgs {
     #[arg(long)]
     pub(crate) set_aside: bool,
 
-    /// Go on if all copies of a part of the change log are damaged. Removals, ACLs, keys and settings may then be out of date
+    /// Continue even if part of the change log is corrupt on all disks. Deletions, ACLs, access keys and settings may then be
+    /// out of date
     #[arg(long)]
     pub(crate) skip_damaged_log: bool,
 
@@ -283,11 +287,11 @@ pub(crate) struct MoveArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct PurgeArgs {
-    /// Bucket, which may be deleted, and the beginning of keys
+    /// Bucket and optional object key prefix; also works for a deleted bucket
     #[arg(value_name = "s3://BUCKET[/PREFIX]", value_parser = folder)]
     pub(crate) folder: (Bucket, String),
 
-    /// Drop what was replaced or deleted until then: 2027-01-05T09:00:00Z, a local time, '2d ago', or now
+    /// Erase versions overwritten or deleted up to this time: 2027-01-05T09:00:00Z, a local time, '2d ago', or now
     #[arg(long, value_name = "TIME", value_parser = local_time::read)]
     pub(crate) until: WallTime,
 
@@ -315,7 +319,7 @@ pub(crate) struct ForGood {
     #[command(flatten)]
     pub(crate) place: CatalogPlace,
 
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long, short)]
     pub(crate) yes: bool,
 

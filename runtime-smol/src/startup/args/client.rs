@@ -11,27 +11,28 @@ use lode_core::object::ContentType;
 use lode_core::object::origin::OriginId;
 
 use super::api_address::ApiAddress;
+use super::help::COMMON_OPTIONS;
 use super::tls::CommandTlsArgs;
 use crate::startup::exit::EXIT_STATUS_HELP;
 
-/// Store a file or standard input as an object
+/// Upload a file or standard input as an object
 ///
 /// If an API server fails, a file is sent to the next one; standard input cannot be sent twice. If the file grows
 /// during the upload, only its size at the start is stored. At the end the command compares the checksum from the
 /// server with that of the bytes it sent.
 ///
-/// After s3://BUCKET or s3://BUCKET/FOLDER/, the object gets the name of FILE. FILE may also stand before s3://….
+/// If NAME is s3://BUCKET or s3://BUCKET/FOLDER/, the object is named after FILE. You can also give FILE first.
 #[derive(Debug, Args)]
 #[command(after_help = PUT_EXAMPLES, after_long_help = format!("{PUT_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct PutArgs {
     #[command(flatten)]
     pub(crate) name: NameArgs,
 
-    /// File to store; - for standard input, which is also the default unless it is a terminal
+    /// File to upload, or - for standard input [default: standard input, unless a terminal]
     #[arg(value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
 
-    /// Media type of the object, for browsers [default: from the ending of FILE or NAME]
+    /// Content type [default: from the extension of FILE or NAME]
     #[arg(long, value_name = "TYPE")]
     pub(crate) content_type: Option<ContentType>,
 
@@ -42,7 +43,7 @@ pub(crate) struct PutArgs {
     pub(crate) output: OutputArgs,
 }
 
-/// Read an object
+/// Download an object
 ///
 /// The object is written to FILE.lode-part, which is renamed to FILE once it is complete and its checksum is right. If
 /// the connection breaks, or an earlier run was interrupted, the transfer continues where it stopped. Parts of
@@ -54,7 +55,7 @@ pub(crate) struct GetArgs {
     #[command(flatten)]
     pub(crate) name: NameArgs,
 
-    /// File to write, or a folder for an object of s3://; - for standard output, which is also the default
+    /// File to write, a directory (with s3:// only), or - for standard output [default: -]
     #[arg(value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
 
@@ -62,8 +63,8 @@ pub(crate) struct GetArgs {
     #[arg(long, value_name = "N")]
     pub(crate) version: Option<VersionArg>,
 
-    /// Number of times in a row that a broken transfer is continued without receiving a byte
-    #[arg(long, value_name = "N", default_value_t = 5)]
+    /// Maximum number of consecutive retries that receive no data
+    #[arg(long, value_name = "N", default_value_t = 5, hide_short_help = true)]
     pub(crate) retries: u32,
 
     #[command(flatten)]
@@ -75,12 +76,12 @@ pub(crate) struct GetArgs {
 
 /// Delete an object
 #[derive(Debug, Args)]
-#[command(after_long_help = EXIT_STATUS_HELP)]
+#[command(after_help = REMOVE_EXAMPLES, after_long_help = format!("{REMOVE_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct RemoveArgs {
     #[command(flatten)]
     pub(crate) name: NameArgs,
 
-    /// Remove only this version; `lode versions` lists them. Without an undo window, it is gone for good
+    /// Delete only this version (see `lode versions`); permanent unless the bucket has an undo window
     #[arg(long, value_name = "N")]
     pub(crate) version: Option<VersionArg>,
 
@@ -93,7 +94,7 @@ pub(crate) struct RemoveArgs {
 
 /// Show which data servers hold an object
 #[derive(Debug, Args)]
-#[command(after_long_help = EXIT_STATUS_HELP)]
+#[command(after_help = LOCATE_EXAMPLES, after_long_help = format!("{LOCATE_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct LocateArgs {
     #[command(flatten)]
     pub(crate) name: NameArgs,
@@ -109,14 +110,14 @@ pub(crate) struct LocateArgs {
     pub(crate) output: OutputArgs,
 }
 
-/// Show how much space is used and free, and the state of the disks and their copies
+/// Show used and free space, and the health of disks and data
 #[derive(Debug, Args)]
-#[command(after_long_help = EXIT_STATUS_HELP)]
+#[command(after_help = STATUS_EXAMPLES, after_long_help = format!("{STATUS_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct StatusArgs {
     /// List the background tasks of the API server instead, each with its progress and last error
     ///
-    /// What was made, removed or expired counts from its start. The page "Metrics, alerts and logs" of the manual explains each
-    /// task. Disks scrub on their own: see `lode scrub`.
+    /// Counters are reset when the server starts. The page "Metrics, alerts and logs" of the manual explains each task. Disks
+    /// scrub on their own: see `lode scrub`.
     #[arg(long)]
     pub(crate) tasks: bool,
 
@@ -129,11 +130,11 @@ pub(crate) struct StatusArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct NameArgs {
-    /// s3://BUCKET/KEY, or a name in the bucket `objects`; as plain text: special characters are escaped for you
+    /// s3://BUCKET/KEY, or an object key in the bucket `objects`; not URL-encoded
     pub(crate) name: OsString,
 
     /// NAME is already percent-encoded, as in a URL: a%20b%2Fc
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub(crate) raw_name: bool,
 }
 
@@ -173,25 +174,29 @@ pub(crate) struct ClusterArgs {
     /// Repeat the option or separate several with commas. If a server cannot be reached, the next one is tried. Reads are
     /// also tried on the next one if a server answers with an error.
     #[arg(short, long = "server", value_name = "HOST:PORT", env = "LODE_SERVER", value_delimiter = ',')]
+    #[arg(help_heading = COMMON_OPTIONS)]
     pub(crate) servers: Vec<ApiAddress>,
 
-    /// Longest time without any progress before a server counts as failed
+    /// Give up on a server after this long without progress
     #[arg(long, value_name = "DURATION", default_value = "60s")]
+    #[arg(help_heading = COMMON_OPTIONS, hide_short_help = true)]
     pub(crate) timeout: Duration,
 
-    /// File with an access key, if the servers require one; LODE_ACCESS_KEY and LODE_SECRET_KEY come first
+    /// File with your access key
     ///
-    /// It has two lines, as `lode key create` prints them. A file with a root key works too. The secret itself is not sent.
-    /// Without any other key, the command uses the root key in the variables of `lode server`, such as LODE_ROOT_KEY or
-    /// MINIO_ROOT_USER.
-    #[arg(long, value_name = "FILE", env = "LODE_KEY_FILE")]
+    /// The file has two lines, as printed by `lode key create`. The names LODE_ROOT_KEY and LODE_ROOT_SECRET also work. The
+    /// secret key is never sent.
+    ///
+    /// The environment variables LODE_ACCESS_KEY and LODE_SECRET_KEY take precedence. If no access key is given, the command
+    /// uses the root key from the environment variables of `lode server`, such as LODE_ROOT_KEY or MINIO_ROOT_USER.
+    #[arg(long, value_name = "FILE", env = "LODE_KEY_FILE", help_heading = COMMON_OPTIONS)]
     pub(crate) key_file: Option<PathBuf>,
 
-    /// Use the access key of this profile of aws-cli, in place of any other key
+    /// Use the access key from this AWS CLI profile, overriding any other
     ///
     /// Profiles are in ~/.aws/credentials and ~/.aws/config, or in AWS_SHARED_CREDENTIALS_FILE and AWS_CONFIG_FILE. Only the
-    /// key is taken from there.
-    #[arg(long, value_name = "NAME")]
+    /// access key is read.
+    #[arg(long, value_name = "NAME", help_heading = COMMON_OPTIONS, hide_short_help = true)]
     pub(crate) profile: Option<String>,
 
     #[command(flatten)]
@@ -200,12 +205,14 @@ pub(crate) struct ClusterArgs {
 
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct OutputArgs {
-    /// Print the result as one JSON object on standard output; an error is {"error":{"code","message"}}
-    #[arg(long)]
+    /// Print the result as JSON
+    ///
+    /// The result goes to standard output. An error is printed as {"error":{"code","message"}}.
+    #[arg(long, help_heading = COMMON_OPTIONS)]
     pub(crate) json: bool,
 
-    /// Print no progress and no confirmation
-    #[arg(short, long)]
+    /// Do not print progress or success messages
+    #[arg(short, long, help_heading = COMMON_OPTIONS)]
     pub(crate) quiet: bool,
 }
 
@@ -223,4 +230,21 @@ Examples:
   lode get holiday/photo.jpg copy.jpg
   lode get backup.tgz | tar tz
   lode get --server 10.0.0.1:7401 --server 10.0.0.2:7401 big.iso big.iso
+";
+
+const REMOVE_EXAMPLES: &str = "\
+Examples:
+  lode rm s3://photos/holiday/photo.jpg
+  lode rm s3://photos/holiday/photo.jpg --version 3
+";
+
+const LOCATE_EXAMPLES: &str = "\
+Examples:
+  lode locate holiday/photo.jpg --all
+";
+
+const STATUS_EXAMPLES: &str = "\
+Examples:
+  lode status
+  lode status --tasks
 ";

@@ -5,11 +5,13 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use lode_core::cluster::cluster_key::KeyMode;
 
+use super::help::COMMON_OPTIONS;
+
 /// The cluster key of a command that talks to data servers.
 #[derive(Debug, Args)]
 pub(crate) struct KeyFileArgs {
     /// File with the cluster key, if the data servers require one [default: the key in LODE_CLUSTER_KEY]
-    #[arg(id = "cluster-key", long = "cluster-key", value_name = "FILE")]
+    #[arg(id = "cluster-key", long = "cluster-key", value_name = "FILE", help_heading = COMMON_OPTIONS)]
     pub(crate) file: Option<PathBuf>,
 }
 
@@ -19,15 +21,15 @@ pub(crate) struct KeyFileArgs {
 pub(crate) struct ClusterKeyArgs {
     /// File with the secret that all servers of the cluster share [default: the key in LODE_CLUSTER_KEY, or none]
     ///
-    /// With a key, only servers that know it take part. Make one with `lode cluster-key`. The file may have two lines
-    /// while the key is being changed: the first key is used, and both are accepted. Nodes of the seed cannot take part
-    /// in a cluster that requires a key.
+    /// Only servers that have the cluster key can join. Generate one with `lode cluster-key`. During a rotation, the file may
+    /// have two lines: the first key is used, and both are accepted. Servers of the Go implementation cannot join a cluster
+    /// that requires a cluster key.
     #[arg(id = "cluster-key", long = "cluster-key", value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
 
-    /// What to do with servers that do not know the key [default: require]
+    /// What to do with servers that do not have the cluster key [default: require]
     ///
-    /// To give a running cluster its key, first restart all servers with `offer`, and then all without it.
+    /// To add a cluster key to a running cluster, first restart all servers with `offer`, and then again without it.
     #[arg(id = "cluster-key-mode", long = "cluster-key-mode", value_name = "MODE")]
     pub(crate) mode: Option<ModeArg>,
 }
@@ -35,9 +37,9 @@ pub(crate) struct ClusterKeyArgs {
 /// How strict a server is with servers that do not know the key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ModeArg {
-    /// Use the key, but accept everybody
+    /// Use the cluster key, but also accept servers without it
     Offer,
-    /// Accept only those that know the key
+    /// Accept only servers that have the cluster key
     Require,
 }
 

@@ -7,10 +7,10 @@ use super::values::listed;
 
 #[derive(Debug, Args)]
 pub(crate) struct CorsArgs {
-    /// Origin of web pages that can use the buckets without CORS rules of their own [default: none]
+    /// Allowed CORS origin for buckets that have no CORS rules [default: none]
     ///
     /// For example https://app.example.org, 'https://*.example.org', or '*' for every page. Repeat the option, or separate
-    /// several with commas. It gives nobody access: that takes a key, a link or a public bucket.
+    /// several with commas. This grants no permissions: requests still need an access key, a presigned URL or a public bucket.
     #[arg(
         long = "cors-origin",
         value_name = "ORIGIN",

@@ -19,13 +19,13 @@ use crate::startup::log::{LogFormat, LogLevel};
 
 /// Run a whole cluster in one process, for trying things out
 ///
-/// API servers listen on 127.0.0.1:7401, 7402, …, and for S3 clients on 7601, 7602, …. Data servers listen on 7501,
-/// 7502, …. Nothing else has to be installed. The command prints the addresses, the key for S3, some commands to try,
-/// and `ready` when the cluster accepts objects. Objects are kept in the folder given with --root and are available
-/// again after the next start. Stop the cluster with Ctrl-C.
+/// API servers listen on 127.0.0.1:7401, 7402, …, and for S3 clients on 7601, 7602, …. Data servers listen on 7501, 7502, ….
+/// Nothing else has to be installed. The command prints the addresses, the root key, some commands to try, and `ready` when the
+/// cluster accepts objects. Objects are kept in the directory given with --root and are available again after the next start.
+/// Stop the cluster with Ctrl-C.
 ///
-/// The key for S3 comes from the environment variables LODE_ROOT_KEY and LODE_ROOT_SECRET. If they are not set, the
-/// first start creates a key and keeps it in the folder.
+/// The root key comes from the environment variables LODE_ROOT_KEY and LODE_ROOT_SECRET. If they are not set, the first start
+/// generates one and saves it in that directory.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct DevArgs {
@@ -37,7 +37,7 @@ pub(crate) struct DevArgs {
     #[arg(long, value_name = "N", default_value_t = 6, value_parser = clap::value_parser!(u16).range(1..=100))]
     pub(crate) data: u16,
 
-    /// Folder for the catalog and the data servers; it is created if it does not exist
+    /// Directory for the catalog and the data servers; it is created if it does not exist
     #[arg(long, value_name = "DIR", default_value = "./lode-data")]
     pub(crate) root: PathBuf,
 
@@ -45,10 +45,10 @@ pub(crate) struct DevArgs {
     #[arg(long, value_name = "P", default_value_t = 7400, value_parser = clap::value_parser!(u16).range(0..=65335))]
     pub(crate) port_base: u16,
 
-    /// Address for buckets that are websites [default: they are not served]
+    /// Address for static websites [default: disabled]
     ///
-    /// The host name of a request is the name of the bucket, and only what is public is served: see `lode bucket set`. It
-    /// speaks HTTPS if there is a certificate.
+    /// The request's host name selects the bucket, and only public objects are served: see `lode bucket set`. It uses HTTPS if
+    /// there is a certificate.
     #[arg(long, value_name = "[HOST]:PORT", env = "LODE_WEBSITE_ADDRESS")]
     pub(crate) website_address: Option<PortAddress>,
 
@@ -71,11 +71,11 @@ pub(crate) struct DevArgs {
     #[arg(long, value_name = "N")]
     pub(crate) copies: Option<usize>,
 
-    /// Length of a day in the lifecycle rules of S3 buckets; with 10s, you see their effect soon
+    /// Length of a day in lifecycle rules; use 10s to test rules quickly
     #[arg(long, value_name = "DURATION", default_value = "1day")]
     pub(crate) lifecycle_day: Duration,
 
-    /// Region that S3 clients are told
+    /// Region reported to S3 clients
     #[arg(long, value_name = "NAME", default_value_t)]
     pub(crate) s3_region: Region,
 
@@ -91,7 +91,7 @@ pub(crate) struct DevArgs {
     #[command(flatten)]
     pub(crate) threads: ThreadArgs,
 
-    /// File to which one line of JSON is added for each request of a client; - for standard output [default: none]
+    /// Append one line of JSON per client request to this file; - for standard output [default: none]
     #[arg(long, value_name = "FILE", help_heading = "Process")]
     pub(crate) audit_log: Option<PathBuf>,
 

@@ -8,11 +8,11 @@ use clap::Args;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "S3")]
 pub(crate) struct EncryptionKeyArgs {
-    /// File with the key to encrypt objects with, if clients or buckets ask for AES256 [default: the key in
-    /// LODE_ENCRYPTION_KEY, or none]
+    /// File with the encryption key, used when clients or buckets ask for AES256 [default: the key in LODE_ENCRYPTION_KEY, or
+    /// none]
     ///
-    /// Make one with `lode encryption-key`, and give all API servers of a cluster the same file. If the key is lost, so are the
-    /// objects. The file may have more lines: the first key is for new objects, and all are for reading.
+    /// Generate one with `lode encryption-key`, and give all API servers of a cluster the same file. If the key is lost, so are
+    /// the objects. The file may have more lines: the first key encrypts new objects, and all of them can decrypt.
     #[arg(id = "encryption-key", long = "encryption-key", value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
 }

@@ -13,11 +13,11 @@ use crate::startup::failure::Failure;
 
 const OF_MINIO: &str = "MINIO_ADDRESS";
 
-/// Ask the server on this machine whether it serves clients
+/// Check whether the server on this machine is healthy
 ///
-/// The exit status is 0 if it does, and 1 if it does not. A full store counts as healthy, because clients must reach it
-/// to read and to delete. This is the health check of the container images. It needs no key. If the server requires
-/// HTTPS, the command speaks it and accepts any certificate, because it sends no secret.
+/// The exit status is 0 if the server is serving clients, and 1 otherwise. A full store counts as healthy, because clients must
+/// reach it to read and to delete. This is the health check of the container images. It needs no access key. If the server
+/// requires HTTPS, the command uses it and accepts any certificate, because it sends no secret.
 #[derive(Debug, Args)]
 pub(crate) struct HealthArgs {
     /// Address at which the server listens for S3 clients [default: that of the server in this container, MINIO_ADDRESS, or :9000]
@@ -28,7 +28,7 @@ pub(crate) struct HealthArgs {
     #[arg(long)]
     pub(crate) writes: bool,
 
-    /// Longest time without an answer
+    /// How long to wait for a response
     #[arg(long, value_name = "TIME", default_value = "5s")]
     pub(crate) timeout: Duration,
 }

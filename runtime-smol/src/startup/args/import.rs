@@ -11,49 +11,51 @@ use super::team::Common;
 use super::values::bytes;
 use crate::startup::declared_file::text_of;
 
-/// Move buckets in from MinIO or another S3 store, with their versions, settings and users
+/// Import buckets, versions, settings and users from MinIO or another S3 store
 ///
-/// The command shows its plan, and asks. It only reads the source, which can stay in use. It can be interrupted, and each run
-/// carries over what has changed, removals too. Keys that clients have written here stay as they are. At the end it compares both
-/// sides: the exit status is 0 if nothing differs. With --json, the plan, each difference and each report are one line.
+/// The command shows its plan and asks for confirmation. It only reads the source, which can stay in use. You can interrupt it:
+/// each run copies what has changed, including deletions. It never overwrites an object that a client wrote to Lode.
+///
+/// At the end it compares both stores, and exits with status 0 if they match. With --json, it prints one line each for the
+/// plan, every difference and every report.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct ImportStoreArgs {
     /// The source: http(s)://HOST:PORT for all its buckets, or with /BUCKET for one. Use the same HOST:PORT in each run
     pub(crate) url: String,
 
-    /// File with the key for the source; without one, requests are not signed
+    /// File with the source's access key; without one, requests are not signed
     ///
-    /// It has two lines, as `lode key create` prints them. The names may also be MINIO_ROOT_USER and MINIO_ROOT_PASSWORD. A
-    /// temporary key has AWS_SESSION_TOKEN, too.
+    /// It has two lines, as `lode key create` prints them. The names may also be MINIO_ROOT_USER and MINIO_ROOT_PASSWORD. For
+    /// temporary credentials, add AWS_SESSION_TOKEN.
     #[arg(long, value_name = "FILE")]
     pub(crate) source_key_file: Option<PathBuf>,
 
-    /// Region of the source [default: the one that it tells]
+    /// Region of the source [default: detected]
     #[arg(long, value_name = "REGION")]
     pub(crate) source_region: Option<String>,
 
-    /// Where requests to the source have the bucket: auto, path, or virtual for the host name
+    /// Addressing style of the source: auto, path or virtual
     #[arg(long, value_name = "HOW", default_value = "auto")]
     pub(crate) source_addressing: Addressing,
 
-    /// File with the CAs that may have signed the certificate of the source [default: those of this machine]
+    /// File with the CAs to trust for the source [default: those of this machine]
     #[arg(long, value_name = "FILE", value_parser = trust)]
     pub(crate) source_ca: Option<Trust>,
 
-    /// Only this bucket; NAME=NEW gives it another name here. Repeat the option or separate several with commas
+    /// Import only these buckets, separated by commas; NAME=NEW renames one
     #[arg(long = "bucket", value_name = "NAME[=NEW]", value_delimiter = ',')]
     pub(crate) buckets: Vec<String>,
 
-    /// Bring MinIO's users, groups, policies and keys, although only some buckets come
+    /// Import MinIO's users, groups, policies and access keys even if you import only some buckets
     #[arg(long, conflicts_with = "no_users")]
     pub(crate) users: bool,
 
-    /// Leave out MinIO's users, groups, policies and keys
+    /// Do not import MinIO's users, groups, policies and access keys
     #[arg(long)]
     pub(crate) no_users: bool,
 
-    /// Most bytes to read in a second, such as 50MiB [default: no limit]
+    /// Maximum bytes to read per second, such as 50MiB [default: no limit]
     #[arg(long, value_name = "SIZE", value_parser = |text: &str| bytes(text.trim_end_matches("/s")))]
     pub(crate) rate: Option<ByteSize>,
 
@@ -65,23 +67,25 @@ pub(crate) struct ImportStoreArgs {
     #[arg(long)]
     pub(crate) no_etag_check: bool,
 
-    /// Only show the plan, with all that cannot come or would be removed
+    /// Only show the plan, including what would be skipped or deleted
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Do not ask; this does not allow to remove more than a tenth of a bucket
+    /// Do not ask for confirmation; does not imply --allow-removals
     #[arg(long, short)]
     pub(crate) yes: bool,
 
-    /// Carry removals over even if they are more than a tenth of a bucket, and weaken locks that are weaker at the source
+    /// Apply deletions even if they affect more than 10% of a bucket, and weaken object locks to match the source
     #[arg(long, conflicts_with = "follow")]
     pub(crate) allow_removals: bool,
 
-    /// Begin even if the plan says that it does not fit
+    /// Start even if the plan shows too little free space
     #[arg(long)]
     pub(crate) ignore_space: bool,
 
-    /// Go on until interrupted, also through outages; stop rather than remove more than a tenth of a bucket
+    /// Keep importing changes until interrupted
+    ///
+    /// The import continues after outages. It stops if it would delete more than 10% of a bucket.
     #[arg(long, conflicts_with = "finish")]
     pub(crate) follow: bool,
 
@@ -89,7 +93,7 @@ pub(crate) struct ImportStoreArgs {
     #[arg(long, value_name = "DURATION", default_value = "10s", requires = "follow")]
     pub(crate) interval: humantime::Duration,
 
-    /// Make this the last run: turn lifecycle rules, events and quotas on, in each bucket that is complete
+    /// Final run: enable lifecycle rules, events and quotas in each fully imported bucket
     #[arg(long)]
     pub(crate) finish: bool,
 

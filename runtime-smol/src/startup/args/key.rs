@@ -9,11 +9,11 @@ use lode_core::object::{Bucket, Key};
 use super::client::{ClusterArgs, OutputArgs};
 use crate::startup::exit::EXIT_STATUS_HELP;
 
-/// Manage the access keys of clients
+/// Manage access keys
 ///
-/// They are kept in the catalog and work on all API servers, beside the root key that each server is started with. Each may
-/// read, write or both, in all buckets or in some. S3 clients always need a key. The plain interface, which the other
-/// commands use, needs one only after `lode key require on`.
+/// Access keys are stored in the catalog and work on all API servers, in addition to the root key. Each may read, write or
+/// both, in all buckets or in some. The S3 API and `lode server` require an access key. The HTTP API of `lode api` and `lode
+/// dev` requires one after `lode key require on`.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct KeyArgs {
@@ -23,12 +23,12 @@ pub(crate) struct KeyArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum KeyAction {
-    /// Create a key and print its id and secret, which is shown only this once
+    /// Create an access key and print its ID and secret; the secret is shown only once
     ///
-    /// A key that may write to all buckets may also create and delete buckets. One that may write to some buckets may
+    /// An access key that may write to all buckets may also create and delete buckets. One that may write to some buckets may
     /// create those. One that may read and write a whole bucket may change its settings.
     Create(CreateKeyArgs),
-    /// Show all keys, without their secrets
+    /// List access keys, without their secrets
     List {
         #[command(flatten)]
         cluster: ClusterArgs,
@@ -36,23 +36,23 @@ pub(crate) enum KeyAction {
         #[command(flatten)]
         output: OutputArgs,
     },
-    /// Stop a key from working, within ten seconds
+    /// Disable an access key; takes effect within ten seconds
     Disable(OneKeyArgs),
-    /// Let a disabled key work again
+    /// Enable a disabled access key
     Enable(OneKeyArgs),
-    /// Delete a key. It stops working within ten seconds
+    /// Delete an access key; takes effect within ten seconds
     Delete(OneKeyArgs),
-    /// Say whether the plain interface requires a key, or change that
+    /// Show or set whether the HTTP API requires an access key
     ///
-    /// Without a key, everybody who can reach an API server can read, write and delete all objects, and create keys. This is
-    /// the default. The setting is kept in the catalog and holds for all API servers. To turn it on, you need a key that may do
-    /// everything, so that you cannot lock yourself out.
+    /// While this is off (the default), anyone who can reach an API server can read, write and delete all objects, and create
+    /// access keys. The setting applies to all API servers. To turn it on, you need an access key with full permissions, so
+    /// that you cannot lock yourself out.
     Require(RequireKeyArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RequireKeyArgs {
-    /// Whether a key is required [default: only say it]
+    /// New setting [default: show the current one]
     #[arg(value_name = "on|off")]
     pub(crate) switch: Option<Switch>,
 
@@ -71,49 +71,50 @@ pub(crate) enum Switch {
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateKeyArgs {
-    /// What the key is for, to remember it by
+    /// Name that describes what the access key is for
     #[arg(default_value = "", hide_default_value = true)]
     pub(crate) name: String,
 
-    /// Bucket in which the key works; may be given several times [default: all]
+    /// Allow only this bucket; can be repeated [default: all]
     #[arg(long = "bucket", value_name = "NAME")]
     pub(crate) buckets: Vec<Bucket>,
 
-    /// What the names of objects must begin with; may be given several times [default: anything]
+    /// Allow only object keys with this prefix; can be repeated
     ///
-    /// `a/` allows everything in the folder a. The key can then list only below such a prefix.
+    /// `a/` allows everything in the folder a. The access key can then list only below such a prefix.
     #[arg(long = "prefix", value_name = "TEXT")]
     pub(crate) prefixes: Vec<Key>,
 
-    /// Do not let the key change anything
+    /// Allow only reading and listing
     #[arg(long, conflicts_with = "write_only")]
     pub(crate) read_only: bool,
 
-    /// Do not let the key read or list anything. It can overwrite and delete
+    /// Allow writing, overwriting and deleting, but not reading or listing
     #[arg(long)]
     pub(crate) write_only: bool,
 
-    /// Let the key read, list and add, but destroy nothing
+    /// Allow reading, listing and adding objects, but not destroying data
     ///
     /// It cannot remove a version or change a setting. In a bucket without versioning, it cannot overwrite or delete.
     #[arg(long, conflicts_with_all = ["read_only", "write_only", "policy"])]
     pub(crate) backup: bool,
 
-    /// User to whom the key belongs: it never has more rights than they have [default: the user who runs this, if it is one]
+    /// Owner, whose permissions limit the access key [default: the calling user, if any]
     #[arg(long, value_name = "NAME")]
     pub(crate) user: Option<KeyId>,
 
-    /// File with a policy that limits the key
+    /// File with a policy that limits the access key
     #[arg(long, value_name = "FILE", conflicts_with_all = ["read_only", "write_only", "buckets", "prefixes"])]
     pub(crate) policy: Option<PathBuf>,
 
-    /// How long the key works, such as 90d [default: no limit]
+    /// Lifetime of the access key, such as 90d [default: no limit]
     #[arg(long, value_name = "DURATION")]
     pub(crate) expires: Option<humantime::Duration>,
 
-    /// File with the id and secret to use, in two lines, as this command prints them [default: a new id and secret]
+    /// Read the ID and secret from this file instead of generating them
     ///
-    /// This brings back a key that was lost with its catalog, or one that clients have used with another store.
+    /// The file has two lines, as printed by this command. Use it to restore an access key that was lost with its catalog, or
+    /// to reuse one from another store.
     #[arg(long, value_name = "FILE")]
     pub(crate) from: Option<PathBuf>,
 
@@ -126,7 +127,7 @@ pub(crate) struct CreateKeyArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct OneKeyArgs {
-    /// The id of the key
+    /// Access key ID
     pub(crate) id: KeyId,
 
     #[command(flatten)]
@@ -155,6 +156,8 @@ Examples:
   (umask 077; lode key create backups --backup --bucket backups > backups.env)
   lode key create ci --user ada --expires 90d
   lode key list
+  lode key delete LODE7HW2N4C6VDPY3KFS
+  lode key enable LODE2JX5QZ3M7KQRT4AB
   lode key disable LODE2JX5QZ3M7KQRT4AB
   (umask 077; lode key create admin > admin.key) && lode key require on --key-file admin.key
 ";

@@ -14,10 +14,10 @@ use crate::startup::exit::EXIT_STATUS_HELP;
 #[derive(Debug, Args)]
 #[command(after_help = LIST_EXAMPLES, after_long_help = format!("{LIST_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct ListArgs {
-    /// s3:// for the buckets, s3://BUCKET/PREFIX, or the beginning of names in the bucket `objects`, as plain text
+    /// s3:// to list buckets, s3://BUCKET/PREFIX, or a prefix in the bucket `objects`
     pub(crate) prefix: Option<OsString>,
 
-    /// Also list what is in the folders
+    /// Also list the contents of folders
     #[arg(short, long)]
     pub(crate) recursive: bool,
 
@@ -58,5 +58,5 @@ Examples:
   lode versions s3://photos/holiday/photo.jpg
   lode versions holiday/photo.jpg
   lode get holiday/photo.jpg old.jpg --version 3
-  lode rm holiday/photo.jpg --version 7        the delete marker: the object is back
+  lode rm holiday/photo.jpg --version 7        if 7 is the delete marker, restores the object
 ";

@@ -23,7 +23,7 @@ const ETAGS: &str = "Lode always computes ETags as S3 does";
 const NO_FTP: &str =
     "Lode serves neither FTP nor SFTP: leave it out, and put a gateway such as `rclone serve` in front";
 
-pub(crate) const NO_CONFIG: &str = "Lode does not read MinIO's YAML file: give the folders as arguments, and the rest by \
+pub(crate) const NO_CONFIG: &str = "Lode does not read MinIO's YAML file: give the directories as arguments, and the rest with \
                                     --address, --console-address, --certs-dir, MINIO_ROOT_USER and MINIO_ROOT_PASSWORD";
 pub(crate) const NO_INTERFACE: &str =
     "Lode would listen on all interfaces: instead, give the IP address of this one in --address and --console-address";
@@ -36,7 +36,7 @@ const OPTIONS: [(&str, Treatment); 29] = [
     ("anonymous", Treatment::Switch),
     ("json", Treatment::Switch),
     ("help", Treatment::Switch),
-    ("config-dir", Treatment::Ignored("if it has certificates, name their folder with --certs-dir")),
+    ("config-dir", Treatment::Ignored("if it has certificates, name their directory with --certs-dir")),
     ("compat", Treatment::IgnoredSwitch(ETAGS)),
     ("no-compat", Treatment::IgnoredSwitch(ETAGS)),
     ("listeners", Treatment::Ignored(TUNING)),
@@ -104,10 +104,10 @@ pub(super) fn translate(arguments: Vec<OsString>) -> Result<(Vec<OsString>, Vec<
             Treatment::Switch => match value.to_str().and_then(is_on) {
                 Some(true) => ours.insert(2, format!("--{name}").into()),
                 Some(false) => {}
-                None => return Err(format!("--{name} takes no value but true or false")),
+                None => return Err(format!("--{name} accepts only true or false")),
             },
             Treatment::Ignored(reason) | Treatment::IgnoredSwitch(reason) => ignore(reason),
-            Treatment::Refused(reason) => return Err(format!("--{name} cannot be carried out. {reason}")),
+            Treatment::Refused(reason) => return Err(format!("--{name} is not supported. {reason}")),
         }
     }
     Ok((ours, ignored))

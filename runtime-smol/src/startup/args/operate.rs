@@ -9,11 +9,12 @@ use lode_core::base::address::{DiskId, ServerAddress};
 use super::api_address::ApiAddress;
 use super::client::{ClusterArgs, OutputArgs};
 use super::cluster_key::KeyFileArgs;
+use super::help::COMMON_OPTIONS;
 use super::tls::CommandTlsArgs;
 use super::values::address_or_disk;
 use crate::startup::exit::EXIT_STATUS_HELP;
 
-/// Move all data off a data server, so that it can be taken out of service
+/// Move all data off a disk, so that you can remove it
 ///
 /// The server accepts no new objects, and API servers with a catalog copy its objects to other data servers. The
 /// command waits until the server is empty. You can interrupt the command: draining continues, even after a restart of
@@ -39,8 +40,8 @@ pub(crate) struct DrainArgs {
 /// List the objects that cannot be read
 ///
 /// An object version is listed if it, or one of its parts, has no good copy and too few shards on the disks that answer. The
-/// command does not read the objects: to find corruption that no read has met yet, run `lode scrub` first. It needs an access
-/// key that may do everything.
+/// command does not read the objects: to find corruption that has not been detected yet, run `lode scrub` first. It needs an
+/// access key with full permissions.
 #[derive(Debug, Args)]
 #[command(after_help = UNREADABLE_HELP)]
 pub(crate) struct UnreadableArgs {
@@ -62,11 +63,11 @@ Exit status:
   5    some cannot be read although all their disks answer
   For other failures, see `lode --help`.";
 
-/// Declare a data server lost, so that the cluster no longer counts on it
+/// Remove a permanently lost disk from the cluster
 ///
-/// Its copies are replaced at once, `lode status` no longer lists it, and a recovery of the catalog does not ask for it.
-/// If it has the last copy of anything, the command says so and changes nothing. Nothing is deleted: if the server comes
-/// back, it joins again with its data. This needs an access key that may do everything.
+/// Its copies are replaced at once, `lode status` no longer lists it, and a recovery of the catalog does not ask for it. If it
+/// has the last copy of anything, the command says so and changes nothing. Nothing is deleted: if the server comes back, it
+/// joins again with its data. This needs an access key with full permissions.
 #[derive(Debug, Args)]
 #[command(after_help = FORGET_EXAMPLES, after_long_help = format!("{FORGET_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct ForgetArgs {
@@ -74,7 +75,7 @@ pub(crate) struct ForgetArgs {
     #[arg(value_name = "HOST:PORT|DISK", value_parser = address_or_disk)]
     pub(crate) data_server: ServerAddress,
 
-    /// Only say what would be lost
+    /// Only show what would be lost
     #[arg(long, conflicts_with = "force")]
     pub(crate) dry_run: bool,
 
@@ -89,10 +90,11 @@ pub(crate) struct ForgetArgs {
     pub(crate) output: OutputArgs,
 }
 
-/// Fill an empty disk in the place of one that has failed, while the server runs
+/// Replace a failed disk with an empty one while the server runs
 ///
-/// Mount the new disk at the folder of the old one first, and send this to the `lode server` of that machine. If the old disk has
-/// the last copy of anything, the command says so and changes nothing. This needs an access key that may do everything.
+/// Mount the new disk at the old disk's directory first, and run this command against the `lode server` of that machine. If the
+/// old disk has the last copy of anything, the command says so and changes nothing. This needs an access key with full
+/// permissions.
 #[derive(Debug, Args)]
 #[command(after_help = REPLACE_EXAMPLES, after_long_help = format!("{REPLACE_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct ReplaceArgs {
@@ -110,10 +112,10 @@ pub(crate) struct ReplaceArgs {
     pub(crate) output: OutputArgs,
 }
 
-/// Pause or resume the moving of copies from full disks to empty ones
+/// Pause or resume moving data from fuller disks to emptier ones
 ///
-/// Rebalancing starts by itself when disks are unequally full, and `lode status` shows its progress. A pause holds for all API
-/// servers, also after restarts. Repairs and drains go on. This needs an access key that may do everything.
+/// Rebalancing starts by itself when disks are unequally full, and `lode status` shows its progress. A pause applies to all API
+/// servers, also after restarts. Repairs and drains continue. This needs an access key with full permissions.
 #[derive(Debug, Args)]
 #[command(after_help = REBALANCE_EXAMPLES, after_long_help = format!("{REBALANCE_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct RebalanceArgs {
@@ -129,13 +131,13 @@ pub(crate) struct RebalanceArgs {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 pub(crate) enum RebalanceAction {
-    /// Begin no more moves
+    /// Stop moving data once the current moves finish
     Pause,
-    /// End the pause
+    /// Continue moving data
     Resume,
 }
 
-/// Check all data on data servers for damage, now
+/// Check all data on the given disks for corruption now
 ///
 /// Data servers do this on their own from time to time, slowly. This command checks as fast as the disk allows. You can
 /// interrupt the command: the check continues. Damaged copies are no longer served. With a catalog they are replaced
@@ -160,14 +162,15 @@ Examples:
   lode unpack --large /mnt/disk1 /mnt/disk2
 ";
 
-/// Prepare data folders for an earlier release, which packs fewer objects or none
+/// Convert data directories for a downgrade to an earlier release
 ///
-/// Gives each packed blob a file of its own. Stop the server first. The disk needs room for these files beside the packed
-/// blobs. If the command is interrupted, run it again. A server of this release packs the files again when it starts.
+/// Lode packs small pieces of data (blobs) into shared files, which earlier releases may be unable to read. This command moves
+/// each blob to its own file. Stop the server first. The disk needs room for these files beside the packed blobs. If the
+/// command is interrupted, run it again. A server of this release packs the files again when it starts.
 #[derive(Debug, Args)]
 #[command(after_help = UNPACK_EXAMPLES, after_long_help = format!("{UNPACK_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct UnpackArgs {
-    /// Folders of `lode server` or `lode data`
+    /// Data directories of `lode server` or `lode data`
     #[arg(value_name = "DIR", required = true)]
     pub(crate) folders: Vec<PathBuf>,
 
@@ -184,22 +187,24 @@ pub(crate) struct UnpackArgs {
 pub(crate) struct RouteArgs {
     /// Go through this API server, with an access key in place of the cluster key
     ///
-    /// The key must be the root key or one that may do everything, also if the API server requires no key otherwise. Name
-    /// data servers as `lode status` shows them. The id of a disk always goes through an API server: by default the one that
-    /// `lode status` asks.
+    /// This needs an access key with full permissions, even if the API server does not otherwise require one. Name data servers
+    /// as `lode status` shows them. With a disk ID, the command always uses an API server: by default the same one as `lode
+    /// status`.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with = "cluster-key")]
+    #[arg(help_heading = COMMON_OPTIONS)]
     via: Vec<ApiAddress>,
 
-    /// File with the access key for --via; LODE_ACCESS_KEY and LODE_SECRET_KEY come first
-    #[arg(long, value_name = "FILE", env = "LODE_KEY_FILE")]
+    /// File with the access key for --via; LODE_ACCESS_KEY and LODE_SECRET_KEY take precedence
+    #[arg(long, value_name = "FILE", env = "LODE_KEY_FILE", help_heading = COMMON_OPTIONS)]
     key_file: Option<PathBuf>,
 
-    /// With --via, use the access key of this profile of aws-cli
-    #[arg(long, value_name = "NAME", requires = "via")]
+    /// With --via, use the access key from this AWS CLI profile
+    #[arg(long, value_name = "NAME", requires = "via", help_heading = COMMON_OPTIONS, hide_short_help = true)]
     profile: Option<String>,
 
     /// Longest time to wait for an answer from a data server
     #[arg(long, value_name = "DURATION", default_value = "60s")]
+    #[arg(help_heading = COMMON_OPTIONS, hide_short_help = true)]
     pub(crate) timeout: Duration,
 
     #[command(flatten)]

@@ -6,7 +6,7 @@ use lode_core::s3::proxy::TrustedProxies;
 
 #[derive(Debug, Args)]
 pub(crate) struct ProxyArgs {
-    /// Address or range of a proxy whose X-Forwarded-For, -Proto, -Host and -Port count [default: none]
+    /// Address or range of a proxy whose X-Forwarded-For, -Proto, -Host and -Port headers are trusted [default: none]
     ///
     /// For example 10.0.0.5 or 10.0.0.0/24. Repeat the option, or separate several with commas. Policies, the audit log and
     /// the delay after failed logins then see the client, and not the proxy. Name only proxies: whoever connects from such

@@ -16,12 +16,12 @@ use super::tls::CommandTlsArgs;
 use super::values::{CatalogParser, address_or_disk, server_address};
 use crate::startup::exit::EXIT_STATUS_HELP;
 
-/// Like `lode catalog recover`, into a new catalog, with all data servers named
+/// Build a new catalog from the listed data servers; see also `catalog recover`
 ///
 /// Stop all API servers first, and start them with the new catalog afterwards. If they have a root key, give this command the
 /// same one: the access keys are encrypted with it.
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+#[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}{MORE_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct RebuildArgs {
     /// New catalog: sqlite:PATH, or postgres://user:password@host:port/database
     #[arg(long, value_name = "URL", value_parser = CatalogParser)]
@@ -41,9 +41,9 @@ pub(crate) struct RebuildArgs {
 
     /// Number of old versions to keep of each object, or unlimited: the setting of the lost catalog
     ///
-    /// The new catalog has the same setting. Older versions are left out, and their data is deleted later. If the
-    /// settings of buckets come back, use 0: each keeps as many as before. If they do not and the number differed from bucket to
-    /// bucket, use `unlimited`, and set it for each bucket afterwards: the command ends with how to do that.
+    /// Older versions are left out, and their data is deleted later. If the bucket settings can be recovered, use 0: each
+    /// bucket keeps its previous limit. If they cannot, and buckets had different limits, use `unlimited` and set each limit
+    /// afterwards. The command prints how to do that.
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) old_versions: Retention,
 
@@ -55,7 +55,7 @@ pub(crate) struct RebuildArgs {
     #[arg(long, value_name = "DURATION", default_value = "1h")]
     pub(crate) believed_for: Duration,
 
-    /// What to do with objects of a bucket that was created again under its name
+    /// What to do with objects of a bucket that was later recreated with the same name
     ///
     /// `drop`: clients had deleted the earlier bucket with its objects. Only what is still locked by S3 Object Lock comes back. `keep`: the catalog was lost, an empty one was
     /// used for a while, and clients created the bucket again there; then the objects of both come back. Without this
@@ -106,14 +106,14 @@ pub(crate) struct SettingsArgs {
     #[arg(long = "old-key-file", value_name = "FILE")]
     pub(crate) old_key_files: Vec<PathBuf>,
 
-    /// Permanently give up the access keys, users and targets that none of the given keys decrypts
+    /// Permanently discard the access keys, users and targets that none of the given root keys can decrypt
     #[arg(long)]
     pub(crate) skip_undecryptable: bool,
 
     /// Which copy of the access keys and the settings of buckets to use, or none [default: the only one]
     ///
     /// There are several if another catalog was used with the same data servers. The command then stops and lists them. Copies
-    /// that are not used are given up for good.
+    /// that are not used are permanently discarded.
     #[arg(long = "settings", value_name = "ID")]
     pub(crate) which: Option<WhichSettings>,
 }
@@ -148,7 +148,9 @@ Examples:
       --data 10.0.0.11:7501 10.0.0.12:7501 10.0.0.13:7501 --dry-run
   lode rebuild-catalog --catalog postgres://lode@db/lode --old-versions 10 \\
       --data 10.0.0.11:7501 10.0.0.12:7501 10.0.0.13:7501 --without 10.0.0.12:7501
+";
 
+const MORE_EXAMPLES: &str = "
   If the data servers have a cluster key, add --cluster-key FILE, or set LODE_CLUSTER_KEY.
 
   The catalog of `lode dev`, while `lode dev --catalog none` runs in another terminal:

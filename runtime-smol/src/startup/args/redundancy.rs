@@ -9,10 +9,10 @@ use super::client::{ClusterArgs, OutputArgs};
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::s3_url::bucket_named;
 
-/// Show or set how objects are protected: by copies, or by an erasure code
+/// Show or set how objects are protected: by copies or by erasure coding
 ///
-/// The code 4+2 stores a large object as four data shards and two parity shards on six disks. It survives the loss of any two,
-/// as three copies do, in half of their space. Small objects keep as many copies as survive the same.
+/// With 4+2, a large object is stored as four data shards and two parity shards on six disks. Any two disks may fail, as with
+/// three copies, but it takes half the space. Small objects are stored as copies with the same fault tolerance.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
@@ -29,14 +29,14 @@ pub(crate) struct RedundancyArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum RedundancyAction {
-    /// Change the setting of the store or of a bucket. This needs an access key that may do everything
+    /// Change the redundancy of the store or of a bucket
     ///
-    /// What is stored is converted in the background, and can be read all the time.
+    /// Existing objects are converted in the background, and stay readable. This needs an access key with full permissions.
     Set {
-        /// A code such as 4+2, a number of copies, or inherit to remove the setting
+        /// Erasure coding such as 4+2, a number of copies, or inherit to remove the setting
         ///
-        /// A bucket without a setting follows the store. A store without one makes the --copies of its servers, and leaves
-        /// coded objects as they are.
+        /// A bucket without a setting follows the store. A store without one uses the --copies of its servers, and leaves
+        /// erasure-coded objects as they are.
         #[arg(value_name = "SETTING", value_parser = |text: &str| parse_setting(text).map(Setting))]
         to: Setting,
 
@@ -44,7 +44,7 @@ pub(crate) enum RedundancyAction {
         #[arg(long, value_name = "NAME", value_parser = bucket_named)]
         bucket: Option<Bucket>,
 
-        /// Accept that fewer disks, machines or zones may fail than before
+        /// Confirm a change that tolerates fewer disk, machine or zone failures
         #[arg(long)]
         yes: bool,
 

@@ -10,33 +10,37 @@ use lode_core::s3::client::Addressing;
 use super::team::Common;
 use super::values::bytes;
 
-/// Keep copies of buckets at a second site: another Lode, or any S3 store
+/// Replicate buckets to a second site
 ///
-/// The server copies what exists, and then each change. No write waits for that. `lode import` brings a bucket home.
+/// The server copies existing objects and then each change, in the background. To restore a bucket from the target, use `lode
+/// import`.
+///
+/// Replication is tested with Lode, MinIO and SeaweedFS as targets, and recovery with Lode and MinIO. With other S3 stores,
+/// rehearse a recovery first: see "Tested stores" in the manual.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\
 Examples:
-  lode replicate add photos https://far.example/photos --target-key-file far.key
+  lode replicate add photos https://backup.example/photos --target-key-file backup.key
   lode replicate list --wait
   lode replicate verify photos")]
 pub(crate) enum ReplicateAction {
-    /// Begin to replicate a bucket. For a target that it has already, this replaces the key and all options
+    /// Start replicating a bucket, or replace an existing target's access key and all options
     Add(Box<NewReplica>),
-    /// Show how far each target is behind, and what fails
+    /// Show each target's replication lag and errors
     #[command(visible_alias = "status")]
     List {
         /// Only this bucket
         #[arg(value_parser = bucket_name)]
         bucket: Option<String>,
 
-        /// First wait until all is copied, also through outages; the exit status is 1 if something cannot be
+        /// First wait until everything is copied, even through outages; exit with status 1 if something cannot be copied
         #[arg(long)]
         wait: bool,
 
         #[command(flatten)]
         common: Common,
     },
-    /// Compare both sides, and change nothing; the exit status is 0 if nothing differs
+    /// Compare a bucket with its target; exit with status 0 if they match
     ///
     /// It compares versions, sizes, ETags, tags and locks, and reads no content. With --json, each difference and the summary
     /// are one line.
@@ -44,31 +48,31 @@ pub(crate) enum ReplicateAction {
         #[command(flatten)]
         replica: OneReplica,
 
-        /// Leave out the tags and locks that take a request for each version
+        /// Skip tags and locks that need one request per version
         #[arg(long)]
         quick: bool,
     },
-    /// Compare both sides, and send what the target lacks
+    /// Compare a bucket with its target, and send what is missing
     Resync {
         #[command(flatten)]
         replica: OneReplica,
 
-        /// Carry deletions and removals over even if they are more than a tenth of the bucket, and replace newer copies
+        /// Apply deletions even if they affect more than 10% of the bucket, and overwrite newer copies at the target
         #[arg(long)]
         allow_removals: bool,
 
-        /// Show progress until all is copied
+        /// Show progress until everything is copied
         #[arg(long)]
         wait: bool,
     },
-    /// Stop replicating, and forget the target's key. The target keeps what it has
+    /// Stop replicating and discard the target's access key; objects at the target remain
     #[command(alias = "delete")]
     Remove(OneReplica),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct OneReplica {
-    /// The bucket here
+    /// Source bucket in this store
     #[arg(value_parser = bucket_name)]
     pub(crate) bucket: String,
 
@@ -81,30 +85,31 @@ pub(crate) struct OneReplica {
 
 #[derive(Debug, Args)]
 pub(crate) struct NewReplica {
-    /// The bucket here
+    /// Source bucket in this store
     #[arg(value_parser = bucket_name)]
     pub(crate) bucket: String,
 
     /// The target, as the server reaches it: http(s)://HOST:PORT/BUCKET. A missing bucket is created
     pub(crate) url: String,
 
-    /// File with the key for the target, as for `lode import`. It is sent to the server: use HTTPS, or run this there
+    /// File with the target's access key, as printed by `lode key create`. It is sent to the server, so use HTTPS or run this
+    /// on the server
     #[arg(long, value_name = "FILE")]
     pub(crate) target_key_file: PathBuf,
 
-    /// Region of the target [default: the one that it tells]
+    /// Region of the target [default: detected]
     #[arg(long, value_name = "REGION")]
     pub(crate) target_region: Option<String>,
 
-    /// Where requests to the target have the bucket: auto, path, or virtual for the host name
+    /// Addressing style of the target: auto, path or virtual
     #[arg(long, value_name = "HOW", default_value = "auto")]
     pub(crate) target_addressing: Addressing,
 
-    /// File with the CAs that may have signed the certificate of the target [default: those of the server's machine]
+    /// File with the CAs to trust for the target [default: those of the server's machine]
     #[arg(long, value_name = "FILE")]
     pub(crate) target_ca: Option<PathBuf>,
 
-    /// Only the keys that begin with this
+    /// Replicate only object keys with this prefix
     #[arg(long, value_name = "TEXT")]
     pub(crate) prefix: Option<String>,
 
@@ -112,19 +117,19 @@ pub(crate) struct NewReplica {
     #[arg(long)]
     pub(crate) no_deletes: bool,
 
-    /// Remove versions at the target when they are removed here. A key that is stolen here can then destroy both
+    /// Also replicate deletions of versions. A stolen access key for this store can then destroy data at both sites
     #[arg(long, conflicts_with = "no_deletes")]
     pub(crate) remove_versions: bool,
 
-    /// Most bytes to send in a second, such as 50MiB [default: no limit]
+    /// Maximum bytes to send per second, such as 50MiB [default: no limit]
     #[arg(long, value_name = "SIZE", value_parser = |text: &str| bytes(text.trim_end_matches("/s")))]
     pub(crate) rate: Option<ByteSize>,
 
-    /// How many changes may wait; beyond that, a comparison of both sides takes their place [default: 100000]
+    /// Maximum number of queued changes; beyond it, the server compares the whole bucket instead [default: 100000]
     #[arg(long, value_name = "NUMBER")]
     pub(crate) queue_limit: Option<NonZeroU64>,
 
-    /// Show progress until all is copied
+    /// Show progress until everything is copied
     #[arg(long)]
     pub(crate) wait: bool,
 
@@ -145,7 +150,7 @@ impl ReplicateAction {
 fn bucket_name(text: &str) -> Result<String, &'static str> {
     let name = text.strip_prefix("s3://").unwrap_or(text).trim_end_matches('/');
     if name.is_empty() || name.contains('/') {
-        return Err("write only the name of a bucket of this store; `add` takes a folder with --prefix");
+        return Err("write only the name of a bucket in this store; to replicate a folder, use `add --prefix`");
     }
     Ok(name.to_owned())
 }

@@ -29,7 +29,7 @@ use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::failure::Failure;
 use crate::startup::log::{LogFormat, LogLevel};
 
-/// Run an API server, which serves clients over HTTP and stores nothing itself
+/// Run only an API server, which answers clients and stores nothing itself
 ///
 /// Any number of API servers can share a message bus. If the bus or PostgreSQL cannot be reached, the server logs this,
 /// keeps trying, and serves what it can. Requests that need the database get 503 until it is back.
@@ -39,32 +39,32 @@ pub(crate) struct ApiArgs {
     /// Address on which to serve clients. Required
     ///
     /// 0.0.0.0:7401 listens on every interface. By default, everybody who can reach the address can read, write and delete
-    /// every object: `lode key require on` makes all API servers ask for a key. The S3 interface (--s3) always does.
+    /// every object: `lode key require on` makes all API servers ask for an access key. The S3 API (--s3) always does.
     #[arg(long, value_name = "HOST:PORT", env = "LISTEN_ADDRESS")]
     pub(crate) listen: Option<ListenAddress>,
 
     /// Always require an access key on this address
     ///
-    /// Unlike `lode key require on`, this also holds with a catalog that is empty, rebuilt or older. Set LODE_ROOT_KEY and
-    /// LODE_ROOT_SECRET to a key that always works. With --catalog none, it is the only one.
+    /// Unlike `lode key require on`, this also applies if the catalog is empty, rebuilt or restored. Set LODE_ROOT_KEY and
+    /// LODE_ROOT_SECRET to an access key that always works. With --catalog none, it is the only access key.
     #[arg(long)]
     pub(crate) require_key: bool,
 
-    /// Address for the console in the browser [default: it is not served]
+    /// Address for the web console [default: disabled]
     ///
-    /// People log in there with an access key; LODE_ROOT_KEY and LODE_ROOT_SECRET set one that always works. The address also
-    /// has all that --listen has, but always requires a key. It speaks HTTPS if there is a --tls-cert.
+    /// Users sign in with an access key; LODE_ROOT_KEY and LODE_ROOT_SECRET set one that always works. This address also serves
+    /// the HTTP API, like --listen, but always requires an access key. It uses HTTPS if --tls-cert is set.
     #[arg(long, value_name = "[HOST]:PORT")]
     pub(crate) console_address: Option<PortAddress>,
 
-    /// Address for buckets that are websites [default: they are not served]
+    /// Address for static websites [default: disabled]
     ///
-    /// The host name of a request is the name of the bucket, and only what is public is served: see `lode bucket set`. It
-    /// speaks HTTPS if there is a certificate.
+    /// The request's host name selects the bucket, and only public objects are served: see `lode bucket set`. It uses HTTPS if
+    /// there is a certificate.
     #[arg(long, value_name = "[HOST]:PORT", env = "LODE_WEBSITE_ADDRESS")]
     pub(crate) website_address: Option<PortAddress>,
 
-    /// Address of S3 in the console's links, with http or https before it [default: the port of --s3]
+    /// Public URL of the S3 API, for the console's presigned URLs [default: the port of --s3]
     #[arg(long, value_name = "URL", env = "LODE_S3_URL")]
     pub(crate) s3_url: Option<S3Url>,
 
@@ -86,16 +86,17 @@ pub(crate) struct ApiArgs {
     /// API servers on several machines. Both give you several copies of each object, versions, atomic overwrites,
     /// conditional requests, listings and S3.
     ///
-    /// `none` keeps no names: each object has one copy on one data server, and API servers find it by asking all data
-    /// servers. Use it for clusters that contain nodes of the seed, the older system that Lode started from.
+    /// `none` is the compatibility mode, for clusters that include servers of the Go implementation that preceded Lode. Each
+    /// object has one copy, and API servers find it by asking all data servers.
     #[arg(long, value_name = "CATALOG", env = "LODE_CATALOG", hide_env_values = true, value_parser = CatalogParser)]
+    #[arg(help_heading = None)]
     pub(crate) catalog: Option<CatalogUrl>,
 
     /// Number of copies of each object [default: 3, or one on each data server if there are fewer]
     ///
     /// A PUT succeeds when more than half of the copies are on disk. If there are too few data servers for that, it is
     /// refused. Without a catalog there is always one copy.
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", help_heading = None)]
     pub(crate) copies: Option<usize>,
 
     #[command(flatten)]
@@ -104,10 +105,10 @@ pub(crate) struct ApiArgs {
     #[command(flatten)]
     pub(crate) tls: ApiTlsArgs,
 
-    /// File to which one line of JSON is added for each request of a client; - for standard output [default: none]
+    /// Append one line of JSON per client request to this file; - for standard output [default: none]
     ///
-    /// It has who asked for what, from where, and how it ended, but no secrets. If the file is moved away, a new one is
-    /// begun. A slow or full disk stops no request: then lines are missing, which the log says.
+    /// Each line records the client, its address, the request and the result, but no secrets. If the file is rotated, a new one
+    /// is created. A slow or full disk never blocks requests: lines are dropped, and the server log reports it.
     #[arg(long, value_name = "FILE", help_heading = "Process")]
     pub(crate) audit_log: Option<PathBuf>,
 
@@ -143,7 +144,7 @@ pub(crate) struct ApiArgs {
     ///
     /// If a data server fails during the upload, the buffered body is sent to another one. Larger uploads are passed on as
     /// they arrive: if too many of their data servers fail, the client gets 503 and has to send the body again.
-    #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "1MiB", help_heading = "Bounds")]
+    #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "1MiB", help_heading = "Limits")]
     pub(crate) held_body: ByteSize,
 
     /// Memory for all buffered uploads together
@@ -151,7 +152,7 @@ pub(crate) struct ApiArgs {
     /// When it is used up, a further upload waits a moment and is then passed on as it arrives, like a larger one.
     /// Reads that need parity may take four times as much.
     /// [default: 1/32 of the memory of the machine or container, from 16MiB to 4GiB]
-    #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Bounds")]
+    #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Limits")]
     pub(crate) held_memory: Option<ByteSize>,
 
     #[command(flatten)]
@@ -164,7 +165,7 @@ pub(crate) struct ApiArgs {
     pub(crate) log: LogArgs,
 }
 
-/// Run a data server, which stores objects in a folder
+/// Run only a data server, which stores objects in a directory
 ///
 /// It joins the cluster with its first heartbeat, as soon as it has reached the bus. Objects are synced to disk before
 /// they are acknowledged, so it is safe to kill the process at any time.
@@ -184,9 +185,9 @@ pub(crate) struct DataArgs {
     #[arg(long, value_name = "HOST:PORT", value_parser = super::values::advertised)]
     pub(crate) advertise: Option<ServerAddress>,
 
-    /// Folder for the objects; it is created if it does not exist. Required
+    /// Data directory; created if it does not exist. Required
     ///
-    /// Each data server needs a folder of its own.
+    /// Each data server needs its own directory.
     #[arg(long, value_name = "DIR", env = "STORAGE_ROOT")]
     pub(crate) root: Option<PathBuf>,
 
@@ -197,7 +198,7 @@ pub(crate) struct DataArgs {
     #[arg(long, value_name = "NAME")]
     pub(crate) zone: Option<Zone>,
 
-    /// Name of this machine [default: found out, also in containers]
+    /// Name of this machine [default: detected, also in containers]
     ///
     /// Needed for virtual machines and system containers (LXC) that share a host. Give the same name to all data servers
     /// of that host.
@@ -225,21 +226,21 @@ pub(crate) struct DataArgs {
     #[arg(long, value_name = "DURATION", default_value = "5s", help_heading = "Timing")]
     pub(crate) heartbeat_period: Duration,
 
-    /// How often all data on the disk is read to find damage; 0 for never
+    /// How often all data on the disk is read to find corruption (a scrub); 0 for never
     ///
     /// After a restart the check continues where it was. Damaged copies are not served. With a catalog they are
     /// replaced from another copy.
     #[arg(long, value_name = "DURATION", default_value = "7days", help_heading = "Timing")]
     pub(crate) scrub_every: Duration,
 
-    /// Bytes per second that this check may read; 0 for no limit [default: enough to end in time]
-    #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Bounds")]
+    /// Bytes per second that a scrub may read; 0 for no limit [default: enough to finish in time]
+    #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = "Limits")]
     pub(crate) scrub_rate: Option<ByteSize>,
 
     /// Space to keep free on the disk
     ///
     /// With less free space, the server accepts no new objects.
-    #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "1MiB", help_heading = "Bounds")]
+    #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "1MiB", help_heading = "Limits")]
     pub(crate) reserve: ByteSize,
 
     #[command(flatten)]
@@ -254,7 +255,7 @@ pub(crate) struct DataArgs {
 
 /// Repair and clean-up; both need a catalog.
 #[derive(Debug, Args)]
-#[command(next_help_heading = "Upkeep")]
+#[command(next_help_heading = "Background maintenance")]
 pub(crate) struct UpkeepArgs {
     /// Time after which the copies of a lost data server are replaced on others
     ///
@@ -284,7 +285,7 @@ pub(crate) struct UpkeepArgs {
     #[arg(long, value_name = "DURATION", default_value = "1h")]
     pub(crate) garbage_age: Duration,
 
-    /// How long data that the catalog does not know is kept after it was found
+    /// How long to keep data that is unknown to the catalog, counted from when it is found
     ///
     /// This data comes from uploads that failed, or was stored before the catalog was replaced by an older one without
     /// anybody noticing. `lode catalog reconcile --set-aside` can bring it back. If --garbage-age is longer than this,
@@ -296,8 +297,8 @@ pub(crate) struct UpkeepArgs {
 
     /// Length of a day in the lifecycle rules of S3 buckets
     ///
-    /// Only for trying out rules: with 10s, an object that is to go after 3 days goes after half a minute. Give all API
-    /// servers the same value.
+    /// For testing only: with 10s, a rule that expires objects after 3 days does so after 30 seconds. Give all API servers the
+    /// same value.
     #[arg(long, value_name = "DURATION", default_value = "1day")]
     pub(crate) lifecycle_day: Duration,
 }
@@ -308,25 +309,24 @@ pub(crate) struct UpkeepArgs {
 pub(crate) struct S3Args {
     /// Address on which to serve S3 clients [default: S3 is not served]
     ///
-    /// Needs a catalog and a key: set LODE_ROOT_KEY and LODE_ROOT_SECRET, or use --s3-key-file. Give all API servers of
-    /// a cluster the same key; `lode key` creates more keys. The address speaks plain HTTP, or HTTPS with --tls-cert and
-    /// --tls-key.
+    /// Needs a catalog and a root key: set LODE_ROOT_KEY and LODE_ROOT_SECRET, or use --s3-key-file. Give all API servers the
+    /// same root key; `lode key` creates more access keys. For HTTPS, add --tls-cert and --tls-key.
     #[arg(id = "s3", long, value_name = "HOST:PORT")]
     pub(crate) listen: Option<ListenAddress>,
 
-    /// Domain of the S3 endpoint, if buckets have host names of their own; can be repeated
+    /// Domain for virtual-hosted-style requests; can be repeated
     ///
     /// With s3.example.org, the bucket photos can also be reached as photos.s3.example.org.
     #[arg(long = "s3-domain", value_name = "DOMAIN", requires = "s3")]
     pub(crate) domains: Vec<String>,
 
-    /// Region that S3 clients are told [default: us-east-1]
+    /// Region reported to S3 clients [default: us-east-1]
     ///
-    /// They may use any other one in their settings. Give all API servers of a cluster the same value.
+    /// Clients may be configured with any region. Give all API servers of a cluster the same value.
     #[arg(long = "s3-region", value_name = "NAME", requires = "s3")]
     pub(crate) region: Option<Region>,
 
-    /// File with the key for S3, in two lines: LODE_ROOT_KEY=… and LODE_ROOT_SECRET=…
+    /// File with the root key, in two lines: LODE_ROOT_KEY=… and LODE_ROOT_SECRET=…
     ///
     /// The environment variables with these names take precedence.
     #[arg(long = "s3-key-file", value_name = "FILE", requires = "s3")]
@@ -346,14 +346,14 @@ pub(crate) struct S3Args {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "S3")]
 pub(crate) struct TlsArgs {
-    /// File with the certificate for S3, the console and websites, in PEM, followed by those of its issuers [default: no TLS]
+    /// PEM certificate chain for S3, the console and websites [default: no TLS]
     ///
-    /// With `lode api --tls-interfaces all`, it is also for the plain interface. When the file changes, new connections
-    /// use the new certificate; no restart is needed.
+    /// With `lode api --tls-interfaces all`, it is also for the HTTP API. When the file changes, new connections use the new
+    /// certificate; no restart is needed.
     #[arg(long = "tls-cert", value_name = "FILE", requires = "key")]
     certificate: Option<PathBuf>,
 
-    /// File with the key of the certificate, in PEM; it may be the same file
+    /// PEM private key; may be the same file as the certificate
     #[arg(long = "tls-key", value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
 }
@@ -381,7 +381,7 @@ pub(crate) struct BusArgs {
     ///
     /// If the URL contains a password, use the environment variable: all users of the machine can see arguments.
     /// Defaults are user guest, password guest, port 5672 (5671 with TLS) and vhost /.
-    #[arg(long, value_name = "URL", env = "RABBITMQ_SERVER", hide_env_values = true)]
+    #[arg(long, value_name = "URL", env = "RABBITMQ_SERVER", hide_env_values = true, help_heading = None)]
     pub(crate) bus: Option<String>,
 }
 
@@ -389,17 +389,17 @@ pub(crate) struct BusArgs {
 pub(crate) struct BoundsArgs {
     /// Largest number of requests served at the same time [default: 4096; fewer below 1GiB of memory]
     ///
-    /// Further requests get 503 with Retry-After. An API server shares these slots fairly among keys, and among the
-    /// addresses of clients without a key. Operators and health checks do not count.
-    #[arg(long, value_name = "N", help_heading = "Bounds")]
+    /// Further requests get 503 with Retry-After. An API server shares the limit fairly among access keys, and among the
+    /// addresses of unauthenticated clients. Administrative requests and health checks are exempt.
+    #[arg(long, value_name = "N", help_heading = "Limits")]
     max_requests: Option<usize>,
 
     /// Largest number of open connections, including idle ones
     ///
-    /// Beyond this limit, an API server closes an idle connection of the address with the most. Otherwise up to 64
-    /// clients at a time get 503 with Retry-After; further connections are closed without an answer.
-    /// An idle connection takes about 10 KiB of memory and one open file (see ulimit -Hn).
-    #[arg(long, value_name = "N", default_value_t = Limits::default().connections_max, help_heading = "Bounds")]
+    /// Beyond this limit, an API server closes an idle connection from the address that has the most connections. Otherwise up
+    /// to 64 clients at a time get 503 with Retry-After; further connections are closed without an answer. An idle connection
+    /// takes about 10 KiB of memory and one open file (see ulimit -Hn).
+    #[arg(long, value_name = "N", default_value_t = Limits::default().connections_max, help_heading = "Limits")]
     pub(crate) max_connections: usize,
 }
 
@@ -416,7 +416,7 @@ impl BoundsArgs {
 
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct ThreadArgs {
-    /// Number of threads for requests; as many again transfer large bodies [default: one per processor]
+    /// Number of request threads; the same number of extra threads transfers large bodies [default: one per CPU]
     #[arg(long, value_name = "N", help_heading = "Process")]
     pub(crate) threads: Option<NonZeroUsize>,
 }

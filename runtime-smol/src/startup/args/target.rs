@@ -6,9 +6,9 @@ use clap::{Args, Subcommand};
 
 use super::team::Common;
 
-/// Manage the webhooks and AMQP exchanges that get events
+/// Manage event notification targets: webhooks and AMQP exchanges
 ///
-/// The rules of a bucket name a target by its ARN. Set them with `mc event add`, or any other S3 client.
+/// A bucket's notification rules refer to a target by its ARN. Set them with `mc event add`, or any other S3 client.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\
 Examples:
@@ -16,15 +16,15 @@ Examples:
   lode target add jobs amqp://lode:password@broker --exchange uploads
   lode target test thumbs")]
 pub(crate) enum TargetAction {
-    /// Add a target and print its ARN. One that exists is replaced, and keeps its waiting events
+    /// Add or replace a target and print its ARN; queued events are kept
     Add(NewTarget),
-    /// Show all targets with their backlog, last error and gap
+    /// List targets with their backlog, last error and any missed events
     List(Common),
-    /// Send a test event, and wait until the target takes it
+    /// Send a test event, and wait until the target accepts it
     Test(OneTarget),
     /// Stop reporting that a target may have missed events
     ClearGap(OneTarget),
-    /// Remove a target that no bucket uses, and drop its waiting events
+    /// Remove a target that no bucket uses, and drop its queued events
     #[command(alias = "delete")]
     Remove(OneTarget),
 }
@@ -43,7 +43,7 @@ pub(crate) struct NewTarget {
     #[command(flatten)]
     pub(crate) target: OneTarget,
 
-    /// Its URL, with the scheme http, https, amqp or amqps; - reads it from standard input
+    /// Target URL, with the scheme http, https, amqp or amqps; - reads it from standard input
     pub(crate) url: String,
 
     /// File with the bearer token of a webhook; - for standard input
@@ -54,7 +54,7 @@ pub(crate) struct NewTarget {
     #[arg(long, value_name = "NAME")]
     pub(crate) exchange: Option<String>,
 
-    /// Type with which it is declared [default: fanout]
+    /// Type of the exchange, if it has to be declared [default: fanout]
     #[arg(long, value_name = "TYPE")]
     pub(crate) exchange_type: Option<String>,
 
@@ -62,7 +62,7 @@ pub(crate) struct NewTarget {
     #[arg(long, value_name = "KEY")]
     pub(crate) routing_key: Option<String>,
 
-    /// How many events may wait; beyond that the oldest are dropped [default: 100000]
+    /// Maximum number of queued events; beyond that the oldest are dropped [default: 100000]
     #[arg(long, value_name = "NUMBER")]
     pub(crate) queue_limit: Option<std::num::NonZeroU64>,
 }

@@ -20,7 +20,7 @@ pub(crate) struct Common {
 
 #[derive(Debug, Args)]
 pub(crate) struct OneUser {
-    /// The name of the user, which is also the id of their key
+    /// User name, which is also the user's access key ID
     pub(crate) name: KeyId,
 
     #[command(flatten)]
@@ -38,8 +38,8 @@ pub(crate) struct Named {
 
 /// Manage users
 ///
-/// A user logs in to the console and signs S3 requests with their name and secret. They may do what their policies allow, and
-/// those of their groups. All servers know of a change within two seconds.
+/// Users sign in to the console and sign S3 requests with their name and secret key. Their permissions come from their own
+/// policies and their groups' policies. Changes reach all servers within two seconds.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\
 Examples:
@@ -47,30 +47,30 @@ Examples:
   lode user add bob --group staff --secret-file bob.txt
   lode user disable bob")]
 pub(crate) enum UserAction {
-    /// Add a user and print their secret, which is shown only this once
+    /// Add a user and print their secret key, which is shown only once
     Add {
         #[command(flatten)]
         user: WithSecret,
 
-        /// Policy to attach; may be given several times
+        /// Policy to attach; can be repeated
         #[arg(long = "policy", value_name = "NAME")]
         policies: Vec<Label>,
 
-        /// Group to join, which is made if needed; may be given several times
+        /// Group to join, which is created if needed; can be repeated
         #[arg(long = "group", value_name = "NAME")]
         groups: Vec<Label>,
     },
-    /// Give a user another secret. Their keys for programs go on working
+    /// Change a user's secret key; their other access keys keep working
     Secret(WithSecret),
     /// Show all users with their policies and groups
     List(Common),
     /// Show one user
     Show(OneUser),
-    /// Stop a user, with all their keys and sessions
+    /// Disable a user, including their access keys and sessions
     Disable(OneUser),
-    /// Let a disabled user work again
+    /// Enable a disabled user
     Enable(OneUser),
-    /// Delete a user and their keys. Their objects stay
+    /// Delete a user and their access keys, but not their objects
     Delete(OneUser),
 }
 
@@ -86,14 +86,14 @@ pub(crate) struct WithSecret {
 
 /// Manage groups of users
 ///
-/// The members of a group have its policies.
+/// A group's policies apply to all its members.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\
 Examples:
   lode group add staff ada bob
   lode policy attach readonly --group staff")]
 pub(crate) enum GroupAction {
-    /// Add users to a group, which is made if needed
+    /// Add users to a group, which is created if needed
     Add {
         #[command(flatten)]
         group: Named,
@@ -101,12 +101,12 @@ pub(crate) enum GroupAction {
         /// The new members
         users: Vec<KeyId>,
     },
-    /// Take users out of a group
+    /// Remove users from a group
     Remove {
         #[command(flatten)]
         group: Named,
 
-        /// The members who leave
+        /// Members to remove
         #[arg(required = true)]
         users: Vec<KeyId>,
     },
@@ -114,17 +114,18 @@ pub(crate) enum GroupAction {
     List(Common),
     /// Show the members and policies of a group
     Show(Named),
-    /// Stop all members of a group
+    /// Disable a group, which blocks all its members
     Disable(Named),
-    /// Let them work again
+    /// Enable a disabled group
     Enable(Named),
     /// Delete a group that has no members
     Delete(Named),
 }
 
-/// Manage the policies that give users their rights
+/// Manage the policies that grant permissions to users
 ///
-/// A policy is a document of JSON, as in Amazon's IAM. readonly, writeonly, readwrite, diagnostics and consoleAdmin are built in.
+/// A policy is a JSON document, as in AWS IAM. The policies readonly, writeonly, readwrite, diagnostics and consoleAdmin are
+/// built in.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\
 Examples:
@@ -140,15 +141,15 @@ pub(crate) enum PolicyAction {
         /// File with the document; - for standard input
         file: PathBuf,
     },
-    /// Show the names of all policies, and who has them
+    /// List policies and the users and groups that they are attached to
     List(Common),
     /// Print the document of a policy
     Show(Named),
-    /// Delete a policy that nobody has
+    /// Delete a policy that is not attached to anyone
     Delete(Named),
-    /// Give policies to a user or group
+    /// Attach policies to a user or group
     Attach(Attachment),
-    /// Take policies from a user or group
+    /// Detach policies from a user or group
     Detach(Attachment),
 }
 
@@ -158,11 +159,11 @@ pub(crate) struct Attachment {
     #[arg(value_name = "POLICY", required = true)]
     pub(crate) policies: Vec<Label>,
 
-    /// The user who has them
+    /// User whose policies to change
     #[arg(long, value_name = "NAME", required_unless_present = "group", conflicts_with = "group")]
     pub(crate) user: Option<KeyId>,
 
-    /// The group that has them
+    /// Group whose policies to change
     #[arg(long, value_name = "NAME")]
     pub(crate) group: Option<Label>,
 
@@ -178,11 +179,12 @@ Examples:
   lode access check anonymous s3:ListBucket s3://photos
   lode access check bob admin:CreateUser")]
 pub(crate) enum AccessAction {
-    /// Say whether somebody may do something, and name the statement that decides
+    /// Check whether an action is allowed, and show the deciding policy statement
     ///
-    /// The exit status is 0 if they may, and 1 if not. Conditions see a request from this machine, without further headers.
+    /// The exit status is 0 if it is allowed, and 1 if not. Conditions are evaluated for a request from this machine with no
+    /// extra headers.
     Check {
-        /// A user, the id of a key, root or anonymous
+        /// A user, an access key ID, root or anonymous
         who: String,
 
         /// An action as in policies, such as s3:GetObject
@@ -197,10 +199,10 @@ pub(crate) enum AccessAction {
     },
 }
 
-/// Make buckets, their settings, users, policies and keys as a file says
+/// Create or update buckets, users, policies and access keys from a JSON file
 ///
-/// The whole file is checked before anything is changed, and it can be applied again and again. What it leaves out stays as it
-/// is: nothing is ever deleted. `lode catalog export-settings` writes such a file.
+/// The whole file is checked before anything is changed, and it can be applied repeatedly. Anything that it does not mention is
+/// unchanged: nothing is ever deleted. `lode catalog export-settings` writes such a file.
 #[derive(Debug, Args)]
 #[command(after_help = r#"Examples:
   lode apply store.json --dry-run

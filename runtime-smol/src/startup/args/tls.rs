@@ -8,6 +8,7 @@ use clap::builder::{OsStringValueParser, TypedValueParser as _, ValueParser};
 use clap::{Args, ValueEnum};
 use lode_smol::tls::{ServerTls, TlsFiles, TlsMode, Trust, TrustError};
 
+use super::help::COMMON_OPTIONS;
 use crate::startup::failure::Failure;
 
 /// Stands for the CAs that the machine trusts, instead of a file.
@@ -16,12 +17,13 @@ const SYSTEM: &str = "system";
 /// Whom a command trusts.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct CommandTlsArgs {
-    /// Speak only HTTPS, and accept only servers whose certificate one of the CAs in this file has signed
+    /// Require HTTPS, and verify server certificates against the CAs in this file
     ///
-    /// The file has the certificates of the CAs in PEM; `system` stands for those that this machine trusts. The
-    /// certificate of a server must be for the address that you give. Without this option, the command speaks HTTPS only
-    /// with servers that accept nothing else.
+    /// The file has the certificates of the CAs in PEM; `system` stands for those that this machine trusts. The certificate of
+    /// a server must be for the address that you give. Without this option, the command uses HTTPS only with servers that
+    /// accept nothing else.
     #[arg(id = "tls-ca", long = "tls-ca", value_name = "FILE", env = "LODE_TLS_CA", value_parser = trust_parser())]
+    #[arg(help_heading = COMMON_OPTIONS, hide_short_help = true)]
     pub(crate) ca: Option<Trust>,
 }
 
@@ -29,17 +31,17 @@ pub(crate) struct CommandTlsArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "TLS")]
 pub(crate) struct ApiTlsArgs {
-    /// Interfaces that speak TLS with the certificate of --tls-cert [default: s3]
+    /// Interfaces that use TLS with the certificate of --tls-cert [default: s3]
     #[arg(id = "tls-interfaces", long = "tls-interfaces", value_name = "WHICH", requires = "certificate")]
     pub(crate) interfaces: Option<Interfaces>,
 
     #[command(flatten)]
     pub(crate) mode: TlsModeArgs,
 
-    /// Speak TLS with all data servers, and use only those whose certificate one of the CAs in this file has signed
+    /// Use TLS with all data servers, and verify their certificates against the CAs in this file
     ///
     /// The file has the certificates of the CAs in PEM; `system` stands for those that this machine trusts. Start the data
-    /// servers with --tls-cert and --tls-key first. Without this option, the server speaks plain HTTP with them.
+    /// servers with --tls-cert and --tls-key first. Without this option, the server uses plain HTTP with them.
     #[arg(id = "tls-ca", long = "tls-ca", value_name = "FILE", env = "LODE_TLS_CA", value_parser = trust_parser())]
     pub(crate) ca: Option<Trust>,
 }
@@ -47,9 +49,9 @@ pub(crate) struct ApiTlsArgs {
 /// Which interfaces of an API server speak TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Interfaces {
-    /// Only that for S3 clients (--s3)
+    /// Only the S3 API (--s3)
     S3,
-    /// The plain interface (--listen), too
+    /// The HTTP API (--listen), too
     All,
 }
 
@@ -57,21 +59,21 @@ pub(crate) enum Interfaces {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "TLS")]
 pub(crate) struct DataTlsArgs {
-    /// File with the certificate of this server, in PEM, followed by those of its issuers [default: plain HTTP]
+    /// PEM certificate chain of this server [default: plain HTTP]
     ///
     /// It must be for the address that the server advertises. When the file changes, new connections use the new
     /// certificate; no restart is needed.
     #[arg(long = "tls-cert", value_name = "FILE", requires = "key")]
     certificate: Option<PathBuf>,
 
-    /// File with the key of the certificate, in PEM; it may be the same file
+    /// PEM private key; may be the same file as the certificate
     #[arg(long = "tls-key", value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
 
     #[command(flatten)]
     mode: TlsModeArgs,
 
-    /// Fetch copies over TLS from the data servers whose certificate one of the CAs in this file has signed
+    /// Fetch copies from other data servers over TLS, and verify their certificates against the CAs in this file
     ///
     /// The file has the certificates of the CAs in PEM; `system` stands for those that this machine trusts. This also needs a
     /// cluster key. Without this option, the copies for a server with a certificate pass through an API server.
@@ -81,7 +83,7 @@ pub(crate) struct DataTlsArgs {
 
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct TlsModeArgs {
-    /// What to do with clients that speak plain HTTP at an address with TLS [default: require]
+    /// What to do with clients that use plain HTTP at an address with TLS [default: require]
     ///
     /// Use `offer` while the clients change over to TLS.
     #[arg(id = "tls-mode", long = "tls-mode", value_name = "MODE", requires = "certificate")]

@@ -13,10 +13,12 @@ use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::local_time;
 use crate::startup::s3_url::{S3Url, bucket_named};
 
-/// Make a bucket or a folder what it was at an earlier time
+/// Restore a bucket or prefix to its state at an earlier time
 ///
-/// The bucket needs an undo window: see `lode bucket set --undo`. It may be deleted. The command shows its plan, and asks. It can be
-/// interrupted and repeated, and it can be undone. What clients write after the plan stays. Settings and locks are not undone.
+/// The bucket needs an undo window, which you set with `lode bucket set --undo`. You can also restore a deleted bucket.
+///
+/// The command shows its plan and asks for confirmation. You can interrupt it, run it again, or undo the undo. Objects written
+/// after the plan was computed are not changed. Bucket settings and object locks are not reverted.
 #[derive(Debug, Args)]
 #[command(after_help = UNDO_EXAMPLES, after_long_help = format!("{UNDO_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct UndoArgs {
@@ -27,11 +29,11 @@ pub(crate) struct UndoArgs {
     #[arg(long, value_name = "TIME", value_parser = local_time::read)]
     pub(crate) to: WallTime,
 
-    /// Only show the plan, with all its keys
+    /// Only show the plan, with every affected object
     #[arg(long, conflicts_with = "yes")]
     pub(crate) dry_run: bool,
 
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long, short)]
     pub(crate) yes: bool,
 
@@ -39,20 +41,22 @@ pub(crate) struct UndoArgs {
     pub(crate) common: Common,
 }
 
-/// Show who has written or deleted what in a bucket with an undo window, latest first
+/// Show who wrote or deleted objects in a bucket with an undo window
 ///
-/// With --json, each event is one line.
+/// The latest change comes first. With --json, each event is one line.
 #[derive(Debug, Args)]
 #[command(after_help = HISTORY_EXAMPLES, after_long_help = format!("{HISTORY_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct HistoryArgs {
     #[command(flatten)]
     pub(crate) which: WhichChanges,
 
-    /// Only what is later than this: 2027-01-05T09:00:00Z, local such as '2027-01-05 09:00' or 09:00, or '2h ago'
+    /// Only changes after this time: 2027-01-05T09:00:00Z, local such as '2027-01-05 09:00' or 09:00, or '2h ago'
     #[arg(long, value_name = "TIME", value_parser = local_time::read)]
     pub(crate) since: Option<WallTime>,
 
-    /// Only what is not later than this. If several buckets have had the name, it means the one of that time
+    /// Only changes up to this time
+    ///
+    /// If the bucket was deleted and recreated, this selects the bucket that existed at that time.
     #[arg(long, value_name = "TIME", value_parser = local_time::read)]
     pub(crate) until: Option<WallTime>,
 
@@ -66,15 +70,15 @@ pub(crate) struct HistoryArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct WhichChanges {
-    /// Bucket, and the beginning of keys
+    /// Bucket and optional object key prefix
     #[arg(value_name = "s3://BUCKET[/PREFIX]", value_parser = folder)]
     pub(crate) folder: (Bucket, String),
 
-    /// Only the object whose whole key is PREFIX
+    /// Treat PREFIX as a complete object key
     #[arg(long)]
     pub(crate) exact: bool,
 
-    /// Only what this user or access key has done, or `lifecycle` for the rules of the bucket
+    /// Only changes by this user or access key, or `lifecycle` for lifecycle rules
     #[arg(long, value_name = "WHO", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) by: Option<String>,
 }

@@ -28,7 +28,11 @@ impl ListenAddress {
     pub(crate) fn resolve(&self) -> io::Result<SocketAddr> {
         match self.number {
             Some(number) => Ok(number),
-            None => self.text.to_socket_addrs()?.next().ok_or_else(|| io::Error::other("the name has no address")),
+            None => self
+                .text
+                .to_socket_addrs()?
+                .next()
+                .ok_or_else(|| io::Error::other("the host name resolves to no address")),
         }
     }
 
@@ -149,8 +153,7 @@ pub(super) fn listed<T: FromStr>(text: &str) -> Result<T, T::Err> {
 pub(super) fn server_address(text: &str) -> Result<ServerAddress, String> {
     let text = text.trim();
     if text.get(..8).is_some_and(|scheme| scheme.eq_ignore_ascii_case("https://")) {
-        let told =
-            "leave out https://, and write only host:port. With --tls-ca or LODE_TLS_CA, the command speaks HTTPS";
+        let told = "leave out https://, and write only host:port. With --tls-ca or LODE_TLS_CA, the command uses HTTPS";
         return Err(told.to_owned());
     }
     let is_url = text.get(..7).is_some_and(|scheme| scheme.eq_ignore_ascii_case("http://"));
@@ -164,7 +167,7 @@ pub(super) fn server_address(text: &str) -> Result<ServerAddress, String> {
 /// If it is neither.
 pub(super) fn address_or_disk(text: &str) -> Result<ServerAddress, String> {
     if text.starts_with('/') {
-        return Err("this is a folder: give the id of its disk, which `lode status` shows".to_owned());
+        return Err("this is a directory: give the id of its disk, which `lode status` shows".to_owned());
     }
     if text.trim().starts_with("disk-") && !text.contains(':') {
         return text.trim().parse::<DiskId>().map(Into::into).map_err(|error| error.to_string());

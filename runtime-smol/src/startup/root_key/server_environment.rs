@@ -45,7 +45,7 @@ type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 fn find(environment: Lookup<'_>, secrets: &Path) -> Result<Option<(RootKey, &'static str)>, Failure> {
     let half = |set: &str, missing: Variable| {
         Failure::Usage(format!(
-            "{set} is set, but neither {} nor {} is: set both halves of the key, and see that no file of them is empty",
+            "{set} is set, but neither {} nor {} is: set both the root key's ID and its secret, and check that neither comes from an empty file",
             missing.plain, missing.file
         ))
     };

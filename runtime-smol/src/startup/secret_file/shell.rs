@@ -46,9 +46,7 @@ pub(crate) enum Fault {
     Substitution,
     #[error("has a backslash that a shell would remove: write the value itself, in single quotes")]
     Backslash,
-    #[error(
-        "has a character beyond ASCII, such as a typographic quote: if that is meant, put the value in single quotes"
-    )]
+    #[error("has a non-ASCII character, such as a typographic quote: if that is meant, put the value in single quotes")]
     BeyondAscii,
     #[error("has a character that is not UTF-8: save the file as UTF-8")]
     Undecodable,
