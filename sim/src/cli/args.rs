@@ -36,7 +36,7 @@ const EXAMPLES: &str = "Examples:
                         --plot scale.svg
 ";
 
-/// Run whole Lode clusters in virtual time, with faults, and check that they keep every promise
+/// Run whole Lode clusters in virtual time, with faults, and check that their guarantees hold
 ///
 /// A run carries out a plan: the servers, their settings, what clients do, and what goes wrong at which time. A plan is
 /// derived from a seed, or is a named scenario, or is read from a file. The servers use the same state machines as the
@@ -67,7 +67,7 @@ pub(super) struct Cli {
 
     /// Run the scenario with this name; `all` runs all of them and prints only their results
     ///
-    /// With --seed, the story stays the same, but random details such as the delays of messages change.
+    /// With --seed, the scenario stays the same, but random details such as the delays of messages change.
     #[arg(long, value_name = "NAME", conflicts_with = "runs", help_heading = "What to run")]
     pub(super) scenario: Option<String>,
 
@@ -105,10 +105,10 @@ pub(super) struct Cli {
     #[arg(long, requires = "runs", help_heading = "What to run")]
     pub(super) collect: bool,
 
-    /// Demand this of the servers that no lasting fault affects; can be repeated
+    /// Check this guarantee for the servers that have no permanent fault; can be repeated
     ///
-    /// Without this option, the plan says what is demanded. Plans from seeds demand what the servers of this release
-    /// achieve.
+    /// Without this option, the plan decides which guarantees are checked. Plans generated from seeds check those that
+    /// this release meets.
     #[arg(long = "demand", value_name = "WHAT", value_enum, value_delimiter = ',', help_heading = "What to run")]
     pub(super) demanded: Vec<Demand>,
 
@@ -142,13 +142,13 @@ pub(super) struct WishArgs {
 
     /// If the run fails, find the smallest plan that still fails in the same way, and write it to a file
     ///
-    /// The same way means that the same checker complains; for an assertion, in the same place in the code. Without
+    /// A failure is the same if the same checker reports it, or if the same assertion fails. Without
     /// FILE, the name is derived from the run, such as seed-42.shrunk.json.
     #[arg(long, value_name = "FILE", num_args = 0..=1, require_equals = true)]
     #[allow(clippy::option_option, reason = "the flag can be missing, given alone, or given with a file")]
     pub(super) shrink: Option<Option<PathBuf>>,
 
-    /// Largest number of plans to try for --shrink
+    /// Maximum number of plans to try for --shrink
     #[arg(long, value_name = "N", requires = "shrink", default_value_t = 5000)]
     pub(super) shrink_attempts: u32,
 
@@ -166,7 +166,7 @@ impl WishArgs {
 
 /// How to print.
 #[derive(Debug, Clone, Copy, Args)]
-#[command(next_help_heading = "How to print")]
+#[command(next_help_heading = "Output")]
 pub(super) struct PrintingArgs {
     /// Print the summary as one JSON object on standard output; a failure is {"error":{"code","message"}}
     #[arg(long)]

@@ -46,7 +46,7 @@ pub(super) enum Failure {
     #[error("the result cannot be written as JSON: {0}")]
     Json(serde_json::Error),
     /// The reader of our standard output has closed it.
-    #[error("the reader of the standard output is gone")]
+    #[error("standard output was closed")]
     ReaderGone,
 }
 

@@ -39,13 +39,13 @@ pub(super) fn verdict(case: &Case, run: &Run) -> String {
 pub(super) fn made_of(outcome: &Outcome) -> String {
     let mut text = String::new();
     if let Some(path) = &outcome.saved {
-        let _written = writeln!(text, "the plan of {} is in {}", outcome.case.title, path.display());
+        let _written = writeln!(text, "saved the plan of {} to {}", outcome.case.title, path.display());
     }
     if let Some(smaller) = &outcome.smaller {
         text += &shrunk(&outcome.case.title, smaller);
     }
     if let Some(path) = &outcome.drawn {
-        let _written = writeln!(text, "a picture of the run is in {}", path.display());
+        let _written = writeln!(text, "saved a diagram of the run to {}", path.display());
     }
     text
 }

@@ -37,7 +37,7 @@ fn told(violations: usize, plot: Option<&Path>) -> String {
         0 => "\nno rule was violated\n".to_owned(),
         number => format!("\n{}\n", counted(number, "violation")),
     };
-    verdict + &plot.map(|path| format!("a chart is in {}\n", path.display())).unwrap_or_default()
+    verdict + &plot.map(|path| format!("saved the chart to {}\n", path.display())).unwrap_or_default()
 }
 
 /// The results as JSON.
