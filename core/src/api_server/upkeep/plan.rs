@@ -57,7 +57,7 @@ pub(super) struct Situation<'a> {
     /// How many other servers may come back soon, with or without a fragment.
     pub(super) away_servers: usize,
     /// How many servers may take fragments again: members that were given up as sick, and absent holders that are not forgotten.
-    pub(super) sick_servers: usize,
+    pub(super) unavailable_servers: usize,
 }
 
 /// What to do next for a blob.
@@ -211,9 +211,9 @@ impl Situation<'_> {
         self.site(&holder.server).is_none_or(|site| !site.stays)
     }
 
-    /// Whether the goal lacks copies that sick servers could take later. A drain must not count the cluster as smaller for them.
+    /// Whether the goal lacks copies that unavailable servers could take later. A drain must not count the cluster as smaller for them.
     fn drain_waits(&self, goal: Form, kept: &[Holder]) -> bool {
-        goal.0.is_none() && self.sick_servers > 0 && kept.len() < self.wanted.copies.most()
+        goal.0.is_none() && self.unavailable_servers > 0 && kept.len() < self.wanted.copies.most()
     }
 
     /// The fragments to make. Shards that exist nowhere come first. `None` stands for a copy.

@@ -53,7 +53,7 @@ impl KeyHistory<'_> {
             return Err(format!("{blob} is version {version} of {written:?}, and was {real_version} of {real_time:?}"));
         }
         if let Some(real) = self.real.iter().find(|real| is_same(real, record)) {
-            let is_right = real == record || self.is_changed_unlogged(record) || self.has_got_id(real, record);
+            let is_right = real == record || self.is_changed_unlogged(record) || self.has_got_id(write, real, record);
             return if is_right { Ok(()) } else { Err(format!("{record:?} should be {real:?}")) };
         }
         let is_current = self.recovered.last() == Some(record);
@@ -99,10 +99,11 @@ impl KeyHistory<'_> {
     }
 
     /// Whether it differs only by having an id, because a suspension of the versioning had an unknown outcome, and is undone.
-    fn has_got_id(&self, real: &VersionRecord, recovered: &VersionRecord) -> bool {
+    fn has_got_id(&self, write: &Write, real: &VersionRecord, recovered: &VersionRecord) -> bool {
         let enabled = Some(Versioning::Enabled);
         let is_undone = self.is_versioning_unlogged() && self.rules.mark() == enabled;
-        is_undone && *real.state.marked(enabled) == recovered.state
+        let was_told_null = write.is_acknowledged && !write.is_id_told;
+        is_undone && !was_told_null && *real.state.marked(enabled) == recovered.state
     }
 
     fn is_versioning_unlogged(&self) -> bool {

@@ -14,12 +14,13 @@ use rustix::fs::{CWD, IFlags, Mode};
 #[ignore = "needs curl"]
 fn a_conditional_write_that_lost_the_race_does_not_win_it_in_a_recovery() {
     const LOSER_BYTES: usize = 200_000;
-    let mut store = OneMachine::with_folders(1).and(&["--buckets", "photos"]);
+    // A single late copy looks like a slow disk. Only several copies look like a write that was committed last.
+    let mut store = OneMachine::with_folders(2).and(&["--buckets", "photos"]);
     store.start();
     let pipe = store.scratch.join("body");
     rustix::fs::mkfifoat(CWD, &pipe, Mode::RUSR | Mode::WUSR).unwrap();
-    let data = store.folders[0].join("lode.sys/data");
-    let catalog = rusqlite::Connection::open(store.folders[0].join("lode.sys/catalog/catalog.db")).unwrap();
+    let catalog = store.folders[store.catalog_folder()].join("lode.sys/catalog/catalog.db");
+    let catalog = rusqlite::Connection::open(catalog).unwrap();
     let server = rustix::process::Pid::from_raw(store.process().pid().cast_signed()).unwrap();
     thread::scope(|scope| {
         let only_if_absent = ["--header", "If-None-Match: *", "--expect100-timeout", "60"];
@@ -36,7 +37,8 @@ fn a_conditional_write_that_lost_the_race_does_not_win_it_in_a_recovery() {
         catalog.execute_batch("BEGIN IMMEDIATE").unwrap();
         drop(body);
         wait::until_true(LIMIT, "the body is stored", || {
-            folder::blobs(&data).values().any(|(_, at)| at.len() >= LOSER_BYTES)
+            let mut disks = store.folders.iter().map(|disk| folder::blobs(&disk.join("lode.sys/data")));
+            disks.all(|blobs| blobs.values().any(|(_, at)| at.len() >= LOSER_BYTES))
         });
         rustix::process::kill_process(server, rustix::process::Signal::KILL).unwrap();
         assert_ne!(loser.join().unwrap().status, 200);

@@ -64,7 +64,7 @@ impl World {
             evidence: &self.evidence,
             wanted_move: self.wanted_move.as_ref(),
             away_servers: 0,
-            sick_servers: 0,
+            unavailable_servers: 0,
             sites: sites.filter(|site| !is_silent(&Holder::of_copy(site.position.address().clone()))).collect(),
         }
     }
@@ -263,7 +263,7 @@ fn a_drain_waits_for_a_sick_server_that_is_the_only_other_place() {
     world.listed.extend(world.fragments("2", 0..2));
     world.evidence.matched(&world.fragments("1", [1]), &[]);
     assert!(matches!(world.situation().plan(), Plan::Retire { .. }));
-    assert_eq!(Situation { sick_servers: 1, ..world.situation() }.plan(), Plan::Rest(Rest::Room));
+    assert_eq!(Situation { unavailable_servers: 1, ..world.situation() }.plan(), Plan::Rest(Rest::Room));
 }
 
 #[test]

@@ -87,7 +87,8 @@ pub(in crate::api_server::upkeep) fn judge(
         // A server that fails now may work soon, and only a repair is tried again.
         sites: sites(held.record.blob, |_| true, context),
         away_servers: context.away_servers(),
-        sick_servers: context.sick_servers(),
+        // Absent holders are left out. That can only queue a repair, which counts them before it retires a copy.
+        unavailable_servers: context.sick_servers(),
     };
     let bytes_of = |holder: &Holder| Form::of(holder).fragment_bytes(situation.size_bytes);
     let bytes = match situation.plan() {

@@ -63,7 +63,7 @@ impl Repair {
             wanted_move: self.what.wanted_move.as_ref(),
             sites: sites(self.blob(), works, context),
             away_servers: context.away_servers(),
-            sick_servers: context.sick_servers() + absent_holders,
+            unavailable_servers: context.sick_servers() + absent_holders,
         };
         situation.plan()
     }
