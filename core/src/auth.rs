@@ -5,6 +5,8 @@
 //! and bucket policies are in [`s3`](crate::s3).
 
 pub mod access_key;
+#[doc(hidden)]
+pub mod claims;
 pub mod failed_logins;
 pub mod fair_share;
 #[doc(hidden)]

@@ -46,6 +46,7 @@ mod objects;
 mod objects_bucket;
 mod origins;
 mod parts;
+mod persons;
 mod plain_login;
 mod policy;
 mod post;

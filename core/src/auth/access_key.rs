@@ -50,6 +50,10 @@ pub struct Holder {
     pub name: String,
     /// For a temporary key: the key with which it ends.
     pub parent: Option<Arc<AccessKey>>,
+    /// As the history, events and the audit log name them. Unlike `name`, it is unique.
+    pub logged_name: String,
+    /// For a console session after single sign-on: the session token that must accompany the access key's ID.
+    pub console_token: Option<String>,
 }
 
 impl AccessKey {
@@ -65,6 +69,11 @@ impl AccessKey {
             return Err(AccessKeyError::Name);
         }
         Ok(Self { id, secret, name, access, is_enabled: true, created: WallTime::EPOCH, holder: None })
+    }
+
+    /// See [`Holder::console_token`].
+    pub(crate) fn console_token(&self) -> Option<&str> {
+        self.holder.as_ref()?.console_token.as_deref()
     }
 
     /// Whether the other key is this one, whatever has happened to it since it was added. A client that has not

@@ -6,7 +6,7 @@
 //! | name | members of the JSON object, besides `kind` |
 //! |---|---|
 //! | `key NAME`, kind `user` | `secret`, `serial`, `enabled`, `policies`, `groups`, `sign_on`, `created`, `updated` |
-//! | `key ID`, kind `service account` | `secret`, `owner`, `policy`, `adds_only`, `enabled`, `name`, `description`, `expires`, `created` |
+//! | `key ID`, kind `service account` | `secret`, `owner`, `policy`, `adds_only`, `enabled`, `name`, `description`, `expires`, `created`; optionally `sign_in`, `self_named` |
 //! | `group NAME` | `enabled`, `policies`, `updated` |
 //! | `policy NAME` | `text`, `created`, `updated` |
 //! | `tokens` | `secret` |
@@ -16,7 +16,7 @@
 //!
 //! Times are milliseconds since 1970.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -27,6 +27,7 @@ use serde_json::{Value, json};
 use smol_str::SmolStr;
 
 use super::access_key::{KeyId, SecretKey};
+use super::claims::{Profile, TokenClaims};
 use super::replica::{Replica, Standing};
 use super::target::{Progress, Target, TargetId};
 use crate::base::time::WallTime;
@@ -89,13 +90,34 @@ pub struct User {
 pub struct SignOn {
     /// As people know them.
     pub name: String,
-    pub claims: Claims,
+    pub claims: Profile,
     /// When it said so. An older token changes nothing.
     pub issued: WallTime,
+    /// A digest of the provider's settings at that time. Records from before catalog schema 14 have none.
+    pub settings: Option<String>,
 }
 
-/// The values of each claim that policies can ask about.
-pub type Claims = BTreeMap<String, Vec<String>>;
+/// What one single sign-on has granted. Credentials that come from it never get more, whatever later sign-ins say.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SignIn {
+    pub policies: BTreeSet<Label>,
+    /// Session tokens from before catalog schema 14 have none.
+    pub claims: Option<TokenClaims>,
+}
+
+impl SignIn {
+    pub(super) fn to_json(&self) -> Value {
+        let named: Vec<_> = self.policies.iter().map(Label::as_str).collect();
+        json!({ "named": named, "claims": self.claims.as_ref().map(TokenClaims::to_json) })
+    }
+
+    pub(super) fn from_json(value: &Value) -> Option<Self> {
+        Some(Self {
+            policies: list(&value["named"])?,
+            claims: optional(&value["claims"], TokenClaims::from_json).ok()?,
+        })
+    }
+}
 
 /// A key for a program. It has the rights that its owner has now, or fewer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -111,6 +133,10 @@ pub struct ServiceAccount {
     pub description: String,
     pub expires: Option<WallTime>,
     pub created: WallTime,
+    /// The single sign-on with which its owner has obtained its secret.
+    pub sign_in: Option<SignIn>,
+    /// Whether a user who is not an administrator has chosen its ID. It then gives way to a user that a file declares.
+    pub is_self_named: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -196,21 +222,10 @@ impl Identity {
             Self::User(User { secret, serial, is_enabled, policies, groups, sign_on, created, updated }) => json!({
                 "kind": "user", "secret": secret.expose(), "serial": serial, "enabled": is_enabled,
                 "policies": texts(policies), "groups": texts(groups),
-                "sign_on": sign_on.as_ref().map(|SignOn { name, claims, issued }| {
-                    json!({ "name": name, "claims": claims, "issued": issued.as_millis() })
-                }),
+                "sign_on": sign_on.as_ref().map(sign_on_to_json),
                 "created": created.as_millis(), "updated": updated.as_millis(),
             }),
-            Self::ServiceAccount(account) => json!({
-                "kind": "service account", "secret": account.secret.expose(),
-                "owner": match &account.owner {
-                    Owner::Root => json!("root"),
-                    Owner::User { name, serial } => json!({ "name": name.as_str(), "serial": serial }),
-                },
-                "policy": account.policy, "adds_only": account.adds_only, "enabled": account.is_enabled,
-                "name": account.name, "description": account.description,
-                "expires": account.expires.map(WallTime::as_millis), "created": account.created.as_millis(),
-            }),
+            Self::ServiceAccount(account) => account.to_json(),
             Self::Group(Group { is_enabled, policies, updated }) => {
                 json!({ "kind": "group", "enabled": is_enabled, "policies": texts(policies), "updated": updated.as_millis() })
             }
@@ -254,6 +269,8 @@ impl Identity {
                 description: text(&value["description"])?,
                 expires: optional(value.get("expires")?, time).ok()?,
                 created: created()?,
+                sign_in: optional(&value["sign_in"], SignIn::from_json).ok()?,
+                is_self_named: value["self_named"] == true,
             }),
             (Name::Group(_), "group") => Self::Group(Group {
                 is_enabled: is_enabled()?,
@@ -308,7 +325,30 @@ impl ServiceAccount {
             description,
             expires: None,
             created: now,
+            sign_in: None,
+            is_self_named: false,
         }
+    }
+
+    /// The optional members are omitted unless they are set, so that earlier records keep their bytes.
+    fn to_json(&self) -> Value {
+        let owner = match &self.owner {
+            Owner::Root => json!("root"),
+            Owner::User { name, serial } => json!({ "name": name.as_str(), "serial": serial }),
+        };
+        let mut stored = json!({
+            "kind": "service account", "secret": self.secret.expose(), "owner": owner,
+            "policy": self.policy, "adds_only": self.adds_only, "enabled": self.is_enabled,
+            "name": self.name, "description": self.description,
+            "expires": self.expires.map(WallTime::as_millis), "created": self.created.as_millis(),
+        });
+        if let Some(sign_in) = &self.sign_in {
+            stored["sign_in"] = sign_in.to_json();
+        }
+        if self.is_self_named {
+            stored["self_named"] = true.into();
+        }
+        stored
     }
 }
 
@@ -320,12 +360,21 @@ impl Group {
     }
 }
 
+fn sign_on_to_json(SignOn { name, claims, issued, settings }: &SignOn) -> Value {
+    let mut stored = json!({ "name": name, "claims": claims, "issued": issued.as_millis() });
+    if let Some(settings) = settings {
+        stored["settings"] = settings.as_str().into();
+    }
+    stored
+}
+
 fn read_sign_on(value: &Value) -> Option<SignOn> {
     let claims = value["claims"].as_object()?.iter().map(|(name, values)| Some((name.clone(), list(values)?)));
     Some(SignOn {
         name: text(&value["name"])?,
         claims: claims.collect::<Option<_>>()?,
         issued: time(&value["issued"])?,
+        settings: optional(&value["settings"], text).ok()?,
     })
 }
 
@@ -436,11 +485,14 @@ mod tests {
         ) {
             let (label, id): (Label, KeyId) = (label.parse().unwrap(), "alice".parse().unwrap());
             let (secret, now) = (SecretKey::new(text.clone()), WallTime::from_millis(number));
-            let sign_on = flag.then(|| SignOn { name: text.clone(), claims: [(text.clone(), [text.clone()].into())].into(), issued: now });
+            let claims = Profile::from([("email".into(), [text.clone()].into())]);
+            let sign_in = flag.then(|| SignIn { policies: [label.clone()].into(), claims: Some(TokenClaims::from_profile(&claims)) });
+            let settings = number.is_multiple_of(2).then(|| text.clone());
+            let sign_on = flag.then(|| SignOn { name: text.clone(), claims, issued: now, settings });
             let user = User { groups: [label.clone()].into(), sign_on, ..User::new(secret.clone(), number, now) };
             let owner = if flag { Owner::Root } else { user.as_owner(&id) };
             let (policy, expires) = (flag.then(|| text.clone()), flag.then_some(now));
-            let account = ServiceAccount { policy, expires, adds_only: flag, ..ServiceAccount::new(secret.clone(), owner, now) };
+            let account = ServiceAccount { policy, expires, adds_only: flag, sign_in, is_self_named: flag, ..ServiceAccount::new(secret.clone(), owner, now) };
             let all = [
                 (Name::Key(id.clone()), Identity::User(user)),
                 (Name::Key(id), Identity::ServiceAccount(account)),

@@ -6,6 +6,7 @@ mod id_token;
 mod metadata;
 mod provider;
 
+pub(crate) use self::id_token::id_of_person;
 pub use self::id_token::{Algorithm, IdToken, MAX_ID_TOKEN_BYTES, Person, is_id_of_person};
 pub use self::metadata::{Metadata, PublicKey, SigningKeys, WebUrl};
 pub use self::provider::{Provider, Redirect};

@@ -4,10 +4,8 @@
 //! A token is `CONTENT.CODE`, both in base64 for URLs. The content is a JSON object, and the code its HMAC-SHA256. The key of the
 //! HMAC is a [random secret of the store](super::identity::Identity::Tokens), so neither the holder nor the root key can make one.
 
-use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString as _};
-use alloc::vec::Vec;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -16,11 +14,11 @@ use serde_json::{Value, json};
 use sha2::Sha256;
 
 use super::access_key::{AnyKeyId, KeyId, SecretKey};
-use super::identity::{Label, list, optional, text, time};
+use super::identity::{SignIn, optional, text, time};
 use crate::base::time::WallTime;
 
 /// The longest token, in bytes. It must fit into a request head beside a long key.
-pub const MAX_TOKEN_BYTES: usize = 8 * 1024;
+pub const MAX_TOKEN_BYTES: usize = 12 * 1024;
 
 /// What a session token says.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,19 +32,25 @@ pub struct Token {
     pub expires: WallTime,
     /// A policy that must allow each request, too.
     pub policy: Option<String>,
-    /// The policies that the provider names for this login. One of them must also allow each request.
-    pub named: Option<BTreeSet<Label>>,
+    /// The single sign-on that it comes from.
+    pub sign_in: Option<SignIn>,
+    /// Whether it stands for the user themselves, in a console session and its presigned URLs. No client gets its secret.
+    pub is_for_console: bool,
 }
 
 impl Token {
     /// The text for the client.
     #[must_use]
     pub fn seal(&self, of_store: &SecretKey) -> String {
-        let Self { id, parent, serial, expires, policy, named } = self;
-        let named = named.as_ref().map(|named| named.iter().map(Label::to_string).collect::<Vec<_>>());
-        let content = json!({
-            "id": id.as_str(), "parent": parent.as_str(), "serial": serial, "exp": expires.as_millis(), "policy": policy, "named": named,
-        });
+        let mut content = self.sign_in.as_ref().map_or_else(|| json!({ "named": null }), SignIn::to_json);
+        content["id"] = self.id.as_str().into();
+        content["parent"] = self.parent.as_str().into();
+        content["serial"] = self.serial.into();
+        content["exp"] = self.expires.as_millis().into();
+        content["policy"] = self.policy.as_deref().into();
+        if self.is_for_console {
+            content["console"] = true.into();
+        }
         let content = URL_SAFE_NO_PAD.encode(content.to_string());
         let code = code(of_store, &["token", &content]).finalize().into_bytes();
         format!("{content}.{}", URL_SAFE_NO_PAD.encode(code))
@@ -64,7 +68,8 @@ impl Token {
             serial: optional(content.get("serial")?, Value::as_u64).ok()?,
             expires: time(&content["exp"])?,
             policy: optional(content.get("policy")?, text).ok()?,
-            named: optional(content.get("named")?, list).ok()?,
+            sign_in: optional(content.get("named")?, |_| SignIn::from_json(&content)).ok()?,
+            is_for_console: content["console"] == true,
         })
     }
 
@@ -98,7 +103,8 @@ mod tests {
         #[test]
         fn only_the_unchanged_token_of_this_store_opens(policy in proptest::option::of(".{0,40}"), serial: Option<u64>, at: usize) {
             let (id, parent) = ("TEMPORARY".parse().unwrap(), "alice".parse().unwrap());
-            let token = Token { id, parent, serial, expires: WallTime::from_millis(7), policy, named: Label::all_in("a,b").ok() };
+            let sign_in = Some(SignIn { policies: ["a".parse().unwrap()].into(), claims: None });
+            let token = Token { id, parent, serial, expires: WallTime::from_millis(7), policy, sign_in, is_for_console: serial.is_some() };
             let sealed = token.seal(&secret("store"));
             prop_assert_eq!(Token::open(&sealed, &secret("store")), Some(token));
             prop_assert_eq!(Token::open(&sealed, &secret("other")), None);

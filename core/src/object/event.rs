@@ -105,6 +105,9 @@ pub struct Cause {
     pub address: String,
 }
 
+/// Marks a name that comes from a single sign-on provider. The name of a local user has no colon.
+pub(crate) const SSO_PREFIX: &str = "sso:";
+
 impl Event {
     /// The id by which S3 clients know the version. `None` for `null`.
     #[must_use]
@@ -121,9 +124,21 @@ impl Cause {
         Arc::new(Self { source, ..Self::default() })
     }
 
-    /// Whether `who` names its user or its key. The word `lifecycle` also names those rules.
+    /// The [`user`](Self::user) for somebody who signs in through a provider: `sso:NAME (ID)`. People may be able to choose their
+    /// name at the provider, so it must not pass for that of another user.
+    pub(crate) fn sso_user(name: &str, id: &str) -> String {
+        alloc::format!("{SSO_PREFIX}{name} ({id})")
+    }
+
+    /// Whether `who` names its user or its key. After single sign-on, `sso:NAME` and the user's ID both name the user. The word
+    /// `lifecycle` also names those rules.
     #[must_use]
     pub fn is_by(&self, who: &str) -> bool {
-        self.user == who || self.key == who || (self.source == Source::Lifecycle && who == self.source.as_str())
+        let sso_user = self.user.strip_suffix(')').and_then(|user| user.rsplit_once(" ("));
+        let is_sso_user = sso_user.is_some_and(|(name, id)| name.starts_with(SSO_PREFIX) && (who == name || who == id));
+        self.user == who
+            || is_sso_user
+            || self.key == who
+            || (self.source == Source::Lifecycle && who == self.source.as_str())
     }
 }

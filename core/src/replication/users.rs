@@ -217,8 +217,13 @@ impl Plan {
     }
 
     async fn apply(&self, here: &Store, is_dry: bool) -> Result<Vec<String>, Error> {
-        let answer =
-            ask(here, "POST", "/-/admin/apply", json!({ "text": file_of(&self.items), "dry_run": is_dry })).await?;
+        let answer = ask(
+            here,
+            "POST",
+            "/-/admin/apply",
+            json!({ "text": file_of(&self.items), "dry_run": is_dry, "keep_self_named": true }),
+        )
+        .await?;
         Ok(items(&answer["changes"]).iter().filter_map(Value::as_str).map(String::from).collect())
     }
 }

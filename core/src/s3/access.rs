@@ -40,8 +40,8 @@ pub use self::known::KnownKeys;
 #[doc(hidden)]
 pub use self::policy::IdentityPolicy;
 pub(crate) use self::policy::{
-    ADMIN_ACTIONS, BUILT_IN, EVERYTHING, LISTENING, ON_BUCKETS, READ_HISTORY, action_named, call_needing, copies_tags,
-    line_of, name_given_twice,
+    ADMIN_ACTIONS, ASSUME_ROLE, ASSUME_WEB_IDENTITY, BUILT_IN, EVERYTHING, LISTENING, ON_BUCKETS, READ_HISTORY,
+    action_named, call_needing, copies_tags, line_of, name_given_twice,
 };
 pub use self::policy::{
     BucketPolicy, Decision, MAX_POLICY_BYTES, Need, RequestContext, SignaturePlace, Signer, is_public,

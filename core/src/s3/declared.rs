@@ -18,7 +18,7 @@ use self::node::Node;
 use super::access::{BucketPolicy, IdentityPolicy};
 use super::call::BucketSetting;
 use crate::auth::access_key::{Access, AccessKey, AccessKeyError, AnyKeyId, KeyId, SecretKey};
-use crate::auth::identity::{Claims, Label, MAX_ATTACHED};
+use crate::auth::identity::{Label, MAX_ATTACHED};
 use crate::base::time::WallTime;
 use crate::catalog::{BucketLock, SettingName, SettingValue, Versioning, outbox};
 use crate::http::conditions::date;
@@ -124,6 +124,31 @@ impl Declared {
             keys: file.list("keys", |node| read_key(node, find))?,
         };
         declared.check_unique().map(|()| declared)
+    }
+
+    /// One line for each part of the file's policies that has no effect.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        let mut add = |subject: String, warnings: Vec<String>| {
+            all.extend(warnings.iter().map(|warning| format!("{subject}: {warning}")))
+        };
+        for (_, (name, text)) in &self.policies {
+            add(format!("the policy {name}"), IdentityPolicy::warnings(text));
+        }
+        for (_, DeclaredAccount { id, policy, .. }) in &self.service_accounts {
+            add(
+                format!("the policy of the service account {id}"),
+                policy.as_deref().map(IdentityPolicy::warnings).unwrap_or_default(),
+            );
+        }
+        for (_, bucket) in &self.buckets {
+            let policies = bucket.settings.iter().filter(|(_, name, _)| name.as_str() == BucketSetting::Policy.name());
+            for text in policies.filter_map(|(_, _, text)| text.as_deref()) {
+                add(format!("the policy of the bucket {}", bucket.name), BucketPolicy::warnings(text));
+            }
+        }
+        all
     }
 
     fn check_unique(&self) -> Result<(), Mistake> {
@@ -324,9 +349,7 @@ fn labels(node: Node<'_>) -> Result<BTreeSet<Label>, Mistake> {
 
 fn identity_policy(node: Node<'_>) -> Result<String, Mistake> {
     let text = node.document()?;
-    IdentityPolicy::read(text.as_bytes(), &Claims::new())
-        .map(|_| packed(&text))
-        .map_err(|error| node.mistake_within(&error))
+    IdentityPolicy::read(text.as_bytes()).map(|_| packed(&text)).map_err(|error| node.mistake_within(&error))
 }
 
 /// Valid JSON in the one spelling by which documents are compared.

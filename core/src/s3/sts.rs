@@ -13,7 +13,6 @@ use super::request::RequestHead;
 use super::time::XmlTime;
 use super::xml::Element;
 use crate::auth::access_key::SecretKey;
-use crate::auth::identity::Claims;
 use crate::auth::token::Token;
 use crate::http::path_and_query;
 
@@ -26,15 +25,15 @@ pub const MAX_FORM_BYTES: usize = 64 * 1024;
 const MAX_SESSION_POLICY_BYTES: usize = 2048;
 
 /// From a quarter of an hour to a year, as in MinIO.
-const SECONDS: RangeInclusive<u64> = 900..=365 * 24 * 60 * 60;
+pub(crate) const SECONDS: RangeInclusive<u64> = 900..=365 * 24 * 60 * 60;
 
 /// A request for a temporary key. There is no `Debug`, because it has tokens.
 pub struct StsCall {
     /// `None` for `AssumeRole`, which is signed.
     pub identity: Option<WebIdentity>,
     pub duration: Option<Duration>,
-    /// It is valid, and has no white space.
-    pub policy: Option<String>,
+    /// As it was sent. It is parsed only for a client that has proven who it is.
+    policy: Option<String>,
 }
 
 pub struct WebIdentity {
@@ -53,7 +52,7 @@ impl StsCall {
     /// Reads the parameters from the form in the body, or else from the query.
     ///
     /// # Errors
-    /// `NotImplemented` for other actions; `InvalidArgument`; those of a policy.
+    /// `NotImplemented` for other actions; `InvalidArgument`.
     pub fn read(head: &RequestHead<'_>, form: &[u8]) -> Result<Self, S3Error> {
         let target = [b"/?", form, b"&", path_and_query(head.target).1].concat();
         let all = RequestHead { target: &target, ..*head };
@@ -84,21 +83,20 @@ impl StsCall {
                 invalid(format!("DurationSeconds must be from {} to {}.", SECONDS.start(), SECONDS.end()))
             })
         };
-        let policy = |text: String| {
-            IdentityPolicy::read(text.as_bytes(), &Claims::new())?;
-            let packed = super::declared::packed(&text);
-            let too_long = || {
-                invalid(format!(
-                    "A session policy can have at most {MAX_SESSION_POLICY_BYTES} bytes, without white space."
-                ))
-            };
-            Some(packed).filter(|packed| packed.len() <= MAX_SESSION_POLICY_BYTES).ok_or_else(too_long)
-        };
-        Ok(Self {
-            identity,
-            duration: given("DurationSeconds")?.map(duration).transpose()?,
-            policy: given("Policy")?.map(policy).transpose()?,
-        })
+        Ok(Self { identity, duration: given("DurationSeconds")?.map(duration).transpose()?, policy: given("Policy")? })
+    }
+
+    /// The session policy, without its white space.
+    pub(crate) fn session_policy(&self) -> Result<Option<String>, S3Error> {
+        let Some(text) = &self.policy else { return Ok(None) };
+        IdentityPolicy::read(text.as_bytes())?;
+        let packed = super::declared::packed(text);
+        if packed.len() > MAX_SESSION_POLICY_BYTES {
+            let message =
+                format!("A session policy can have at most {MAX_SESSION_POLICY_BYTES} bytes, without white space.");
+            return Err(S3Error::new(ErrorCode::InvalidArgument).with_message(message));
+        }
+        Ok(Some(packed))
     }
 
     /// The name of its action.

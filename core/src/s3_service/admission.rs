@@ -5,14 +5,16 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 
+use super::auth::Client;
 use super::cause::cause_of;
 use super::{Action, Denial, Login, Request, Service};
 use crate::auth::access_key::AccessKey;
 use crate::http::refusal::Refusal;
 use crate::object::event::Source;
 use crate::routes::access::rule::{Allowed, Purpose};
-use crate::routes::access::{KeyRule, Need, refuses_other_pages};
+use crate::routes::access::{AccessResource, KeyRule, Need, refuses_other_pages};
 use crate::routes::console::SESSION_HEADER;
+use crate::routes::keys::{KeyChange, KeyResource};
 use crate::routes::registry::{Right, Routed};
 use crate::s3::signature::Payload;
 
@@ -49,6 +51,8 @@ pub enum Rejection {
     Rights(Arc<AccessKey>),
     /// The policy of the bucket `objects` denies it. HTTP: 403.
     Policy,
+    /// Credentials that expire would hand out lasting access. HTTP: 403.
+    Expiring { message: String },
     /// A web page of another origin has sent it. HTTP: 403.
     OtherOrigin,
     /// The catalog cannot tell now whether it may go on.
@@ -116,6 +120,10 @@ impl Service {
         } else {
             writer.as_ref().unwrap_or(self).decide_for_anybody(request, arrival).await?
         };
+        if grants_lasting_access(method, target) {
+            let checked = Client(login.as_ref()).require_permanent();
+            checked.map_err(|error| Rejection::Expiring { message: error.message().into() })?;
+        }
         if purpose == Purpose::Granting
             && !login.as_ref().is_some_and(|login| login.is_root)
             && let Err(doubt) = self.confirm_catalog().await
@@ -159,4 +167,12 @@ impl Service {
             (Denial::Rights | Denial::Policy | Denial::S3(_), _) => Rejection::Policy,
         })
     }
+}
+
+/// Whether the request adds an access key, or lets everybody do so.
+fn grants_lasting_access(method: &str, target: &[u8]) -> bool {
+    let adds_key =
+        || matches!(KeyResource::parse(target), Ok(Some(KeyResource::One { change: Some(KeyChange::Add { .. }), .. })));
+    let opens = || AccessResource::parse(target) == Ok(Some(AccessResource { is_key_required: Some(false) }));
+    method == "PUT" && (adds_key() || opens())
 }

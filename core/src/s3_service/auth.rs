@@ -15,7 +15,7 @@ use crate::catalog::query;
 use crate::object::Bucket;
 use crate::routes::access::BasicLogin;
 use crate::routes::console::Session;
-use crate::s3::access::{FULL, Grants, KnownKeys, SignaturePlace, Signer};
+use crate::s3::access::{FULL, Grants, KnownKeys, SignaturePlace, Signer, denied};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
 use crate::s3::signature::{CHANGED_PART, Claim, FormClaim, Payload, Scope, SigningKey, session_token};
@@ -61,7 +61,8 @@ impl<'a> Proof<'a> {
         match self {
             Self::Signature(_) => session_token(&request.head),
             Self::Form(claim) => Ok(claim.token.map(Cow::Borrowed)),
-            Self::Password(_) | Self::Session(..) => Ok(None),
+            Self::Session(session, _) => Ok(session.token().map(Cow::Borrowed)),
+            Self::Password(_) => Ok(None),
         }
     }
 }
@@ -136,6 +137,17 @@ impl<'a> Client<'a> {
             Cow::Owned(Grants { access: Some(login.key.access.clone()), ..Grants::of(login.key.id.clone()) })
         };
         self.grants().map(Cow::Borrowed).or_else(|| self.0.map(of_key))
+    }
+
+    /// Refuses credentials that expire. Nothing would tie an access key without an owner to them, so it would outlive them.
+    pub(super) fn require_permanent(self) -> Result<(), S3Error> {
+        if self.0.and_then(|login| login.member.as_ref()).is_some_and(|member| member.expires) {
+            return Err(denied(
+                "Credentials that expire cannot create an access key without an owner, or open the HTTP API to everybody. Sign in \
+                 as the user, or create a service account.",
+            ));
+        }
+        Ok(())
     }
 
     /// The client as the checks of Object Lock know it.
@@ -252,7 +264,7 @@ impl Service {
         if key.holder.is_none() {
             return Ok(self.login_of(&Candidate::Key(Arc::clone(key))));
         }
-        let found = self.find(key.id.as_str(), None).await?;
+        let found = self.find(key.id.as_str(), key.console_token()).await?;
         if key.is_revoked_by(Some(found.key())) {
             Err(ErrorCode::InvalidAccessKeyId.into())
         } else {

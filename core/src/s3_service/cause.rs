@@ -18,7 +18,7 @@ pub(super) fn cause_of(request: &Request<'_>, login: Option<&Login>, source: Sou
     let key = login.map(|login| &login.key);
     Arc::new(Cause {
         source,
-        user: key.and_then(|key| key.holder.as_ref()).map_or_else(String::new, |holder| storable(&holder.name)),
+        user: key.and_then(|key| key.holder.as_ref()).map_or_else(String::new, |holder| storable(&holder.logged_name)),
         key: key.map_or_else(String::new, |key| storable(key.id.as_str())),
         address: request.address.to_canonical().to_string(),
     })

@@ -317,6 +317,8 @@ pub enum Event<'a> {
     UploadUnreadable(&'a Key),
     /// A provider of single sign-on cannot be used, or a login there does not count.
     SignOnFailed { provider: &'a str, reason: &'a str },
+    /// A policy was accepted although a part of it has no effect. `policy` says which, such as `the policy readers`.
+    PolicyWarning { policy: &'a str, warning: &'a str },
     /// The data of a refused PUT stays until the catalog removes it.
     DataLeft(&'a S3Error),
 }

@@ -4,7 +4,7 @@
 //! within two.
 
 use alloc::borrow::ToOwned as _;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
@@ -14,9 +14,11 @@ use core::time::Duration;
 use super::Service;
 use super::identities::built_in;
 use crate::auth::access_key::{Access, AccessKey, Holder, KeyId, SecretKey};
-use crate::auth::identity::{Claims, Identity, Label, Name, Owner, ServiceAccount, User};
+use crate::auth::claims::TokenClaims;
+use crate::auth::identity::{Identity, Label, Name, Owner, ServiceAccount, SignIn, SignOn, User};
 use crate::auth::token::Token;
 use crate::base::time::{Instant, WallTime};
+use crate::object::event::Cause;
 use crate::s3::access::{Attached, Grants, IdentityPolicy};
 use crate::s3::error::{ErrorCode, S3Error};
 
@@ -24,6 +26,9 @@ const FRESH: Duration = Duration::from_secs(1);
 
 /// The most members that are remembered, and the most records.
 const MOST: usize = 4096;
+
+/// The most parsed policies that are remembered.
+const MOST_POLICIES: usize = 1024;
 
 /// A client whose rights come from policies.
 #[derive(Debug, Clone)]
@@ -33,7 +38,11 @@ pub(super) struct Member {
     pub(super) kind: Kind,
     /// Whose service accounts it may count as its own. `None` if it acts for an access key.
     pub(super) owner: Option<Owner>,
-    claims: Claims,
+    /// Whether its credentials expire.
+    pub(super) expires: bool,
+    /// The single sign-on that its credentials come from.
+    pub(super) sign_in: Option<SignIn>,
+    claims: Option<TokenClaims>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,16 +59,12 @@ pub(super) enum Kind {
 pub(super) struct Remembered {
     by_id: BTreeMap<String, (Instant, Arc<Member>)>,
     by_token: BTreeMap<String, (Instant, Arc<Member>)>,
-    /// Many members share a group or a policy, which is read and parsed once for all.
-    records: BTreeMap<Name, (Instant, Arc<Record>)>,
+    /// Many members share a group or a policy, which is read once for all.
+    records: BTreeMap<Name, (Instant, Arc<Identity>)>,
+    /// By their text, so they never go stale. Without this, a client with a wrong secret could have a policy parsed again and again.
+    parsed: BTreeMap<String, Result<Arc<IdentityPolicy>, S3Error>>,
     /// How often this server has changed a record. What was read before a change is not remembered.
     changes: u64,
-}
-
-struct Record {
-    identity: Option<Identity>,
-    /// For a user without claims.
-    policy: Option<Result<Arc<IdentityPolicy>, S3Error>>,
 }
 
 fn remember<K: Ord, V>(all: &mut BTreeMap<K, (Instant, V)>, key: K, since: Instant, value: V) {
@@ -81,8 +86,10 @@ struct Reader<'a> {
 
 impl Service {
     pub(super) fn forget_members(&self) {
-        self.host
-            .state(|state| state.members = Remembered { changes: state.members.changes + 1, ..Remembered::default() });
+        self.host.state(|state| {
+            let parsed = core::mem::take(&mut state.members.parsed);
+            state.members = Remembered { changes: state.members.changes + 1, parsed, ..Remembered::default() };
+        });
     }
 
     pub(super) fn forget_record(&self, name: &Name) {
@@ -102,8 +109,8 @@ impl Service {
     /// The user or service account with this id.
     pub(super) async fn read_member(&self, id: &str) -> Result<Option<Arc<Member>>, S3Error> {
         let (Ok(id), mut reader) = (id.parse::<KeyId>(), self.reader()) else { return Ok(None) };
-        let member = match &reader.record(Name::Key(id.clone())).await?.identity {
-            Some(Identity::User(user)) => Some(reader.user(&id, user).await?),
+        let member = match reader.record(Name::Key(id.clone())).await?.as_deref() {
+            Some(Identity::User(user)) => Some(reader.user(&id, user, None).await?),
             Some(Identity::ServiceAccount(account)) => reader.service_account(&id, account).await?,
             Some(
                 Identity::Group(_)
@@ -119,18 +126,20 @@ impl Service {
         Ok(member.map(|member| reader.finish(member, None)))
     }
 
-    /// The temporary key with this id and token.
+    /// The temporary key or console session with this id and token.
     pub(super) async fn read_temporary(&self, id: &str, sealed: &str) -> Result<Arc<Member>, S3Error> {
         let mut reader = self.reader();
         let record = reader.record(Name::Tokens).await?;
-        let Some(Identity::Tokens(of_store)) = &record.identity else { return Err(ErrorCode::InvalidToken.into()) };
+        let Some(Identity::Tokens(of_store)) = record.as_deref() else { return Err(ErrorCode::InvalidToken.into()) };
         let token =
             Token::open(sealed, of_store).filter(|token| token.id.as_str() == id).ok_or(ErrorCode::InvalidToken)?;
         if token.expires <= self.host.time_of_day() {
             return Err(ErrorCode::ExpiredToken.into());
         }
         let parent = match token.serial {
-            Some(serial) => reader.owner(&Owner::User { name: token.parent.clone(), serial }).await?,
+            Some(serial) => {
+                reader.owner(&Owner::User { name: token.parent.clone(), serial }, token.sign_in.as_ref()).await?
+            }
             None => Some(Member::of_key(self.find_key(token.parent.as_str()).await?, None)),
         };
         let gone = || {
@@ -139,18 +148,34 @@ impl Service {
         };
         let parent = parent.ok_or_else(gone)?;
         let secret = Token::secret(sealed, of_store, &parent.key.secret);
+        if token.is_for_console {
+            return Ok(reader.finish(parent.into_console_session(sealed, secret), Some(sealed)));
+        }
         let mut member = parent.derive(Kind::Temporary, token.id, secret, true, token.expires);
-        member.limit("its session policy", token.policy.as_deref());
-        if let Some(names) = &token.named {
-            let named = reader.policies(&mut member, names.iter().map(|name| (name, None)).collect()).await?;
+        member.expires = true;
+        reader.limit(&mut member, "its session policy", token.policy.as_deref());
+        if token.sign_in.is_some() {
+            // The provider's policies limit temporary credentials even where a bucket's policy allows more.
+            let named = member.grants.at_sign_in.take().unwrap_or_else(|| member.grants.policies.clone());
             member.grants.limits.push(named);
         }
         Ok(reader.finish(member, Some(sealed)))
     }
 
-    /// Whether there is a policy with this name, as of a moment ago.
-    pub(super) async fn has_policy(&self, name: &Label) -> Result<bool, S3Error> {
-        Ok(self.reader().record(Name::Policy(name.clone())).await?.identity.is_some())
+    /// What this user would be after this sign-in. Their record need not be stored yet.
+    pub(super) async fn member_after(&self, id: &KeyId, user: &User, sign_in: &SignIn) -> Result<Arc<Member>, S3Error> {
+        self.reader().user(id, user, Some(sign_in)).await.map(Arc::new)
+    }
+
+    /// Those of these policies that existed a moment ago.
+    pub(super) async fn existing_policies(&self, names: &BTreeSet<Label>) -> Result<BTreeSet<Label>, S3Error> {
+        let mut existing = BTreeSet::new();
+        for name in names {
+            if self.reader().record(Name::Policy(name.clone())).await?.is_some() {
+                existing.insert(name.clone());
+            }
+        }
+        Ok(existing)
     }
 
     fn reader(&self) -> Reader<'_> {
@@ -159,24 +184,49 @@ impl Service {
 }
 
 impl Reader<'_> {
-    async fn record(&mut self, name: Name) -> Result<Arc<Record>, S3Error> {
+    async fn record(&mut self, name: Name) -> Result<Option<Arc<Identity>>, S3Error> {
         let (host, asked) = (&self.service.host, self.service.host.now());
         let known = host.state(|state| state.members.records.get(&name).cloned());
-        if let Some((since, record)) = known.clone().filter(|(since, _)| asked < *since + FRESH) {
+        if let Some((since, record)) = known.filter(|(since, _)| asked < *since + FRESH) {
             self.since = self.since.min(since);
-            return Ok(record);
+            return Ok(Some(record));
         }
-        let identity = self.service.identity(&name).await?.or_else(|| built_in(&name));
-        let record =
-            known.map(|(_, record)| record).filter(|record| record.identity == identity).unwrap_or_else(|| {
-                let text = identity.as_ref().and_then(Identity::as_policy).map(|policy| &policy.text);
-                Arc::new(Record { policy: text.map(|text| parse(text, &Claims::new())), identity })
-            });
+        let record = self.service.identity(&name).await?.or_else(|| built_in(&name)).map(Arc::new);
         // What another server has just added must work at once.
-        if record.identity.is_some() {
-            self.unless_changed(|members| remember(&mut members.records, name, asked, Arc::clone(&record)));
+        if let Some(record) = &record {
+            self.unless_changed(|members| remember(&mut members.records, name, asked, Arc::clone(record)));
         }
         Ok(record)
+    }
+
+    /// The policy with this text, for these claims.
+    fn parse(&self, text: &str, claims: Option<&TokenClaims>) -> Result<Arc<IdentityPolicy>, S3Error> {
+        let host = &self.service.host;
+        let policy = host.state(|state| state.members.parsed.get(text).cloned()).unwrap_or_else(|| {
+            let policy = IdentityPolicy::read(text.as_bytes()).map(Arc::new);
+            host.state(|state| {
+                if state.members.parsed.len() >= MOST_POLICIES {
+                    state.members.parsed.clear();
+                }
+                state.members.parsed.insert(text.to_owned(), policy.clone());
+            });
+            policy
+        })?;
+        match claims.filter(|_| policy.depends_on_claims()) {
+            Some(claims) => policy.for_claims(claims).map(Arc::new),
+            None => Ok(policy),
+        }
+    }
+
+    fn limit(&self, member: &mut Member, origin: &str, text: Option<&str>) {
+        let Some(text) = text else { return };
+        match self.parse(text, member.claims.as_ref()) {
+            Ok(policy) => member.grants.limits.push([Attached { origin: origin.into(), policy }].into()),
+            Err(error) => member.suspend(format!(
+                "the policy of this access key cannot be used: {}",
+                error.message().trim_end_matches('.')
+            )),
+        }
     }
 
     fn unless_changed(&self, work: impl FnOnce(&mut Remembered)) {
@@ -196,23 +246,28 @@ impl Reader<'_> {
         member
     }
 
-    async fn user(&mut self, id: &KeyId, user: &User) -> Result<Member, S3Error> {
-        let name = user.sign_on.as_ref().map_or_else(|| id.to_string(), |sign_on| sign_on.name.clone());
-        let holder = Holder { principal: id.clone(), name, parent: None };
+    async fn user(&mut self, id: &KeyId, user: &User, sign_in: Option<&SignIn>) -> Result<Member, S3Error> {
+        let holder = holder_of(id, user.sign_on.as_ref());
         let mut member = Member {
             key: key_of(id.clone(), user.secret.clone(), user.is_enabled, user.created, holder),
             grants: Grants::of(id.clone()),
             kind: if user.sign_on.is_some() { Kind::Person } else { Kind::User },
             owner: Some(user.as_owner(id)),
-            claims: user.sign_on.as_ref().map(|sign_on| sign_on.claims.clone()).unwrap_or_default(),
+            expires: false,
+            sign_in: None,
+            claims: None,
         };
+        if let Some(latest) = &user.sign_on {
+            self.grant_to_person(&mut member, user, latest, sign_in).await?;
+            return Ok(member);
+        }
         let mut groups = Vec::new();
         for name in &user.groups {
             groups.push((name, self.record(Name::Group(name.clone())).await?));
         }
         let mut names: Vec<_> = user.policies.iter().map(|policy| (policy, None)).collect();
         for (name, record) in &groups {
-            match record.identity.as_ref().and_then(Identity::as_group) {
+            match record.as_deref().and_then(Identity::as_group) {
                 Some(group) if group.is_enabled => {
                     names.extend(group.policies.iter().map(|policy| (policy, Some(*name))))
                 }
@@ -220,8 +275,39 @@ impl Reader<'_> {
                 None => member.suspend(format!("their group {name} is missing")),
             }
         }
-        member.grants.policies = self.policies(&mut member, names).await?;
+        member.grants.policies = self.policies(&mut member, names, None).await?;
         Ok(member)
+    }
+
+    /// Gives a single sign-on user what both their latest sign-in and that of these credentials allow. They have no groups.
+    async fn grant_to_person(
+        &mut self,
+        member: &mut Member,
+        user: &User,
+        latest: &SignOn,
+        sign_in: Option<&SignIn>,
+    ) -> Result<(), S3Error> {
+        let own_claims = match sign_in.and_then(|sign_in| sign_in.claims.clone()) {
+            Some(claims) => claims.completed_from(&latest.claims),
+            None => TokenClaims::from_profile(&latest.claims),
+        };
+        let current_claims = own_claims.updated_from(&latest.claims);
+        let current_names = user.policies.iter().map(|name| (name, None)).collect();
+        member.grants.policies = self.policies(member, current_names, Some(&current_claims)).await?;
+        if let Some(SignIn { policies, .. }) = sign_in {
+            if *policies != user.policies || own_claims != current_claims {
+                // Deleting a policy detaches it from users, but cannot change their tokens.
+                let existing = self.service.existing_policies(policies).await?;
+                let names = existing.iter().map(|name| (name, None)).collect();
+                member.grants.at_sign_in = Some(self.policies(member, names, Some(&own_claims)).await?);
+            }
+            member.sign_in = Some(SignIn { policies: policies.clone(), claims: Some(own_claims.clone()) });
+        }
+        member.claims = Some(own_claims);
+        if self.service.is_suspended(&member.grants.principal, user).await? {
+            member.suspend("their single sign-on provider was removed or its settings have changed: sign in again, or restore the settings".into());
+        }
+        Ok(())
     }
 
     /// These policies of a member, each with the group through which they have it.
@@ -229,15 +315,15 @@ impl Reader<'_> {
         &mut self,
         member: &mut Member,
         names: Vec<(&Label, Option<&Label>)>,
+        claims: Option<&TokenClaims>,
     ) -> Result<Vec<Attached>, S3Error> {
         let mut all = Vec::new();
         for (name, group) in names {
             let record = self.record(Name::Policy(name.clone())).await?;
-            let text = record.identity.as_ref().and_then(Identity::as_policy).map(|policy| &policy.text);
-            let of_person = text.filter(|text| !member.claims.is_empty() && text.contains("jwt:"));
+            let stored = record.as_deref().and_then(Identity::as_policy);
             let origin =
                 format!("the policy {name}{}", group.map(|group| format!(" of the group {group}")).unwrap_or_default());
-            match of_person.map(|text| parse(text, &member.claims)).or_else(|| record.policy.clone()) {
+            match stored.map(|policy| self.parse(&policy.text, claims)) {
                 Some(Ok(policy)) => all.push(Attached { origin, policy }),
                 Some(Err(error)) => {
                     member.suspend(format!("{origin} cannot be used: {}", error.message().trim_end_matches('.')))
@@ -249,22 +335,23 @@ impl Reader<'_> {
     }
 
     /// `None` if the owner was deleted.
-    async fn owner(&mut self, owner: &Owner) -> Result<Option<Member>, S3Error> {
+    async fn owner(&mut self, owner: &Owner, sign_in: Option<&SignIn>) -> Result<Option<Member>, S3Error> {
         let Owner::User { name, serial } = owner else {
             return Ok(self.service.config.root.clone().map(|root| Member::of_key(root, Some(Owner::Root))));
         };
-        match self.record(Name::Key(name.clone())).await?.identity.as_ref().and_then(Identity::as_user) {
-            Some(user) if user.serial == *serial => self.user(name, user).await.map(Some),
+        match self.record(Name::Key(name.clone())).await?.as_deref().and_then(Identity::as_user) {
+            Some(user) if user.serial == *serial => self.user(name, user, sign_in).await.map(Some),
             Some(_) | None => Ok(None),
         }
     }
 
     async fn service_account(&mut self, id: &KeyId, account: &ServiceAccount) -> Result<Option<Member>, S3Error> {
-        let Some(owner) = self.owner(&account.owner).await? else { return Ok(None) };
+        let Some(owner) = self.owner(&account.owner, account.sign_in.as_ref()).await? else { return Ok(None) };
         let is_enabled = account.is_enabled && account.expires.is_none_or(|end| self.service.host.time_of_day() < end);
         let mut member =
             owner.derive(Kind::ServiceAccount, id.clone(), account.secret.clone(), is_enabled, account.created);
-        member.limit("its own policy", account.policy.as_deref());
+        member.expires = account.expires.is_some();
+        self.limit(&mut member, "its own policy", account.policy.as_deref());
         member.grants.adds_only = account.adds_only;
         Ok(Some(member))
     }
@@ -274,29 +361,25 @@ impl Member {
     /// The root key or an access key, as the parent of another key.
     fn of_key(key: Arc<AccessKey>, owner: Option<Owner>) -> Self {
         let grants = Grants { access: Some(key.access.clone()), ..Grants::of(key.id.clone()) };
-        Self { key, grants, kind: Kind::User, owner, claims: Claims::new() }
+        Self { key, grants, kind: Kind::User, owner, expires: false, sign_in: None, claims: None }
     }
 
     /// A key with the same rights, which works only while this one does.
     fn derive(self, kind: Kind, id: KeyId, secret: SecretKey, is_enabled: bool, created: WallTime) -> Self {
-        let name = self.key.holder.as_ref().map_or_else(|| self.key.id.to_string(), |holder| holder.name.clone());
-        let holder = Holder {
-            principal: self.key.id.clone(),
-            name,
-            parent: (kind == Kind::Temporary).then(|| Arc::clone(&self.key)),
-        };
+        let holder = Holder { parent: (kind == Kind::Temporary).then(|| Arc::clone(&self.key)), ..self.holder() };
         Self { key: key_of(id, secret, is_enabled && self.key.is_enabled, created, holder), kind, ..self }
     }
 
-    fn limit(&mut self, origin: &str, text: Option<&str>) {
-        match text.map(|text| parse(text, &self.claims)) {
-            Some(Ok(policy)) => self.grants.limits.push([Attached { origin: origin.into(), policy }].into()),
-            Some(Err(error)) => self.suspend(format!(
-                "the policy of this access key cannot be used: {}",
-                error.message().trim_end_matches('.')
-            )),
-            None => {}
-        }
+    /// This user, with a secret that depends on the token. So nobody can take the token out of a presigned URL.
+    fn into_console_session(self, token: &str, secret: SecretKey) -> Self {
+        let holder =
+            Holder { parent: Some(Arc::clone(&self.key)), console_token: Some(token.to_owned()), ..self.holder() };
+        Self { key: key_of(self.key.id.clone(), secret, self.key.is_enabled, self.key.created, holder), ..self }
+    }
+
+    /// The holder of the credentials that are derived from this member.
+    fn holder(&self) -> Holder {
+        self.key.holder.as_deref().cloned().unwrap_or_else(|| holder_of(&self.key.id, None))
     }
 
     fn suspend(&mut self, why: String) {
@@ -316,6 +399,12 @@ fn key_of(id: KeyId, secret: SecretKey, is_enabled: bool, created: WallTime, hol
     })
 }
 
-fn parse(text: &str, claims: &Claims) -> Result<Arc<IdentityPolicy>, S3Error> {
-    IdentityPolicy::read(text.as_bytes(), claims).map(Arc::new)
+fn holder_of(id: &KeyId, sign_on: Option<&SignOn>) -> Holder {
+    Holder {
+        principal: id.clone(),
+        name: sign_on.map_or_else(|| id.to_string(), |sign_on| sign_on.name.clone()),
+        logged_name: sign_on.map_or_else(|| id.to_string(), |sign_on| Cause::sso_user(&sign_on.name, id.as_str())),
+        parent: None,
+        console_token: None,
+    }
 }

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use super::auth::Client;
 use super::copy::head_only;
 use super::views::View;
-use super::{Context, Head, Login, Reply, Request, Service, answer, read_call};
+use super::{Context, Event, Head, Login, Reply, Request, Service, answer, read_call};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::auth::access_key::{Access, AccessKey, KeyId};
@@ -534,12 +534,20 @@ impl Service {
                 let text = String::from_utf8(text).map_err(|_| ErrorCode::MalformedPolicy)?;
                 // Programs that read the policy back would stumble over a byte order mark.
                 self.set_setting(bucket, BucketSetting::Policy, Some(text.trim_start_matches('\u{feff}'))).await?;
+                self.log_warnings(&format!("the policy of the bucket {bucket}"), &BucketPolicy::warnings(&text));
                 Ok(answer::empty(204))
             }
             SettingAction::Delete => {
                 self.set_setting(bucket, BucketSetting::Policy, None).await?;
                 Ok(answer::empty(204))
             }
+        }
+    }
+
+    /// S3 clients and `mc` cannot show warnings, so the log has them too.
+    pub(super) fn log_warnings(&self, policy: &str, warnings: &[String]) {
+        for warning in warnings {
+            self.host.report(Event::PolicyWarning { policy, warning });
         }
     }
 

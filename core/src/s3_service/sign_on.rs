@@ -1,4 +1,4 @@
-//! Single sign-on: asks [providers](crate::auth::openid), and makes users of the people whom they vouch for.
+//! Single sign-on: asks [providers](crate::auth::openid), and checks the ID tokens with which they vouch for people.
 //!
 //! No server stores a login in progress. The browser keeps a random *verifier*, and the state, the nonce and the challenge of PKCE
 //! are hashes of it. So any API server can end the login.
@@ -11,7 +11,7 @@
 //! | otherwise | fetches them |
 
 use alloc::borrow::ToOwned as _;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
@@ -25,9 +25,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::admin::Failure;
 use super::auth::Candidate;
-use super::members::Member;
-use super::{Event, Fetch, Login, Request, Service, answer};
-use crate::auth::identity::{Identity, MAX_ATTACHED, Name, User};
+use super::{Event, Fetch, Login, Request, Service};
 use crate::auth::openid::{IdToken, Metadata, Person, Provider, Redirect, SigningKeys, WebUrl};
 use crate::base::name::escape::{escape_except, is_unreserved};
 use crate::base::time::Instant;
@@ -122,10 +120,11 @@ impl Service {
             let id_token =
                 tokens["id_token"].as_str().ok_or_else(|| self.unusable(provider, "it has sent no ID token"))?;
             let nonce = hash(&["nonce", back.verifier]);
-            self.vouched(provider, id_token, tokens["access_token"].as_str(), Some(&nonce)).await
+            let person = self.vouched(provider, id_token, tokens["access_token"].as_str(), Some(&nonce)).await?;
+            self.begin_console_session(request, provider, person).await
         };
         match signed_on.await {
-            Ok((member, _)) => Ok(self.login_of(&Candidate::Member(member))),
+            Ok(member) => Ok(self.login_of(&Candidate::Member(member))),
             Err(failure) => {
                 self.slow_down(request).await;
                 Err(failure.error)
@@ -133,12 +132,12 @@ impl Service {
         }
     }
 
-    /// The person of `AssumeRoleWithWebIdentity`, with those of their policies that exist.
+    /// The person of `AssumeRoleWithWebIdentity`, and the provider that vouches for them.
     pub(super) async fn assume_web_identity(
         &self,
         request: &Request<'_>,
         identity: &WebIdentity,
-    ) -> Result<(Arc<Member>, Person), Failure> {
+    ) -> Result<(&Provider, Person), Failure> {
         let (all, token) = (&self.config.providers, IdToken::read(&identity.id_token).map_err(invalid_token)?);
         let has_role = |provider: &&Provider| identity.role_arn.as_deref().is_some_and(|arn| provider.has_role(arn));
         let mut fitting: Vec<_> = all.iter().filter(has_role).collect();
@@ -156,7 +155,7 @@ impl Service {
             });
         for provider in fitting {
             match self.vouched(provider, &identity.id_token, identity.access_token.as_deref(), None).await {
-                Ok(vouched) => return Ok(vouched),
+                Ok(person) => return Ok((provider, person)),
                 Err(refused) if refused.name == Some(INVALID_TOKEN) || refused.status == 503 => failure = refused,
                 Err(other) => return Err(other),
             }
@@ -219,14 +218,14 @@ impl Service {
         }
     }
 
-    /// Checks an ID token, and brings the user up to date whom it is about.
+    /// Checks an ID token, and returns the person whom it is about.
     async fn vouched(
         &self,
         provider: &Provider,
         text: &str,
         access_token: Option<&str>,
         nonce: Option<&str>,
-    ) -> Result<(Arc<Member>, Person), Failure> {
+    ) -> Result<Person, Failure> {
         let refused = |why: String| {
             self.host.report(Event::SignOnFailed { provider: &provider.name, reason: &why });
             invalid_token(why)
@@ -254,71 +253,18 @@ impl Service {
                 .map_err(|why| self.unusable(provider, &why))?;
             token.add_userinfo(&more).map_err(refused)?;
         }
-        let person = token.person(provider, self.host.time_of_day());
+        let mut person = token.person(provider, self.host.time_of_day());
         // The claim may be only in what was not asked, so the user must not lose their policies.
         if provider.asks_userinfo && access_token.is_none() && person.policies.is_empty() {
             return Err(Failure::invalid(
                 "The token names no policy. Send WebIdentityAccessToken, too, so that the provider can be asked.",
             ));
         }
-        self.admit_person(provider, person).await
-    }
-
-    async fn admit_person(&self, provider: &Provider, mut person: Person) -> Result<(Arc<Member>, Person), Failure> {
-        // The claim often lists groups that mean nothing here.
-        let mut existing = BTreeSet::new();
-        for name in &person.policies {
-            if self.has_policy(name).await? {
-                existing.insert(name.clone());
-            }
+        // Otherwise a client could get around a Deny by withholding its access token.
+        if provider.asks_userinfo && access_token.is_none() {
+            person.claims = person.claims.into_partial();
         }
-        person.policies = existing;
-        if person.policies.len() > MAX_ATTACHED {
-            return Err(Failure::invalid(format!("The provider gives this user more than {MAX_ATTACHED} policies.")));
-        }
-        let (name, new) = (
-            Name::Key(person.id.clone()),
-            User::new(self.random_secret()?, self.host.random(), self.host.time_of_day()),
-        );
-        // Also without any policy: the keys of a known user then lose their rights.
-        let update = |old: Option<&Identity>| {
-            let user =
-                old.and_then(Identity::as_user).or(Some(&new).filter(|_| old.is_none() && !person.policies.is_empty()));
-            let is_current = |user: &&User| {
-                user.sign_on.as_ref().is_some_and(|known| {
-                    // The time is kept even if nothing else changes: an earlier token must not bring back what it says.
-                    known.issued > person.sign_on.issued
-                        || (*known == person.sign_on && user.policies == person.policies)
-                })
-            };
-            let updated = |user: &User| User {
-                policies: person.policies.clone(),
-                sign_on: Some(person.sign_on.clone()),
-                ..user.clone()
-            };
-            user.filter(|user| !is_current(user)).map(|user| Identity::User(updated(user))).or_else(|| old.cloned())
-        };
-        let known = self.identity(&name).await?;
-        if update(known.as_ref()) != known {
-            self.change_identity(&name, |old| Ok::<_, S3Error>(update(old))).await?;
-        }
-        if person.policies.is_empty() {
-            let source = provider
-                .role
-                .as_ref()
-                .map_or_else(|| format!("The claim {:?}", provider.claim_name), |_| "The role".to_owned());
-            return Err(Failure::invalid(format!(
-                "{source} names no policy that exists, so {} would have no permissions.",
-                person.sign_on.name
-            )));
-        }
-        // Another server may have changed the user a moment ago.
-        self.forget_record(&name);
-        match self.read_member(person.id.as_str()).await? {
-            Some(member) if member.key.is_enabled => Ok((member, person)),
-            Some(_) => Err(denied(format!("The user {} is disabled.", person.sign_on.name)).into()),
-            None => Err(answer::unexpected().into()),
-        }
+        Ok(person)
     }
 
     /// The documents of a provider. They are fetched again unless they are fresh and `will_do`.

@@ -6,20 +6,41 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::admin::Failure;
-use super::auth::Candidate;
+use super::auth::Client;
 use super::members::Kind;
 use super::{Exchange, Login, Note, Proof, ReceivedBody, Reply, Request, Service, answer};
-use crate::auth::access_key::SecretKey;
-use crate::auth::identity::{Identity, Name, Owner};
+use crate::auth::access_key::{KeyId, SecretKey};
+use crate::auth::claims::TokenClaims;
+use crate::auth::identity::{Identity, Name, Owner, SignIn};
 use crate::auth::token::{MAX_TOKEN_BYTES, Token};
 use crate::base::time::WallTime;
-use crate::s3::access::denied;
+use crate::s3::access::{ASSUME_ROLE, ASSUME_WEB_IDENTITY, denied};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::signature::{Claim, Payload};
 use crate::s3::sts::{self, MAX_FORM_BYTES, StsCall};
 
 /// How long the key of `AssumeRole` works unless the client says otherwise.
 const USUAL: Duration = Duration::from_secs(60 * 60);
+
+/// A session token as the client gets it, and the secret that goes with it.
+pub(super) struct SealedToken {
+    pub(super) text: String,
+    secret: SecretKey,
+}
+
+impl Login {
+    /// The token of temporary credentials with all permissions of this login.
+    pub(super) fn token(&self, id: KeyId, expires: WallTime) -> Token {
+        let serial = match self.member.as_ref().and_then(|member| member.owner.as_ref()) {
+            Some(Owner::User { serial, .. }) => Some(*serial),
+            Some(Owner::Root) | None => None,
+        };
+        let sign_in = self.member.as_ref().and_then(|member| member.sign_in.clone());
+        let sign_in =
+            sign_in.map(|SignIn { policies, claims }| SignIn { policies, claims: claims.map(TokenClaims::abridged) });
+        Token { id, parent: self.key.id.clone(), serial, expires, policy: None, sign_in, is_for_console: false }
+    }
+}
 
 impl Service {
     pub(super) async fn serve_sts(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Reply {
@@ -48,46 +69,83 @@ impl Service {
         };
         let call = StsCall::read(&request.head, &form)?;
         exchange.note(Note::Administration(call.action()));
-        let (login, person) = match &call.identity {
-            None => (self.log_in_to_sts(request, &form).await?, None),
-            Some(identity) => {
-                let (member, person) = self.assume_web_identity(request, identity).await?;
-                (self.login_of(&Candidate::Member(member)), Some(person))
-            }
+        let vouched = match &call.identity {
+            Some(identity) => Some(self.assume_web_identity(request, identity).await?),
+            None => None,
+        };
+        let subject = vouched.as_ref().and_then(|(_, person)| person.sign_on.claims.get("sub")?.first().cloned());
+        // Clients are told whole seconds.
+        let now_seconds = self.host.time_of_day().as_millis() / 1000;
+        let default_seconds = vouched
+            .as_ref()
+            .map_or(USUAL.as_secs(), |(_, person)| (person.expires.as_millis() / 1000).saturating_sub(now_seconds));
+        let lifetime = |login: &Login| self.lifetime_seconds(request, login, &call, default_seconds);
+        let login = match vouched {
+            Some((provider, person)) => self.admit_person(provider, person, |login| lifetime(login).map(drop)).await?,
+            None => self.log_in_to_sts(request, &form).await?,
         };
         exchange.note(login.note());
+        let expires = WallTime::from_millis((now_seconds + lifetime(&login)?) * 1000);
         exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
 
-        let now = self.host.time_of_day();
-        let expires = call
-            .duration
-            .map(|duration| now + duration)
-            .or(person.as_ref().map(|person| person.expires))
-            .unwrap_or(now + USUAL);
-        let serial = match login.member.as_ref().and_then(|member| member.owner.as_ref()) {
-            Some(Owner::User { serial, .. }) => Some(*serial),
-            Some(Owner::Root) | None => None,
-        };
-        let token = Token {
-            id: self.random_id()?,
-            parent: login.key.id.clone(),
-            serial,
-            // Clients are told whole seconds.
-            expires: WallTime::from_millis(expires.as_millis() / 1000 * 1000),
-            policy: call.policy.clone(),
-            named: person.as_ref().map(|person| person.policies.clone()),
-        };
+        let token = Token { policy: call.session_policy()?, ..login.token(self.random_id()?, expires) };
+        let sealed = self.seal_token(&token, &login).await?;
+        Ok(answer::xml(call.answer(&token, &sealed.text, &sealed.secret, subject.as_deref())))
+    }
+
+    /// The lifetime of new credentials. Where policies limit it, a requested one is refused, and the default is shortened.
+    fn lifetime_seconds(
+        &self,
+        request: &Request<'_>,
+        login: &Login,
+        call: &StsCall,
+        default_seconds: u64,
+    ) -> Result<u64, S3Error> {
+        let action = if call.identity.is_some() { ASSUME_WEB_IDENTITY } else { ASSUME_ROLE };
+        let check = |seconds| self.check_sts(request, Client(Some(login)), action, Some(seconds));
+        let wanted = call.duration.map_or(default_seconds.min(*sts::SECONDS.end()), |duration| duration.as_secs());
+        let Err(refusal) = check(wanted) else { return Ok(wanted) };
+        if check(1).is_err() {
+            return Err(refusal);
+        }
+        let mut allowed = 1;
+        let mut refused = wanted;
+        while allowed + 1 < refused {
+            let middle = allowed.midpoint(refused);
+            if check(middle).is_ok() { allowed = middle } else { refused = middle }
+        }
+        match call.duration {
+            Some(_) => Err(denied(format!("{} Credentials may last at most {allowed} seconds.", refusal.message()))),
+            None => Ok(allowed),
+        }
+    }
+
+    /// Checks an action of STS against the client's policies. Without a lifetime, conditions on it do not restrict.
+    pub(super) fn check_sts(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        action: &'static str,
+        seconds: Option<u64>,
+    ) -> Result<(), S3Error> {
+        let Some(grants) = client.grants() else { return Ok(()) };
+        let refusal = self.with_global_need(request, client, action, |need, context| {
+            grants.sts_refusal(&need.with_duration(seconds), context)
+        });
+        refusal.map_or(Ok(()), |why| Err(denied(why)))
+    }
+
+    pub(super) async fn seal_token(&self, token: &Token, parent: &Login) -> Result<SealedToken, Failure> {
         let of_store = self.secret_of_tokens().await?;
-        let sealed = token.seal(&of_store);
-        if sealed.len() > MAX_TOKEN_BYTES {
+        let text = token.seal(&of_store);
+        if text.len() > MAX_TOKEN_BYTES {
             let message = format!(
-                "The session token would have more than {MAX_TOKEN_BYTES} bytes: use fewer or shorter policies."
+                "The session token would have more than {MAX_TOKEN_BYTES} bytes: let the provider send fewer claims, or use fewer \
+                 or shorter policies."
             );
             return Err(Failure::named("PackedPolicyTooLarge", 400, message));
         }
-        let subject = person.as_ref().and_then(|person| person.sign_on.claims.get("sub")?.first());
-        let secret = Token::secret(&sealed, &of_store, &login.key.secret);
-        Ok(answer::xml(call.answer(&token, &sealed, &secret, subject.map(String::as_str))))
+        Ok(SealedToken { secret: Token::secret(&text, &of_store, &parent.key.secret), text })
     }
 
     async fn log_in_to_sts(&self, request: &Request<'_>, form: &[u8]) -> Result<Login, S3Error> {

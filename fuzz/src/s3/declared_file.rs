@@ -1,6 +1,5 @@
 //! The file of `lode apply`, with the policies of users in it.
 
-use lode_core::auth::identity::Claims;
 use lode_core::s3::access::IdentityPolicy;
 use lode_core::s3::declared::Declared;
 
@@ -16,7 +15,7 @@ pub fn declared_file(data: &[u8]) {
         Ok(declared) => {
             let of_keys = declared.service_accounts.iter().filter_map(|(_, account)| account.policy.as_ref());
             for policy in declared.policies.iter().map(|(_, (_, text))| text).chain(of_keys) {
-                assert!(IdentityPolicy::read(policy.as_bytes(), &Claims::new()).is_ok(), "{policy}");
+                assert!(IdentityPolicy::read(policy.as_bytes()).is_ok(), "{policy}");
             }
         }
     }

@@ -38,7 +38,8 @@ fn session_token(text: &str) {
         serial: Some(7),
         expires: NOW,
         policy: Some(text.chars().take(500).collect()),
-        named: None,
+        sign_in: None,
+        is_for_console: false,
     };
     let sealed = token.seal(&secret);
     assert!(text.is_empty() || Token::open(&format!("{sealed}{text}"), &secret).is_none());

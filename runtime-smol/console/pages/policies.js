@@ -71,8 +71,11 @@ function edit({ session, show, refresh }, label, stored) {
     else if (textOf(await read(label)) !== textOf(stored)) {
       throw new Error("Somebody else has changed the policy since you opened it. Copy your text, then reload the page.");
     }
-    await admin("PUT", "add-canned-policy", { name: saved }, { body: editor.read() }).catch(editor.blame);
+    /** @type {Promise<{ warnings?: string[] } | undefined>} */
+    const added = admin("PUT", "add-canned-policy", { name: saved }, { body: editor.read() });
+    const warnings = (await added.catch(editor.blame))?.warnings;
     toast("The policy is saved.");
+    if (warnings) toast(`Check the policy: ${warnings.join("; ")}.`, "bad");
     if (stored) refresh();
     else location.assign("#/policies");
   };

@@ -6,7 +6,7 @@ import { policyEditor } from "../lib/editor.js";
 import { moment } from "../lib/format.js";
 import { ask, field, input, lines, select } from "../lib/forms.js";
 import { isOperator } from "../lib/http.js";
-import { badge, button, empty, notice } from "../lib/widgets.js";
+import { badge, button, empty, notice, toast } from "../lib/widgets.js";
 import { askToDelete, listing } from "./parts.js";
 import { showSecret } from "./secrets.js";
 
@@ -122,9 +122,11 @@ export function createAccount({ session, refresh }) {
     if (policy === "") throw new Error("The policy is missing.");
     const expiration = end.value && new Date(end.value).toISOString();
     const body = { name: title.value, targetUser: owner.value.trim(), expiration, backup, policy };
-    /** @type {Promise<{ credentials: { accessKey: string, secretKey: string } }>} */
+    /** @type {Promise<{ credentials: { accessKey: string, secretKey: string }, warnings?: string[] }>} */
     const added = admin("PUT", "add-service-account", {}, { body });
-    const { accessKey: id, secretKey: secret } = (await added.catch(editor.blame)).credentials;
+    const { credentials, warnings } = await added.catch(editor.blame);
+    const { accessKey: id, secretKey: secret } = credentials;
+    if (warnings) toast(`Check the policy: ${warnings.join("; ")}.`, "bad");
     refresh();
     const [bucket, prefix] = [backup?.buckets[0] ?? "BUCKET", backup?.prefixes[0] ?? ""];
     setTimeout(() => showSecret(session, { id, secret, bucket, prefix, mayRead: true }));

@@ -51,7 +51,7 @@ pub(super) struct Auth {
     /// The rules that this interface shares with S3.
     pub(super) service: Service,
     /// Whether a key is required whatever the catalog says.
-    is_key_required: bool,
+    pub(super) is_key_required: bool,
 }
 
 /// A request that may go on.
@@ -255,6 +255,7 @@ fn reply_to(exchange: &Exchange, rejection: &Rejection) -> Box<Reply> {
             Err(error) => Reply::misunderstood(&error.into()),
         },
         Rejection::Policy => forbidden("denied_by_policy", "the policy of the bucket `objects` denies this"),
+        Rejection::Expiring { message } => forbidden("not_allowed", message),
         Rejection::OtherOrigin => forbidden(
             "other_origin",
             "a web page from another origin cannot use the console or change the settings of this server; if there is a \

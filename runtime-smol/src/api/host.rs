@@ -245,6 +245,9 @@ impl Host for Server {
                 tracing::warn!(%upload, "a listing omits an upload that cannot be read from any data server");
             }
             Event::DataLeft(error) => tracing::debug!(%error, "the data of a refused upload will be removed later"),
+            Event::PolicyWarning { policy, warning } => {
+                tracing::warn!(policy, warning, "a part of a policy has no effect")
+            }
             Event::SignOnFailed { provider, reason } => self.0.served.note_failed_sign_on(provider, reason),
             _ => tracing::debug!(?event),
         }

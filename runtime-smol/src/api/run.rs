@@ -54,7 +54,7 @@ impl ApiServer {
         } = self;
         let endpoint = s3.as_ref().map(|(_, endpoint)| endpoint.clone()).or(unlisted);
         let s3_service =
-            endpoint.map(|endpoint| Arc::new(S3Handler::new(Arc::clone(&engine), endpoint, shutdown.clone())));
+            endpoint.map(|endpoint| Arc::new(S3Handler::new(Arc::clone(&engine), endpoint, &auth, shutdown.clone())));
         let service_with = |console: Option<&ConsoleEndpoint>| Service {
             engine: Arc::clone(&engine),
             address: address.to_string(),

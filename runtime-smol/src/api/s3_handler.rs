@@ -16,6 +16,7 @@ use lode_core::s3::call::S3Call;
 use lode_core::s3::health::HealthCheck;
 use lode_core::s3_service::{Entrance, Request, Response, Service};
 
+use super::auth::Auth;
 use super::client::Client;
 use super::health::{answer_health_check, readyz};
 use super::host;
@@ -67,8 +68,11 @@ impl Handler for S3Handler {
 }
 
 impl S3Handler {
-    pub(super) fn new(engine: Arc<Engine<Node>>, endpoint: S3Endpoint, shutdown: Shutdown) -> Self {
-        let (console, settings) = (endpoint.console.clone(), endpoint.into_settings());
+    pub(super) fn new(engine: Arc<Engine<Node>>, endpoint: S3Endpoint, auth: &Auth, shutdown: Shutdown) -> Self {
+        let console = endpoint.console.clone();
+        let mut settings = endpoint.into_settings();
+        // `lode access check` also answers for the HTTP API.
+        settings.is_key_required = auth.is_key_required;
         Self { region: settings.region.clone(), service: host::service(&engine, settings), engine, console, shutdown }
     }
 

@@ -23,6 +23,7 @@ use super::cluster::refusal;
 use crate::startup::args::ClusterArgs;
 use crate::startup::failure::Failure;
 use crate::startup::name::{escape_for_query, for_people};
+use crate::startup::output::remark;
 
 /// The longest answer, in bytes. This is enough for hundreds of thousands of users.
 const ANSWER_BYTES: usize = 128 << 20;
@@ -72,6 +73,15 @@ impl Admin {
 fn names(value: &Value) -> Vec<&str> {
     let listed = value.as_array().into_iter().flatten().filter_map(Value::as_str);
     listed.chain(value.as_str().into_iter().flat_map(|text| text.split(','))).filter(|name| !name.is_empty()).collect()
+}
+
+/// Prints the warnings in an answer, and returns them.
+fn show_warnings(answer: &Value) -> Vec<&str> {
+    let warnings = names(&answer["warnings"]);
+    for warning in &warnings {
+        remark(&format!("warning: {}", for_people(warning)));
+    }
+    warnings
 }
 
 /// Those names for people.

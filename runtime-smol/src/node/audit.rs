@@ -162,7 +162,7 @@ impl AuditLog {
             source: operation.and_then(|operation| operation.source.as_deref()),
             objects,
             client: noted.and_then(Noted::client),
-            user: noted.and_then(|noted| Some(&*noted.login()?.key.holder.as_ref()?.name)),
+            user: noted.and_then(|noted| Some(&*noted.login()?.key.holder.as_ref()?.logged_name)),
             from: answered.client().to_string(),
             proxy: answered.proxy().map(|proxy| proxy.to_string()),
             status: answered.status.map_or(0, u16::from),

@@ -14,43 +14,22 @@ use sha2::{Digest as _, Sha256};
 
 use super::{Provider, PublicKey};
 use crate::auth::access_key::KeyId;
-use crate::auth::identity::{Claims, Label, SignOn};
+use crate::auth::claims::TokenClaims;
+use crate::auth::identity::{Label, SignOn};
 use crate::base::hex;
 use crate::base::time::WallTime;
 
 /// The longest token, in bytes. Amazon takes 20,000.
 pub const MAX_ID_TOKEN_BYTES: usize = 20_000;
 
+/// Claims are stored inside other JSON, which must stay within the nesting that the parser accepts.
+const MAX_DEPTH: usize = 32;
+
 /// How far the clock of a provider may be ahead. A token is never accepted after its end.
 const SKEW: Duration = Duration::from_secs(60);
 
 /// How the ids of users begin who sign on.
 const PREFIX: &str = "oidc-";
-
-/// The claims that policies can ask about. They do not change with each login.
-const KEPT: [&str; 21] = [
-    "address",
-    "aud",
-    "birthdate",
-    "client_id",
-    "email",
-    "family_name",
-    "gender",
-    "given_name",
-    "groups",
-    "iss",
-    "middle_name",
-    "name",
-    "nickname",
-    "phone_number",
-    "picture",
-    "preferred_username",
-    "profile",
-    "scope",
-    "sub",
-    "upn",
-    "website",
-];
 
 /// The algorithms that count. None has a shared secret: with that, each client of the provider could make tokens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,6 +87,7 @@ pub struct Person {
     /// Their name as a user of this store. It is a hash, because people can change what they are called.
     pub id: KeyId,
     pub sign_on: SignOn,
+    pub claims: TokenClaims,
     /// The policies that the provider gives them. These need not exist.
     pub policies: BTreeSet<Label>,
     pub expires: WallTime,
@@ -117,6 +97,29 @@ pub struct Person {
 #[must_use]
 pub fn is_id_of_person(id: &KeyId) -> bool {
     id.as_str().strip_prefix(PREFIX).is_some_and(|hash| hex::read::<16>(hash).is_some())
+}
+
+/// The user ID of this subject.
+pub(crate) fn id_of_person(issuer: Option<&str>, client_id: &str, subject: Option<&str>) -> KeyId {
+    let whose = Value::from([issuer, Some(client_id), subject].as_slice()).to_string();
+    let hash: [u8; 32] = Sha256::digest(whose).into();
+    let digits = String::from_utf8_lossy(hex::digits(&hash).as_flattened()).into_owned();
+    let Ok(id) = format!("{PREFIX}{digits:.32}").parse() else { unreachable!("hexadecimal digits make an id") };
+    id
+}
+
+/// How many levels of lists and objects a value has.
+fn depth(value: &Value) -> usize {
+    let items = value.as_array().into_iter().flatten();
+    let members = value.as_object().into_iter().flat_map(Map::values);
+    items.chain(members).map(|inner| depth(inner) + 1).max().unwrap_or(0)
+}
+
+fn check_depth(claims: &Map<String, Value>) -> Result<(), String> {
+    if claims.values().any(|claim| depth(claim) > MAX_DEPTH) {
+        return Err(format!("one of its claims is nested more than {MAX_DEPTH} levels deep"));
+    }
+    Ok(())
 }
 
 impl<'a> IdToken<'a> {
@@ -129,6 +132,7 @@ impl<'a> IdToken<'a> {
         let (header, claims) = signed.split_once('.').ok_or_else(malformed)?;
         let object = |part| serde_json::from_slice::<Map<String, Value>>(&URL_SAFE_NO_PAD.decode(part).ok()?).ok();
         let (header, claims) = object(header).zip(object(claims)).ok_or_else(malformed)?;
+        check_depth(&claims)?;
         let name = header.get("alg").and_then(Value::as_str).unwrap_or_default();
         let algorithm = Algorithm::named(name).filter(|_| !header.contains_key("crit"));
         let algorithm = algorithm.ok_or_else(|| {
@@ -194,6 +198,7 @@ impl<'a> IdToken<'a> {
                  subject"
             ));
         }
+        check_depth(&more)?;
         more.into_iter().for_each(|(name, value)| _ = self.claims.entry(name).or_insert(value));
         Ok(())
     }
@@ -201,12 +206,8 @@ impl<'a> IdToken<'a> {
     /// Call this only after the signature and the [rest](Self::check) are checked.
     #[must_use]
     pub fn person(&self, provider: &Provider, now: WallTime) -> Person {
-        let whose = Value::from([self.issuer(), Some(&*provider.client_id), self.text("sub")].as_slice()).to_string();
-        let hash: [u8; 32] = Sha256::digest(whose).into();
-        let digits = String::from_utf8_lossy(hex::digits(&hash).as_flattened()).into_owned();
-        let Ok(id) = format!("{PREFIX}{digits:.32}").parse() else { unreachable!("hexadecimal digits make an id") };
-        let claims = KEPT.into_iter().map(|name| (name.to_owned(), self.values(name)));
-        let claims: Claims = claims.filter(|(_, values)| !values.is_empty()).collect();
+        let id = id_of_person(self.issuer(), &provider.client_id, self.text("sub"));
+        let claims = TokenClaims::new(self.claims.clone());
         let name = ["preferred_username", "email", "name", "sub"]
             .into_iter()
             .find_map(|name| self.text(name).filter(|name| !name.is_empty()));
@@ -217,7 +218,13 @@ impl<'a> IdToken<'a> {
         };
         Person {
             id,
-            sign_on: SignOn { name, claims, issued: self.time("iat").unwrap_or(now) },
+            sign_on: SignOn {
+                name,
+                claims: claims.profile(),
+                issued: self.time("iat").unwrap_or(now),
+                settings: Some(provider.settings_digest()),
+            },
+            claims,
             policies: provider.role.clone().unwrap_or_else(by_claim),
             expires: self.time("exp").unwrap_or(now),
         }

@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sha1::{Digest as _, Sha1};
+use sha2::Sha256;
 
 use super::WebUrl;
 use crate::auth::access_key::SecretKey;
@@ -159,6 +160,16 @@ impl Provider {
     #[must_use]
     pub fn has_role(&self, arn: &str) -> bool {
         self.role.is_some() && arn.split_once(":role/").is_some_and(|(_, id)| id == self.role_id())
+    }
+
+    /// A digest of the settings that decide who can sign in, and with which policies. Users' records store it, so any change to
+    /// this function suspends all of them.
+    pub(crate) fn settings_digest(&self) -> String {
+        let source_of_policies = match &self.role {
+            Some(role) => format!("role {}", role.iter().map(Label::as_str).collect::<Vec<_>>().join(",")),
+            None => format!("claim {}", self.claim_name),
+        };
+        URL_SAFE_NO_PAD.encode(Sha256::digest(format!("{}\n{}\n{source_of_policies}", self.config_url, self.client_id)))
     }
 
     fn role_id(&self) -> String {

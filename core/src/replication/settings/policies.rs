@@ -7,7 +7,6 @@ use alloc::vec::Vec;
 use serde_json::{Value, json};
 
 use super::{Make, Notes, State, unusable};
-use crate::auth::identity::Claims;
 use crate::object::Bucket;
 use crate::s3::access::{BucketPolicy, IdentityPolicy};
 use crate::s3::client::Error;
@@ -73,10 +72,14 @@ fn accepted(
 
 /// The policy of a user, a group or a key.
 pub(crate) fn of_identity(policy: &Value, notes: &mut Notes) -> Value {
-    let check = |text: &[u8]| IdentityPolicy::read(text, &Claims::new()).err();
+    let check = |text: &[u8]| IdentityPolicy::read(text).err();
     let nothing = || json!({ "Effect": "Deny", "Action": ["*"], "Resource": ["*"] });
     let statements = (1..).zip(items(&policy["Statement"]).iter().cloned());
     let mut kept: Vec<_> = statements.filter_map(|statement| accepted(statement, &check, nothing(), notes)).collect();
+    // The numbers of the statements are those of the imported policy.
+    for warning in IdentityPolicy::warnings(&document(&kept).to_string()) {
+        notes.add(State::Remark, warning);
+    }
     if kept.is_empty() {
         // A policy needs a statement, and this one has no effect.
         kept.push(json!({ "Sid": "AllowsNothing", "Effect": "Deny", "Action": ["kms:*"] }));
@@ -132,7 +135,11 @@ pub fn of_bucket(text: &str, make: Make, old: &str, new: &Bucket, notes: &mut No
     } else if make == Make::Minio && !kept.is_empty() {
         notes.add(State::Remark, "what it allows for unauthenticated clients, Lode also allows for every access key");
     }
-    Ok((!kept.is_empty()).then(|| document(&kept).to_string()))
+    let text = document(&kept).to_string();
+    for warning in BucketPolicy::warnings(&text) {
+        notes.add(State::Remark, warning);
+    }
+    Ok((!kept.is_empty()).then_some(text))
 }
 
 fn rename(statement: &mut Value, old: &str, new: &str) {

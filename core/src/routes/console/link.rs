@@ -114,12 +114,17 @@ impl LinkRequest {
         };
         let version = self.version.as_ref().map(|id| format!("versionId={}&", escaped(id, false))).unwrap_or_default();
         let path = format!("/{}/{}", self.bucket, escaped(self.key.as_str(), keeps_slashes));
-        let start = format!("{path}?{version}");
+        let token = key.console_token();
+        let token_parameter = token.map(|token| format!("x-amz-security-token={token}&")).unwrap_or_default();
+        let start = format!("{path}?{version}{token_parameter}");
         let signer = Signer::new(key.id.as_str(), key.secret.clone(), region, now);
         let length = Duration::from_secs(self.seconds);
         if length > MAX_EXPIRY {
             let query = self.version.as_ref().map(|id| format!("?versionId={id}")).unwrap_or_default();
-            return format!("{url}{start}{}", signer.presign_version_2(&format!("{path}{query}"), now + length));
+            // Version 2 signs the token like a header, in a line before the resource.
+            let token_line = token.map(|token| format!("x-amz-security-token:{token}\n")).unwrap_or_default();
+            let signature = signer.presign_version_2(&format!("{token_line}{path}{query}"), now + length);
+            return format!("{url}{start}{signature}");
         }
         let Ok(target) = signer.presign(&start, &url.host, self.seconds, now) else {
             unreachable!("the target is escaped")

@@ -32,12 +32,14 @@ const LASTS: Duration = Duration::from_secs(12 * 60 * 60);
 /// The names of the cookies begin with this.
 const COOKIE: &str = "lode-session-";
 
-/// What a browser claims: whose key it has used, and until when. In text it is `KEY~MILLISECONDS~NONCE`.
+/// What a browser claims: whose key it has used, and until when. In text it is `KEY~MILLISECONDS~NONCE`. After single
+/// sign-on, `~TOKEN` follows, which has the claims of that sign-in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Session {
     key: KeyId,
     ends: WallTime,
     nonce: [u8; 16],
+    token: Option<String>,
 }
 
 /// Why a session does not count.
@@ -56,7 +58,7 @@ impl Session {
     /// A session for a client that has proven to have this key. `nonce` must be random.
     #[must_use]
     pub fn begin(key: &AccessKey, now: WallTime, nonce: [u8; 16]) -> Self {
-        Self { key: key.id.clone(), ends: now + LASTS, nonce }
+        Self { key: key.id.clone(), ends: now + LASTS, nonce, token: key.console_token().map(String::from) }
     }
 
     /// The session in the query of this target.
@@ -70,6 +72,10 @@ impl Session {
     #[must_use]
     pub const fn key(&self) -> &KeyId {
         &self.key
+    }
+
+    pub(crate) fn token(&self) -> Option<&str> {
+        self.token.as_deref()
     }
 
     /// Checks what can be checked without the key. `cookies` is the value of the header `Cookie`.
@@ -137,7 +143,8 @@ impl fmt::Display for Session {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let stays = |byte: u8| byte.is_ascii_alphanumeric() || b".-_@+".contains(&byte);
         write!(f, "{}~{}~", escape_except(self.key.as_str().as_bytes(), stays), self.ends.as_millis())?;
-        hex::write(f, &self.nonce)
+        hex::write(f, &self.nonce)?;
+        self.token.iter().try_for_each(|token| write!(f, "~{token}"))
     }
 }
 
@@ -147,11 +154,13 @@ impl FromStr for Session {
     fn from_str(text: &str) -> Result<Self, SessionError> {
         let read = || {
             let (key, rest) = text.split_once('~')?;
-            let (ends, nonce) = rest.split_once('~')?;
+            let (ends, rest) = rest.split_once('~')?;
+            let (nonce, token) = rest.split_once('~').map_or((rest, None), |(nonce, token)| (nonce, Some(token)));
             Some(Self {
                 key: str::from_utf8(&unescape(key.as_bytes()).ok()?).ok()?.parse::<AnyKeyId>().ok()?.0,
                 ends: WallTime::from_millis(decimal::read(ends)?),
                 nonce: hex::read(nonce)?,
+                token: token.map(String::from),
             })
         };
         read().ok_or(SessionError::Missing)

@@ -35,6 +35,9 @@ pub(crate) struct Grants {
     /// Set if that is the root key or an access key.
     pub(crate) access: Option<Access>,
     pub(crate) policies: Vec<Attached>,
+    /// What `policies` were when the client signed in through a provider, if they have changed since. The client has only the
+    /// permissions that both give. Unlike a limit, these leave room for what a bucket's policy allows.
+    pub(crate) at_sign_in: Option<Vec<Attached>>,
     /// One policy of each of these must allow a request, too.
     pub(crate) limits: Vec<Vec<Attached>>,
     /// Why the client may do nothing. A policy that is missing may have denied anything.
@@ -74,13 +77,21 @@ impl fmt::Display for Spelled {
 }
 
 fn rules(policies: &[Attached]) -> impl Iterator<Item = Place<'_>> {
-    policies.iter().flat_map(|attached| attached.policy.rules().iter().map(move |rule| Place(attached, rule)))
+    policies.iter().flat_map(|attached| attached.policy.rules().map(move |rule| Place(attached, rule)))
 }
 
 impl Grants {
     /// Those of a principal without rights.
     pub(crate) const fn of(principal: KeyId) -> Self {
-        Self { principal, access: None, policies: Vec::new(), limits: Vec::new(), suspension: None, adds_only: false }
+        Self {
+            principal,
+            access: None,
+            policies: Vec::new(),
+            at_sign_in: None,
+            limits: Vec::new(),
+            suspension: None,
+            adds_only: false,
+        }
     }
 
     /// The signer of the context must be the principal.
@@ -102,7 +113,37 @@ impl Grants {
                 refused @ Standing::Refused(_) => return refused,
             }
         }
-        self.access.as_ref().map_or_else(|| self.by(&self.policies, need, &resource, context), Standing::OfKey)
+        let current =
+            self.access.as_ref().map_or_else(|| self.by(&self.policies, need, &resource, context), Standing::OfKey);
+        let Some(earlier) = &self.at_sign_in else { return current };
+        match (current, self.by(earlier, need, &resource, context)) {
+            (current @ Standing::Refused(_), _) | (current, Standing::Allowed(_)) => current,
+            (_, stricter) => stricter,
+        }
+    }
+
+    /// The sets of policies that can only take permissions away.
+    fn restrictions(&self) -> impl Iterator<Item = &Vec<Attached>> {
+        self.limits.iter().chain(&self.at_sign_in)
+    }
+
+    /// Why the client may not sign in or get temporary credentials, if so. That needs no Allow, unless one limits the lifetime.
+    pub(crate) fn sts_refusal(&self, need: &Need<'_>, context: &RequestContext<'_>) -> Option<String> {
+        let refusal = |policies: &Vec<Attached>| match self.by(policies, need, "", context) {
+            Standing::Refused(why) => Some(why),
+            Standing::Silent(action) => {
+                let limiting = policies.iter().find(|attached| attached.policy.allows_limited_duration(action))?;
+                Some(format!("The request does not meet the conditions on {action} in {}.", limiting.origin))
+            }
+            Standing::Allowed(_) | Standing::OfKey(_) => None,
+        };
+        // A policy that is out of use during a suspension may have limited the lifetime.
+        self.suspension.clone().or_else(|| self.restrictions().chain([&self.policies]).find_map(refusal))
+    }
+
+    /// Whether the claims of a sign-in can change a decision.
+    pub(crate) fn depend_on_claims(&self) -> bool {
+        self.restrictions().flatten().chain(&self.policies).any(|attached| attached.policy.depends_on_claims())
     }
 
     /// What these policies say together.
@@ -167,7 +208,7 @@ impl Grants {
 
     /// Why a statement of a policy or a limit denies this, if one does.
     pub(crate) fn denial(&self, need: &Need<'_>, context: &RequestContext<'_>) -> Option<String> {
-        self.limits.iter().chain([&self.policies]).find_map(|policies| {
+        self.restrictions().chain([&self.policies]).find_map(|policies| {
             if let Standing::Refused(why) = self.by(policies, need, &need.resource(), context) {
                 Some(why)
             } else {
@@ -181,7 +222,7 @@ impl Grants {
         let allow = |policies: &[Attached]| {
             rules(policies).any(|Place(_, rule)| !rule.denies() && rule.has_one_of(Actions::of(action)))
         };
-        self.limits.iter().all(|limit| allow(limit))
+        self.restrictions().all(|limit| allow(limit))
             && self.access.as_ref().map_or_else(|| allow(&self.policies), |access| *access == Access::FULL)
     }
 
@@ -196,7 +237,7 @@ impl Grants {
             |policies: &[Attached]| IdentityPolicy::allow_everything(policies.iter().map(|attached| &*attached.policy));
         self.suspension.is_none()
             && !self.adds_only
-            && self.limits.iter().all(|limit| allow_all(limit))
+            && self.restrictions().all(|limit| allow_all(limit))
             && self.access.as_ref().map_or_else(|| allow_all(&self.policies), |access| *access == Access::FULL)
     }
 
@@ -210,7 +251,7 @@ impl Grants {
             })
         };
         self.suspension.is_none()
-            && self.limits.iter().all(|limit| shows(limit))
+            && self.restrictions().all(|limit| shows(limit))
             && self.access.as_ref().map_or_else(|| shows(&self.policies), |access| access.sees(bucket))
     }
 
@@ -221,7 +262,7 @@ impl Grants {
             rules(policies).any(|Place(_, rule)| !rule.denies() && rule.covers(ACTION, bucket, &self.principal))
                 && !rules(policies).any(|Place(_, rule)| rule.denies() && rule.touches(ACTION, bucket, &self.principal))
         };
-        self.limits.iter().all(|limit| allow(limit))
+        self.restrictions().all(|limit| allow(limit))
             && self.access.as_ref().map_or_else(|| allow(&self.policies), Access::creates_buckets)
     }
 
@@ -229,8 +270,7 @@ impl Grants {
     pub(crate) fn asks_for_tags(&self, call: &S3Call) -> bool {
         matches!(call, S3Call::Object { .. })
             && self
-                .limits
-                .iter()
+                .restrictions()
                 .chain([&self.policies])
                 .any(|policies| rules(policies).any(|Place(_, rule)| rule.asks_for_tags()))
     }

@@ -20,7 +20,9 @@
 //! adds the rights of the key. The policies of users (`identity.rs`) have the same statements.
 
 mod action;
+mod action_set;
 mod bypass;
+mod claims;
 mod condition;
 mod context;
 mod document;
@@ -32,6 +34,7 @@ mod public;
 #[cfg(test)]
 mod tests;
 mod variables;
+mod warnings;
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -40,6 +43,9 @@ use alloc::vec::Vec;
 pub use self::action::Need;
 pub(crate) use self::action::call_needing;
 use self::action::is_on_settings;
+pub(crate) use self::action_set::{
+    ADMIN_ACTIONS, ASSUME_ROLE, ASSUME_WEB_IDENTITY, Actions, LISTENING, ON_BUCKETS, READ_HISTORY, action_named,
+};
 use self::condition::{Condition, Holds};
 pub(crate) use self::context::copies_tags;
 pub use self::context::{RequestContext, SignaturePlace, Signer};
@@ -47,16 +53,14 @@ pub(crate) use self::document::name_given_twice;
 pub(crate) use self::fault::line_of;
 #[doc(hidden)]
 pub use self::identity::IdentityPolicy;
-pub(crate) use self::identity::{
-    ADMIN_ACTIONS, Actions, BUILT_IN, EVERYTHING, LISTENING, ON_BUCKETS, READ_HISTORY, Rule, action_named,
-};
+pub(crate) use self::identity::{BUILT_IN, EVERYTHING, Rule};
 use self::key::ConditionKey;
 pub use self::public::{is_public, settings_for_public};
 use self::variables::{has_variable, resolve};
 use crate::auth::access_key::KeyId;
 use crate::object::Bucket;
 use crate::s3::call::S3Call;
-use crate::s3::pattern::matches;
+use crate::s3::pattern::{matches, matches_escaped};
 use crate::s3::request::RequestHead;
 
 /// The longest policy, in bytes.
@@ -287,7 +291,7 @@ impl Statement {
 
     /// `key` is that of the client, for variables.
     fn has_resource(&self, resource: &str, key: Option<&KeyId>) -> bool {
-        let fits = |pattern: &String| resolve(pattern, key).is_some_and(|pattern| matches(&pattern, resource));
+        let fits = |pattern: &String| resolve(pattern, key).is_some_and(|pattern| matches_escaped(&pattern, resource));
         let is_listed = |patterns: &[String]| patterns.iter().any(fits);
         match &self.resources {
             Listed::These(patterns) => is_listed(patterns),

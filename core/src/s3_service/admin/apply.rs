@@ -1,6 +1,8 @@
 //! Makes a store as a [file](crate::s3::declared) declares it. All is checked and planned first, and only then changed.
 //!
-//! No step deletes a bucket, an object, a version, a user or a key. Each can be repeated, so an interrupted run is simply run again.
+//! No step deletes a bucket, an object, a version or a user. An access key is deleted only if a user has
+//! [taken its ID](crate::auth::identity::ServiceAccount::is_self_named) from the file. Each step can be repeated, so an interrupted
+//! run is simply run again.
 
 mod buckets;
 mod identities;
@@ -32,8 +34,16 @@ const STEPS_AT_A_TIME: usize = 32;
 #[derive(Default)]
 struct Plan(Vec<(String, Step)>);
 
+#[derive(Clone, Copy, Default)]
+struct Options {
+    is_dry_run: bool,
+    /// Whether an ID that a user has taken is a mistake in the file. An import must not delete what was created here.
+    keeps_self_named: bool,
+}
+
 enum Step {
     Identity { name: Name, old: Option<Identity>, new: Identity },
+    Removal { name: Name, old: Identity },
     Catalog(CatalogRequest),
 }
 
@@ -72,7 +82,9 @@ impl Service {
             Ipv4Addr::LOCALHOST.into(),
         );
         let admin = Admin { service: self, request: &request, login: &login, call, body: Vec::new() };
-        admin.apply_declared(declared, false).await.map_err(|failure| failure.error)
+        let changes = admin.apply_declared(declared, Options::default()).await.map_err(|failure| failure.error)?;
+        self.log_warnings("the file of --apply", &declared.warnings());
+        Ok(changes)
     }
 }
 
@@ -86,19 +98,24 @@ impl Admin<'_> {
             all[name].as_str().map(String::from).ok_or_else(|| format!("the secret in {name} was not sent"))
         };
         let declared = Declared::read(body["text"].as_str().unwrap_or_default(), &mut find)?;
-        Ok(json!({ "changes": self.apply_declared(&declared, body["dry_run"] == true).await? }))
+        let options =
+            Options { is_dry_run: body["dry_run"] == true, keeps_self_named: body["keep_self_named"] == true };
+        Ok(json!({ "changes": self.apply_declared(&declared, options).await?, "warnings": declared.warnings() }))
     }
 
-    async fn apply_declared(&self, declared: &Declared, is_dry_run: bool) -> Result<Vec<String>, Failure> {
-        let present: BTreeMap<_, _> = self.service.identities().await?.into_iter().collect();
+    async fn apply_declared(&self, declared: &Declared, options: Options) -> Result<Vec<String>, Failure> {
+        let mut present: BTreeMap<_, _> = self.service.identities().await?.into_iter().collect();
         let mut plan = Plan::default();
+        if !options.keeps_self_named {
+            identities::reclaim_ids(declared, &mut present, &mut plan);
+        }
         // Buckets come last: their policies may name the new users.
         self.plan_identities(declared, &present, &mut plan).await?;
         for (line, bucket) in &declared.buckets {
             self.plan_bucket(*line, bucket, &mut plan).await?;
             self.check_principals(declared, bucket).await?;
         }
-        if !is_dry_run {
+        if !options.is_dry_run {
             let steps = self.service.in_steps();
             let alike = plan.0.chunk_by(|(_, one), (_, next)| one.is_like(next));
             for some in alike.flat_map(|alike| alike.chunks(STEPS_AT_A_TIME)) {
@@ -128,6 +145,10 @@ impl Service {
                 let edit = |present: Option<&Identity>| {
                     if present == old.as_ref() { Ok(Some(new.clone())) } else { Err(overtaken()) }
                 };
+                self.change_identity(name, edit).await.map(drop)
+            }
+            Step::Removal { name, old } => {
+                let edit = |present: Option<&Identity>| if present == Some(old) { Ok(None) } else { Err(overtaken()) };
                 self.change_identity(name, edit).await.map(drop)
             }
             Step::Catalog(request) => {

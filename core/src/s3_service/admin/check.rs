@@ -6,18 +6,41 @@ use alloc::string::String;
 use serde_json::{Value, json};
 
 use super::{Admin, Failure};
-use crate::object::Key;
-use crate::s3::access::{ON_BUCKETS, action_named, call_needing};
-use crate::s3::error::ErrorCode;
+use crate::base::name::escape::{escape_except, is_unreserved};
+use crate::object::event::SSO_PREFIX;
+use crate::object::{Bucket, Key};
+use crate::routes::access::Need as RouteNeed;
+use crate::s3::access::{ASSUME_ROLE, Grants, Need, ON_BUCKETS, action_named, call_needing};
+use crate::s3::call::S3Call;
+use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
-use crate::s3_service::Request;
+use crate::s3::view::ViewName;
 use crate::s3_service::auth::Client;
+use crate::s3_service::members::Kind;
+use crate::s3_service::{Action, Denial, Request, Service};
+
+/// Whether it is allowed. Both results are sentences that say why.
+type Decided = Result<String, String>;
+
+/// A request that somebody might send.
+struct Trial<'a> {
+    service: &'a Service,
+    request: &'a Request<'a>,
+    client: Client<'a>,
+    action: &'static str,
+}
 
 impl Admin<'_> {
-    /// The request is taken to come from where this one comes, without further headers.
+    /// The request is taken to come from where this one comes, without further headers. With `http=true`, it goes to the HTTP API.
     pub(super) async fn check_access(&self) -> Result<Value, Failure> {
-        let (service, who) = (self.service, self.parameter::<String>("who")?);
-        let found = match (service.find(&who, None).await, &service.config.root) {
+        let service = self.service;
+        let mut who: String = self.parameter("who")?;
+        if who.starts_with(SSO_PREFIX) {
+            self.require_unless_own(false)?;
+            who = self.user_id(&who).await?.as_str().into();
+        }
+        let token = self.login.key.console_token().filter(|_| who == self.login.key.id.as_str());
+        let found = match (service.find(&who, token).await, &service.config.root) {
             (Err(error), _) if error.code() != ErrorCode::InvalidAccessKeyId => return Err(error.into()),
             (Err(_), Some(root)) if who == "root" => service.find(root.id.as_str(), None).await.ok(),
             (found, _) => found.ok(),
@@ -44,25 +67,175 @@ impl Admin<'_> {
             &Request { head: RequestHead { method: "GET", target: b"/?prefix", headers: &[] }, ..*self.request };
         let decided = if login.as_ref().is_some_and(|login| !login.key.is_enabled) {
             Err(format!("{who} is disabled or has expired, or belongs to a user who is disabled."))
-        } else if ON_BUCKETS.contains(&action) {
-            service.decide_on(request, client, &self.bucket()?, action)
-        } else if action.starts_with("admin:") || action == "ListAllMyBuckets" {
-            service.decide_globally(request, client, action)
-        } else if action == "CreateBucket" {
-            service.decide_creation(request, client, &self.bucket()?)
         } else {
-            let (bucket, key) = (self.bucket()?, self.optional::<Key>("key")?);
-            let call = call_needing(action, &bucket, key.as_ref()).ok_or_else(|| {
+            self.decide_trial(&Trial { service, request, client, action }).await?
+        };
+        let is_allowed = decided.is_ok();
+        let mut reason = decided.unwrap_or_else(|why| why);
+        let member = login.as_ref().and_then(|login| login.member.as_ref());
+        if member.is_some_and(|member| {
+            member.kind == Kind::Person && member.sign_in.is_none() && member.grants.depend_on_claims()
+        }) {
+            reason += " This check knows only the standard claims of the latest sign-in, so a session may get another answer.";
+        }
+        Ok(json!({ "allowed": is_allowed, "reason": reason }))
+    }
+
+    async fn decide_trial(&self, trial: &Trial<'_>) -> Result<Decided, Failure> {
+        let Trial { service, request, client, action } = *trial;
+        if self.optional("http")? == Some(true) {
+            let decided = trial.over_http_api(&self.bucket()?, self.optional("key")?.as_ref()).await?;
+            return decided.ok_or_else(|| {
+                Failure::invalid("The HTTP API reads, writes, deletes and lists objects only in the bucket objects.")
+            });
+        }
+        Ok(match action {
+            _ if ON_BUCKETS.contains(&action) => service.decide_on(request, client, &self.bucket()?, action),
+            _ if action.contains("ServiceAccount") => trial.on_service_accounts(),
+            _ if action.starts_with("sts:") => trial.on_sts(),
+            _ if action.starts_with("admin:") || action == "ListAllMyBuckets" => {
+                service.decide_globally(request, client, action)
+            }
+            "CreateBucket" => match refusal_in(service.refuse_view(client, &self.bucket()?).await)? {
+                Some(why) => Err(why),
+                None => service.decide_creation(request, client, &self.bucket()?),
+            },
+            _ => trial.in_bucket(&self.bucket()?, self.optional("key")?.as_ref()).await?,
+        })
+    }
+}
+
+impl Trial<'_> {
+    fn kind(&self) -> Option<Kind> {
+        Some(self.client.0?.member.as_ref()?.kind)
+    }
+
+    /// Users manage their own service accounts without an Allow, and creating one for others needs more than an Allow.
+    fn on_service_accounts(&self) -> Decided {
+        let Self { service, request, client, action } = *self;
+        let may_everything = client.as_grants().as_deref().is_some_and(Grants::is_unlimited);
+        let for_others = match service.decide_globally(request, client, action) {
+            Ok(_) if action == "admin:CreateServiceAccount" && !may_everything => {
+                Err("Only the user themselves, or somebody with all permissions, can create a service account.".into())
+            }
+            decided => decided,
+        };
+        let has_own = matches!(self.kind(), Some(Kind::User | Kind::Person)) || action == "admin:ListServiceAccounts";
+        let Some(grants) = client.grants().filter(|_| has_own && for_others.is_err()) else { return for_others };
+        let forbidden =
+            service.with_global_need(request, client, action, |need, context| grants.forbids(need, context));
+        forbidden.map_or_else(
+            || Ok("It is allowed for the user's own service accounts only, which needs no Allow.".into()),
+            Err,
+        )
+    }
+
+    fn on_sts(&self) -> Decided {
+        if self.action == ASSUME_ROLE && (self.client.0.is_none() || self.kind().is_some_and(|kind| kind != Kind::User))
+        {
+            return Err("Only local users and access keys without an owner can call AssumeRole.".into());
+        }
+        if self.action != ASSUME_ROLE && self.kind() != Some(Kind::Person) {
+            return Err("Only single sign-on users can call AssumeRoleWithWebIdentity.".into());
+        }
+        match self.service.check_sts(self.request, self.client, self.action, None) {
+            Ok(()) => Ok("No policy denies it. Conditions on sts:DurationSeconds are not checked here.".into()),
+            Err(error) => Err(error.message().into()),
+        }
+    }
+
+    async fn in_bucket(&self, bucket: &Bucket, key: Option<&Key>) -> Result<Decided, Failure> {
+        let Self { service, request, client, action } = *self;
+        let is_bypass = action == "BypassGovernanceRetention";
+        let call =
+            call_needing(if is_bypass { "DeleteObjectVersion" } else { action }, bucket, key).ok_or_else(|| {
                 Failure::invalid(match key {
                     Some(_) => format!(
-                        "s3:{action} cannot be checked on its own: check the main action of the request that \
-                         needs it."
+                        "s3:{action} cannot be checked on its own: check the main action of the request that needs it."
                     ),
                     None => format!("s3:{action} does not apply to a bucket: name an object, as in s3://{bucket}/KEY."),
                 })
             })?;
-            service.explain(request, client, &call).await?
+        if ViewName::read(bucket).is_some() && matches!(service.learn_settings(bucket).await, Ok(None)) {
+            return Ok(self.in_view(bucket, call).await?);
+        }
+        if is_bypass {
+            return Ok(self.bypass(&call).await?);
+        }
+        Ok(match (service.explain(request, client, &call).await?, self.over_http_api(bucket, key).await?) {
+            (Ok(why), Some(Err(other))) => Ok(format!("{why} That holds only for S3. {other}")),
+            (Err(why), Some(Ok(other))) => Err(format!("{why} That holds only for S3. {other}")),
+            (decided, _) => decided,
+        })
+    }
+
+    async fn in_view(&self, name: &Bucket, mut call: S3Call) -> Result<Decided, S3Error> {
+        if call.writes()
+            && let Some(why) = refusal_in(self.service.refuse_view(self.client, name).await)?
+        {
+            return Ok(Err(why));
+        }
+        let refusal = match self.service.authorize_named(self.request, self.client, &mut call).await {
+            // The client would hear that the object is missing.
+            Err(error) if matches!(error.code(), ErrorCode::NoSuchKey | ErrorCode::NoSuchVersion) => None,
+            outcome => refusal_in(outcome.map(drop))?,
         };
-        Ok(json!({ "allowed": decided.is_ok(), "reason": decided.unwrap_or_else(|why| why) }))
+        Ok(refusal.map_or_else(
+            || Ok("This is a view, and both this action and admin:ReadHistory are allowed on its bucket.".into()),
+            Err,
+        ))
+    }
+
+    async fn bypass(&self, call: &S3Call) -> Result<Decided, S3Error> {
+        let headers = [("x-amz-bypass-governance-retention", &b"true"[..])];
+        let request = Request { head: RequestHead { headers: &headers, ..self.request.head }, ..*self.request };
+        if self.service.bypasses(&request, self.client, call).await? {
+            return Ok(Ok("A policy or the access key's own permissions allow it, and no policy denies it.".into()));
+        }
+        let context = self.service.policy_context(&request, &request.head, self.client);
+        let forbidden = Need::of(call).and_then(|need| self.client.grants()?.forbids(&need.of_bypass(), &context));
+        Ok(Err(forbidden.unwrap_or_else(|| "No policy allows it, or the bucket's policy denies it.".into())))
+    }
+
+    /// `None` if the HTTP API has no such request.
+    async fn over_http_api(&self, bucket: &Bucket, key: Option<&Key>) -> Result<Option<Decided>, S3Error> {
+        let name = escape_except(key.map_or("", Key::as_str).as_bytes(), |byte| is_unreserved(byte) || byte == b'/');
+        let (method, target) = match (self.action, key) {
+            _ if *bucket != Bucket::objects() => return Ok(None),
+            ("ListBucket", _) => ("GET", format!("/objects/?prefix={name}")),
+            ("ListBucketVersions", Some(_)) => ("GET", format!("/versions/{name}")),
+            ("GetObject", Some(_)) => ("GET", format!("/objects/{name}")),
+            ("GetObjectVersion", Some(_)) => ("GET", format!("/objects/{name}?version=1")),
+            ("PutObject", Some(_)) => ("PUT", format!("/objects/{name}")),
+            ("DeleteObject", Some(_)) => ("DELETE", format!("/objects/{name}")),
+            ("DeleteObjectVersion", Some(_)) => ("DELETE", format!("/objects/{name}?version=1")),
+            (_, _) => return Ok(None),
+        };
+        let request =
+            Request { head: RequestHead { method, target: target.as_bytes(), headers: &[] }, ..*self.request };
+        let service = self.service.for_write(bucket).await?;
+        let is_key_required = self.service.is_key_required().await.map_err(|refusal| S3Error::from(&refusal))?;
+        if !is_key_required && service.authorize(&request, None, Action::of_route(None)).await.is_ok() {
+            return Ok(Some(Ok("The HTTP API allows it, because it requires no access key.".into())));
+        }
+        let need = is_key_required.then(|| RouteNeed::of(method, target.as_bytes()));
+        Ok(Some(match service.authorize(&request, self.client.0, Action::of_route(need.as_ref())).await {
+            Ok(_) => Ok("The HTTP API allows it.".into()),
+            Err(Denial::Policy) => Err("The HTTP API refuses it, because the bucket's policy denies it.".into()),
+            Err(Denial::Rights) => {
+                Err("The HTTP API refuses it, because it needs the client's own permissions: it ignores what a \
+                 bucket's policy or an ACL allows, and accepts no writes from backup keys."
+                    .into())
+            }
+            Err(other @ (Denial::Undecided(_) | Denial::S3(_))) => return Err(other.into()),
+        }))
+    }
+}
+
+/// Separates the message of a denial from a failure to decide.
+fn refusal_in(outcome: Result<(), S3Error>) -> Result<Option<String>, S3Error> {
+    match outcome {
+        Err(error) if error.code() == ErrorCode::AccessDenied => Ok(Some(error.message().into())),
+        other => other.map(|()| None),
     }
 }

@@ -14,7 +14,7 @@ use super::policies::{accept, shown};
 use super::users::secret_in;
 use super::{Admin, Failure, MINIO_PATH, member, members, parsed, read_status, time};
 use crate::auth::access_key::{AnyKeyId, KeyId};
-use crate::auth::identity::{Identity, Name, Owner, ServiceAccount};
+use crate::auth::identity::{Identity, Name, Owner, ServiceAccount, SignIn};
 use crate::base::time::WallTime;
 use crate::http::conditions::date;
 use crate::s3::access::{EVERYTHING, IdentityPolicy, denied};
@@ -25,6 +25,9 @@ const MAX_OWN_KEYS: usize = 1000;
 
 /// The longest name, and the longest description, in bytes.
 const MAX_TEXT_BYTES: usize = 256;
+
+/// The audit log, the history and `lode access check` use these words for clients other than service accounts.
+const RESERVED_IDS: [&str; 3] = ["anonymous", "lifecycle", "root"];
 
 fn no_such_key(id: &KeyId) -> Failure {
     Failure::named("XMinioInvalidIAMCredentials", 404, format!("The specified service account is not found: {id}."))
@@ -74,10 +77,22 @@ impl Admin<'_> {
         }
         let owner = self.owner_named(target.as_ref()).await?;
         self.check_root(&owner)?;
-        let id = member(&body, "accessKey")?.map_or_else(|| self.service.random_id(), Ok)?;
+        let chosen_id: Option<KeyId> = member(&body, "accessKey")?;
+        let is_self_named = chosen_id.is_some() && !self.may_everything();
+        let id = chosen_id.map_or_else(|| self.service.random_id(), Ok)?;
+        if self.login.member.is_some() && RESERVED_IDS.iter().any(|reserved| id.as_str().eq_ignore_ascii_case(reserved))
+        {
+            return Err(Failure::named(
+                "XMinioIAMServiceAccountNotAllowed",
+                400,
+                format!("The access key ID {id} is reserved: choose another."),
+            ));
+        }
         let secret = secret_in(&body, "secretKey")?.map_or_else(|| self.service.random_secret(), Ok)?;
         let mut account = ServiceAccount {
             policy: policy_in(self.request, &body["policy"])?,
+            sign_in: self.sign_in_as(&owner),
+            is_self_named,
             ..ServiceAccount::new(secret, owner, self.now())
         };
         self.describe_by(&mut account, &body, ["name", "description", "expiration"])?;
@@ -107,9 +122,19 @@ impl Admin<'_> {
             .change_identity(&Name::Key(id.clone()), |old| old.map_or(Ok(Some(new.clone())), |_| Err(taken())))
             .await?;
         let expiration = time(account.expires.unwrap_or(WallTime::EPOCH));
-        Ok(
-            json!({ "credentials": { "accessKey": id.as_str(), "secretKey": account.secret.expose(), "expiration": expiration } }),
-        )
+        let credentials =
+            json!({ "accessKey": id.as_str(), "secretKey": account.secret.expose(), "expiration": expiration });
+        let mut answer = json!({ "credentials": credentials });
+        let warnings = self.warn_about(&format!("the policy of the service account {id}"), account.policy.as_deref());
+        if !warnings.is_empty() {
+            answer["warnings"] = warnings.into();
+        }
+        Ok(answer)
+    }
+
+    /// The client's single sign-on, if the client acts for this owner.
+    fn sign_in_as(&self, owner: &Owner) -> Option<SignIn> {
+        self.login.member.as_ref().filter(|_| self.own_owner() == Some(owner))?.sign_in.clone()
     }
 
     pub(super) async fn update_key(&self) -> Result<Value, Failure> {
@@ -120,6 +145,10 @@ impl Admin<'_> {
             let mut new = old.clone();
             self.describe_by(&mut new, &body, ["newName", "newDescription", "newExpiration"])?;
             new.secret = secret.clone().unwrap_or(new.secret);
+            // Otherwise a session could take over an access key that a sign-in with more permissions has created.
+            if is_own && secret.is_some() {
+                new.sign_in = self.sign_in_as(&old.owner);
+            }
             new.is_enabled = is_enabled.unwrap_or(new.is_enabled);
             if !body["newPolicy"].is_null() {
                 new.policy.clone_from(&policy);
@@ -136,7 +165,10 @@ impl Admin<'_> {
             }
             Ok(Some(new))
         })
-        .await
+        .await?;
+        let id: KeyId = self.parameter("accessKey")?;
+        self.warn_about(&format!("the policy of the service account {id}"), policy.as_deref());
+        Ok(Value::Null)
     }
 
     pub(super) async fn remove_key(&self) -> Result<Value, Failure> {

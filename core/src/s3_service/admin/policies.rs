@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use super::users::refuse_sign_on;
 use super::{Admin, Failure, member, members, texts, time};
 use crate::auth::access_key::KeyId;
-use crate::auth::identity::{Claims, Identity, Label, MAX_ATTACHED, Name, NamedPolicy};
+use crate::auth::identity::{Identity, Label, MAX_ATTACHED, Name, NamedPolicy};
 use crate::base::time::WallTime;
 use crate::s3::access::{BUILT_IN, IdentityPolicy};
 use crate::s3::declared::packed;
@@ -29,7 +29,7 @@ fn no_such_policy(name: &Label) -> Failure {
 
 /// The text to store for a policy that a client has sent.
 pub(super) fn accept(text: &[u8]) -> Result<String, Failure> {
-    match IdentityPolicy::read(text, &Claims::new()) {
+    match IdentityPolicy::read(text) {
         Ok(_) => Ok(packed(&String::from_utf8_lossy(text))),
         Err(error) => Err(Failure { name: Some("XMinioMalformedIAMPolicy"), status: 400, error }),
     }
@@ -66,11 +66,19 @@ impl Admin<'_> {
     }
 
     pub(super) async fn add_policy(&self) -> Result<Value, Failure> {
-        let (name, text, now) = (self.parameter("name")?, accept(&self.body)?, self.now());
-        self.service
-            .change_identity(&Name::Policy(name), |old| Ok(Some(with_text(old, &text, now))))
-            .await
-            .map(|_| Value::Null)
+        let name: Label = self.parameter("name")?;
+        let text = accept(&self.body)?;
+        let replace = |old: Option<&Identity>| Ok::<_, S3Error>(Some(with_text(old, &text, self.now())));
+        self.service.change_identity(&Name::Policy(name.clone()), replace).await?;
+        let warnings = self.warn_about(&format!("the policy {name}"), Some(&text));
+        Ok(if warnings.is_empty() { Value::Null } else { json!({ "warnings": warnings }) })
+    }
+
+    /// Logs and returns the warnings about a policy that was just stored.
+    pub(super) fn warn_about(&self, subject: &str, text: Option<&str>) -> Vec<String> {
+        let warnings = text.map(IdentityPolicy::warnings).unwrap_or_default();
+        self.service.log_warnings(subject, &warnings);
+        warnings
     }
 
     pub(super) async fn describe_policy(&self) -> Result<Value, Failure> {

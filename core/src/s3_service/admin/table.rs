@@ -80,8 +80,8 @@ pub(super) static CALLS: &[Call] = calls! {
     "GET" "list-service-accounts" OwnOr("admin:ListServiceAccounts"), Answer => list_keys;
     "GET" "list-access-keys-bulk" OwnOr("admin:ListServiceAccounts"), Answer => list_keys_of_users;
 
-    "PUT" "set-bucket-quota" Action("admin:SetBucketQuota"), Nothing => set_quota;
-    "GET" "get-bucket-quota" Action("admin:GetBucketQuota"), Nothing => describe_quota;
+    "PUT" "set-bucket-quota" OnBucket("admin:SetBucketQuota"), Nothing => set_quota;
+    "GET" "get-bucket-quota" OnBucket("admin:GetBucketQuota"), Nothing => describe_quota;
     "GET" "info" Action("admin:ServerInfo"), Nothing => describe_store;
     "GET" "datausageinfo" Action("admin:DataUsageInfo"), Nothing => describe_usage;
     "GET" "accountinfo" Login, Nothing => describe_account;

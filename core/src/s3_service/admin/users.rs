@@ -3,20 +3,23 @@
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::fmt::Display;
 
 use serde_json::{Map, Value, json};
 
-use super::{Admin, Failure, joined, member, read_status, status, texts, time};
+use super::{Admin, Failure, joined, member, parsed, read_status, status, texts, time};
 use crate::auth::access_key::{AccessKeyError, KeyId, SecretKey};
 use crate::auth::identity::{Identity, Name, Owner, User};
 use crate::auth::openid::is_id_of_person;
 use crate::catalog::query;
 use crate::object::Bucket;
+use crate::object::event::SSO_PREFIX;
 use crate::s3::access::{BucketPolicy, denied};
 use crate::s3::call::BucketSetting;
 use crate::s3::error::S3Error;
 
-pub(super) fn no_such_user(name: &KeyId) -> Failure {
+pub(super) fn no_such_user(name: &impl Display) -> Failure {
     Failure::named("XMinioAdminNoSuchUser", 404, format!("The specified user does not exist: {name}."))
 }
 
@@ -39,16 +42,6 @@ pub(super) fn refuse_sign_on(name: &KeyId, user: &User) -> Result<(), Failure> {
         "{name} is {}, who signs in through an identity provider. The provider determines their permissions.",
         sign_on.name
     )))
-}
-
-fn describe(user: &User) -> Value {
-    json!({
-        "policyName": joined(&user.policies),
-        "status": status(user.is_enabled),
-        "memberOf": texts(&user.groups),
-        "updatedAt": time(user.updated),
-        "signsOnAs": user.sign_on.as_ref().map(|sign_on| &sign_on.name),
-    })
 }
 
 impl Admin<'_> {
@@ -127,53 +120,81 @@ impl Admin<'_> {
         }
         let new = User::new(secret.clone(), self.service.host.random(), self.now());
         let changed = self.service.change_identity(&record, |old| {
-            let user =
-                match (old, self.login.member.as_ref().and_then(|member| member.owner.as_ref()).filter(|_| is_own)) {
-                    // The client may have been disabled or deleted a moment ago, and must not undo that.
-                    (Some(Identity::User(user)), Some(own)) if user.is_enabled && user.as_owner(&name) == *own => {
-                        user.clone()
-                    }
-                    (_, Some(_)) => return Err(Failure::from(denied("This user was disabled or deleted."))),
-                    (Some(Identity::User(user)), None) => User { is_enabled, ..user.clone() },
-                    (None, None) => User { is_enabled, ..new.clone() },
-                    (Some(_), None) => {
-                        return Err(Failure::named(
-                            "XMinioInvalidIAMCredentials",
-                            403,
-                            format!("{name} is the id of a service account: choose another."),
-                        ));
-                    }
-                };
+            let user = match (
+                old,
+                self.login.member.as_ref().and_then(|member| member.owner.as_ref()).filter(|_| is_own),
+            ) {
+                // The client may have been disabled or deleted a moment ago, and must not undo that.
+                (Some(Identity::User(user)), Some(own)) if user.is_enabled && user.as_owner(&name) == *own => {
+                    user.clone()
+                }
+                (_, Some(_)) => return Err(Failure::from(denied("This user was disabled or deleted."))),
+                (Some(Identity::User(user)), None) => User { is_enabled, ..user.clone() },
+                (None, None) => User { is_enabled, ..new.clone() },
+                (Some(_), None) => {
+                    return Err(Failure::named(
+                        "XMinioInvalidIAMCredentials",
+                        403,
+                        format!(
+                            "{name} is the id of a service account: choose another, or run `lode key delete {name}`."
+                        ),
+                    ));
+                }
+            };
             Ok(Some(Identity::User(User { secret: secret.clone(), ..user })))
         });
         changed.await.map(|_| Value::Null)
     }
 
     pub(super) async fn describe_user(&self) -> Result<Value, Failure> {
-        let name = self.parameter("accessKey")?;
-        self.require_unless_own(self.own_name() == Some(&name))?;
-        Ok(describe(&self.user(&name).await?))
+        let text: String = self.parameter("accessKey")?;
+        self.require_unless_own(self.own_name().is_some_and(|own| own.as_str() == text))?;
+        let name = self.user_id(&text).await?;
+        self.describe(&name, &self.user(&name).await?).await
+    }
+
+    async fn describe(&self, name: &KeyId, user: &User) -> Result<Value, Failure> {
+        Ok(json!({
+            "policyName": joined(&user.policies),
+            "status": status(user.is_enabled),
+            "memberOf": texts(&user.groups),
+            "updatedAt": time(user.updated),
+            "signsOnAs": user.sign_on.as_ref().map(|sign_on| &sign_on.name),
+            "suspended": self.service.is_suspended(name, user).await?,
+        }))
     }
 
     pub(super) async fn list_users(&self) -> Result<Value, Failure> {
-        let all = self.service.identities().await?;
-        let users =
-            all.iter().filter_map(|(name, identity)| Some((name.as_key()?.to_string(), describe(identity.as_user()?))));
-        Ok(users.collect::<Map<_, _>>().into())
+        let mut users = Map::new();
+        for (name, identity) in &self.service.identities().await? {
+            if let Some((name, user)) = name.as_key().zip(identity.as_user()) {
+                users.insert(name.to_string(), self.describe(name, user).await?);
+            }
+        }
+        Ok(users.into())
     }
 
+    /// A name that no local user has may also be that of a single sign-on user, without `sso:`.
     pub(super) async fn set_user_status(&self) -> Result<Value, Failure> {
         let is_enabled = read_status(&self.parameter::<String>("status")?)?;
         let change = |user: &mut User| {
             user.is_enabled = is_enabled;
             Ok(())
         };
-        self.change_user(&self.other_user()?, change).await.map(|_| Value::Null)
+        let text: String = self.parameter("accessKey")?;
+        let is_local = match text.parse() {
+            Ok(id) => matches!(self.service.identity(&Name::Key(id)).await?, Some(Identity::User(_))),
+            Err(_) => false,
+        };
+        let person = if is_local || text.starts_with(SSO_PREFIX) { None } else { self.person_named(&text).await? };
+        let name = self.other_user(person.as_ref().map_or(&text, KeyId::as_str)).await?;
+        self.change_user(&name, change).await.map(|_| Value::Null)
     }
 
     /// Their keys stop working with this one change. They are removed afterwards, also by a repeated call.
     pub(super) async fn remove_user(&self) -> Result<Value, Failure> {
-        let (name, service) = (self.other_user()?, self.service);
+        let service = self.service;
+        let name = self.other_user(&self.parameter::<String>("accessKey")?).await?;
         let unless_user = |old: Option<&Identity>| Ok::<_, S3Error>(old.filter(|old| old.as_user().is_none()).cloned());
         let (old, _) = service.change_identity(&Name::Key(name.clone()), unless_user).await?;
         let all = service.identities().await?;
@@ -195,9 +216,31 @@ impl Admin<'_> {
         old.as_ref().and_then(Identity::as_user).map(|_| Value::Null).ok_or_else(|| no_such_user(&name))
     }
 
+    /// Reads a user's ID, or `sso:NAME`.
+    pub(super) async fn user_id(&self, text: &str) -> Result<KeyId, Failure> {
+        let Some(name) = text.strip_prefix(SSO_PREFIX) else { return parsed("accessKey", text) };
+        self.person_named(name).await?.ok_or_else(|| no_such_user(&text))
+    }
+
+    /// The single sign-on user who had this name at their latest sign-in.
+    async fn person_named(&self, wanted: &str) -> Result<Option<KeyId>, Failure> {
+        let all = self.service.identities().await?;
+        let has_name = |user: &User| user.sign_on.as_ref().is_some_and(|sign_on| sign_on.name == wanted);
+        let named = all.iter().filter(|(_, identity)| identity.as_user().is_some_and(has_name));
+        let ids: Vec<_> = named.filter_map(|(name, _)| name.as_key()).collect();
+        if ids.len() > 1 {
+            let listed: Vec<_> = ids.iter().take(10).map(|id| id.as_str()).collect();
+            return Err(Failure::invalid(format!(
+                "Several users sign in as {wanted}. Name one by their ID: {}.",
+                listed.join(", ")
+            )));
+        }
+        Ok(ids.first().copied().cloned())
+    }
+
     /// The user whom the call is about. Nobody can lock themselves out.
-    fn other_user(&self) -> Result<KeyId, Failure> {
-        let name = self.parameter("accessKey")?;
+    async fn other_user(&self, text: &str) -> Result<KeyId, Failure> {
+        let name = self.user_id(text).await?;
         if name == *self.principal() {
             Err(Failure::invalid("You cannot disable or delete yourself."))
         } else {

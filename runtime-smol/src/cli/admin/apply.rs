@@ -4,7 +4,7 @@ use http_types::Method;
 use lode_core::s3::declared::SecretSource;
 use serde_json::json;
 
-use super::{Admin, names};
+use super::{Admin, names, show_warnings};
 use crate::startup::args::ApplyArgs;
 use crate::startup::declared_file::{self, DeclaredFile};
 use crate::startup::failure::Failure;
@@ -27,6 +27,7 @@ pub(in crate::cli) async fn run(args: &ApplyArgs, output: Output) -> Result<(), 
         }
         outcome => outcome?,
     };
+    let warnings = show_warnings(&answer);
     let changes = names(&answer["changes"]);
     let mut lines: Vec<_> = changes.iter().map(|change| for_people(change)).collect();
     lines.push(match (changes.len(), args.dry_run) {
@@ -34,6 +35,6 @@ pub(in crate::cli) async fn run(args: &ApplyArgs, output: Output) -> Result<(), 
         (count, true) => format!("changes that would be made: {count}\n"),
         (count, false) => format!("changes made: {count}\n"),
     });
-    let (told, json) = (lines.join("\n"), json!({ "dry_run": args.dry_run, "changes": changes }));
+    let (told, json) = (lines.join("\n"), json!({ "dry_run": args.dry_run, "changes": changes, "warnings": warnings }));
     if args.dry_run { output.answer(&told, &json) } else { output.done(&told, &json) }
 }

@@ -8,10 +8,11 @@ use crate::startup::output::Output;
 
 /// Carries out the command.
 pub(in crate::cli) async fn run(
-    AccessAction::Check { who, action, place, common }: &AccessAction,
+    AccessAction::Check { who, action, place, http_api, common }: &AccessAction,
     output: Output,
 ) -> Result<(), Failure> {
     let mut query = vec![("who", &**who), ("action", action)];
+    query.extend(http_api.then_some(("http", "true")));
     if let Some(place) = place {
         let path = place.strip_prefix("s3://").unwrap_or(place);
         let (bucket, key) = path.split_once('/').unwrap_or((path, ""));

@@ -47,7 +47,9 @@ impl Admin {
             "expiration": args.expires.map(end).transpose()?,
             "backup": args.backup.then(|| json!({ "buckets": buckets, "prefixes": prefixes })),
         });
-        self.call(Method::Put, "add-service-account", &[], &body.to_string()).await.map(drop)
+        let answer = self.call(Method::Put, "add-service-account", &[], &body.to_string()).await?;
+        super::show_warnings(&answer);
+        Ok(())
     }
 
     /// All service accounts, or the client's own if it may not see the others.

@@ -5,7 +5,7 @@ use lode_core::auth::access_key::KeyId;
 use lode_core::auth::identity::Label;
 use serde_json::{Value, json};
 
-use super::{Admin, listed, names};
+use super::{Admin, listed, names, show_warnings};
 use crate::cli::table::{Cell, Table};
 use crate::startup::args::{Attachment, PolicyAction};
 use crate::startup::declared_file::text_of;
@@ -17,8 +17,13 @@ pub(in crate::cli) async fn run(action: &PolicyAction, output: Output) -> Result
     let admin = &Admin::new(&action.common().cluster);
     let (name, state) = match action {
         PolicyAction::Create { policy, file } => {
-            admin.call(Method::Put, "add-canned-policy", &[("name", policy.name.as_str())], &text_of(file)?).await?;
-            (&policy.name, "saved")
+            let name = policy.name.as_str();
+            let answer = admin.call(Method::Put, "add-canned-policy", &[("name", name)], &text_of(file)?).await?;
+            let warnings = show_warnings(&answer);
+            return output.done(
+                &format!("the policy {name} is saved\n"),
+                &json!({ "name": name, "state": "saved", "warnings": warnings }),
+            );
         }
         PolicyAction::Delete(policy) => {
             // The call that deletes is silent about a mistyped name.

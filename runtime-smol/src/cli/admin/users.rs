@@ -1,6 +1,7 @@
 //! `lode user`.
 
 use http_types::Method;
+use lode_core::auth::access_key::KeyId;
 use lode_core::auth::identity::Label;
 use lode_smol::catalog::root_key::RootKey;
 use serde_json::{Map, Value, json};
@@ -63,6 +64,7 @@ async fn add(
     output: Output,
 ) -> Result<(), Failure> {
     let name = args.user.name.as_str();
+    name.parse::<KeyId>().map_err(|error| Failure::Usage(format!("the user name is invalid: {error}")))?;
     match describe(admin, &args.user).await {
         Ok(_) => {
             let message = format!(
@@ -125,6 +127,7 @@ fn row(name: &str, user: &Value) -> Value {
         "policies": names(&user["policyName"]),
         "groups": names(&user["memberOf"]),
         "signs_on_as": user["signsOnAs"],
+        "suspended": user["suspended"] == true,
     })
 }
 
@@ -132,8 +135,10 @@ fn table(users: &Map<String, Value>) -> String {
     let mut table = Table::new(&["NAME", "POLICIES", "GROUPS", ""]);
     for (name, user) in users {
         let person = user["signsOnAs"].as_str().map(|person| format!("signs in as {}", for_people(person)));
-        let notes: Vec<_> =
-            person.into_iter().chain((user["status"] != status(true)).then(|| status(false).to_owned())).collect();
+        let disabled = (user["status"] != status(true)).then(|| status(false).to_owned());
+        let suspended =
+            (user["suspended"] == true).then(|| "suspended: the provider's settings have changed".to_owned());
+        let notes: Vec<_> = [person, disabled, suspended].into_iter().flatten().collect();
         table.row(
             [name.clone(), listed(&user["policyName"]), listed(&user["memberOf"]), notes.join(", ")]
                 .map(Cell::left)

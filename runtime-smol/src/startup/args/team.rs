@@ -20,8 +20,8 @@ pub(crate) struct Common {
 
 #[derive(Debug, Args)]
 pub(crate) struct OneUser {
-    /// User name, which is also the user's access key ID
-    pub(crate) name: KeyId,
+    /// User name, which is also the user's access key ID; or sso:NAME for a single sign-on user
+    pub(crate) name: String,
 
     #[command(flatten)]
     pub(crate) common: Common,
@@ -193,6 +193,10 @@ pub(crate) enum AccessAction {
         /// The bucket or object, unless the action is about the whole store
         #[arg(value_name = "s3://BUCKET[/KEY]")]
         place: Option<String>,
+
+        /// Check a request to the HTTP API instead of S3
+        #[arg(long)]
+        http_api: bool,
 
         #[command(flatten)]
         common: Common,

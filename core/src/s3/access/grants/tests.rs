@@ -6,7 +6,6 @@ use proptest::sample::select;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::auth::identity::Claims;
 use crate::base::time::WallTime;
 use crate::s3::access::{SignaturePlace, Signer};
 use crate::s3::request::RequestHead;
@@ -16,10 +15,7 @@ fn attached(statements: &[[&str; 3]]) -> Attached {
     let statement = |[effect, action, resource]: &[&str; 3]| json!({ "Effect": effect, "Action": format!("s3:{action}"), "Resource": format!("arn:aws:s3:::{resource}") });
     let text = json!({ "Version": "2012-10-17", "Statement": statements.iter().map(statement).collect::<Value>() })
         .to_string();
-    Attached {
-        origin: "the policy p".into(),
-        policy: Arc::new(IdentityPolicy::read(text.as_bytes(), &Claims::new()).unwrap()),
-    }
+    Attached { origin: "the policy p".into(), policy: Arc::new(IdentityPolicy::read(text.as_bytes()).unwrap()) }
 }
 
 fn of_ada(policies: &[Attached], limits: &[Attached]) -> Grants {

@@ -44,7 +44,7 @@ const OF_OBJECTS: [&str; 28] = [
 ];
 
 /// Actions on objects that S3 has, and no call here needs. Policies that were written for Amazon S3 name them.
-const WITHOUT_CALLS: [&str; 4] =
+pub(super) const WITHOUT_CALLS: [&str; 4] =
     ["GetObjectVersionForReplication", "ObjectOwnerOverrideToBucketOwner", "ReplicateTags", "RestoreObject"];
 
 /// Actions on a bucket that a policy can allow to everybody. All others are about its settings.
@@ -93,6 +93,8 @@ pub struct Need<'a> {
     /// All of them are needed.
     pub(super) actions: [Option<&'static str>; 2],
     is_source: bool,
+    /// The lifetime of the temporary credentials that the call creates.
+    pub(super) duration_seconds: Option<u64>,
 }
 
 impl<'a> Need<'a> {
@@ -104,7 +106,7 @@ impl<'a> Need<'a> {
             S3Call::ListBuckets(_) => None,
             S3Call::Bucket { bucket, call: about } => {
                 let actions = on_bucket(about)?;
-                Some(Self { call, bucket, key: None, version: None, actions, is_source: false })
+                Some(Self { call, bucket, key: None, version: None, actions, is_source: false, duration_seconds: None })
             }
             S3Call::Object { path, version, call: about } => {
                 let actions = on_object(about, version.is_some());
@@ -115,7 +117,15 @@ impl<'a> Need<'a> {
 
     /// The need of one action that is about this bucket or about none, and that the policy of no bucket decides about.
     pub(crate) const fn named(call: &'a S3Call, bucket: &'a Bucket, action: &'static str) -> Self {
-        Self { call, bucket, key: None, version: None, actions: [Some(action), None], is_source: false }
+        Self {
+            call,
+            bucket,
+            key: None,
+            version: None,
+            actions: [Some(action), None],
+            is_source: false,
+            duration_seconds: None,
+        }
     }
 
     /// What a copy needs in the bucket of its source. `None` for other calls.
@@ -134,13 +144,18 @@ impl<'a> Need<'a> {
         actions: [Option<&'static str>; 2],
     ) -> Self {
         let ObjectPath { bucket, key } = path;
-        Self { call, bucket, key: Some(key), version, actions, is_source: false }
+        Self { call, bucket, key: Some(key), version, actions, is_source: false, duration_seconds: None }
     }
 
     /// What the call also needs to get round retentions in governance mode.
     #[must_use]
     pub fn of_bypass(&self) -> Self {
         self.of_action("BypassGovernanceRetention")
+    }
+
+    /// The same need, for temporary credentials with this lifetime.
+    pub(crate) fn with_duration(&self, duration_seconds: Option<u64>) -> Self {
+        Self { duration_seconds, ..self.clone() }
     }
 
     /// The need of a further action in the same call.

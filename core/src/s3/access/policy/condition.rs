@@ -17,7 +17,7 @@ use crate::base::network::Network;
 use crate::base::time::WallTime;
 use crate::http::conditions::date;
 use crate::s3::error::S3Error;
-use crate::s3::pattern::{is_open, matches};
+use crate::s3::pattern::{is_open, matches_escaped, simplified, unescape};
 
 /// A condition of a statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -94,6 +94,11 @@ impl Condition {
     pub(super) fn read(operator: &str, key_name: &str, values: &Value) -> Result<Self, S3Error> {
         let key = ConditionKey::read(key_name);
         let key = key.ok_or_else(|| not_implemented(alloc::format!("The condition key {}", quoted(key_name))))?;
+        Self::read_for(key, operator, key_name, values)
+    }
+
+    /// Like [`read`](Self::read), for a condition key that is already parsed.
+    pub(super) fn read_for(key: ConditionKey, operator: &str, key_name: &str, values: &Value) -> Result<Self, S3Error> {
         let (quantifier, rest) = if let Some(rest) = operator.strip_prefix("ForAnyValue:") {
             (Some(Quantifier::Any), rest)
         } else if let Some(rest) = operator.strip_prefix("ForAllValues:") {
@@ -136,6 +141,10 @@ impl Condition {
             Answer::Unclear => return Holds::Unclear,
             Answer::Elsewhere => return Holds::Elsewhere,
         };
+        // Unlike the values of a request, a claim can have another type than the operator expects.
+        if self.key == ConditionKey::Claim && !values.iter().all(|value| self.test.can_compare(value)) {
+            return Holds::Unclear;
+        }
         let test = self.test.resolved(client);
         let passes = |value: &Cow<'_, str>| test.fits(value) != self.is_negated;
         let holds = match (&self.test, self.quantifier) {
@@ -217,7 +226,7 @@ impl Test {
         };
         let of_arn = |is_negated| {
             require(Kind::Arn, "This condition key is not an ARN.")?;
-            of_text(is_negated, Self::Like)
+            of_text(is_negated, Self::like)
         };
         let of_number = |is_negated, comparison| {
             require(Kind::Number, "This condition key is not a number.")?;
@@ -238,8 +247,8 @@ impl Test {
             "StringNotEquals" => of_text(true, Self::Equals),
             "StringEqualsIgnoreCase" => of_text(false, Self::EqualsIgnoringCase),
             "StringNotEqualsIgnoreCase" => of_text(true, Self::EqualsIgnoringCase),
-            "StringLike" => of_text(false, Self::Like),
-            "StringNotLike" => of_text(true, Self::Like),
+            "StringLike" => of_text(false, Self::like),
+            "StringNotLike" => of_text(true, Self::like),
             "ArnEquals" | "ArnLike" => of_arn(false),
             "ArnNotEquals" | "ArnNotLike" => of_arn(true),
             "NumericEquals" => of_number(false, Comparison::Equal),
@@ -281,18 +290,38 @@ impl Test {
         }
         let resolved = self.texts().iter().filter_map(|text| resolve(text, client).map(Cow::into_owned));
         let mut test = self.clone();
-        if let Self::Equals(texts) | Self::EqualsIgnoringCase(texts) | Self::Like(texts) = &mut test {
-            *texts = resolved.collect();
+        if let Self::Like(patterns) = &mut test {
+            *patterns = resolved.collect();
+        } else if let Self::Equals(texts) | Self::EqualsIgnoringCase(texts) = &mut test {
+            *texts = resolved.map(|text| unescape(&text)).collect();
         }
         Cow::Owned(test)
+    }
+
+    fn like(patterns: Vec<String>) -> Self {
+        Self::Like(patterns.into_iter().map(|pattern| simplified(&pattern)).collect())
+    }
+
+    /// Whether a value has the type that this test expects.
+    fn can_compare(&self, value: &str) -> bool {
+        match self {
+            Self::Equals(_) | Self::EqualsIgnoringCase(_) | Self::Like(_) | Self::Missing(_) => true,
+            Self::Number(..) => Number::read(value).is_some(),
+            Self::Time(..) => time(value).is_some(),
+            Self::Bool(_) => matches!(value, "true" | "false"),
+            Self::Address(_) => value.parse::<IpAddr>().is_ok(),
+        }
     }
 
     /// Whether a value of the request fits one of the policy.
     fn fits(&self, value: &str) -> bool {
         match self {
             Self::Equals(texts) => texts.iter().any(|text| text == value),
-            Self::EqualsIgnoringCase(texts) => texts.iter().any(|text| text.to_lowercase() == value.to_lowercase()),
-            Self::Like(patterns) => patterns.iter().any(|pattern| matches(pattern, value)),
+            Self::EqualsIgnoringCase(texts) => {
+                let value = value.to_lowercase();
+                texts.iter().any(|text| text.to_lowercase() == value)
+            }
+            Self::Like(patterns) => patterns.iter().any(|pattern| matches_escaped(pattern, value)),
             Self::Number(comparison, numbers) => Number::read(value)
                 .is_some_and(|value| numbers.iter().any(|number| comparison.holds(value.cmp(number)))),
             Self::Time(comparison, times) => {

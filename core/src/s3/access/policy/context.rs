@@ -101,6 +101,10 @@ impl<'a> RequestContext<'a> {
             ConditionKey::ViaService => flag(false),
             ConditionKey::ResourceAccount => one(ACCOUNT),
             ConditionKey::Absent(_) => Answer::Values(Vec::new()),
+            ConditionKey::Claim => Answer::Unclear,
+            ConditionKey::DurationSeconds => {
+                need.duration_seconds.map_or(Answer::Elsewhere, |seconds| one(seconds.to_string()))
+            }
             ConditionKey::SignatureAge => self.signature_age(),
             ConditionKey::ContentSha256 => self.content_sha256(),
             ConditionKey::IfMatch => self.of_precondition("if-match", need.call),

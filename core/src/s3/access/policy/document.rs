@@ -14,7 +14,7 @@ use super::{BucketPolicy, Clients, Effect, Listed, MAX_POLICY_BYTES, RESOURCE, S
 use crate::auth::access_key::KeyId;
 use crate::object::Bucket;
 use crate::s3::error::{ErrorCode, S3Error};
-use crate::s3::pattern::{is_open, matches, slow_bytes};
+use crate::s3::pattern::{is_open, matches, simplified, slow_bytes};
 
 /// How much of the patterns of a new policy may be [slow](slow_bytes). It limits the time that a decision takes.
 const MAX_SLOW_BYTES: usize = 1024;
@@ -327,7 +327,7 @@ fn action_pattern(action: &str) -> Result<String, S3Error> {
     if pattern == "*" {
         return Ok(pattern);
     }
-    pattern.strip_prefix("s3:").map(String::from).ok_or_else(|| invalid_action(action))
+    pattern.strip_prefix("s3:").map(simplified).ok_or_else(|| invalid_action(action))
 }
 
 /// The actions that a text in a policy stands for. There is at least one.
@@ -347,7 +347,7 @@ fn invalid_action(action: &str) -> S3Error {
 /// The part after `arn:aws:s3:::`, which must be about this bucket.
 fn resource_pattern(resource: &str, bucket: &Bucket) -> Result<String, S3Error> {
     let is_here = |pattern: &&str| matches(pattern.split_once('/').map_or(pattern, |(name, _)| name), bucket.as_str());
-    resource.strip_prefix(RESOURCE).filter(is_here).map(String::from).ok_or_else(|| {
+    resource.strip_prefix(RESOURCE).filter(is_here).map(simplified).ok_or_else(|| {
         malformed(alloc::format!(
             "Policy has invalid resource: {} is neither {RESOURCE}{bucket} nor an object in it.",
             quoted(resource)
@@ -356,7 +356,7 @@ fn resource_pattern(resource: &str, bucket: &Bucket) -> Result<String, S3Error> 
 }
 
 /// One text or several.
-fn texts(value: &Value) -> Option<Vec<&str>> {
+pub(super) fn texts(value: &Value) -> Option<Vec<&str>> {
     match value {
         Value::String(text) => Some(alloc::vec![text]),
         Value::Array(texts) => {

@@ -43,6 +43,11 @@ impl Fault {
         self
     }
 
+    /// The error, without its place.
+    pub(super) fn into_error(self) -> S3Error {
+        self.error
+    }
+
     /// The error, with its place in the document at the end of its message. Programs look at how the message begins.
     pub(super) fn in_document(self, document: &str) -> S3Error {
         let (mut value, mut statement) = (document.trim_start(), String::new());

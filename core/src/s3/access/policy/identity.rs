@@ -8,30 +8,30 @@
 //! - `PutObject` includes the tags of the new object, unless `PutObjectTagging` is denied.
 //! - `Principal` is ignored.
 //!
-//! `${jwt:NAME}` and the condition keys `jwt:NAME` stand for the claims of a user who signs on. They are put in when the policy is
-//! read.
+//! A policy is parsed once. The [claims](super::claims) of each sign-in are put in afterwards.
 
-use alloc::borrow::{Cow, ToOwned as _};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
-use super::condition::{Answer, Condition, Holds};
+use super::action_set::{ActionName, ActionNames, Actions, ON_BUCKETS, all_actions, is_global};
+use super::claims::{self, Conditions, OnMatch};
+use super::condition::Condition;
 use super::document::{
-    ACTIONS, PRINCIPALS, RESOURCES, check_elements, check_speed, check_unique, each_condition, each_text, fault,
-    malformed, one_of, parse, quoted, statements,
+    ACTIONS, PRINCIPALS, RESOURCES, check_elements, check_speed, check_unique, each_text, fault, malformed, one_of,
+    parse, quoted, statements,
 };
 use super::fault::Fault;
 use super::key::ConditionKey;
-use super::{Clients, Effect, Listed, Need, RESOURCE, RequestContext, Statement, action, variables};
+use super::{Clients, Effect, Listed, Need, RESOURCE, RequestContext, Statement, variables};
 use crate::auth::access_key::KeyId;
-use crate::auth::identity::Claims;
+use crate::auth::claims::TokenClaims;
 use crate::object::Bucket;
 use crate::s3::error::S3Error;
-use crate::s3::pattern::matches;
+use crate::s3::pattern::{matches, simplified};
 
 /// The policy that allows everything.
 pub(crate) const EVERYTHING: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["admin:*"]},{"Effect":"Allow","Action":["kms:*"]},{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::*"]}]}"#;
@@ -57,155 +57,63 @@ pub(crate) const BUILT_IN: [(&str, &str); 5] = [
     ),
 ];
 
-/// The right to read what buckets have held before.
-pub(crate) const READ_HISTORY: &str = "admin:ReadHistory";
-
-/// Unlike other actions of administration, these heed the buckets that a statement names.
-pub(crate) const ON_BUCKETS: [&str; 3] = [READ_HISTORY, "admin:SetUndoWindow", "admin:Undo"];
-
-/// The actions of administration that a call or a route needs here. Policies may name others of MinIO.
-pub(crate) const ADMIN_ACTIONS: [&str; 28] = [
-    "admin:AddUserToGroup",
-    "admin:AttachUserOrGroupPolicy",
-    "admin:CreatePolicy",
-    "admin:CreateServiceAccount",
-    "admin:CreateUser",
-    "admin:DataUsageInfo",
-    "admin:DeletePolicy",
-    "admin:DeleteUser",
-    "admin:EnableGroup",
-    "admin:EnableUser",
-    "admin:GetBucketQuota",
-    "admin:GetGroup",
-    "admin:GetPolicy",
-    "admin:GetUndoWindow",
-    "admin:GetUser",
-    "admin:ListGroups",
-    "admin:ListServiceAccounts",
-    "admin:ListUserPolicies",
-    "admin:ListUsers",
-    "admin:Prometheus",
-    READ_HISTORY,
-    "admin:RemoveServiceAccount",
-    "admin:ServerInfo",
-    "admin:ServiceRestart",
-    "admin:SetBucketQuota",
-    "admin:SetUndoWindow",
-    "admin:Undo",
-    "admin:UpdateServiceAccount",
-];
-
-/// Actions of S3 that no bucket's policy decides about.
-const BEFORE_BUCKETS: [&str; 2] = ["CreateBucket", "ListAllMyBuckets"];
-
-/// MinIO's actions to listen to one bucket, and to all. The right to list is enough for that, unless these are denied.
-pub(crate) const LISTENING: [&str; 2] = ["ListenBucketNotification", "ListenNotification"];
-
-/// Actions that only MinIO has, and that no call here needs.
-const OF_MINIO: [&str; 5] =
-    ["ForceDeleteBucket", "HeadBucket", "PutObjectFanOut", "ResetBucketReplicationState", "DeleteBucketCors"];
+/// The resources of a statement that lists none.
+const EVERYWHERE: Listed<Vec<String>> = Listed::Others(Vec::new());
 
 /// A policy of users, groups or keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct IdentityPolicy(Vec<Rule>);
+pub struct IdentityPolicy(pub(super) Vec<Rule>);
 
 /// A statement, with all actions that it stands for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Rule {
-    statement: Statement,
-    actions: Actions,
+    pub(super) statement: Statement,
+    pub(super) actions: Actions,
+    /// Whether its conditions on claims hold.
+    is_active: bool,
+    /// The statement as it was written, if it depends on claims.
+    template: Option<Map<String, Value>>,
     /// How people find it: `statement 2 "ReadPhotos"`.
     pub(crate) title: String,
 }
 
-/// A set of actions, with a bit for each. Each request asks each statement several times.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Actions([u128; 2]);
-
-impl Actions {
-    /// Only this action, or none if there is no such action.
-    pub(crate) fn of(action: &str) -> Self {
-        let mut bits = [0; 2];
-        if let Some(at) = all_actions().position(|known| known == action) {
-            bits[at / 128] = 1 << (at % 128);
-        }
-        Self(bits)
-    }
-
-    const fn with(self, other: Self) -> Self {
-        Self([self.0[0] | other.0[0], self.0[1] | other.0[1]])
-    }
-
-    const fn meets(self, other: Self) -> bool {
-        (self.0[0] & other.0[0]) | (self.0[1] & other.0[1]) != 0
-    }
-
-    fn contains(self, action: &str) -> bool {
-        self.meets(Self::of(action))
-    }
-}
-
-fn all_actions() -> impl Iterator<Item = &'static str> {
-    action::all().map(|(name, _)| name).chain(BEFORE_BUCKETS).chain(LISTENING).chain(ADMIN_ACTIONS)
-}
-
-/// The action with this name in any case, with or without `s3:`.
-pub(crate) fn action_named(name: &str) -> Option<&'static str> {
-    let name = name.to_ascii_lowercase();
-    all_actions().find(|action| action.eq_ignore_ascii_case(name.strip_prefix("s3:").unwrap_or(&name)))
-}
-
-/// Whether an action is about no resource.
-fn is_global(action: &str) -> bool {
-    action.starts_with("admin:") || action == "ListAllMyBuckets"
-}
-
-/// The action that also stands for this one, as policies write it.
-fn wider(action: &str) -> String {
-    match action {
-        "ListBucketVersions" => "ListBucket".to_owned(),
-        "GetObjectAttributes" | "GetObjectVersionAttributes" => "GetObject".to_owned(),
-        "admin:AttachUserOrGroupPolicy" => "admin:UpdatePolicyAssociation".to_owned(),
-        _ => action.replace("ObjectVersion", "Object"),
-    }
-}
-
-/// The name as patterns are compared with it.
-fn spelled(action: &str) -> String {
-    if action.contains(':') { action.to_ascii_lowercase() } else { format!("s3:{action}").to_ascii_lowercase() }
-}
-
 impl IdentityPolicy {
-    /// Parses a policy for a user with these claims.
+    /// Parses a policy for a user without claims.
     ///
     /// # Errors
     /// `MalformedPolicy`; `NotImplemented` if it uses a part of the language that is not supported. The message names the line and
     /// the statement.
-    pub fn read(text: &[u8], claims: &Claims) -> Result<Self, S3Error> {
-        let (text, mut document) = parse(text)?;
+    pub fn read(text: &[u8]) -> Result<Self, S3Error> {
+        let (text, document) = parse(text)?;
         check_unique(text)?;
-        put_in(&mut document, claims)?;
-        let policy = Self::of_document(&document, claims).map_err(|fault| fault.in_document(text))?;
+        let policy = Self::of_document(&document).map_err(|fault| fault.in_document(text))?;
         check_speed(policy.0.iter().map(|rule| &rule.statement))?;
         Ok(policy)
     }
 
-    fn of_document(document: &Value, claims: &Claims) -> Result<Self, Fault> {
+    pub(crate) fn depends_on_claims(&self) -> bool {
+        self.0.iter().any(|rule| rule.template.is_some())
+    }
+
+    /// The policy for a sign-in with these claims.
+    pub(crate) fn for_claims(&self, claims: &TokenClaims) -> Result<Self, S3Error> {
+        let rules: Result<Vec<_>, _> = self.0.iter().map(|rule| rule.for_claims(claims)).collect();
+        let rules = rules.map_err(Fault::into_error)?;
+        check_speed(rules.iter().map(|rule| &rule.statement))?;
+        Ok(Self(rules))
+    }
+
+    fn of_document(document: &Value) -> Result<Self, Fault> {
         let elements = document.as_object().ok_or_else(|| malformed("Policies must be JSON objects."))?;
         check_elements(elements, &["Version", "Id", "ID", "Statement"])?;
         if statements(document).is_empty() {
             return Err(fault("Missing required field Statement"));
         }
+        let names = ActionNames::new();
         let read = |(index, statement)| {
-            Rule::read(index, statement, claims).map_err(|fault| fault.in_item(index).in_member("Statement"))
+            Rule::read(index, statement, &names).map_err(|fault| fault.in_item(index).in_member("Statement"))
         };
-        statements(document)
-            .iter()
-            .enumerate()
-            .map(read)
-            .filter_map(Result::transpose)
-            .collect::<Result<_, _>>()
-            .map(Self)
+        statements(document).iter().enumerate().map(read).collect::<Result<_, _>>().map(Self)
     }
 
     /// The policy of a key for backups, in these buckets and below these prefixes. Without any, it is for all.
@@ -214,7 +122,7 @@ impl IdentityPolicy {
             .iter()
             .try_for_each(|name| name.parse::<Bucket>().map(drop))
             .map_err(|error| malformed(error.to_string()))?;
-        // A policy has no way to say that these are plain text.
+        // People could mean these as wildcards, but a prefix is plain text.
         if prefixes.iter().any(|prefix| buckets.is_empty() || prefix.contains(['*', '?']) || prefix.contains("${")) {
             return Err(malformed("A backup key's prefix needs a bucket, and cannot have * ? or ${."));
         }
@@ -251,11 +159,16 @@ impl IdentityPolicy {
             json!({ "Sid": "KeepVersions", "Effect": "Deny", "Action": ["s3:DeleteObjectVersion"], "Resource": [format!("{RESOURCE}*")] }),
         ];
         let text = json!({ "Version": "2012-10-17", "Statement": statements }).to_string();
-        Self::read(text.as_bytes(), &Claims::new()).map(|_| text)
+        Self::read(text.as_bytes()).map(|_| text)
     }
 
-    pub(crate) fn rules(&self) -> &[Rule] {
-        &self.0
+    /// Whether a statement allows this action only up to some lifetime, also if it is meant for other claims.
+    pub(crate) fn allows_limited_duration(&self, action: &str) -> bool {
+        self.0.iter().any(|rule| !rule.denies() && rule.limits_duration() && rule.actions.contains(action))
+    }
+
+    pub(crate) fn rules(&self) -> impl Iterator<Item = &Rule> {
+        self.0.iter().filter(|rule| rule.is_active)
     }
 
     /// Whether these policies together allow everything, on no condition.
@@ -267,70 +180,86 @@ impl IdentityPolicy {
                 .filter(is_free)
                 .any(|rule| rule.actions.contains(action) && (is_global(action) || rule.is_about_all()))
         };
-        !rules().any(|rule| rule.denies() && rule.actions != Actions::default()) && all_actions().all(allows)
+        // A limit on temporary credentials does not make somebody less of an administrator.
+        let needed = || all_actions().filter(|action| !action.starts_with("sts:"));
+        needed().all(allows) && !rules().any(|rule| rule.denies() && rule.has_one_of(needed().collect()))
     }
 }
 
 impl Rule {
-    /// `None` if a condition on the claims does not hold.
-    fn read(index: usize, source: &Value, claims: &Claims) -> Result<Option<Self>, Fault> {
-        let source = source.as_object().ok_or_else(|| malformed("A statement must be a JSON object."))?;
+    fn read(index: usize, value: &Value, names: &ActionNames) -> Result<Self, Fault> {
+        let source = value.as_object().ok_or_else(|| malformed("A statement must be a JSON object."))?;
         check_elements(source, &[&["Sid", "Effect", "Condition"][..], &PRINCIPALS, &ACTIONS, &RESOURCES].concat())?;
         let effect = Effect::of(source)?;
-        let patterns = one_of(source, ACTIONS, |actions| each_text(actions, action_pattern))?;
-        let (Listed::These(named) | Listed::Others(named)) = &patterns;
-        let is_about_s3 =
-            matches!(patterns, Listed::Others(_)) || named.iter().any(|name| name == "*" || name.starts_with("s3:"));
-        let limits_history = ON_BUCKETS.iter().any(|action| named.contains(&spelled(action)))
-            && RESOURCES.iter().any(|name| source.contains_key(*name));
-        let resources = if is_about_s3 || limits_history {
-            one_of(source, RESOURCES, |all| each_text(all, resource_pattern))?
-        } else {
-            Listed::Others(Vec::new())
+        let patterns = one_of(source, ACTIONS, |actions| each_text(actions, |text| action_pattern(text, names)))?;
+        let no_claims = TokenClaims::default();
+        let resources = match read_resources(source, effect, &no_claims) {
+            Err(fault) if needs_resources(&patterns, source) => return Err(fault),
+            // MinIO does not look at the resources of other statements, so policies have invalid ones there.
+            read => read.unwrap_or(EVERYWHERE),
         };
-        let (mut conditions, mut applies) = (Vec::new(), true);
-        for test in each_condition(source, |operator, key, values| Test::read(operator, key, values, claims))? {
-            match test {
-                Test::OfRequest(condition) => conditions.push(condition),
-                Test::OfClaims(holds) => {
-                    applies &= holds == Holds::Yes || (holds != Holds::No && effect == Effect::Deny)
-                }
-            }
-        }
-        let sid = source.get("Sid").and_then(Value::as_str).filter(|sid| !sid.is_empty());
-        let title =
-            format!("statement {}{}", index + 1, sid.map(|sid| format!(" {}", quoted(sid))).unwrap_or_default());
+        let Conditions { on_request, hold_for_claims } = Conditions::read(source, effect, &no_claims)?;
         let clients = Clients::Keys { all: true, some: BTreeSet::new() };
-        let statement = Statement { effect, clients, actions: Listed::These(Vec::new()), resources, conditions };
-        let mut rule = Self { statement, actions: Actions::default(), title };
-        let is_about_all = rule.is_about_all();
-        let fits = |name: &str| named.iter().any(|pattern| matches(pattern, name));
-        let is_meant = |action: &&str| {
-            let is_listed = fits(&spelled(action)) || fits(&spelled(&wider(action)));
-            let is_admin = action.starts_with("admin:");
-            match &patterns {
-                Listed::These(_)
-                    if is_admin
-                        && named.iter().any(|name| name.starts_with("admin:") && matches(name, &spelled(action))) =>
-                {
-                    true
-                }
-                Listed::These(_) => is_listed && (is_about_all || !is_global(action)),
-                // Who writes "all but this" about buckets does not mean to make an administrator.
-                Listed::Others(_) if is_admin && effect == Effect::Allow => false,
-                Listed::Others(_) => !is_listed && (is_about_all || !is_global(action)),
-            }
+        let mut rule = Self {
+            statement: Statement {
+                effect,
+                clients,
+                actions: Listed::These(Vec::new()),
+                resources,
+                conditions: on_request,
+            },
+            actions: Actions::default(),
+            is_active: hold_for_claims,
+            template: claims::are_named_in(value).then(|| source.clone()),
+            title: title(index, value),
         };
-        rule.actions =
-            all_actions().filter(is_meant).fold(Actions::default(), |all, action| all.with(Actions::of(action)));
-        Ok(applies.then_some(rule))
+        rule.actions = names.iter().filter(|name| rule.means(name, &patterns)).map(|name| name.action).collect();
+        Ok(rule)
+    }
+
+    /// Whether the statement's patterns stand for this action.
+    fn means(&self, name: &ActionName, patterns: &Listed<Vec<String>>) -> bool {
+        let is_of_s3 = !name.action.contains(':');
+        // Unless a pattern names them, a statement about some buckets leaves out what concerns the whole store.
+        let is_implied = || (is_of_s3 && !is_global(name.action)) || self.is_about_all();
+        match patterns {
+            Listed::These(named) => {
+                named.iter().any(|pattern| name.fits(pattern) && ((!is_of_s3 && pattern != "*") || is_implied()))
+            }
+            // "All but this" is not meant to make an administrator, or to keep people from signing in.
+            Listed::Others(_) if (!is_of_s3 && !self.denies()) || name.action.starts_with("sts:") => false,
+            Listed::Others(named) => !named.iter().any(|pattern| name.fits(pattern)) && is_implied(),
+        }
+    }
+
+    fn for_claims(&self, claims: &TokenClaims) -> Result<Self, Fault> {
+        let mut rule = self.clone();
+        let Some(source) = &self.template else { return Ok(rule) };
+        let effect = self.statement.effect;
+        if self.has_resources() {
+            rule.statement.resources = read_resources(source, effect, claims)?;
+        }
+        let conditions = Conditions::read(source, effect, claims)?;
+        rule.statement.conditions = conditions.on_request;
+        rule.is_active = conditions.hold_for_claims;
+        Ok(rule)
+    }
+
+    /// Whether the statement lists valid resources.
+    pub(super) fn has_resources(&self) -> bool {
+        self.statement.resources != EVERYWHERE
+    }
+
+    /// Whether it has a condition on the lifetime of temporary credentials.
+    pub(super) fn limits_duration(&self) -> bool {
+        self.statement.conditions.iter().any(|condition| condition.key == ConditionKey::DurationSeconds)
     }
 
     pub(crate) fn denies(&self) -> bool {
         self.statement.effect == Effect::Deny
     }
 
-    fn is_about_all(&self) -> bool {
+    pub(super) fn is_about_all(&self) -> bool {
         match &self.statement.resources {
             Listed::These(patterns) => patterns.iter().any(|pattern| matches!(&**pattern, "*" | "*/*")),
             Listed::Others(patterns) => patterns.is_empty(),
@@ -394,55 +323,36 @@ impl Rule {
     }
 }
 
-enum Test {
-    OfRequest(Condition),
-    OfClaims(Holds),
+/// How messages name a statement.
+pub(super) fn title(index: usize, statement: &Value) -> String {
+    let sid = statement["Sid"].as_str().filter(|sid| !sid.is_empty());
+    format!("statement {}{}", index + 1, sid.map(|sid| format!(" {}", quoted(sid))).unwrap_or_default())
 }
 
-impl Test {
-    fn read(operator: &str, key: &str, values: &Value, claims: &Claims) -> Result<Self, S3Error> {
-        let Some(claim) = key.strip_prefix("jwt:") else {
-            return Condition::read(operator, key, values).map(Self::OfRequest);
-        };
-        // Any key whose values are texts will do.
-        let condition = Condition::read(operator, "aws:Referer", values)?;
-        let values = claims.get(claim).into_iter().flatten().map(|value| Cow::Borrowed(value.as_str()));
-        Ok(Self::OfClaims(condition.holds(&Answer::Values(values.collect()), None)))
-    }
+/// Whether a statement with these actions is refused unless its resources are valid.
+fn needs_resources(patterns: &Listed<Vec<String>>, source: &Map<String, Value>) -> bool {
+    let Listed::These(named) = patterns else { return true };
+    let lists_resources = RESOURCES.iter().any(|name| source.contains_key(*name));
+    let is_about_history = |name: &str| ["admin:readhistory", "admin:setundowindow", "admin:undo"].contains(&name);
+    named.iter().any(|name| name == "*" || name.starts_with("s3:") || (lists_resources && is_about_history(name)))
 }
 
-/// Replaces each `${jwt:NAME}`. A claim that the user lacks becomes NUL, which no key has.
-fn put_in(value: &mut Value, claims: &Claims) -> Result<(), S3Error> {
-    match value {
-        Value::Array(items) => items.iter_mut().try_for_each(|item| put_in(item, claims)),
-        Value::Object(members) => members.values_mut().try_for_each(|member| put_in(member, claims)),
-        Value::String(text) => {
-            while let Some((before, name, after)) = text
-                .split_once("${jwt:")
-                .and_then(|(before, rest)| rest.split_once('}').map(|(name, after)| (before, name, after)))
-            {
-                let claim = claims.get(name).and_then(|values| values.first()).filter(|claim| !claim.is_empty());
-                // With these, people could choose a name that reaches into the folders of others.
-                if claim.is_some_and(|claim| claim.contains(['*', '?', '$', '{', '/'])) {
-                    return Err(malformed(format!(
-                        "The claim {} of this user has one of the characters * ? $ {{ /.",
-                        quoted(name)
-                    )));
-                }
-                *text = [before, claim.map_or("\0", String::as_str), after].concat();
-            }
-            Ok(())
-        }
-        Value::Null | Value::Bool(_) | Value::Number(_) => Ok(()),
-    }
+fn read_resources(
+    source: &Map<String, Value>,
+    effect: Effect,
+    claims: &TokenClaims,
+) -> Result<Listed<Vec<String>>, Fault> {
+    let on_match = OnMatch::new(effect, source.contains_key("NotResource"));
+    one_of(source, RESOURCES, |all| {
+        each_text(all, |text| resource_pattern(&claims::put_in_resource(text, claims, on_match)))
+    })
 }
 
 /// The pattern in lower case. One of S3 must stand for some action, so that a mistyped Deny is noticed.
-fn action_pattern(text: &str) -> Result<String, S3Error> {
-    let pattern = text.to_ascii_lowercase();
+pub(super) fn action_pattern(text: &str, names: &ActionNames) -> Result<String, S3Error> {
+    let pattern = simplified(&text.to_ascii_lowercase());
     let is_of_other = ["admin:", "kms:", "sts:"].iter().any(|service| pattern.starts_with(service));
-    let is_of_s3 = (pattern == "*" || pattern.starts_with("s3:"))
-        && all_actions().chain(OF_MINIO).any(|action| matches(&pattern, &spelled(action)));
+    let is_of_s3 = (pattern == "*" || pattern.starts_with("s3:")) && names.knows(&pattern);
     if is_of_other || is_of_s3 {
         return Ok(pattern);
     }
@@ -460,7 +370,7 @@ fn resource_pattern(text: &str) -> Result<String, S3Error> {
     } else {
         text.strip_prefix(RESOURCE).filter(|rest| !rest.is_empty() && !rest.starts_with('/'))
     };
-    pattern.map(str::to_string).ok_or_else(|| {
+    pattern.map(simplified).ok_or_else(|| {
         malformed(format!(
             "Policy has invalid resource: {}. Write {RESOURCE}BUCKET or {RESOURCE}BUCKET/KEY.",
             quoted(text)

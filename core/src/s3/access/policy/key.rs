@@ -57,6 +57,10 @@ pub(super) enum ConditionKey {
     RequestTag(String),
     /// The names of all tags that the request gives to the object.
     RequestTagKeys,
+    /// The lifetime of new temporary credentials. Only the policies of users have it.
+    DurationSeconds,
+    /// A claim of an ID token. Only the policies of users have it, and it is tested before any request.
+    Claim,
 }
 
 /// What the values of a key are. It decides which operators go with the key.
@@ -190,6 +194,7 @@ impl ConditionKey {
     /// Whether the operators for this kind of values can test the key.
     pub(super) fn is(&self, kind: Kind) -> bool {
         *self == Self::Absent(kind)
+            || *self == Self::Claim
             || match kind {
                 Kind::Text => !matches!(self, Self::SourceIp | Self::CurrentTime | Self::EpochTime),
                 Kind::Arn => {
@@ -197,7 +202,12 @@ impl ConditionKey {
                 }
                 Kind::Number => matches!(
                     self,
-                    Self::MaxKeys | Self::EpochTime | Self::TlsVersion | Self::LockDays | Self::SignatureAge
+                    Self::MaxKeys
+                        | Self::EpochTime
+                        | Self::TlsVersion
+                        | Self::LockDays
+                        | Self::SignatureAge
+                        | Self::DurationSeconds
                 ),
                 Kind::Time => matches!(self, Self::CurrentTime | Self::EpochTime | Self::LockUntil),
                 Kind::Bool => matches!(
@@ -230,7 +240,9 @@ impl ConditionKey {
             | Self::AuthType
             | Self::SignatureAge
             | Self::ContentSha256
-            | Self::SignatureVersion => true,
+            | Self::SignatureVersion
+            | Self::Claim => true,
+            Self::DurationSeconds => action.starts_with("sts:"),
             Self::Prefix | Self::Delimiter => {
                 ["ListBucket", "ListBucketVersions", "ListBucketMultipartUploads"].contains(&action)
             }

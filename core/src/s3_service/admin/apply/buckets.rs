@@ -143,8 +143,9 @@ impl Admin<'_> {
             };
             for id in policy.keys() {
                 let stored = self.service.identity(&Name::Key(id.clone())).await?;
+                // A user must not be able to make the file invalid by naming an access key after a principal.
                 if file.service_accounts.iter().any(|(_, account)| account.id == *id)
-                    || matches!(stored, Some(Identity::ServiceAccount(_)))
+                    || matches!(stored, Some(Identity::ServiceAccount(account)) if !account.is_self_named)
                 {
                     return Err(at_line(*line)(Failure::invalid(format!(
                         "{id} is a service account, which acts as its user: name the user"

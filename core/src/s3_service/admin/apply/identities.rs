@@ -49,6 +49,25 @@ fn taken(id: &KeyId, by: &str) -> Failure {
     Failure::invalid(format!("{id} is the id of {by}"))
 }
 
+/// Plans to delete the service accounts that users have named like something else in the file. Otherwise any user could keep the
+/// server from starting.
+pub(super) fn reclaim_ids(declared: &Declared, present: &mut BTreeMap<Name, Identity>, plan: &mut Plan) {
+    let users = declared.users.iter().map(|(_, user)| (&user.name, None));
+    let keys = declared.keys.iter().map(|(_, (key, _))| (&key.id, None));
+    let accounts = declared.service_accounts.iter().map(|(_, account)| (&account.id, account.user.as_ref()));
+    for (id, declared_owner) in users.chain(keys).chain(accounts) {
+        let name = Name::Key(id.clone());
+        let account = present.get(&name).and_then(Identity::as_service_account);
+        let Some(ServiceAccount { is_self_named: true, owner: Owner::User { name: owner, .. }, .. }) = account else {
+            continue;
+        };
+        if declared_owner != Some(owner) {
+            let told = format!("delete the service account {id} of the user {owner}, because the file needs its ID");
+            plan.0.extend(present.remove(&name).map(|old| (told, Step::Removal { name, old })));
+        }
+    }
+}
+
 impl Admin<'_> {
     pub(super) async fn plan_identities(
         &self,
@@ -174,6 +193,8 @@ impl Admin<'_> {
         let before = old.cloned().unwrap_or_else(|| ServiceAccount::new(secret.clone(), owner.clone(), self.now()));
         let (policy, adds_only) = if keeps_policy { (before.policy, before.adds_only) } else { (policy, adds_only) };
         let new = ServiceAccount {
+            sign_in: before.sign_in.filter(|_| before.owner == owner),
+            is_self_named: before.is_self_named,
             secret,
             owner,
             policy,
@@ -214,6 +235,7 @@ impl Admin<'_> {
                 );
             }
             old => {
+                self.client().require_permanent()?;
                 // A key cannot be changed, only made anew.
                 if old.is_some() {
                     push(format!("delete the access key {id}"), KeyRequest::Remove { id: id.clone() });

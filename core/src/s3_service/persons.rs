@@ -1,0 +1,123 @@
+//! Keeps the records of the users whom a provider of single sign-on vouches for.
+
+use alloc::borrow::ToOwned as _;
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+
+use super::admin::Failure;
+use super::auth::{Candidate, Client};
+use super::members::Member;
+use super::{Login, Request, Service, answer};
+use crate::auth::access_key::KeyId;
+use crate::auth::identity::{Identity, MAX_ATTACHED, Name, SignIn, User};
+use crate::auth::openid::{Person, Provider, id_of_person};
+use crate::auth::token::Token;
+use crate::base::time::WallTime;
+use crate::s3::access::{ASSUME_WEB_IDENTITY, denied};
+use crate::s3::error::S3Error;
+
+impl Service {
+    /// Admits a person to the console, with the claims of this sign-in.
+    pub(super) async fn begin_console_session(
+        &self,
+        request: &Request<'_>,
+        provider: &Provider,
+        person: Person,
+    ) -> Result<Arc<Member>, Failure> {
+        let check = |login: &Login| self.check_sts(request, Client(Some(login)), ASSUME_WEB_IDENTITY, None);
+        let login = self.admit_person(provider, person, check).await?;
+        // The session and each presigned URL have their own expiry.
+        let never = WallTime::from_millis(u64::MAX);
+        let token = Token { is_for_console: true, ..login.token(login.key.id.clone(), never) };
+        let sealed = self.seal_token(&token, &login).await?;
+        Ok(self.read_temporary(token.id.as_str(), &sealed.text).await?)
+    }
+
+    /// Updates the person's record, and signs them in unless `check` refuses. A refused person does not become a new user.
+    pub(super) async fn admit_person(
+        &self,
+        provider: &Provider,
+        mut person: Person,
+        check: impl Fn(&Login) -> Result<(), S3Error>,
+    ) -> Result<Login, Failure> {
+        // The claim often lists groups that mean nothing here.
+        person.policies = self.existing_policies(&person.policies).await?;
+        if person.policies.len() > MAX_ATTACHED {
+            return Err(Failure::invalid(format!("The provider gives this user more than {MAX_ATTACHED} policies.")));
+        }
+        let name = Name::Key(person.id.clone());
+        let new = self.updated(&User::new(self.random_secret()?, self.host.random(), self.host.time_of_day()), &person);
+        let mut stored = self.identity(&name).await?;
+        if stored.is_none() {
+            check(&self.sign_in(provider, &person, &new).await?)?;
+        }
+        // A known user is updated even if they are refused: that is how their earlier credentials lose their permissions.
+        let update = |old: Option<&Identity>| match old {
+            None => Some(Identity::User(new.clone())),
+            Some(Identity::User(user)) => Some(Identity::User(self.updated(user, &person))),
+            Some(other) => Some(other.clone()),
+        };
+        if update(stored.as_ref()) != stored {
+            stored = self.change_identity(&name, |old| Ok::<_, S3Error>(update(old))).await?.1;
+        }
+        // Another server may have changed the user a moment ago.
+        self.forget_record(&name);
+        let user = stored.as_ref().and_then(Identity::as_user).ok_or_else(answer::unexpected)?;
+        let login = self.sign_in(provider, &person, user).await?;
+        check(&login)?;
+        Ok(login)
+    }
+
+    /// The record after this sign-in. An earlier token must not bring back what it says, so it changes nothing.
+    fn updated(&self, user: &User, person: &Person) -> User {
+        let later = user.sign_on.as_ref().filter(|known| known.issued > person.sign_on.issued);
+        if later.is_some_and(|later| later.settings.as_deref().is_none_or(|digest| self.has_provider(digest))) {
+            return user.clone();
+        }
+        User { policies: person.policies.clone(), sign_on: Some(person.sign_on.clone()), ..user.clone() }
+    }
+
+    async fn sign_in(&self, provider: &Provider, person: &Person, user: &User) -> Result<Login, Failure> {
+        let name = &person.sign_on.name;
+        if person.policies.is_empty() {
+            let source = provider
+                .role
+                .as_ref()
+                .map_or_else(|| format!("The claim {:?}", provider.claim_name), |_| "The role".to_owned());
+            return Err(Failure::invalid(format!(
+                "{source} names no policy that exists, so {name} would have no permissions."
+            )));
+        }
+        if !user.is_enabled {
+            return Err(denied(format!("The user {name} is disabled.")).into());
+        }
+        let sign_in = SignIn { policies: person.policies.clone(), claims: Some(person.claims.clone()) };
+        Ok(self.login_of(&Candidate::Member(self.member_after(&person.id, user, &sign_in).await?)))
+    }
+
+    /// Whether this server lacks the provider settings under which the user last signed in. Nothing is stored about that, so
+    /// correcting a mistaken setting ends the suspension.
+    pub(super) async fn is_suspended(&self, id: &KeyId, user: &User) -> Result<bool, S3Error> {
+        let Some(sign_on) = &user.sign_on else { return Ok(false) };
+        if let Some(digest) = &sign_on.settings {
+            return Ok(!self.has_provider(digest));
+        }
+        // An older record reveals only the client ID, through the user's ID, and the policies.
+        let claim = |name: &str| sign_on.claims.get(name)?.first().map(String::as_str);
+        for provider in &self.config.providers {
+            if id_of_person(claim("iss"), &provider.client_id, claim("sub")) != *id {
+                continue;
+            }
+            let Some(role) = &provider.role else { return Ok(false) };
+            if self.existing_policies(role).await? == user.policies {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn has_provider(&self, settings_digest: &str) -> bool {
+        self.config.providers.iter().any(|provider| provider.settings_digest() == settings_digest)
+    }
+}
