@@ -64,7 +64,7 @@ class Cluster(Browsing):
         lost.child.send_signal(signal.SIGSTOP)
         until("it has expired", lambda: self.told("gone") == [lost.address])
         expired = time.time()
-        self.sees(f"{lost.address} is gone")
+        self.sees(f"{lost.address} is missing")
         self.assertLess(self.page.evaluate("Silent"), self.page.evaluate("Gone"))
         if os.environ.get("LODE_TEST_ALL"):
             self.assertLess(self.page.evaluate("Gone") - expired, 2)

@@ -193,7 +193,7 @@ class Sessions(Browsing):
         self.server.start()
         self.sees_health("All is well")
         self.server.operate("PUT", "/keys/operator?enabled=false")
-        self.sees("The key of this session was disabled")
+        self.sees("This session's access key was disabled")
 
     def test_a_page_at_another_port_gets_nothing(self):
         bucket = self.new_bucket()

@@ -121,7 +121,7 @@ class WithProvider(SigningOn):
         self.provider.knows(eve={"preferred_username": "eve"})
         self.expected_errors.append("status of 403")
         self.sign_on("eve")
-        self.sees('The claim "policy" names no policy that exists, so eve would have no rights')
+        self.sees('The claim "policy" names no policy that exists, so eve would have no permissions')
         self.assertEqual(self.page.url, self.server.url)
         expect(self.button("Log in with Guests")).to_be_visible()
         self.check("login-refused")
@@ -161,7 +161,7 @@ class WithChangingProvider(SigningOn):
 
         def is_in():
             self.sign_on("ada")
-            expect(self.button("Log out").or_(self.page.get_by_text("no key of the provider has signed it"))).to_be_visible()
+            expect(self.button("Log out").or_(self.page.get_by_text("not signed with any of the provider's signing keys"))).to_be_visible()
             return self.button("Log out").is_visible()
 
         until("the server has the new keys", is_in, limit=20)

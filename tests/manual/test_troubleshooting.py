@@ -11,10 +11,10 @@ class Troubleshooting(TerminalTest):
 
     def test_mistakes(self):
         self.assert_listed("cannot connect to", "lode status", status=4)
-        self.assert_listed("holds files that Lode would not show", "lode server .", status=2)
+        self.assert_listed("contains files that Lode cannot serve as objects", "lode server .", status=2)
         self.start_store()
         self.assert_listed("port 9000 is in use", "lode server /srv/other")
-        self.assert_listed("stop it, or choose another folder", "lode server /srv/lode --address :9100")
+        self.assert_listed("stop it, or choose another directory", "lode server /srv/lode --address :9100")
         self.assert_listed("this needs an access key", 'env -i PATH="$PATH" lode status')
         self.assert_listed("the access key is unknown or disabled", "LODE_ACCESS_KEY=typo LODE_SECRET_KEY=mistyped lode status")
         self.assert_listed("InvalidAccessKeyId", "! AWS_ACCESS_KEY_ID=typo aws s3 ls", status=0)

@@ -32,8 +32,8 @@ class Undo(TerminalTest):
     def test_purge(self):
         self.type("lode put s3://photos/raw/a.jpg photo.jpg", "lode rm s3://photos/raw/a.jpg")
         name_catalog, purge, shorten, check = steps(PAGE, "Free space")
-        self.assertIn("versions: 1,", self.type(name_catalog, confirmed(purge)))
+        self.assertIn("versions: 1 (", self.type(name_catalog, confirmed(purge)))
         self.type(confirmed(shorten))
-        self.retry("lode bucket list | grep 'undo 1d keeps 0 B'")
+        self.retry("lode bucket list | grep 'undo 1d, 0 B kept'")
         self.retry(check)
         self.assertNotIn("LODE_CATALOG", self.variables)

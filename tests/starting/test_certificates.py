@@ -21,7 +21,7 @@ class Certificates(Stage):
             with self.subTest(script):
                 self.restart(f"issue a.test middle; cp a.test.key given.key; ({script}) >given.crt\n{SERVER}")
                 self.assertEqual(certificate_for("a.test")["subject"], ((("commonName", "a.test"),),))
-                self.assertNotIn("clients refuse", self.log())
+                self.assertNotIn("clients will reject", self.log())
 
     def test_a_damaged_chain_is_not_cut_in_silence(self):
         self.start(f"issue a.test middle; cp a.test.key given.key; tail -c +3 $PKI/middle.crt | cat a.test.crt - >given.crt\n{SERVER}")

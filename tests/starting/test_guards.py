@@ -29,7 +29,7 @@ class Guards(Stage):
             "MINIO_KMS_KES_ENDPOINT=https://localhost:7373 minio server data": "--encryption-key",
             f"{AUTO}' # always' minio server data": "on or off",
             "MINIO_KMS_SECRET_KEY_FILE=mistyped minio server data": "mistyped",
-            "mkdir -p a/.minio.sys; MINIO_VOLUMES=a minio server data": "data of MinIO",
+            "mkdir -p a/.minio.sys; MINIO_VOLUMES=a minio server data": "MinIO data",
             "mkdir -p b/photos/2027; touch b/photos/2027/a.jpg; minio server b": "photos",
             "minio server disk1# the first": "comment",
             "no_root; MINIO_CONFIG_ENV_FILE=mistyped minio server data": "mistyped",
@@ -52,7 +52,7 @@ class Guards(Stage):
         until("the folder has had its turn", lambda: "later" in self.log("d2/lode.sys/bucket-folders"))
         self.assertEqual(buckets(), ["first", "later"])
         self.shell("touch d1/first/a; mkdir d1/No_Name")
-        told = ["full holds files", "first holds files", 'No_Name" becomes no bucket']
+        told = ["full contains files", "first contains files", 'No_Name" cannot become a bucket']
         until("the log names them", lambda: all(part in self.log() for part in told))
         self.assertEqual([send("DELETE", name).status for name in ("/first", "/later")], [204, 204])
         self.restart(f"rm -r d?/lode.sys/catalog d3; mkdir d1/between; {script}")

@@ -89,7 +89,7 @@ REFUSED = {
     "minio server data --no-such-option": "--no-such-option",
     "MINIO_ROOT_PASSWORD=short minio server data": "MINIO_ROOT_PASSWORD",
     "MINIO_KMS_SECRET_KEY=key:c2hvcnQ= minio server data": "32 bytes",
-    "MINIO_KMS_AUTO_ENCRYPTION=on minio server data": "needs a key",
+    "MINIO_KMS_AUTO_ENCRYPTION=on minio server data": "needs an encryption key",
     "echo nonsense >minio.env; MINIO_CONFIG_ENV_FILE=minio.env minio server data": "line 1",
 }
 

@@ -114,7 +114,7 @@ class Moving(MovingCase):
         self.assertIn("user bob differs", self.move(status=1))
         self.assertEqual(rights(self.store.url, key_of("bob")), "------")
         self.mc("encrypt set sse-s3 s/drop")
-        self.assertRegex(self.move("--dry-run"), "encryption of drop differs.*--encryption-key")
+        self.assertRegex(self.move("--dry-run"), "encryption setting of drop differs.*--encryption-key")
 
     def test_a_namesake_of_the_root_key_gets_none_of_its_rights(self) -> None:
         self.begin(here={"LODE_ROOT_KEY": "ada"})
@@ -163,5 +163,5 @@ class Moving(MovingCase):
         self.assertEqual(signed("GET", f"{self.store.url}/drop", None).status, 403)
 
         self.user("blind", policy(("Allow", "s3:*", "*"), ("Deny", "s3:GetLifecycleConfiguration", "*")))
-        self.assertIn("lifecycle of data differs", self.move("--no-users", key=key_of("blind"), status=1))
+        self.assertIn("lifecycle setting of data differs", self.move("--no-users", key=key_of("blind"), status=1))
         self.assertEqual(waiting(), (["Enabled"] * 4, 1, 1))

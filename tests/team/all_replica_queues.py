@@ -13,7 +13,10 @@ class Variations:
         with ThreadPoolExecutor(8) as pool:
             list(pool.map(self.put, [f"old/{number:04}" for number in range(1100)]))
         self.add(queue_limit=1)
-        until("the last key is there", lambda: self.put(f"a{next(NUMBERS) % 7}") or not code_of(self.far.s3.head_object, Bucket=self.bucket, Key="old/1099"))
+        until(
+            "the last key is there",
+            lambda: self.put(f"a{next(NUMBERS) % 7}") or not code_of(self.far.s3.head_object, Bucket=self.bucket, Key="old/1099"),
+        )
         self.await_equality()
         first = self.here.admin("POST", "verify-replica", bucket=self.bucket)
         second = self.here.admin("POST", "verify-replica", bucket=self.bucket, after=first["next"])
@@ -70,7 +73,7 @@ class Variations:
         self.bucket = "objects"
         status, answer = self.here.call("PUT", "add-replica", self.rule(url=self.here.url), bucket=self.bucket)
         self.assertEqual(status, 400)
-        self.assertIn("this very bucket", answer["Message"])
+        self.assertIn("same bucket as the source", answer["Message"])
         self.put("key")
         self.add()
         self.await_equality()

@@ -123,4 +123,4 @@ class Machines(unittest.TestCase):
         recovered = self.recover(store, self.catalog, "--old-key-file", "d1/lode.sys/disk.json")
         self.assertEqual(recovered.returncode, 0, recovered)
         self.assert_signs_in(store, ada)
-        until("the root secret is enough", lambda: "the access keys ada" in self.rehearse(store).stdout)
+        until("the root secret is enough", lambda: "the users or access keys ada" in self.rehearse(store).stdout)

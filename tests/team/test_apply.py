@@ -27,7 +27,7 @@ DECLARED = {
 
 # Each is the third line of a file whose second line would change something, with words of its message.
 MISTAKES = {
-    '"users": [{"name": "eve",}]': "no JSON",
+    '"users": [{"name": "eve",}]': "not valid JSON",
     '"user": []': "unknown",
     '"users": {}': "list",
     '"groups": []': "twice",

@@ -245,7 +245,7 @@ class BackupKey(Case):
             onto_itself = {"CopySource": f"{bucket}/{name}", "MetadataDirective": "REPLACE", "Metadata": {"a": "b"}}
             self.assertEqual(code_of(s3.copy_object, Bucket=bucket, Key=name, **onto_itself), DENIED)
             form = s3.generate_presigned_post(bucket, name)
-            self.assertIn(b"key for backups", HTTP.request("POST", form["url"], fields=form["fields"] | {"file": ("a", b"second")}).data)
+            self.assertIn(b"backup key", HTTP.request("POST", form["url"], fields=form["fields"] | {"file": ("a", b"second")}).data)
             self.assertEqual(s3.get_object(Bucket=bucket, Key=name)["Body"].read(), b"first")
 
 

@@ -53,7 +53,7 @@ class Events(unittest.TestCase):
         self.assertNotIn("late", store.lode("target", "list"))
 
     def test_what_cannot_work_is_refused(self) -> None:
-        self.assertIn("the target bad of MINIO_NOTIFY_WEBHOOK_* is left out", self.store.log.read_text())
+        self.assertIn("the target bad of MINIO_NOTIFY_WEBHOOK_* is ignored", self.store.log.read_text())
         for wrong, code in [
             (rule("bad:webhook"), "InvalidArgument"),
             (rule("env:webhook", "ObjectCreated:put"), "InvalidArgument"),

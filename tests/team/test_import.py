@@ -53,7 +53,7 @@ class Import(unittest.TestCase):
         rule = {"ID": "old", "Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 7}}
         old.put_bucket_lifecycle_configuration(LifecycleConfiguration={"Rules": [rule]}, **at)
 
-        self.assertIn("It fits: 5.0 MiB to copy", importer.text("--dry-run"))
+        self.assertIn("Enough space: 5.0 MiB to copy", importer.text("--dry-run"))
         self.assertIn("--yes", importer.text(status=2))
         self.assertEqual(code_of(new.head_bucket, **at), "404")
         self.assertEqual(importer.run()["copied"], 14)
@@ -95,7 +95,7 @@ class Import(unittest.TestCase):
     def test_a_bad_bucket_does_not_stop_the_others(self) -> None:
         self.bucket("good", 1)
         told = Importer(self, self.new, self.old.url).text("--yes", "--bucket", "absent,good=Bad_Name,good=renamed", status=1)
-        self.assertRegex(told, r"(?s)absent FAILS.*good FAILS.*another name")
+        self.assertRegex(told, r"(?s)absent FAILED.*good FAILED.*another name")
         self.assertEqual(contents(self.new.s3, "renamed"), contents(self.old.s3, "good"))
 
     def test_the_plan_says_that_encrypted_objects_need_a_key(self) -> None:
@@ -108,7 +108,7 @@ class Import(unittest.TestCase):
         threading.Thread(target=server.serve_forever, args=[0.05]).start()
         self.addCleanup(server.shutdown)
         importer = Importer(self, self.new, f"http://127.0.0.1:{server.server_port}")
-        self.assertIn("DOES NOT FIT", importer.text("--bucket", "huge", "--yes", status=1))
+        self.assertIn("NOT ENOUGH SPACE", importer.text("--bucket", "huge", "--yes", status=1))
         self.assertEqual(code_of(self.new.s3.head_bucket, Bucket="huge"), "404")
         importer.text("--bucket", "huge", "--dry-run", "--ignore-space")
         self.assertIn("--no-etag-check", importer.text("--bucket", "odd", "--yes", status=1))
@@ -116,6 +116,6 @@ class Import(unittest.TestCase):
 
     def test_mistakes_are_named(self) -> None:
         self.bucket("same", 1)
-        self.assertIn("this very bucket", Importer(self, self.old, f"{self.old.url}/same").text("--yes", status=1))
+        self.assertIn("are the same bucket", Importer(self, self.old, f"{self.old.url}/same").text("--yes", status=1))
         self.assertIn("--source-key-file", self.new.lode("import", self.old.url, status=1))
         self.assertIn("only once", self.new.lode("import", self.old.url, "--bucket", "one=same,same", status=2))

@@ -152,7 +152,7 @@ class FromAnyStore:
         child, told = self.importer.spawn("--yes", "--follow", "--interval", "200ms", "--rate", "1MiB"), self.importer.log.read_text
         until("the first round ends", lambda: "Differences: 0" in told())
         self.assertRegex(told(), r"of 8.0 MiB, [\d.]+ [KM]iB/s, .*s left")
-        for number, (server, sign) in enumerate([(self.source, "trying again"), (self.store, "FAILS")], 2):
+        for number, (server, sign) in enumerate([(self.source, "trying again"), (self.store, "FAILED")], 2):
             seen = len(told())
             server.kill()
             until("the outage is told", lambda seen=seen, sign=sign: sign in told()[seen:])

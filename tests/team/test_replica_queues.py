@@ -101,7 +101,7 @@ class Queues:
 
     def test_a_loop_is_refused(self: QueueCase) -> None:
         self.add()
-        for store, cause in [(self.here, "this very bucket"), (self.far, "one direction")]:
+        for store, cause in [(self.here, "same bucket as the source"), (self.far, "one direction")]:
             status, answer = store.call("PUT", "add-replica", self.rule(url=self.here.url), bucket=self.bucket)
             self.assertEqual(status, 400)
             self.assertIn(cause, answer["Message"])

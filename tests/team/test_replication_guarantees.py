@@ -295,7 +295,7 @@ class NewerAtTheFarSite(Pair):
         self.assertIn(b"new", self.far_bodies())
 
     def assert_kept(self, *bodies: bytes) -> None:
-        self.assertRegex(self.replicate("resync", "--wait", status=1), r": a: (the target has a newer version|a client has written it)")
+        self.assertRegex(self.replicate("resync", "--wait", status=1), r": a: (the target has a newer version|a client wrote it)")
         self.assertEqual(tuple(one["body"] for one in current(self.far, self.bucket)), bodies)
 
     def test_an_old_queue_spares_what_clients_have_written_there_since(self) -> None:
@@ -444,7 +444,7 @@ class Operating(Pair):
         add = ["add", f"https://127.0.0.1:{port}", "--target-key-file", str(key_file()), "--wait"]
         self.assertIn("certificate", self.replicate(*add, status=1))
         self.replicate(*add, "--target-ca", str(folder / "crt"))
-        self.assertIn("keys: 1,", self.replicate("verify"))
+        self.assertIn("objects: 1,", self.replicate("verify"))
 
     def test_mistakes_are_refused_and_change_nothing(self) -> None:
         create(self.here, self.bucket)
@@ -453,7 +453,7 @@ class Operating(Pair):
             self.assertNotIn("hunter2", self.replicate("add", f"{url}/{self.bucket}", *key, status=1))
         self.here.lode("replicate", "add", "missing", self.far.url, *key, status=3)
         self.here.lode("replicate", "add", self.bucket, self.far.url, *key, key=self.here.user("ada", "readwrite"), status=1)
-        self.assertIn("cannot read the key", self.replicate("add", self.far.url, "--target-key-file", "missing", status=1))
+        self.assertIn("cannot read the access key", self.replicate("add", self.far.url, "--target-key-file", "missing", status=1))
         for words in ["verify", "resync", "remove", "list --wait"]:
             self.replicate(*words.split(), status=3)
         self.assertEqual(code_of(self.far.s3.head_bucket, Bucket=self.bucket), "404")

@@ -515,7 +515,7 @@ class Policies(unittest.TestCase):
             ("anonymous", "s3:GetObject", "checked/a", 0, "statement 1 .*bucket"),
             ("anonymous", "s3:ListBucket", "checked", 1, "denied"),
             ("root", "s3:DeleteObject", "checked/a", 0, "allowed"),
-            ("unknown", "s3:GetObject", "checked/a", 3, "no user or key unknown"),
+            ("unknown", "s3:GetObject", "checked/a", 3, "no user or access key unknown"),
         ]:
             with self.subTest(who=who, action=action, place=place):
                 self.assertRegex(store.lode("access", "check", who, action, *([f"s3://{place}"] if place else []), status=status), words)

@@ -27,4 +27,4 @@ class RootSecret(unittest.TestCase):
         without_secret = recover(store, {})
         self.assertEqual(without_secret.returncode, 2, without_secret)
         report = until("the new secret is enough", lambda: recover(store, store.variables).stdout)
-        self.assertIn("the access keys ada", report)
+        self.assertIn("the users or access keys ada", report)

@@ -38,7 +38,7 @@ class Commands(Accidents):
         self.assertIn("Add --yes", self.lode("undo", "s3://photos", "--to", then, status=2))
         local = f"{datetime.fromisoformat(then) + timedelta(hours=3):%Y-%m-%d %H:%M:%S.%f}"
         plan = self.answer("", "undo", "s3://photos", "--to", local).stdout
-        self.assertRegex(plan, f"(?s){then}.*3 objects restored, 300 B.*1 object deleted")
+        self.assertRegex(plan, f"(?s){then}.*3 objects to be restored, 300 B.*1 object to be deleted")
         self.assertEqual(self.objects(plan.split("s3://")[-1].strip()), before)
         self.assertEqual(self.objects("photos"), after)
         done = self.answer("y", "undo", "s3://photos", "--to", local).stdout
@@ -86,14 +86,14 @@ class Commands(Accidents):
         self.wipe("first")
         self.assertIn("`lode bucket set first --undo 1d` cancels", " ".join(self.lode("status").split()))
         self.lode("bucket", "set", "first", "--undo", "1d")
-        self.assertRegex(self.lode("bucket", "list"), "first .* undo 1d keeps 200 B")
+        self.assertRegex(self.lode("bucket", "list"), "first .* undo 1d, 200 B kept")
         self.assertIn("needed for 2 versions", self.on_machine("encryption-keys"))
 
         self.on_machine("purge", "s3://first", "--until", "now", status=2)
-        self.assertIn("purged versions: 1,", self.on_machine("purge", "s3://first/sec", "--until", "now", "--yes"))
+        self.assertIn("purged versions: 1 (", self.on_machine("purge", "s3://first/sec", "--until", "now", "--yes"))
         for _ in range(2):
             told = self.lode("undo", "s3://first", "--to", then, "--yes", status=1)
-            self.assertIn('begin with "sec" stay', told)
+            self.assertIn('prefix "sec" are not restored', told)
             self.assertNotIn("nothing to undo", told)
         self.undo("first/a", then)
         self.assertEqual(self.keys("first"), ["a"])

@@ -90,7 +90,7 @@ class Views(unittest.TestCase):
             self.assertEqual((answer.status, b"read-only view" in answer.data), (403, True), answer.data)
         for year in (2021, 9000):
             answer = signed("GET", f"{self.store.url}/plans--{year}0101t000000z")
-            self.assertRegex(answer.data.decode(), r"NoSuchBucket.*reach from plans--\w+ to plans--\w+")
+            self.assertRegex(answer.data.decode(), r"NoSuchBucket.*range from plans--\w+ to plans--\w+")
 
     def test_a_view_needs_both_rights(self) -> None:
         s3, bucket = self.s3, self.bucket("photos")
@@ -103,14 +103,16 @@ class Views(unittest.TestCase):
         s3.put_bucket_policy(**bucket, Policy=json.dumps(public | {"Statement": [one | {"Principal": "*"} for one in public["Statement"]]}))
         self.assertEqual([HTTP.request("GET", f"{self.store.url}/{name}/open").status for name in ("photos", view)], [200, 403])
         everywhere, denied = ("Allow", "s3:*", "*"), "AccessDenied"
-        for number, (statements, expected) in enumerate([
-            ([everywhere], denied),
-            ([("Allow", "*", "photos*")], denied),
-            ([("Allow", HISTORY), ("Allow", "s3:*", "photos--*")], denied),
-            ([everywhere, ("Allow", HISTORY, "files")], denied),
-            ([everywhere, ("Allow", HISTORY), ("Deny", HISTORY, "photos/secret")], denied),
-            ([everywhere, ("Allow", HISTORY, "photos")], None),
-        ]):
+        for number, (statements, expected) in enumerate(
+            [
+                ([everywhere], denied),
+                ([("Allow", "*", "photos*")], denied),
+                ([("Allow", HISTORY), ("Allow", "s3:*", "photos--*")], denied),
+                ([everywhere, ("Allow", HISTORY, "files")], denied),
+                ([everywhere, ("Allow", HISTORY), ("Deny", HISTORY, "photos/secret")], denied),
+                ([everywhere, ("Allow", HISTORY, "photos")], None),
+            ]
+        ):
             key = self.store.user(f"user{number}", policy(*statements))
             user = client(self.store.url, key)
             self.assertEqual(code_of(user.list_objects_v2, Bucket=view), expected, statements)
@@ -159,5 +161,7 @@ class Views(unittest.TestCase):
         for query, element in [("list-type=2", "{*}Contents"), ("versions=", "{*}Version")]:
             for key, expected in [(ROOT, [("<x>", "a=b&c=d")] * 3), (user, [("<x>", None), (None, "a=b&c=d"), (None, None)])]:
                 page = ElementTree.fromstring(signed("GET", f"{self.store.url}/files?{query}&metadata=true&prefix=m", key).data)
-                found = [(one.findtext("{*}UserMetadata/{*}X-Amz-Meta-My-Name"), one.findtext("{*}UserTags")) for one in page.findall(element)]
+                found = [
+                    (one.findtext("{*}UserMetadata/{*}X-Amz-Meta-My-Name"), one.findtext("{*}UserTags")) for one in page.findall(element)
+                ]
                 self.assertEqual(found, expected)

@@ -81,7 +81,7 @@ pub(crate) fn warn_if_open(address: SocketAddr, option: &str) {
     if !is_loopback(address.ip()) {
         tracing::warn!(
             %address,
-            "there is no access control: everybody who can reach this address can read, write and delete every object; \
+            "there is no access control: anyone who can reach this address can read, write and delete every object; \
              use {option} or a firewall to keep others out"
         );
     }

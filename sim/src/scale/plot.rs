@@ -24,7 +24,7 @@ fn detection(rows: &[&Row]) -> Panel {
         series: vec![
             // The last heartbeat was sent up to one period before the death.
             band(
-                "the seed, calculated: it checks only every 5 s",
+                "Go, calculated: it checks only every 5 s",
                 Colour::Seed,
                 rows,
                 |_| seed::SHORTEST_DETECTION_S - seed::PERIOD_S,
@@ -51,7 +51,7 @@ fn latency(rows: &[&Row]) -> Panel {
         series: vec![
             line("GET of an object of 1,000 bytes", Colour::Ours, rows, of(|row| row.got)),
             line("GET of a missing object: all data servers answer no", Colour::Other, rows, of(|row| row.missing)),
-            dashed("the same with the seed: no data server answers", Colour::Seed, rows, |_| seed::MISSING_S * 1e3),
+            dashed("the same with Go: no data server answers", Colour::Seed, rows, |_| seed::MISSING_S * 1e3),
             dashed("time that a real broker needs for the messages of one GET", Colour::Other, rows, |row| {
                 row.delivered_per_get / seed::BROKER_DELIVERIES_PER_S * 1e3
             }),
@@ -68,7 +68,7 @@ fn messages(rows: &[&Row]) -> Panel {
             line("Lode, simulated: all data servers are asked and answer", Colour::Ours, rows, |row| {
                 row.delivered_per_get
             }),
-            dashed("the seed, calculated: all are asked, one answers", Colour::Seed, rows, |row| {
+            dashed("Go, calculated: all are asked, one answers", Colour::Seed, rows, |row| {
                 seed::delivered_per_get(row.size)
             }),
         ],
@@ -85,7 +85,7 @@ fn capacity(rows: &[&Row]) -> Panel {
             line("Lode, including heartbeats", Colour::Ours, rows, |row| {
                 seed::gets_that_fill_a_broker(row.heartbeats_per_s, row.delivered_per_get)
             }),
-            dashed("the seed, if its queues for GETs cost nothing", Colour::Seed, rows, |row| {
+            dashed("Go, if its queues for GETs cost nothing", Colour::Seed, rows, |row| {
                 let heartbeats_per_s = seed::heartbeats_per_s(row.size);
                 seed::gets_that_fill_a_broker(heartbeats_per_s, seed::delivered_per_get(row.size))
             }),

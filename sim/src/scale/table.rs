@@ -67,14 +67,15 @@ pub fn table(rows: &[Row]) -> String {
 }
 
 const HEARTBEATS: &str =
-    "| data servers | API servers | heartbeats delivered/s | the seed | a dead server is detected \
-                          after: min | median | p99 | max | the seed |
+    "| data servers | API servers | heartbeats delivered/s | Go implementation | a dead server is detected \
+                          after: min | median | p99 | max | Go implementation |
 |---:|---:|---:|---:|---:|---:|---:|---:|---:|
 ";
 
 const READS: &str =
     "| data servers | API servers | locate, median / p99 | GET, median / p99 | GET of a missing object \
-                     | published per GET | delivered per GET | the seed | GETs/s that saturate one broker | the seed |
+                     | published per GET | delivered per GET | Go implementation \
+                     | GETs/s that saturate one broker | Go implementation |
 \
                      |---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|
 ";

@@ -46,7 +46,7 @@ fn two_stores_on_one_vhost_keep_to_their_own_disks() {
     }
     other.datas.iter_mut().chain(&mut other.apis).for_each(|server| restart(server, "--bus", &one.bus));
     for cluster in [&one, &other] {
-        assert!(cluster.apis[0].await_cause("other_store").contains("a vhost of its own"));
+        assert!(cluster.apis[0].await_cause("other_store").contains("its own RabbitMQ vhost"));
         cluster.wait_until_ready();
         let _ = cluster.apis[0].put("/objects/second", b"x").expect(200);
         assert_eq!(cluster::known(cluster.apis[0].address).len(), 2);
@@ -91,7 +91,10 @@ fn a_data_server_without_the_cluster_key_is_named_until_it_has_it() {
     let mut cluster = store(&Broker::shared().vhost(), 2, &["--cluster-key".to_owned(), key.clone()]);
     cluster.add_data();
     let advice = cluster.apis[0].await_cause("no_cluster_key");
-    assert!(advice.contains(&cluster.datas[2].address.to_string()) && advice.contains("Give it the key"), "{advice}");
+    assert!(
+        advice.contains(&cluster.datas[2].address.to_string()) && advice.contains("Give it the same cluster key"),
+        "{advice}"
+    );
     restart(&mut cluster.datas[2], "--cluster-key", &key);
     cluster.wait_until_ready();
     cluster.apis[0].await_health();
@@ -169,7 +172,7 @@ fn a_missing_right_is_named_and_those_of_the_manual_are_enough() {
     let (broker, bus) = (Broker::shared(), Broker::shared().vhost());
     broker.permit(&bus, [rights[0], &rights[1].replace("default", "other"), rights[2]]);
     let cluster = Cluster::start(&bus, 1, 1);
-    await_log(&cluster.apis[0], "the right to write to the exchange amq.default");
+    await_log(&cluster.apis[0], "permission to write to the exchange amq.default");
     broker.permit(&bus, [rights[0], rights[1], rights[2]]);
     cluster.apis[0].await_health();
     assert!(!cluster.apis[0].log().contains("reconnecting"), "{}", cluster.apis[0].log());

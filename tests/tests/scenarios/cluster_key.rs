@@ -82,7 +82,7 @@ fn strangers_are_sent_nothing_and_get_nothing() {
     let address = api.address.to_string();
     let status = String::from_utf8(lode::run(&["status", "--server", &address]).stdout).expect("it is text");
     for stranger in &strangers {
-        assert!(status.contains(&format!("stranger     {}", stranger.address)), "{status}");
+        assert!(status.contains(&format!("rejected     {}", stranger.address)), "{status}");
     }
     wait::until_true(wait::LIMIT, "the log tells of strangers", || api.log().contains("do not know the cluster key"));
 

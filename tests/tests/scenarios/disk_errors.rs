@@ -131,7 +131,7 @@ fn a_data_server_whose_folder_is_unmounted_says_so_and_takes_nothing() {
         Command::new("umount").arg("--lazy").arg(disk.path()).status().expect("there is a program `umount`");
     assert!(unmounted.success());
     wait::until_true(LIMIT, "the data server is not ready", || !cluster::is_ready(data.address));
-    let sentence = format!("the data of the folder {} is not there", disk.path().display());
+    let sentence = format!("the data of the directory {} is not there", disk.path().display());
     let said = [data.get("/readyz").expect(503).text(), data.put("/objects/y", b"y").expect(503).text()];
     for said in said {
         assert!(said.contains(&sentence), "{said}");

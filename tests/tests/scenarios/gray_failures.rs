@@ -188,7 +188,7 @@ pub(super) fn disk_hangs(before: Duration, during: Duration) -> Met {
     wait::until_true(wait::LIMIT, "it is no longer stuck", || !says_stuck(api, &sick));
     wait::until_true(wait::LIMIT, "the log says both", || {
         let log = cluster.apis[0].log();
-        log.contains("a data server is sick") && log.contains("a data server has recovered")
+        log.contains("a data server is unhealthy") && log.contains("a data server has recovered")
     });
     drop(disk);
     Met { records, hung_at }

@@ -471,7 +471,7 @@ fn a_server_that_others_can_reach_says_what_closes_it() {
         command.args(["api", "--listen", "0.0.0.0:0", "--bus", &bus, "--catalog", catalog]);
         let server = Process::start(name, &command, folder.path());
         wait::until_true(KNOWN, "the log has the warning", || {
-            server.stderr().lines().any(|line| line.contains("everybody who can reach") && line.contains(advice))
+            server.stderr().lines().any(|line| line.contains("anyone who can reach") && line.contains(advice))
         });
     }
 }

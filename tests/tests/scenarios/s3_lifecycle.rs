@@ -26,7 +26,7 @@ fn boto3_sets_rules_and_sees_what_they_remove() {
     assert_eq!(removed(), [6, 4, 1]);
     // A pass is logged some time after it has ended.
     wait::until_true(wait::LIMIT, "the log tells of a pass", || {
-        store.dev.process.stderr().contains("lifecycle rules have removed what was due")
+        store.dev.process.stderr().contains("lifecycle rules removed expired data")
     });
     assert!(store.dev.process.is_alive(), "{}", store.dev.process.stderr());
 }

@@ -317,7 +317,7 @@ fn a_restored_backup_gets_the_later_keys_and_settings() {
     let mut reconcile = lode::command();
     reconcile.args(["catalog", "reconcile", "--catalog", &catalog, "--s3-key-file"]).arg(&key);
     let said = store.run(reconcile.arg("--data").args(store.dev.datas.iter().map(ToString::to_string)));
-    assert!(said.contains(&format!("brought up to date: the access keys {revoked}")), "{said}");
+    assert!(said.contains(&format!("brought up to date: the users or access keys {revoked}")), "{said}");
     let (keys, buckets) = state(&store);
     assert!(!keys.contains(revoked) && !buckets.contains("\"public\":true"), "{keys} {buckets}");
     assert!(buckets.contains("\"old_versions\":5"), "{buckets}");
@@ -434,7 +434,7 @@ fn deleted_objects_leave_nothing_behind() {
         ]);
         let ran =
             command.args(["--data", &cluster.datas[0].address.to_string()]).output().expect("lode can be started");
-        String::from_utf8_lossy(&ran.stdout).contains(&format!(" {tombstones} of them tombstones"))
+        String::from_utf8_lossy(&ran.stdout).contains(&format!(" {tombstones} of them delete markers"))
     };
     assert!(are_on_the_disk(3));
     wait::until_true(Duration::from_secs(120), "only the tombstone in `objects` is left", || are_on_the_disk(1));

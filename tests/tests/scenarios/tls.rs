@@ -177,7 +177,7 @@ fn a_data_server_with_a_foreign_certificate_gets_nothing() {
     assert!(!was_sent_an_object(&foreign, datas[2]));
     // It is logged once a minute, and not for each attempt.
     let log = api.log();
-    assert!((1..=3).contains(&log.matches("there is no encrypted connection to a server").count()), "{log}");
+    assert!((1..=3).contains(&log.matches("a TLS connection to a server failed").count()), "{log}");
     let status = run(&["status", "--server", &api.address.to_string()]);
     assert!(status.contains("is not signed by a CA that is trusted here"), "{status}");
 }

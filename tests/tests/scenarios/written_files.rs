@@ -49,8 +49,8 @@ fn a_key_file_is_read_as_it_is_meant_or_refused_with_its_line() {
         (lines("carl", "abcdefghi;"), "line 2: AWS_SECRET_ACCESS_KEY ends with a semicolon"),
         (lines("carl", "\"abcdefghi"), "line 2: AWS_SECRET_ACCESS_KEY has a quote"),
         (lines("carl", "${abcdefghi}"), "line 2: AWS_SECRET_ACCESS_KEY refers to a variable"),
-        (lines("carl", "“abcdefghi”"), "line 2: AWS_SECRET_ACCESS_KEY has a character beyond ASCII"),
-        (lines("c/l", "abcdefghi"), "line 1: the id of a key must"),
+        (lines("carl", "“abcdefghi”"), "line 2: AWS_SECRET_ACCESS_KEY has a non-ASCII character"),
+        (lines("c/l", "abcdefghi"), "line 1: an access key ID must"),
     ] {
         let (is_done, _, remarks) = create(content.as_bytes());
         assert!(!is_done && remarks.contains(cause) && !remarks.contains("abcdef"), "{content}: {remarks}");

@@ -63,7 +63,7 @@ async fn open_stream(
     slot: &Slot,
 ) -> io::Result<AsyncTcpStream<Async<TcpStream>>> {
     let host = uri.authority.host.as_str();
-    let mut last_error = io::Error::new(io::ErrorKind::NotFound, "its host has no address");
+    let mut last_error = io::Error::new(io::ErrorKind::NotFound, "its host name does not resolve to an address");
     for address in beginning_with(attempt, smol::net::resolve((host, uri.authority.port)).await?) {
         let connected = within(TCP_LIMIT, connect_tcp(address)).await;
         match connected.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())) {

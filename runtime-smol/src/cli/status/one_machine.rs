@@ -31,12 +31,7 @@ impl View {
             .filter(|catalog| catalog.trouble.is_some() || catalog.warning.is_some() || !catalog.notes.is_empty());
         text.extend(ailing.map(|catalog| catalog.render_state(colours)));
         text += &self.render_objects(colours);
-        format!(
-            "{}\n{}{}",
-            text.replace("data server", "disk"),
-            self.disks().render(colours),
-            self.render_troubles(colours)
-        )
+        format!("{}\n{}{}", in_terms_of_disks(&text), self.disks().render(colours), self.render_troubles(colours))
     }
 
     fn disks(&self) -> Table {
@@ -74,9 +69,28 @@ impl View {
     }
 }
 
+/// Rewords messages about data servers, including advice that makes no sense for a disk.
+fn in_terms_of_disks(text: &str) -> String {
+    text.replace("start one on the same message bus, or wait until its first heartbeat arrives", "see the server's log")
+        .replace("see `lode status`, wait for the heartbeats of more data servers, start more", "add or replace disks")
+        .replace("data server", "disk")
+}
+
 #[cfg(test)]
 mod tests {
+    use lode_core::http::refusal::Refusal;
+
     use super::*;
+
+    #[test]
+    fn the_advice_applies_to_disks() {
+        assert_eq!(in_terms_of_disks(&Refusal::NoDataServer.to_string()), "no disk is known: see the server's log");
+        assert_eq!(
+            in_terms_of_disks(&Refusal::TooFewDataServers { known: 1, needed: 2 }.to_string()),
+            "a new version needs 2 disks, but this server knows only 1 that it can use: add or replace disks, or lower \
+             the number of copies (--copies)"
+        );
+    }
 
     fn view() -> View {
         let disk = |id: &str, folder: &str| {

@@ -134,7 +134,7 @@ pub enum ResolveFailure {
         limit: Duration,
     },
     /// The name has no address.
-    #[error("the name has no address")]
+    #[error("the host name does not resolve to an address")]
     NoAddress,
     /// The name service returned an error.
     #[error("{0}")]

@@ -327,7 +327,7 @@ async fn read_settings(store: &Store, client: &HttpClient, found: &[FoundSetting
 fn describe(report: &Report) -> String {
     let buckets = report.buckets.iter().filter(|bucket| **bucket != Bucket::objects());
     let buckets = counted(buckets.count(), "bucket", "buckets");
-    let access_keys = counted(report.access_keys.len(), "access key", "access keys");
+    let access_keys = counted(report.access_keys.len(), "user or access key", "users or access keys");
     format!("{access_keys} and the settings of {buckets}")
 }
 

@@ -72,7 +72,7 @@ fn servers_answer_503_and_write_nothing_until_the_restore_is_done() {
         cluster.apis[1].kill();
         cluster.apis[1].start_again();
         wait::until_true(wait::LIMIT, "it listens", || std::net::TcpStream::connect(cluster.apis[1].address).is_ok());
-        cluster.apis.iter().for_each(|api| assert_waits(api, "If the restore was broken off"));
+        cluster.apis.iter().for_each(|api| assert_waits(api, "If the restore was interrupted"));
     }
     backup.restore(&["--section=post-data"]);
     for api in &cluster.apis {

@@ -104,7 +104,7 @@ fn shards_that_are_damaged_or_mixed_up_are_worked_around_and_rebuilt() {
     wait::until_true(LIMIT, "a scrub finds no damage", || store.lode(&scrub).status.success());
     await_form(&roots, "4+2");
     let tasks = String::from_utf8(store.lode(&["status", "--tasks"]).stdout).expect("it is text");
-    let made = tasks.lines().find_map(|line| line.strip_prefix("repair ")?.split_once("made or moved: "));
+    let made = tasks.lines().find_map(|line| line.strip_prefix("repair ")?.split_once("copied or moved: "));
     assert!(made.is_some_and(|(_, number)| !number.starts_with('0')), "{tasks}");
     client(&store, "check");
 }

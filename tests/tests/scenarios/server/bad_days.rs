@@ -99,10 +99,13 @@ fn locks_hold_back_other_versions_only_while_absent_disks_may_know_of_one() {
     let _ = store.send("DELETE", &first, "").expect(204);
 
     lose_catalog(&mut store);
-    assert_says(&store.send("DELETE", &second, "").expect(403).text(), &["recovered without disks", "lode status"]);
+    assert_says(
+        &store.send("DELETE", &second, "").expect(403).text(),
+        &["recovered without some disks", "lode status"],
+    );
     let advice = store.await_cause("catalog_incomplete");
     follow(&store, &advice, "forget");
-    assert_says(&advice, &["restart the server, without the folders"]);
+    assert_says(&advice, &["restart the server, without the directories"]);
     store.stop();
     store.folders.retain(|folder| folder.exists());
     store.start();
@@ -120,7 +123,8 @@ fn a_disk_with_rot_in_a_segment_is_named_until_a_scrub_finds_none() {
     }
     assert_holds(&store, 0..10);
     let advice = store.await_cause("disk_rots");
-    assert_says(&advice, &["d2 has damaged"]);
+    let after_count = advice.split_once("d2 has ").and_then(|(_, rest)| rest.split_once(' '));
+    assert!(after_count.is_some_and(|(_, rest)| rest.starts_with("damaged")), "{advice}");
     wait::until_true(LIMIT, "a scrub finds no damage", || store.lode(&commands(&advice, "scrub")[0]).status.success());
     store.await_health();
 }

@@ -29,7 +29,7 @@ fn order_and_paths_may_change_and_a_new_folder_gets_copies() {
     fs::rename(&store.folders[0], &moved).expect("it can be moved");
     store.folders = vec![store.folders[0].clone(), moved];
     store.start();
-    assert_says(&store.printed(), &["2 copies of each on 2 disks"]);
+    assert_says(&store.printed(), &["2 copies of each object on 2 disks"]);
     assert!(!store.log().contains("catalog is") && !store.log().contains("missing"), "{}", store.log());
     assert_holds(&store, 0..10);
     await_copies(&store, 2);
@@ -59,7 +59,7 @@ fn a_missing_disk_is_complained_of_until_it_is_replaced() {
     store.folders.insert(1, second);
     fs::create_dir(&store.folders[2]).expect("it can be made");
     store.start();
-    assert_says(&store.log(), &[&dead, "is replaced by a new disk"]);
+    assert_says(&store.log(), &[&dead, "was replaced by a new disk"]);
     assert!(await_copies(&store, 3) >= blobs + 5 && !status(&store).contains(&dead));
 }
 
@@ -75,7 +75,7 @@ fn a_forgotten_disk_is_missed_no_longer() {
     printed(&store.lode(&["forget", &dead]));
     store.stop();
     store.start();
-    assert_says(&store.printed(), &["2 copies of each on 2 disks"]);
+    assert_says(&store.printed(), &["2 copies of each object on 2 disks"]);
     assert!(!store.log().contains(&dead), "{}", store.log());
 }
 
@@ -156,7 +156,7 @@ fn a_disk_that_hangs_ends_the_server_only_if_it_has_the_catalog_and_stops_no_sta
     await_copies(&store, 3);
     disks[0].hang();
     wait::until_true(LIMIT, "the server gives up", || {
-        store.log().contains("its disk does not respond. The server ends")
+        store.log().contains("its disk does not respond. The server is exiting")
     });
     // The kernel lets a process end only once its disk answers.
     disks[0].go_on();

@@ -115,8 +115,8 @@ fn minios_variables_and_folders_are_understood() {
     ];
     store.variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
     store.start();
-    assert_says(&store.printed(), &["the code 2+1 on 3 disks", "minio, from MINIO_ROOT_USER"]);
-    assert_says(&store.log(), &["ignored: MINIO_UPDATE\n", "every origin", "on one file system"]);
+    assert_says(&store.printed(), &["erasure coding 2+1 on 3 disks", "minio, from MINIO_ROOT_USER"]);
+    assert_says(&store.log(), &["ignored: MINIO_UPDATE\n", "any origin", "on the same file system"]);
     let _no_console = store.page("/").expect(404);
     let buckets = store.send("GET", "/", "").expect(200).text();
     let names: Vec<&str> = buckets.split("<Name>").skip(1).filter_map(|rest| rest.split('<').next()).collect();

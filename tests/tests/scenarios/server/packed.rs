@@ -19,7 +19,7 @@ fn small_objects_take_no_inode_and_their_space_comes_back() {
     assert_eq!(folder::files(&root.join("blobs")), []);
     // One is too little to be compacted.
     let _ = store.send("DELETE", &target(0), "").expect(204);
-    wait::until_true(LIMIT, "the status has dead bytes", || printed(&store.lode(&["status"])).contains("dead bytes"));
+    wait::until_true(LIMIT, "the status has dead bytes", || printed(&store.lode(&["status"])).contains("reclaimable"));
     let metrics = store.page("/metrics").text();
     assert!(
         metrics.lines().any(|line| line.starts_with("lode_disk_dead_bytes{") && !line.ends_with(" 0")),

@@ -110,7 +110,10 @@ fn keys_and_settings_come_back_also_after_the_root_password_was_changed() {
     store.variables[1].1 = "another-secret".into();
     store.key.1 = "another-secret".into();
     store.start();
-    assert_says(&store.log(), &["the catalog is lost", "generation 2", "11 versions", "1 access keys", "2 buckets"]);
+    assert_says(
+        &store.log(),
+        &["the catalog is lost", "generation 2", "11 versions", "1 user or access key", "2 buckets"],
+    );
     store.key = ["id", "secret"].map(|part| created[part].as_str().expect("it is a text").to_owned()).into();
     assert_holds(&store, 0..10);
     assert_eq!(store.send("GET", "/photos?prefix=0&versions=", "").expect(200).text().matches("<Version>").count(), 2);
@@ -164,7 +167,7 @@ fn a_disk_that_returns_has_its_older_catalog_set_aside_and_its_objects_added() {
     }
     store.folders = both;
     store.start();
-    assert_says(&store.log(), &["was set aside", "the catalog is up to date"]);
+    assert_says(&store.log(), &["was set aside", "the catalog is now up to date"]);
     assert_eq!((store.catalog_folder(), set_aside(&store.folders[0])), (1, 1));
     assert_holds(&store, 2..20);
     assert_eq!(["/photos/0", "/photos/1"].map(|target| store.send("GET", target, "").status), [404; 2]);
@@ -197,7 +200,7 @@ fn a_catalog_that_is_damaged_emptied_or_restored_is_mended_on_a_single_disk() {
     printed(&store.lode(&["catalog", "backup", &backup.display().to_string(), "--catalog", &url]));
     let damage = |at| fs::File::options().write(true).open(&catalog)?.write_all_at(&[0xa5; 200], at);
     let harms: [(&dyn Fn() -> std::io::Result<()>, &str); 4] = [
-        (&|| fs::copy(&backup, &catalog).map(drop), "the catalog is up to date: 1 versions were added"),
+        (&|| fs::copy(&backup, &catalog).map(drop), "the catalog is now up to date: 1 version added"),
         (&|| fs::write(&catalog, ""), "is empty"),
         (&|| damage(0), "is damaged"),
         (&|| damage(100), "is damaged"),
@@ -244,7 +247,7 @@ fn a_file_system_that_fails_under_the_catalog_ends_the_server_and_is_left_out() 
         fail(&disk);
         assert_eq!(store.process().wait(LIMIT).code(), Some(1), "{}", store.log());
         store.start();
-        assert_says(&store.log(), &["a folder is left out", "the catalog was rebuilt"]);
+        assert_says(&store.log(), &["skipping a directory", "the catalog was rebuilt"]);
         fill(&store, 10..12);
         assert_holds(&store, 0..12);
         store.stop();

@@ -63,13 +63,16 @@ fn only_a_new_store_chooses_a_code() {
         let mut store = OneMachine::with_folders(folders).and(options);
         store.variables.push(("MINIO_STORAGE_CLASS_STANDARD".into(), class.into()));
         store.start();
-        assert_says(&store.printed(), &[&format!("{} on {folders} disks", expected.unwrap_or("copies of each"))]);
+        assert_says(
+            &store.printed(),
+            &[&format!("{} on {folders} disks", expected.unwrap_or("copies of each object"))],
+        );
         store.stop();
         store.folders.push(store.scratch.join("one more"));
         store.options = vec!["--redundancy".into(), "2+1".into()];
         store.start();
         assert_eq!(told(&store)["cluster"], json!(expected));
-        assert_says(&store.log(), &["`lode redundancy set 2+1` does"]);
+        assert_says(&store.log(), &["to change it, run `lode redundancy set 2+1`"]);
     }
     let mut store = OneMachine::with_folders(3).and(&["--redundancy", "4+2"]);
     assert_says(&store.refusal().1, &["6 disks are needed"]);
@@ -122,13 +125,16 @@ fn a_change_is_checked_logged_carried_out_and_shown() {
     }
     assert_eq!(told(&store)["cluster"], Value::Null);
 
-    assert_says(&set(&store, &["2+2"]), &["the code 2+2, and 3 copies of objects below"]);
+    assert_says(&set(&store, &["2+2"]), &["erasure coding 2+2, and 3 copies of objects below"]);
     await_files(&store, &json!({ "2+2": 4 }));
     wait::until_true(LIMIT, "the shards are counted", || {
         let told = told(&store);
         told["stored"]["by_spare"] == json!({ "2": 1 }) && told["conversion"]["left"]["blobs"] == 0
     });
-    assert_says(&printed(&store.lode(&["status"])), &["usable, with the code 2+2", "1 version as 2+2, 1 can lose 2"]);
+    assert_says(
+        &printed(&store.lode(&["status"])),
+        &["usable, with erasure coding 2+2", "1 version as 2+2, 1 can lose 2"],
+    );
     assert_says(&store.page("/metrics").text(), &["\nlode_coded_blobs 1\n", "\nlode_conversion_left_blobs 0\n"]);
     wait::until_true(LIMIT, "the audit log has the change", || store.printed().contains("to=2%2B2"));
 }

@@ -36,10 +36,10 @@ fn plant(folder: &Path, name: &str) {
 #[ignore = "needs the release build"]
 fn other_peoples_files_are_not_covered() {
     for (name, parts) in [
-        (".minio.sys/format.json", ["data of MinIO", "lode import"]),
-        ("photos/a.jpg", ["\"photos\"", "empty folder"]),
-        ("notes.txt", ["\"notes.txt\"", "empty folder"]),
-        ("lode.json", ["`lode data`", "empty folder"]),
+        (".minio.sys/format.json", ["MinIO data", "lode import"]),
+        ("photos/a.jpg", ["\"photos\"", "empty directory"]),
+        ("notes.txt", ["\"notes.txt\"", "empty directory"]),
+        ("lode.json", ["`lode data`", "empty directory"]),
     ] {
         let mut store = OneMachine::with_folders(2);
         plant(&store.folders[1], name);
@@ -67,9 +67,9 @@ fn a_folder_that_cannot_be_written_is_named() {
     let (disk, mut store) = (SmallDisk::mount(1 << 20), OneMachine::with_folders(1));
     store.folders.push(disk.path().join("lode"));
     fs::write(disk.path().join("filling"), vec![0; 1 << 20]).expect("it fits");
-    assert_refused(&mut store, 1, &["No space left", "choose another folder"]);
+    assert_refused(&mut store, 1, &["No space left", "choose another directory"]);
     printed(&Command::new("mount").args(["-o", "remount,ro"]).arg(disk.path()).output().expect("mount runs"));
-    assert_refused(&mut store, 1, &["read-only", "mount it for writing"]);
+    assert_refused(&mut store, 1, &["read-only", "mount it read-write"]);
     store.folders[1] = disk.path().join("filling");
     assert_refused(&mut store, 2, &["is a file"]);
 }

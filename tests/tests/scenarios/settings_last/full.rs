@@ -99,7 +99,7 @@ fn what_the_data_servers_cannot_take_has_an_unknown_outcome() {
         store.plain(ROOT, "PUT /access?key=required"),
     ] {
         let told = reply.expect(503).text();
-        assert!(told.contains("it is unknown whether this request lasts"), "{told}");
+        assert!(told.contains("it is unknown whether this request is durable"), "{told}");
     }
     assert!(!store.keys().contains("LODEADMIN"));
     let _ = store.s3(ROOT, "GET /tagged?tagging=", &[]).expect(200);
