@@ -1,7 +1,6 @@
 """Runs Lode's side of sso.md. A mock provider stands in for Keycloak, and HTTP requests for the browser."""
 
 import json
-import re
 import sys
 from urllib.parse import parse_qsl, urlsplit
 
@@ -9,10 +8,12 @@ from pages import DOCS, REPOSITORY, blocks, steps
 from terminal import TerminalTest
 
 sys.path.append(str(REPOSITORY / "tests/team"))
+from callers import key_in
 from harness import HTTP, client, code_of, until
-from mock_provider import CLIENT_SECRET, Provider
+from mock_provider import CLIENT_SECRET, Provider, web_identity
 
 PAGE = "sso.md"
+S3 = "http://127.0.0.1:9000"
 CONSOLE = "http://127.0.0.1:9001"
 
 
@@ -45,15 +46,38 @@ class SingleSignOn(TerminalTest):
 
         self.assertEqual(self.sign_in(provider, "another-group"), 403)
         self.assertEqual(self.sign_in(provider, "photos-readers"), 200)
-        user_id = re.search(r"oidc-\S+", self.retry(list_users))[0]
+        self.retry(list_users)
 
         (self.home / "id-token.txt").write_text(provider.tokens["id_token"] + "\n")
         credentials = json.loads(self.type(*steps(PAGE, "Use an S3 client")))["Credentials"]
-        s3 = client("http://127.0.0.1:9000", [credentials[name] for name in ["AccessKeyId", "SecretAccessKey", "SessionToken"]])
+        s3 = client(S3, [credentials[name] for name in ["AccessKeyId", "SecretAccessKey", "SessionToken"]])
         s3.list_objects_v2(Bucket="photos")
         self.assertEqual(code_of(s3.put_object, Bucket="photos", Key="a"), "AccessDenied")
 
         (disable,) = steps(PAGE, "Remove a person's access")
-        self.type(disable.with_values({"USER_ID": user_id}))
+        self.type(disable)
         until("the credentials stop working", lambda: code_of(s3.head_bucket, Bucket="photos") == "403")
         self.assertEqual(self.sign_in(provider, "photos-readers"), 403)
+
+    def test_only_pushes_to_one_repository_can_upload(self):
+        task = "Let a CI job write to one bucket"
+        provider = Provider("lode-ci")
+        server = self.start_store()
+        (self.home / "ci.json").write_text(blocks(PAGE, task)[0].text)
+        create_policy, restart, _ask_github, upload = steps(PAGE, task)
+        self.type(create_policy, "lode bucket create invoices")
+        server.stop()
+        self.start(restart.with_values({"https://token.actions.githubusercontent.com": provider.url}))
+        self.retry("lode health --writes")
+        self.type("unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY")
+        push = {"sub": "repo:acme/site:ref:refs/heads/main", "repository": "acme/site", "event_name": "push", "ref": "refs/heads/main"}
+        (self.home / "id-token.txt").write_text(provider.token(**push))
+        self.type(upload)
+
+        def put(bucket="photos", seconds=3600, **claims):
+            answer = web_identity(S3, provider.token(**push | claims), RoleArn=self.variables["AWS_ROLE_ARN"], DurationSeconds=seconds)
+            client(S3, key_in(answer)).put_object(Bucket=bucket, Key="a")
+
+        put()
+        for change in [{"bucket": "invoices"}, {"seconds": 3601}, {"repository": "other/site"}, {"event_name": "pull_request"}]:
+            self.assertEqual(code_of(put, **change), "AccessDenied", change)

@@ -1,5 +1,6 @@
 //! Patterns in policies and origins: `*` stands for any text, and `?` for one character.
 
+use alloc::borrow::Cow;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 
@@ -31,8 +32,11 @@ pub(super) fn matches_escaped(pattern: &str, text: &str) -> bool {
 }
 
 /// The pattern that fits only this text.
-pub(super) fn escape(text: &str) -> String {
-    text.replace('$', "${$}").replace('*', "${*}").replace('?', "${?}")
+pub(super) fn escape(text: &str) -> Cow<'_, str> {
+    if !text.contains(['$', '*', '?']) {
+        return Cow::Borrowed(text);
+    }
+    Cow::Owned(text.replace('$', "${$}").replace('*', "${*}").replace('?', "${?}"))
 }
 
 /// Replaces the [`ESCAPES`] in a text that is not a pattern.

@@ -8,6 +8,7 @@
 
 mod decisions;
 mod documents;
+mod effects;
 mod errors;
 mod keys;
 mod laws;

@@ -50,7 +50,7 @@ pub(super) fn resolve<'t>(text: &'t str, key: Option<&KeyId>) -> Option<Cow<'t, 
         let (before, from) = rest.split_at(at);
         let (name, value) = match variable_at(from) {
             Some((name, without_key)) => (name, escape(key.map(KeyId::as_str).or(without_key)?)),
-            None => ("${", String::from("${")),
+            None => ("${", Cow::Borrowed("${")),
         };
         resolved.extend([before, &value]);
         rest = from.get(name.len()..).unwrap_or_default();
