@@ -239,12 +239,12 @@ class OnSqlite(unittest.TestCase):
             key = account(self.store, policy=policy(("Allow", actions, "*")))
             self.assertTrue(may(self.url, key, "GET", "data/a"))
             before = cpu_ticks()
-            for _ in range(3):
+            for _ in range(4):
                 self.assertEqual(unsigned("GET", f"{self.console}/metrics", password((key[0], "wrong-secret"))).status, 401)
             return cpu_ticks() - before
 
-        # Parsing the long policy for each request took about 100 ticks.
-        self.assertLess(cost("s3:" + "*" * 20000), cost("s3:*") + 30)
+        # A tick is 10 ms. The margin is for background tasks.
+        self.assertLess(cost("s3:" + "*" * 20000 + "GetObject"), cost("s3:*GetObject") + 20)
 
 
 class OnPostgres(OnSqlite):
