@@ -60,6 +60,8 @@ pub struct Catalog {
     status: CatalogStatus,
     /// The values by kind and key.
     records: BTreeMap<&'static str, BTreeMap<String, String>>,
+    /// The keys of the service accounts' records, by owner.
+    records_by_owner: BTreeMap<String, BTreeSet<String>>,
     changes: Changes,
     outbox: outbox::Outbox,
     history: history::History,
@@ -93,6 +95,7 @@ impl Catalog {
             markers: BTreeMap::new(),
             status: CatalogStatus { id: CatalogId::new(0), is_stale: false },
             records: BTreeMap::new(),
+            records_by_owner: BTreeMap::new(),
             changes: Changes::default(),
             outbox: outbox::Outbox::default(),
             history: history::History::default(),

@@ -125,7 +125,7 @@ impl CatalogRequest {
             Self::ExpireTombstones { paths, .. } => (WritesOnce, paths.len()),
             Self::DeleteBucket { .. } => (WritesOnce, KEYS_CLEARED_AT_A_TIME),
             Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Identity(request))) if request.changed().is_none() => {
-                (Reads, if request.reads_all() { MANY } else { 1 })
+                (Reads, if request.reads_many() { MANY } else { 1 })
             }
             Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Outbox(request))) => request.profile(),
             Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Courier(request)))

@@ -29,7 +29,7 @@ use super::{
     UploadRecord, UploadRequest, VersionRecord, Versioning,
 };
 use crate::auth::access_key::{AccessKey, KeyId};
-use crate::auth::identity::{Identity, Name};
+use crate::auth::identity::{Identity, Name, Owner};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::object::{BlobId, Bucket, BucketSize, ObjectPath, Retention, Version};
@@ -146,6 +146,11 @@ pub(crate) fn bucket_configuration(bucket: Bucket) -> Query<Option<BucketSetting
 /// How much each bucket holds; `None` if the catalog does not know yet.
 pub fn bucket_sizes() -> Query<Option<Vec<(Bucket, BucketSize)>>> {
     query!(CatalogRequest::BucketSizes, CatalogAnswer::BucketSizes(sizes) => sizes)
+}
+
+/// The service accounts of one owner, ordered by ID.
+pub(crate) fn service_accounts(owner: &Owner) -> Query<Vec<(Name, Identity)>> {
+    query!(IdentityRequest::read_owned_by(owner), CatalogAnswer::Upkeep(UpkeepAnswer::Identities(all)) => all)
 }
 
 /// One user, group, policy or service account, or all.

@@ -39,6 +39,7 @@ use serde_json::{Value, json};
 pub use self::couriers::{COURIER_LEASE, CourierRequest, CourierStep};
 #[doc(hidden)]
 pub use self::identities::IdentityRequest;
+pub(super) use self::identities::owner_of;
 pub use self::leases::leases;
 use super::stale::{CatalogId, Reading};
 use super::upkeep::{Owners, UpkeepAnswer};
@@ -53,6 +54,10 @@ pub struct Procedure<'a, T> {
     pub kind: &'static str,
     /// The key of the record that it reads. With `None`, it reads all of the kind.
     pub key: Option<&'a str>,
+    /// If this is set, it needs only the identities whose member `owner` has this JSON text. A catalog without an index for that
+    /// may read all of the kind.
+    #[doc(hidden)]
+    pub owner: Option<&'a str>,
     decide: Decide<'a, T>,
 }
 
@@ -80,7 +85,7 @@ impl<'a, T> Procedure<'a, T> {
         key: Option<&'a str>,
         decide: impl FnOnce(&mut Records) -> Option<T> + Send + 'a,
     ) -> Self {
-        Self { kind, key, decide: Box::new(decide) }
+        Self { kind, key, owner: None, decide: Box::new(decide) }
     }
 
     /// The writes, in their order, and the answer. `found` has the values that were read, by key.

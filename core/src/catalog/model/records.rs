@@ -2,18 +2,28 @@
 
 use super::Catalog;
 use crate::base::time::WallTime;
-use crate::catalog::records::{Procedure, Write};
+use crate::catalog::records::{Procedure, Write, owner_of};
 
 impl Catalog {
     pub(super) fn run<T>(&mut self, now: WallTime, procedure: Procedure<'_, T>) -> T {
-        let records = self.records.entry(procedure.kind).or_default();
-        let found = match procedure.key {
-            Some(key) => records.get(key).map(|value| (key.into(), value.clone())).into_iter().collect(),
-            None => records.clone(),
+        let kind = procedure.kind;
+        let records = self.records.entry(kind).or_default();
+        let read = |key: &str| records.get(key).map(|value| (key.into(), value.clone()));
+        let found = match (procedure.key, procedure.owner) {
+            (Some(key), _) => read(key).into_iter().collect(),
+            (None, Some(owner)) => {
+                self.records_by_owner.get(owner).into_iter().flatten().filter_map(|key| read(key)).collect()
+            }
+            (None, None) => records.clone(),
         };
         let Ok((writes, answer)) = procedure.decide(now, found) else { unreachable!("only procedures write records") };
         for Write { key, new, .. } in writes {
-            records.remove(&key);
+            if let Some(owner) = records.remove(&key).and_then(|old| owner_of(kind, &old)) {
+                self.records_by_owner.entry(owner).or_default().remove(&key);
+            }
+            if let Some(owner) = new.as_deref().and_then(|new| owner_of(kind, new)) {
+                self.records_by_owner.entry(owner).or_default().insert(key.clone());
+            }
             records.extend(new.map(|new| (key, new)));
         }
         answer

@@ -2,12 +2,14 @@
 
 use alloc::string::{String, ToString as _};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Procedure;
-use crate::auth::identity::{Identity, Name};
+use crate::auth::identity::{Identity, Name, Owner};
 use crate::catalog::CatalogAnswer;
 use crate::catalog::upkeep::UpkeepAnswer;
+
+const KIND: &str = "identity";
 
 /// A request about identities. `Debug` prints no secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,6 +17,8 @@ pub struct IdentityRequest {
     kind: &'static str,
     /// The text of the name, which a [`Procedure`] borrows.
     key: Option<String>,
+    /// See [`Procedure::owner`].
+    owner: Option<String>,
     swap: Option<Swap>,
 }
 
@@ -27,13 +31,23 @@ struct Swap {
 
 impl IdentityRequest {
     /// Reads the records about targets. They have a kind of their own, because servers read them often.
-    pub const TARGETS: Self = Self { kind: "target", key: None, swap: None };
+    pub const TARGETS: Self = Self { kind: "target", key: None, owner: None, swap: None };
 
     /// Reads one record, or all that are not about targets. Answered by [`UpkeepAnswer::Identities`].
     #[must_use]
     pub fn read(only: Option<&Name>) -> Self {
-        let kind = if only.and_then(Name::as_target).is_some() { Self::TARGETS.kind } else { "identity" };
-        Self { kind, key: only.map(Name::to_string), swap: None }
+        let kind = if only.and_then(Name::as_target).is_some() { Self::TARGETS.kind } else { KIND };
+        Self { kind, key: only.map(Name::to_string), owner: None, swap: None }
+    }
+
+    /// Reads the service accounts of one owner. Answered by [`UpkeepAnswer::Identities`].
+    #[must_use]
+    pub fn read_owned_by(owner: &Owner) -> Self {
+        let stored = match owner {
+            Owner::Root => json!("root"),
+            Owner::User { name, serial } => json!({ "name": name.as_str(), "serial": serial }),
+        };
+        Self { owner: Some(stored.to_string()), ..Self::read(None) }
     }
 
     /// Replaces a record, if it still is `old`, or is `new` already. `None` stands for no record. Answered by
@@ -50,13 +64,25 @@ impl IdentityRequest {
         if let Some(swap) = &self.swap { Some(&swap.name) } else { None }
     }
 
-    pub(in crate::catalog) const fn reads_all(&self) -> bool {
+    pub(in crate::catalog) const fn reads_many(&self) -> bool {
         self.key.is_none()
     }
 }
 
+/// The text by which [`Procedure::owner`] finds a stored record.
+pub(in crate::catalog) fn owner_of(kind: &str, record: &str) -> Option<String> {
+    if kind != KIND {
+        return None;
+    }
+    record.parse::<Value>().ok()?.get("owner").map(Value::to_string)
+}
+
 pub(super) fn identities(request: &IdentityRequest) -> Procedure<'_, CatalogAnswer> {
-    Procedure::new(request.kind, request.key.as_deref(), move |records| {
+    let procedure = Procedure::new(request.kind, request.key.as_deref(), move |records| {
+        if request.owner.is_some() {
+            // The catalog of another program has read all identities.
+            records.found.retain(|_, record| owner_of(request.kind, record) == request.owner);
+        }
         let read = |key: &str, value: &Value| {
             let name = Name::read(key)?;
             Identity::of_json(&name, value).map(|identity| (name, identity))
@@ -70,5 +96,6 @@ pub(super) fn identities(request: &IdentityRequest) -> Procedure<'_, CatalogAnsw
             records.write(&name.to_string(), new.as_ref().map(Identity::to_json));
         }
         Some(CatalogAnswer::Upkeep(UpkeepAnswer::Swapped(present == *old || present == *new)))
-    })
+    });
+    Procedure { owner: request.owner.as_deref(), ..procedure }
 }

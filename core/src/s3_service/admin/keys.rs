@@ -16,6 +16,7 @@ use super::{Admin, Failure, MINIO_PATH, member, members, parsed, read_status, ti
 use crate::auth::access_key::{AnyKeyId, KeyId};
 use crate::auth::identity::{Identity, Name, Owner, ServiceAccount, SignIn};
 use crate::base::time::WallTime;
+use crate::catalog::query;
 use crate::http::conditions::date;
 use crate::s3::access::{EVERYTHING, IdentityPolicy, denied};
 use crate::s3_service::Request;
@@ -28,6 +29,8 @@ const MAX_TEXT_BYTES: usize = 256;
 
 /// The audit log, the history and `lode access check` use these words for clients other than service accounts.
 const RESERVED_IDS: [&str; 3] = ["anonymous", "lifecycle", "root"];
+
+type Accounts = BTreeMap<KeyId, ServiceAccount>;
 
 fn no_such_key(id: &KeyId) -> Failure {
     Failure::named("XMinioInvalidIAMCredentials", 404, format!("The specified service account is not found: {id}."))
@@ -107,10 +110,7 @@ impl Admin<'_> {
             }
         }
         self.check_unused(&id).await?;
-        if !self.may_everything()
-            && self.accounts().await?.iter().filter(|(_, _, other)| other.owner == account.owner).count()
-                >= MAX_OWN_KEYS
-        {
+        if !self.may_everything() && self.accounts_of(&account.owner).await?.len() >= MAX_OWN_KEYS {
             return Err(Failure::invalid(format!(
                 "A user can create at most {MAX_OWN_KEYS} access keys: delete some."
             )));
@@ -211,9 +211,9 @@ impl Admin<'_> {
     pub(super) async fn list_keys(&self) -> Result<Value, Failure> {
         let user = self.optional::<AnyKeyId>("user")?.map(|id| id.0);
         self.require_unless_own(user.as_ref().is_none_or(|user| user == self.principal()))?;
-        let (owner, all) = (self.owner_named(user.as_ref()).await?, self.accounts().await?);
-        let rows =
-            all.iter().filter(|(_, _, account)| account.owner == owner).map(|(id, _, account)| self.row(id, account));
+        let owner = self.owner_named(user.as_ref()).await?;
+        let accounts = self.accounts_of(&owner).await?;
+        let rows = accounts.iter().map(|(id, account)| self.row(id, account));
         Ok(json!({ "accounts": rows.collect::<Vec<_>>() }))
     }
 
@@ -225,13 +225,16 @@ impl Admin<'_> {
             .map(|name| parsed("user", name).map(|AnyKeyId(id)| id))
             .collect::<Result<BTreeSet<KeyId>, _>>()?;
         let asks_for_all = self.optional("all")? == Some(true);
-        self.require_unless_own(!asks_for_all && users.iter().all(|user| user == self.principal()))?;
+        let is_own = !asks_for_all && users.iter().all(|user| user == self.principal());
+        self.require_unless_own(is_own)?;
         if users.is_empty() && !asks_for_all {
             users.extend(self.name_of(&self.owner_named(None).await?));
         }
         let list_type = self.optional::<String>("listType")?.unwrap_or_default();
         let mut lists: BTreeMap<KeyId, Vec<Value>> = users.into_iter().map(|user| (user, Vec::new())).collect();
-        for (id, user, account) in self.accounts().await? {
+        let accounts = if is_own { self.own_accounts().await? } else { self.all_accounts().await? };
+        for (id, account) in accounts {
+            let Some(user) = self.name_of(&account.owner) else { continue };
             if asks_for_all || lists.contains_key(&user) {
                 let row = (!matches!(&*list_type, "users-only" | "sts-only")).then(|| self.row(&id, &account));
                 lists.entry(user).or_default().extend(row);
@@ -243,8 +246,27 @@ impl Admin<'_> {
         Ok(lists.collect::<Map<_, _>>().into())
     }
 
-    /// All service accounts whose owners exist, with the names of these.
-    async fn accounts(&self) -> Result<Vec<(KeyId, KeyId, ServiceAccount)>, Failure> {
+    /// Any user can cause this call, so it reads no other records.
+    async fn accounts_of(&self, owner: &Owner) -> Result<Accounts, Failure> {
+        self.service.rely_on_catalog().await?;
+        let owned = self.service.query(query::service_accounts(owner)).await?;
+        let account = |(name, identity): &(Name, Identity)| {
+            Some((name.as_key()?.clone(), identity.as_service_account()?.clone()))
+        };
+        Ok(owned.iter().filter_map(account).collect())
+    }
+
+    /// An access key with limited permissions has none.
+    async fn own_accounts(&self) -> Result<Accounts, Failure> {
+        match self.own_owner() {
+            Some(owner) => self.accounts_of(owner).await,
+            None if self.may_everything() => self.accounts_of(&Owner::Root).await,
+            None => Ok(Accounts::new()),
+        }
+    }
+
+    /// All service accounts whose owners exist.
+    async fn all_accounts(&self) -> Result<Accounts, Failure> {
         let all = self.service.identities().await?;
         let serials: BTreeMap<_, _> =
             all.iter().filter_map(|(name, identity)| Some((name.as_key()?, identity.as_user()?.serial))).collect();
@@ -254,7 +276,7 @@ impl Admin<'_> {
         };
         let account = |(name, identity): &(Name, Identity)| {
             let account = identity.as_service_account().filter(exists)?;
-            Some((name.as_key()?.clone(), self.name_of(&account.owner)?, account.clone()))
+            Some((name.as_key()?.clone(), account.clone()))
         };
         Ok(all.iter().filter_map(account).collect())
     }

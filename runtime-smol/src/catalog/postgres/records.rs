@@ -6,11 +6,15 @@ use super::error::DbError;
 use super::row::{Reading, each};
 use super::session::Session;
 
-/// These two have a row with the time even if there is no record.
+/// These three have a row with the time even if there is no record.
 const READ_ALL: &str = "
     SELECT now, key, value FROM (SELECT lode.millis() AS now) clock LEFT JOIN lode.records ON kind = $1";
 const READ: &str = "
     SELECT now, key, value FROM (SELECT lode.millis() AS now) clock LEFT JOIN lode.records ON kind = $1 AND key = $2";
+/// The kind is part of the expression of `records_by_owner`, so that no plan can use the primary key instead.
+const READ_OWNED: &str = r#"
+    SELECT now, key, value FROM (SELECT lode.millis() AS now) clock LEFT JOIN lode.records
+    ON CASE WHEN kind = 'identity' THEN substring(value FROM '"owner":("root"|[{][^}]*[}])') END COLLATE "C" = $1"#;
 
 const ADD: &str = "INSERT INTO lode.records VALUES ($1, $2, $3) ON CONFLICT DO NOTHING RETURNING key";
 const REMOVE: &str = "DELETE FROM lode.records WHERE kind = $1 AND key = $2 AND value = $3 RETURNING key";
@@ -18,9 +22,10 @@ const REPLACE: &str = "UPDATE lode.records SET value = $4 WHERE kind = $1 AND ke
 
 pub(super) async fn run<T>(session: &mut Session, procedure: Procedure<'_, T>) -> Result<T, DbError> {
     let kind = procedure.kind;
-    let read = match procedure.key {
-        Some(key) => sqlx::query(READ).bind(kind).bind(key),
-        None => sqlx::query(READ_ALL).bind(kind),
+    let read = match (procedure.key, procedure.owner) {
+        (Some(key), _) => sqlx::query(READ).bind(kind).bind(key),
+        (None, Some(owner)) => sqlx::query(READ_OWNED).bind(owner),
+        (None, None) => sqlx::query(READ_ALL).bind(kind),
     };
     let rows = session.rows(read).await?;
     let now = rows.first().ok_or_else(|| DbError::Refused("PostgreSQL did not return the current time".to_owned()))?;

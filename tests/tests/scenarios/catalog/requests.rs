@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use lode_core::auth::access_key::{AccessKey, KeyId, SecretKey};
-use lode_core::auth::identity::{Group, Identity, Name};
+use lode_core::auth::identity::{Group, Identity, Name, Owner, ServiceAccount};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::id::Incarnation;
@@ -117,6 +117,25 @@ fn about_identities() -> impl Strategy<Value = IdentityRequest> {
     prop_oneof![
         1 => name().prop_map(|name| IdentityRequest::read(Some(&name))),
         3 => (name(), group(), group()).prop_map(|(name, old, new)| IdentityRequest::swap(name, old, new)),
+        4 => about_service_accounts(),
+    ]
+}
+
+fn about_service_accounts() -> impl Strategy<Value = IdentityRequest> {
+    let name = select(vec!["key one", "key two"]).prop_map(|name| Name::read(name).expect("it is a name"));
+    let user = |serial| Owner::User { name: "root".parse().expect("it is an ID"), serial };
+    let owner = || select(vec![Owner::Root, user(u64::MAX - 1), user(u64::MAX)]);
+    let account = || {
+        option::of(owner().prop_map(|owner| {
+            let mut account = ServiceAccount::new(SecretKey::new("a-secret".into()), owner, WallTime::EPOCH);
+            // Neither part may confuse the index of owners.
+            account.description = "\0 \"owner\":\"root\"".into();
+            Identity::ServiceAccount(account)
+        }))
+    };
+    prop_oneof![
+        owner().prop_map(|owner| IdentityRequest::read_owned_by(&owner)),
+        (name, account(), account()).prop_map(|(name, old, new)| IdentityRequest::swap(name, old, new)),
     ]
 }
 
