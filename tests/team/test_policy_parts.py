@@ -39,6 +39,8 @@ class OnSqlite(unittest.TestCase):
         cls.store = cls.new_store()
         cls.addClassCleanup(cls.store.stop)
         cls.basic_variables = cls.store.variables | cls.provider.variables() | {"LODE_CONSOLE_URL": "http://console.example.org"}
+        cls.with_userinfo = Provider("with-userinfo")
+        cls.basic_variables |= cls.with_userinfo.variables("_USERINFO", CLAIM_USERINFO="on")
         cls.restart("consoleAdmin")
         cls.url = cls.store.url
         fill(cls.store, "data", "a")
@@ -109,6 +111,16 @@ class OnSqlite(unittest.TestCase):
         self.assertLess(len(key[2]), 2000)
         self.assertTrue(may(self.url, key, "GET", "data/a"))
         self.assertEqual(code_of(self.key, sub="wordy", roles=groups), "PackedPolicyTooLarge")
+        self.assertNotIn("wordy", self.store.lode("user", "list"))
+        session = session_of(self.sign_in(sub="sharer", roles=groups[:100]))
+        self.assertLess(len(unsigned("POST", f"{self.console}/console/link?bucket=data&key=a&seconds=60", session).json()["url"]), 1000)
+
+    def test_withholding_the_access_token_lifts_no_deny(self):
+        self.add_policy("bans", conditional({"StringEquals": {"jwt:groups": "banned"}}, EVERYTHING, ("Deny", "s3:*", "*")))
+        keys = []
+        for groups in ("staff", "banned", None):
+            keys.append(key_in(web_identity(self.url, self.with_userinfo.token(policy="bans", groups=groups))))
+            self.assertEqual({may(self.url, key, "GET", "data/a") for key in keys}, {groups == "staff"})
 
     def test_a_denied_sign_in_adds_no_user(self):
         self.add_policy("ours", conditional({"StringNotEquals": {"jwt:owner": "us"}}, EVERYTHING, ("Deny", WEB_IDENTITY)))
@@ -122,7 +134,7 @@ class OnSqlite(unittest.TestCase):
     def test_a_policy_limits_the_lifetime_of_temporary_credentials(self):
         for effect, operator in [("Deny", "NumericGreaterThan"), ("Allow", "NumericLessThanEquals")]:
             name = f"short-{effect}"
-            self.add_policy(name, conditional({operator: {"sts:DurationSeconds": 1000}}, EVERYTHING, (effect, "sts:*")))
+            self.add_policy(name, conditional({operator: {"sts:DurationSeconds": 1000}}, ("Allow", "*", "*"), (effect, "sts:*")))
             token = self.provider.token(sub=name, policy=name, exp=int(time.time()) + 86400)
             sts = boto(self.url, self.store.user(name, name), "sts")
             for call, arguments in [(web_identity, {"url": self.url, "token": token}), (sts.assume_role, ROLE)]:
@@ -169,7 +181,7 @@ class OnSqlite(unittest.TestCase):
 
     def test_admin_patterns_heed_their_buckets(self):
         fill(self.store, "mine")
-        user = self.store.user("keeper", policy(("Allow", ["admin:*Undo*", "admin:*Quota"], "mine")))
+        user = self.store.user("keeper", policy(("Allow", ["admin:*Undo*", "admin:*Quota"], "mine", "/invalid")))
         for bucket, status in [("mine", 200), ("data", 403)]:
             self.assertEqual(self.store.call("PUT", "set-undo-window", key=user, bucket=bucket, seconds=60)[0], status)
             self.assertEqual(self.store.call("PUT", "set-bucket-quota", {"size": 0}, user, bucket=bucket)[0], status)

@@ -71,6 +71,14 @@ impl TokenClaims {
         Self { is_partial: true, ..self }
     }
 
+    pub(crate) const fn is_partial(&self) -> bool {
+        self.is_partial
+    }
+
+    pub(crate) fn digest(&self) -> [u8; 32] {
+        Sha256::digest(self.to_json().to_string()).into()
+    }
+
     pub(crate) fn profile(&self) -> Profile {
         let claims = profile_names().map(|name| (name.to_owned(), self.texts(name)));
         claims.filter(|(_, texts)| !texts.is_empty()).collect()
@@ -80,6 +88,15 @@ impl TokenClaims {
     ///
     /// Returns `None` if the claim is unknown, is an object, or is ambiguous because names differ only in case.
     pub(crate) fn values(&self, name: &str) -> Option<Vec<String>> {
+        self.items_of(name)?.map(text_of).collect()
+    }
+
+    /// The first of the [values](Self::values), or an empty text if there is none.
+    pub(crate) fn first_value(&self, name: &str) -> Option<String> {
+        self.items_of(name)?.next().map_or(Some(String::new()), text_of)
+    }
+
+    fn items_of(&self, name: &str) -> Option<impl Iterator<Item = &Value>> {
         if self.digests.keys().any(|omitted| omitted.eq_ignore_ascii_case(name)) {
             return None;
         }
@@ -92,16 +109,7 @@ impl TokenClaims {
                 return None;
             }
         }
-        let mut texts = Vec::new();
-        for value in found.into_iter().flat_map(items) {
-            match value {
-                Value::Null => {}
-                Value::String(text) => texts.push(text.clone()),
-                Value::Bool(_) | Value::Number(_) => texts.push(value.to_string()),
-                Value::Array(_) | Value::Object(_) => return None,
-            }
-        }
-        Some(texts)
+        Some(found.into_iter().flat_map(items).filter(|value| !value.is_null()))
     }
 
     /// Replaces the long claims of the profile by their digests.
@@ -159,6 +167,14 @@ impl TokenClaims {
 
 fn profile_names() -> impl Iterator<Item = &'static str> {
     ABOUT_PERSON.into_iter().chain(ABOUT_TOKEN)
+}
+
+fn text_of(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
+        Value::Null | Value::Array(_) | Value::Object(_) => None,
+    }
 }
 
 fn items(value: &Value) -> &[Value] {

@@ -101,7 +101,7 @@ pub struct SignOn {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SignIn {
     pub policies: BTreeSet<Label>,
-    /// Session tokens from before catalog schema 14 have none.
+    /// Most presigned URLs of the console have none, nor do session tokens from before catalog schema 14.
     pub claims: Option<TokenClaims>,
 }
 

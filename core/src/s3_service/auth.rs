@@ -144,7 +144,7 @@ impl<'a> Client<'a> {
         if self.0.and_then(|login| login.member.as_ref()).is_some_and(|member| member.expires) {
             return Err(denied(
                 "Credentials that expire cannot create an access key without an owner, or open the HTTP API to everybody. Sign in \
-                 as the user, or create a service account.",
+                 as the user.",
             ));
         }
         Ok(())

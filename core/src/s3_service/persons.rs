@@ -25,21 +25,24 @@ impl Service {
         provider: &Provider,
         person: Person,
     ) -> Result<Arc<Member>, Failure> {
-        let check = |login: &Login| self.check_sts(request, Client(Some(login)), ASSUME_WEB_IDENTITY, None);
-        let login = self.admit_person(provider, person, check).await?;
+        let id = person.id.clone();
         // The session and each presigned URL have their own expiry.
         let never = WallTime::from_millis(u64::MAX);
-        let token = Token { is_for_console: true, ..login.token(login.key.id.clone(), never) };
-        let sealed = self.seal_token(&token, &login).await?;
-        Ok(self.read_temporary(token.id.as_str(), &sealed.text).await?)
+        let of_store = self.secret_of_tokens().await?;
+        let issue = |login: &Login| {
+            self.check_sts(request, Client(Some(login)), ASSUME_WEB_IDENTITY, None)?;
+            login.seal(Token { is_for_console: true, ..login.token(id.clone(), never) }, &of_store)
+        };
+        let login = self.admit_person(provider, person, |login| issue(login).map(drop)).await?;
+        Ok(self.read_temporary(id.as_str(), &issue(&login)?.text).await?)
     }
 
-    /// Updates the person's record, and signs them in unless `check` refuses. A refused person does not become a new user.
+    /// Updates the person's record, and returns their login. They become a new user only if they pass `check`.
     pub(super) async fn admit_person(
         &self,
         provider: &Provider,
         mut person: Person,
-        check: impl Fn(&Login) -> Result<(), S3Error>,
+        check: impl Fn(&Login) -> Result<(), Failure>,
     ) -> Result<Login, Failure> {
         // The claim often lists groups that mean nothing here.
         person.policies = self.existing_policies(&person.policies).await?;
@@ -64,9 +67,7 @@ impl Service {
         // Another server may have changed the user a moment ago.
         self.forget_record(&name);
         let user = stored.as_ref().and_then(Identity::as_user).ok_or_else(answer::unexpected)?;
-        let login = self.sign_in(provider, &person, user).await?;
-        check(&login)?;
-        Ok(login)
+        self.sign_in(provider, &person, user).await
     }
 
     /// The record after this sign-in. An earlier token must not bring back what it says, so it changes nothing.
@@ -75,7 +76,12 @@ impl Service {
         if later.is_some_and(|later| later.settings.as_deref().is_none_or(|digest| self.has_provider(digest))) {
             return user.clone();
         }
-        User { policies: person.policies.clone(), sign_on: Some(person.sign_on.clone()), ..user.clone() }
+        let mut sign_on = person.sign_on.clone();
+        // A claim that the provider was not asked for has not gone away, and a Deny may depend on it.
+        if let Some(known) = user.sign_on.as_ref().filter(|_| person.claims.is_partial()) {
+            sign_on.claims = known.claims.clone().into_iter().chain(sign_on.claims).collect();
+        }
+        User { policies: person.policies.clone(), sign_on: Some(sign_on), ..user.clone() }
     }
 
     async fn sign_in(&self, provider: &Provider, person: &Person, user: &User) -> Result<Login, Failure> {

@@ -26,6 +26,7 @@ const USUAL: Duration = Duration::from_secs(60 * 60);
 pub(super) struct SealedToken {
     pub(super) text: String,
     secret: SecretKey,
+    token: Token,
 }
 
 impl Login {
@@ -39,6 +40,18 @@ impl Login {
         let sign_in =
             sign_in.map(|SignIn { policies, claims }| SignIn { policies, claims: claims.map(TokenClaims::abridged) });
         Token { id, parent: self.key.id.clone(), serial, expires, policy: None, sign_in, is_for_console: false }
+    }
+
+    pub(super) fn seal(&self, token: Token, of_store: &SecretKey) -> Result<SealedToken, Failure> {
+        let text = token.seal(of_store);
+        if text.len() > MAX_TOKEN_BYTES {
+            let message = format!(
+                "The session token would have more than {MAX_TOKEN_BYTES} bytes: let the provider send fewer claims, or use fewer \
+                 or shorter policies."
+            );
+            return Err(Failure::named("PackedPolicyTooLarge", 400, message));
+        }
+        Ok(SealedToken { secret: Token::secret(&text, of_store, &self.key.secret), text, token })
     }
 }
 
@@ -79,18 +92,22 @@ impl Service {
         let default_seconds = vouched
             .as_ref()
             .map_or(USUAL.as_secs(), |(_, person)| (person.expires.as_millis() / 1000).saturating_sub(now_seconds));
-        let lifetime = |login: &Login| self.lifetime_seconds(request, login, &call, default_seconds);
+        let issue = |login: &Login, of_store: &SecretKey| {
+            let seconds = self.lifetime_seconds(request, login, &call, default_seconds)?;
+            let expires = WallTime::from_millis((now_seconds + seconds) * 1000);
+            login.seal(Token { policy: call.session_policy()?, ..login.token(self.random_id()?, expires) }, of_store)
+        };
         let login = match vouched {
-            Some((provider, person)) => self.admit_person(provider, person, |login| lifetime(login).map(drop)).await?,
+            Some((provider, person)) => {
+                let of_store = self.secret_of_tokens().await?;
+                self.admit_person(provider, person, |login| issue(login, &of_store).map(drop)).await?
+            }
             None => self.log_in_to_sts(request, &form).await?,
         };
         exchange.note(login.note());
-        let expires = WallTime::from_millis((now_seconds + lifetime(&login)?) * 1000);
         exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
-
-        let token = Token { policy: call.session_policy()?, ..login.token(self.random_id()?, expires) };
-        let sealed = self.seal_token(&token, &login).await?;
-        Ok(answer::xml(call.answer(&token, &sealed.text, &sealed.secret, subject.as_deref())))
+        let SealedToken { text, secret, token } = issue(&login, &self.secret_of_tokens().await?)?;
+        Ok(answer::xml(call.answer(&token, &text, &secret, subject.as_deref())))
     }
 
     /// The lifetime of new credentials. Where policies limit it, a requested one is refused, and the default is shortened.
@@ -135,19 +152,6 @@ impl Service {
         refusal.map_or(Ok(()), |why| Err(denied(why)))
     }
 
-    pub(super) async fn seal_token(&self, token: &Token, parent: &Login) -> Result<SealedToken, Failure> {
-        let of_store = self.secret_of_tokens().await?;
-        let text = token.seal(&of_store);
-        if text.len() > MAX_TOKEN_BYTES {
-            let message = format!(
-                "The session token would have more than {MAX_TOKEN_BYTES} bytes: let the provider send fewer claims, or use fewer \
-                 or shorter policies."
-            );
-            return Err(Failure::named("PackedPolicyTooLarge", 400, message));
-        }
-        Ok(SealedToken { secret: Token::secret(&text, &of_store, &parent.key.secret), text })
-    }
-
     async fn log_in_to_sts(&self, request: &Request<'_>, form: &[u8]) -> Result<Login, S3Error> {
         let claim = Claim::read_for_sts(&request.head, form, self.host.time_of_day())?;
         let claim = claim.ok_or_else(|| denied("AssumeRole needs Signature Version 4 in the Authorization header."))?;
@@ -163,7 +167,7 @@ impl Service {
     }
 
     /// The first temporary key of a store makes it.
-    async fn secret_of_tokens(&self) -> Result<SecretKey, S3Error> {
+    pub(super) async fn secret_of_tokens(&self) -> Result<SecretKey, S3Error> {
         let found = match self.identity(&Name::Tokens).await? {
             None => {
                 let new = Identity::Tokens(self.random_secret()?);

@@ -114,6 +114,7 @@ impl LinkRequest {
         };
         let version = self.version.as_ref().map(|id| format!("versionId={}&", escaped(id, false))).unwrap_or_default();
         let path = format!("/{}/{}", self.bucket, escaped(self.key.as_str(), keeps_slashes));
+        let key = key.holder.as_ref().and_then(|holder| holder.link_key.as_deref()).unwrap_or(key);
         let token = key.console_token();
         let token_parameter = token.map(|token| format!("x-amz-security-token={token}&")).unwrap_or_default();
         let start = format!("{path}?{version}{token_parameter}");

@@ -129,16 +129,24 @@ impl Grants {
 
     /// Why the client may not sign in or get temporary credentials, if so. That needs no Allow, unless one limits the lifetime.
     pub(crate) fn sts_refusal(&self, need: &Need<'_>, context: &RequestContext<'_>) -> Option<String> {
-        let refusal = |policies: &Vec<Attached>| match self.by(policies, need, "", context) {
-            Standing::Refused(why) => Some(why),
-            Standing::Silent(action) => {
-                let limiting = policies.iter().find(|attached| attached.policy.allows_limited_duration(action))?;
-                Some(format!("The request does not meet the conditions on {action} in {}.", limiting.origin))
-            }
-            Standing::Allowed(_) | Standing::OfKey(_) => None,
+        let action = need.actions().next()?;
+        let wanted = Actions::of(action);
+        let is_met = |Place(_, rule): Place<'_>| {
+            !rule.denies()
+                && rule.limits_duration()
+                && rule.has_one_of(wanted)
+                && rule.applies(action, need, "", context)
+        };
+        let refusal = |policies: &Vec<Attached>| {
+            let limiting = policies.iter().find(|attached| attached.policy.allows_limited_duration(action))?;
+            (!rules(policies).any(is_met))
+                .then(|| format!("The request does not meet the conditions on {action} in {}.", limiting.origin))
         };
         // A policy that is out of use during a suspension may have limited the lifetime.
-        self.suspension.clone().or_else(|| self.restrictions().chain([&self.policies]).find_map(refusal))
+        self.suspension
+            .clone()
+            .or_else(|| self.denial(need, context))
+            .or_else(|| self.restrictions().chain([&self.policies]).find_map(refusal))
     }
 
     /// Whether the claims of a sign-in can change a decision.

@@ -145,8 +145,8 @@ impl Admin<'_> {
             let mut new = old.clone();
             self.describe_by(&mut new, &body, ["newName", "newDescription", "newExpiration"])?;
             new.secret = secret.clone().unwrap_or(new.secret);
-            // Otherwise a session could take over an access key that a sign-in with more permissions has created.
-            if is_own && secret.is_some() {
+            // Otherwise a session could take over or widen an access key that a sign-in with more permissions has created.
+            if is_own && (secret.is_some() || (!body["newPolicy"].is_null() && policy != old.policy)) {
                 new.sign_in = self.sign_in_as(&old.owner);
             }
             new.is_enabled = is_enabled.unwrap_or(new.is_enabled);

@@ -154,14 +154,17 @@ impl Admin<'_> {
     }
 
     async fn describe(&self, name: &KeyId, user: &User) -> Result<Value, Failure> {
-        Ok(json!({
+        let mut described = json!({
             "policyName": joined(&user.policies),
             "status": status(user.is_enabled),
             "memberOf": texts(&user.groups),
             "updatedAt": time(user.updated),
             "signsOnAs": user.sign_on.as_ref().map(|sign_on| &sign_on.name),
-            "suspended": self.service.is_suspended(name, user).await?,
-        }))
+        });
+        if self.service.is_suspended(name, user).await? {
+            described["suspended"] = true.into();
+        }
+        Ok(described)
     }
 
     pub(super) async fn list_users(&self) -> Result<Value, Failure> {

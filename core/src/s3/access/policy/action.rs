@@ -78,6 +78,10 @@ pub(super) fn all() -> impl Iterator<Item = (&'static str, Scope)> {
     of_objects.chain(of_buckets).chain(of_settings.chain(["DeleteBucket"]).map(|name| (name, Scope::Settings)))
 }
 
+pub(super) fn is_on_objects(action: &str) -> bool {
+    OF_OBJECTS.contains(&action)
+}
+
 /// Whether the action is about the settings of a bucket, or the bucket itself.
 pub(super) fn is_on_settings(action: &str) -> bool {
     !OF_OBJECTS.contains(&action) && !OF_BUCKETS.contains(&action) && !WITHOUT_CALLS.contains(&action)

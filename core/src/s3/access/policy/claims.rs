@@ -26,7 +26,7 @@ use crate::s3::error::S3Error;
 use crate::s3::pattern::escape;
 
 /// No bucket name or object key contains this.
-const NOTHING: &str = "\0";
+pub(super) const NOTHING: &str = "\0";
 
 /// What it means for a request to match a value in a statement.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -117,7 +117,7 @@ pub(super) fn are_named_in(statement: &Value) -> bool {
 /// The resource with the values of its variables.
 pub(super) fn put_in_resource(text: &str, claims: &TokenClaims, on_match: OnMatch) -> String {
     let resource = put_in(text, claims, on_match).text;
-    // A claim such as `/admins` in place of the bucket matches no bucket. It must not make the whole policy invalid.
+    // A claim such as `/admins` in place of the bucket matches no bucket. It must not make the resource invalid.
     let lacks_bucket = resource != text && resource.strip_prefix(RESOURCE).is_some_and(|rest| rest.starts_with('/'));
     if lacks_bucket { [RESOURCE, NOTHING].concat() } else { resource }
 }
@@ -147,8 +147,7 @@ fn put_in(mut text: &str, claims: &TokenClaims, on_match: OnMatch) -> Replaced {
         && let Some((name, after)) = rest.split_once('}')
     {
         replaced.text.push_str(before);
-        // Of a list, MinIO takes the first item.
-        let claim = claims.values(name).map(|values| values.into_iter().next().unwrap_or_default());
+        let claim = value_of(name, claims);
         let room_bytes = (2 * MAX_KEY_BYTES).saturating_sub(replaced.text.len());
         match (claim.filter(|claim| claim.len() <= room_bytes), on_match) {
             (Some(claim), _) if claim.is_empty() => replaced.text.push_str(NOTHING),
@@ -164,4 +163,11 @@ fn put_in(mut text: &str, claims: &TokenClaims, on_match: OnMatch) -> Replaced {
     }
     replaced.text.push_str(text);
     replaced
+}
+
+/// The value of `NAME`, or of `NAME, 'DEFAULT'` as Amazon writes it. Of a list, MinIO takes the first item.
+fn value_of(variable: &str, claims: &TokenClaims) -> Option<String> {
+    let (name, default) = variable.split_once(',').unwrap_or((variable, ""));
+    let claim = claims.first_value(name.trim())?;
+    Some(if claim.is_empty() { default.trim().trim_matches('\'').into() } else { claim })
 }

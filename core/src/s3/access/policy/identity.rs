@@ -57,9 +57,6 @@ pub(crate) const BUILT_IN: [(&str, &str); 5] = [
     ),
 ];
 
-/// The resources of a statement that lists none.
-const EVERYWHERE: Listed<Vec<String>> = Listed::Others(Vec::new());
-
 /// A policy of users, groups or keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IdentityPolicy(pub(super) Vec<Rule>);
@@ -193,11 +190,10 @@ impl Rule {
         let effect = Effect::of(source)?;
         let patterns = one_of(source, ACTIONS, |actions| each_text(actions, |text| action_pattern(text, names)))?;
         let no_claims = TokenClaims::default();
-        let resources = match read_resources(source, effect, &no_claims) {
-            Err(fault) if needs_resources(&patterns, source) => return Err(fault),
-            // MinIO does not look at the resources of other statements, so policies have invalid ones there.
-            read => read.unwrap_or(EVERYWHERE),
-        };
+        if needs_resources(&patterns, source) {
+            one_of(source, RESOURCES, |all| each_text(all, valid_resource))?;
+        }
+        let resources = read_resources(source, effect, &no_claims);
         let Conditions { on_request, hold_for_claims } = Conditions::read(source, effect, &no_claims)?;
         let clients = Clients::Keys { all: true, some: BTreeSet::new() };
         let mut rule = Self {
@@ -236,22 +232,15 @@ impl Rule {
         let mut rule = self.clone();
         let Some(source) = &self.template else { return Ok(rule) };
         let effect = self.statement.effect;
-        if self.has_resources() {
-            rule.statement.resources = read_resources(source, effect, claims)?;
-        }
+        rule.statement.resources = read_resources(source, effect, claims);
         let conditions = Conditions::read(source, effect, claims)?;
         rule.statement.conditions = conditions.on_request;
         rule.is_active = conditions.hold_for_claims;
         Ok(rule)
     }
 
-    /// Whether the statement lists valid resources.
-    pub(super) fn has_resources(&self) -> bool {
-        self.statement.resources != EVERYWHERE
-    }
-
     /// Whether it has a condition on the lifetime of temporary credentials.
-    pub(super) fn limits_duration(&self) -> bool {
+    pub(crate) fn limits_duration(&self) -> bool {
         self.statement.conditions.iter().any(|condition| condition.key == ConditionKey::DurationSeconds)
     }
 
@@ -337,15 +326,19 @@ fn needs_resources(patterns: &Listed<Vec<String>>, source: &Map<String, Value>) 
     named.iter().any(|name| name == "*" || name.starts_with("s3:") || (lists_resources && is_about_history(name)))
 }
 
-fn read_resources(
-    source: &Map<String, Value>,
-    effect: Effect,
-    claims: &TokenClaims,
-) -> Result<Listed<Vec<String>>, Fault> {
+/// A statement without a list of resources is about all. One without S3 actions may list invalid ones, which never add permissions.
+fn read_resources(source: &Map<String, Value>, effect: Effect, claims: &TokenClaims) -> Listed<Vec<String>> {
     let on_match = OnMatch::new(effect, source.contains_key("NotResource"));
-    one_of(source, RESOURCES, |all| {
-        each_text(all, |text| resource_pattern(&claims::put_in_resource(text, claims, on_match)))
-    })
+    let if_invalid = if on_match == OnMatch::Grants { claims::NOTHING } else { "*" };
+    let read = |text: &str| {
+        Ok(resource_pattern(&claims::put_in_resource(text, claims, on_match)).unwrap_or_else(|_| if_invalid.into()))
+    };
+    one_of(source, RESOURCES, |all| each_text(all, read)).unwrap_or(Listed::Others(Vec::new()))
+}
+
+/// The pattern of a resource, for a user without claims.
+pub(super) fn valid_resource(text: &str) -> Result<String, S3Error> {
+    resource_pattern(&claims::put_in_resource(text, &TokenClaims::default(), OnMatch::Grants))
 }
 
 /// The pattern in lower case. One of S3 must stand for some action, so that a mistyped Deny is noticed.

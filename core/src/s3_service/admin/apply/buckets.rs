@@ -143,13 +143,15 @@ impl Admin<'_> {
             };
             for id in policy.keys() {
                 let stored = self.service.identity(&Name::Key(id.clone())).await?;
+                let account = stored.as_ref().and_then(Identity::as_service_account);
+                let mistake = format!("{id} is a service account, which acts as its user: name the user");
                 // A user must not be able to make the file invalid by naming an access key after a principal.
-                if file.service_accounts.iter().any(|(_, account)| account.id == *id)
-                    || matches!(stored, Some(Identity::ServiceAccount(account)) if !account.is_self_named)
-                {
-                    return Err(at_line(*line)(Failure::invalid(format!(
-                        "{id} is a service account, which acts as its user: name the user"
-                    ))));
+                let is_declared = file.service_accounts.iter().any(|(_, account)| account.id == *id);
+                if is_declared || account.is_some_and(|account| !account.is_self_named) {
+                    return Err(at_line(*line)(Failure::invalid(mistake)));
+                }
+                if account.is_some() {
+                    self.service.log_warnings(&format!("the policy of the bucket {}", bucket.name), &[mistake]);
                 }
             }
         }

@@ -108,7 +108,9 @@ fn warnings_name_the_part_without_effect() {
         ("Deny GetObject photos", "none of the statement's resources"),
         ("Deny ListBucket photos/private/*", "none of the statement's resources"),
         ("Allow admin:CreateUser photos", "Resource has no effect"),
-        ("Deny GetObject * StringLike s3:prefix a", "the condition key \"s3:prefix\""),
+        ("Deny GetObject mine/*,photos", "the resource \"arn:aws:s3:::photos\" has no effect"),
+        ("Allow admin:*Undo* mine,/other", "is invalid"),
+        ("Deny GetObject,ListBucket * StringLike s3:prefix a", "the condition key \"s3:prefix\""),
         ("Deny * * StringEquals aws:SourceVpc a", "the condition key \"aws:SourceVpc\""),
         ("Allow * * ForAllValues:StringEquals jwt:owner us", "lacks the claim"),
     ] {
