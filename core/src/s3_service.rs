@@ -50,6 +50,7 @@ mod persons;
 mod plain_login;
 mod policy;
 mod post;
+mod providers;
 mod received_body;
 mod replicas;
 mod settings;
@@ -117,12 +118,12 @@ pub use self::change_log::UnknownOutcome;
 pub use self::encryption::{Sealing, Tags, describe_body};
 pub use self::host::{BoxFuture, Event, Exchange, HeadOf, Host, Note, RequestBody, Stored};
 #[doc(hidden)]
-pub use self::host::{DiskFacts, Fetch, StoreFacts};
+pub use self::host::{DiskFacts, Fetch, Fetched, StoreFacts};
 pub use self::messages::{Entrance, Head, Reply, Request, Response};
 pub use self::policy::{Action, Denial, Permit};
 pub use self::received_body::ReceivedBody;
 #[doc(hidden)]
-pub use self::sign_on::SignOnReturn;
+pub use self::sign_on::{SignOnReturn, SignOnStart};
 pub use self::source_queue::{NextSource, SourceQueue};
 pub use self::sources::{EncryptedSource, Source};
 #[doc(hidden)]
@@ -212,7 +213,7 @@ impl Default for Settings {
 pub struct State {
     keys: Keys,
     members: members::Remembered,
-    providers: sign_on::Providers,
+    providers: providers::Providers,
     settings: RememberedSettings,
     views: views::RememberedViews,
     objects: ObjectsBucket,

@@ -46,7 +46,7 @@ mod versions;
 mod website;
 
 use std::net::{SocketAddr, TcpListener};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -95,6 +95,7 @@ use crate::node::audit::AuditLog;
 use crate::node::data_client::failure;
 use crate::node::engine::Engine;
 use crate::node::start::{ReservedPort, StartError, fresh_incarnation};
+use crate::tls::external::ExternalCas;
 use crate::tls::{ServerTls, Trust};
 
 /// How often a server whose clients wait checks whether it has started.
@@ -178,6 +179,7 @@ pub struct ApiServerBuilder {
     disk_set: Option<DiskSet>,
     catalog_scrub: Option<CatalogScrub>,
     replace_disk: Option<Arc<node::ReplaceDisk>>,
+    external_cas: ExternalCas,
     providers: Vec<Provider>,
     targets: Vec<Target>,
     default_undo: Duration,
@@ -413,6 +415,14 @@ impl ApiServerBuilder {
         self
     }
 
+    /// Also trusts the certificates in this directory, but only for identity providers and event targets.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn external_cas(mut self, directory: Option<PathBuf>) -> Self {
+        self.external_cas = ExternalCas { directory };
+        self
+    }
+
     /// Lets people sign on through these providers of OpenID Connect.
     #[doc(hidden)]
     #[must_use]
@@ -494,6 +504,7 @@ impl ApiServerBuilder {
             settings_have_changed: AtomicBool::new(false),
             copy_needs_other_secret: false.into(),
             sealer: secret.clone().map(KeySealer::new),
+            external_cas: self.external_cas,
             providers: self.providers,
             targets: self.targets,
             links: targets::Links::default(),
@@ -558,6 +569,7 @@ impl ApiServer {
             disk_set: None,
             catalog_scrub: None,
             replace_disk: None,
+            external_cas: ExternalCas::default(),
             providers: Vec::new(),
             targets: Vec::new(),
             default_undo: Duration::ZERO,

@@ -10,6 +10,7 @@
 
 mod certificate;
 mod error;
+pub(crate) mod external;
 mod loopback;
 mod pair;
 pub(crate) mod pem;

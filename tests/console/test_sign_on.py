@@ -117,6 +117,17 @@ class WithProvider(SigningOn):
         expect(self.sections()).to_have_text(["Buckets", "Access keys", "Check access"])
         expect(self.main.get_by_role("button")).to_have_text(["Share"])
 
+    def test_a_refused_scope_is_left_out_once(self):
+        refusal = f"{self.server.url}oauth_callback?error=invalid_scope"
+        self.visit_provider()
+        expect(self.page.get_by_label("Person")).to_be_visible()
+        with self.page.expect_request(lambda request: request.method == "POST" and request.url.endswith("/sign-on")) as retry:
+            self.page.goto(refusal, wait_until="commit")
+        self.assertTrue(json.loads(retry.value.post_data)["basic_scopes"])
+        expect(self.page.get_by_label("Person")).to_be_visible()
+        self.page.goto(refusal)
+        self.sees("The identity provider refused the login: invalid_scope")
+
     def test_a_refused_login_says_why(self):
         self.provider.knows(eve={"preferred_username": "eve"})
         self.expected_errors.append("status of 403")

@@ -30,9 +30,13 @@ def web_identity(url, token, **more):
 
 
 class Provider:
-    def __init__(self, client_id="lode"):
+    def __init__(self, client_id="lode", tls=None):
         provider = self
         self.client_id, self.published, self.asked, self.tokens, self.moved_to = client_id, ["first"], [], {}, None
+        # The headers of all requests, the location to which each path redirects, and the token that requests need.
+        self.headers = []
+        self.redirects = {}
+        self.bearer_token = None
         self.answers = threading.Event()
         self.answers.set()
 
@@ -40,11 +44,16 @@ class Provider:
             def do_GET(self):
                 self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 provider.asked.append(self.path)
+                provider.headers.append(self.headers)
                 provider.answers.wait()
+                if provider.bearer_token and self.headers["Authorization"] != f"Bearer {provider.bearer_token}":
+                    self.send_error(403)
+                    return
                 body = json.dumps(provider.document(self.path)).encode()
-                self.send_response(302 if provider.moved_to else 200)
-                if provider.moved_to:
-                    self.send_header("Location", provider.moved_to + self.path)
+                location = provider.moved_to + self.path if provider.moved_to else provider.redirects.get(self.path)
+                self.send_response(302 if location else 200)
+                if location:
+                    self.send_header("Location", location)
                 self.send_header("Content-Length", str(len(body)))
                 self.end_headers()
                 self.wfile.write(body)
@@ -57,7 +66,9 @@ class Provider:
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         # The store hangs up on a provider that is late.
         self.server.handle_error = lambda *_: None
-        self.url = f"http://127.0.0.1:{self.server.server_port}"
+        if tls:
+            self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server.server_port}"
         self.discovery = {"issuer": self.url, "jwks_uri": f"{self.url}/keys"}
         self.discovery |= {f"{name}_endpoint": f"{self.url}/{name}" for name in ["authorization", "token", "userinfo"]}
         threading.Thread(target=self.server.serve_forever, daemon=True).start()

@@ -62,7 +62,8 @@ class Cluster(Store):
 
     program = LODE
 
-    def __init__(self, catalog: str) -> None:
+    def __init__(self, catalog: str, *options: str) -> None:
+        self.options = options
         self.catalog, self.base = catalog, free_port_base()
         self.both = [client(f"http://127.0.0.1:{self.base + offset}") for offset in (201, 202)]
         super().__init__()
@@ -71,7 +72,7 @@ class Cluster(Store):
         self.s3, self.url, self.console = self.both[0], self.both[0].meta.endpoint_url, f"http://127.0.0.1:{self.base + 2}"
         words = ["setpriv", "--pdeathsig", "KILL", self.program, "dev", "--data", "3", "--port-base", str(self.base), "--catalog", self.catalog]
         with self.log.open("w") as log:
-            self.child = subprocess.Popen(words, cwd=self.folder, env=self.variables, stdout=log, stderr=log)
+            self.child = subprocess.Popen([*words, *self.options], cwd=self.folder, env=self.variables, stdout=log, stderr=log)
         until("both servers are ready", lambda: self.child.poll() is not None or "\nready" in self.log.read_text())
 
     def bucket(self, name: str, seconds: int) -> None:

@@ -12,6 +12,7 @@ import zipfile
 import zlib
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from email.utils import parsedate_to_datetime
 from xml.etree import ElementTree
 
 from botocore.client import BaseClient
@@ -93,7 +94,7 @@ class Origins(unittest.TestCase):
         for read in (s3.head_object(**a), s3.get_object(**version), s3.head_object(**version, PartNumber=1)):
             self.assertEqual((read["VersionId"], read["LastModified"], read["ETag"], read["ReplicationStatus"]), (*shown, "REPLICA"))
         for answer in (put, s3.head_object(**a)):
-            self.assertIn("Jan 2120", answer["Expiration"])
+            self.assertGreater(parsedate_to_datetime(answer["Expiration"].split('"')[1]), datetime.now(UTC) + timedelta(days=36499))
         read = s3.get_object_attributes(**version, ObjectAttributes=["ETag"])
         self.assertEqual((read["VersionId"], read["LastModified"], read["ETag"]), (odd, SECOND, TAG))
         for answer in (s3.put_object_tagging(**version, Tagging={"TagSet": []}), s3.get_object_tagging(**a), s3.get_object_acl(**version)):
@@ -107,6 +108,8 @@ class Origins(unittest.TestCase):
         self.assertIn(odd, self.store.lode("versions", "s3://calls/a"))
         self.store.lode("rm", "s3://calls/a", "--version", odd)
         self.assertEqual(self.told("calls?versions", "VersionId"), [])
+        for answer in (s3.put_object(**a, origin=origin(A)), s3.head_object(**a)):
+            self.assertIn("Jan 2120", answer["Expiration"])
 
     def test_conditions(self) -> None:
         s3, a = self.s3, self.bucket("conditions")
@@ -266,7 +269,7 @@ class Origins(unittest.TestCase):
         store, s3, a = self.store, self.s3, self.bucket("rights", ObjectOwnership="ObjectWriter")
 
         def tries(call: Callable) -> str | None:
-            return code_of(call, **a, origin=origin(str(uuid.uuid4())))
+            return code_of(call, **a, origin=origin(str(uuid.uuid4()), way="replica"))
 
         def set_policy(effect: str, who: object, action: str, **more: object) -> None:
             statement = {"Effect": effect, "Principal": who, "Action": action, "Resource": "arn:aws:s3:::rights/*"} | more
@@ -285,7 +288,7 @@ class Origins(unittest.TestCase):
         self.assertEqual(code_of(far.put_object, **a, origin=origin("null")), DENIED)
         for url in (f"{store.url}/rights/a", client(store.url, signature_version="s3v4").generate_presigned_url("put_object", a)):
             self.assertEqual([HTTP.request("PUT", url, headers=more).status for more in ({}, {"x-lode-origin": origin(A)})], [200, 403])
-        upload = a | {"UploadId": far.create_multipart_upload(**a, origin=origin(A))["UploadId"]}
+        upload = a | {"UploadId": far.create_multipart_upload(**a, origin=origin(A, way="replica"))["UploadId"]}
         upload["MultipartUpload"] = {"Parts": [{"PartNumber": 1, "ETag": far.upload_part(**upload, PartNumber=1, Body=b"x")["ETag"]}]}
         self.assertEqual([code_of(one.complete_multipart_upload, **upload) for one in (writer, far)], [DENIED, None])
         set_policy("Allow", {"AWS": f"arn:aws:iam::1:user/{made['id']}"}, "s3:ReplicateObject")

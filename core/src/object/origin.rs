@@ -1,7 +1,7 @@
 //! Origins: what a version was in the store that it was copied from.
 //!
-//! Clients, conditions, listings and lifecycle rules see the id, the time and the entity tag of the origin. Order, recovery,
-//! garbage and undo use this store's own number and clock.
+//! Clients, conditions and listings see the id, the time and the entity tag of the origin. Order, recovery, garbage and undo
+//! use this store's own number and clock. Lifecycle rules trust the time of an import, but not that of a replica.
 //!
 //! *Text format*: `WAY,SITE,NUMBER,MILLISECONDS,ETAG,ID`. The last two may be empty. `kms:` before the entity tag marks one that
 //! only looks like an MD5.
@@ -144,6 +144,15 @@ impl Properties {
     #[must_use]
     pub fn modified(&self, written: WallTime) -> WallTime {
         self.origin().map_or(written, |origin| origin.time)
+    }
+
+    /// From when lifecycle rules count the age of a current version that this store has written then. A replica is never older
+    /// than that, because its writer needs no permission to delete versions.
+    pub(crate) fn lifecycle_start(&self, written: WallTime) -> WallTime {
+        self.origin().map_or(written, |origin| match origin.way {
+            Way::Import => origin.time,
+            Way::Replica => origin.time.max(written),
+        })
     }
 
     /// The [S3 tag](Self::s3_tag) as catalogs store it for listings.

@@ -13,7 +13,8 @@
 //! | `s3-completed` | the same, if the object refers to the [parts](super::manifest) of the upload | before the body |
 //!
 //! An unfinished multipart upload has one more: `s3-upload-checksum` is the algorithm and type that the client chose. One
-//! that an earlier release has begun may have `s3-upload-base` and [`s3-upload-bucket`](BucketOfUpload).
+//! that an earlier release has begun may have `s3-upload-base` and [`s3-upload-bucket`](BucketOfUpload). If a backup key
+//! has begun it, `s3-upload-backup-key` is the id of that key.
 //!
 //! Encrypted objects have [more](super::encryption::kept).
 //!
@@ -43,6 +44,7 @@ use crate::object::{ContentType, Metadata, Properties, PropertiesError};
 const ETAG: &str = Properties::S3_TAG;
 const CHECKSUM: &str = "s3-checksum";
 const UPLOAD_CHECKSUM: &str = "s3-upload-checksum";
+const UPLOAD_BACKUP_KEY: &str = "s3-upload-backup-key";
 const UPLOAD_BASE: &str = "s3-upload-base";
 
 /// The checksum that a multipart upload will get.
@@ -104,6 +106,16 @@ pub fn upload_checksum(properties: &Properties) -> Option<UploadChecksum> {
     Some(UploadChecksum { algorithm: ChecksumAlgorithm::named(name).ok()?, is_composite: type_name == "COMPOSITE" })
 }
 
+/// Records the id of the backup key that begins a multipart upload.
+pub(crate) fn with_upload_backup_key(metadata: Metadata, id: &str) -> Result<Metadata, S3Error> {
+    with_more(metadata, UPLOAD_BACKUP_KEY, id)
+}
+
+/// The id of the backup key that has begun a multipart upload, if one has.
+pub(crate) fn upload_backup_key(properties: &Properties) -> Option<&str> {
+    properties.get(UPLOAD_BACKUP_KEY)
+}
+
 /// Records the number of the version that was current when the upload was first completed, or zero if there was none.
 ///
 /// # Errors
@@ -132,8 +144,9 @@ pub fn of_upload(
     checksum: Option<&ObjectChecksum>,
     extents: Option<&Extents>,
 ) -> Result<Metadata, S3Error> {
-    const OF_UPLOAD: [&str; 7] = [
+    const OF_UPLOAD: [&str; 8] = [
         UPLOAD_CHECKSUM,
+        UPLOAD_BACKUP_KEY,
         UPLOAD_BASE,
         BucketOfUpload::PROPERTY,
         encryption::OF_UPLOAD,

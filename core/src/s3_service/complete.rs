@@ -24,7 +24,7 @@ use super::{Context, ReceivedBody, Request, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::base::time::WallTime;
 use crate::catalog::extents::parts_prefix;
-use crate::catalog::{CompletedUpload, State, Upload, UploadParts, VersionRecord, query};
+use crate::catalog::{CompletedUpload, Lock, State, Upload, UploadParts, VersionRecord, query};
 use crate::http::conditions::{Access, Conditions, Current, Evaluated};
 use crate::object::ObjectPath;
 use crate::object::etag::s3::S3ETag;
@@ -122,9 +122,11 @@ impl Service {
         let layout = Layout::of(&upload, &path)?;
         let found = self.read_upload(&upload, &path, "", usize::MAX).await?;
         // Who lists the parts chooses the content that gets the origin.
-        if let Some(origin) = found.upload.as_ref().and_then(|begun| begun.record.metadata.properties().origin()) {
+        if let Some(properties) = found.upload.as_ref().map(|begun| begun.record.metadata.properties())
+            && let Some(origin) = properties.origin()
+        {
             let call = ObjectCall::CompleteUpload { upload: upload.clone() };
-            Box::pin(self.check_copier(sender, &path, call, &origin)).await?;
+            Box::pin(self.check_copier(sender, &path, call, &origin, Lock::of(properties))).await?;
         }
         let Finished { made, written } = match self.finished_before(&path, &upload, &found).await? {
             Some(finished) => finished,
@@ -192,7 +194,7 @@ impl Service {
         let header = expiration.header(
             made.size_bytes,
             &kept::tags(&made.properties),
-            made.properties.modified(written.unwrap_or(WallTime::EPOCH)),
+            made.properties.lifecycle_start(written.unwrap_or(WallTime::EPOCH)),
         )?;
         if written.is_some() { Some(header) } else { self.expiration_of_written(path, made.version).await }
     }

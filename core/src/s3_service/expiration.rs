@@ -5,7 +5,7 @@ use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 
 use super::copy::head_only;
-use super::objects::{modified, size_of};
+use super::objects::size_of;
 use super::settings::KnownSettings;
 use super::{Reply, Service};
 use crate::base::time::WallTime;
@@ -40,7 +40,8 @@ impl Service {
         let expiration = self.expiration(&settings, path)?;
         let written = self.look_at(path.clone(), Some(version), head_only()).await.ok()?;
         let tags = kept::tags(written.metadata.properties());
-        expiration.header(size_of(&written.object.content), &tags, modified(&written))
+        let start = written.metadata.properties().lifecycle_start(written.written);
+        expiration.header(size_of(&written.object.content), &tags, start)
     }
 
     /// Adds the headers that say when and by which rule this upload is aborted, if it is.

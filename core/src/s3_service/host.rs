@@ -112,9 +112,9 @@ pub trait Host: Send + Sync {
         Box::pin(ready(None))
     }
 
-    /// Calls a provider of single sign-on, and returns the status and at most 1 MiB of body. It follows no redirect.
+    /// Calls a provider of single sign-on, and reads at most 1 MiB of its response. It follows no redirect.
     #[doc(hidden)]
-    fn fetch(&self, _request: Fetch) -> BoxFuture<'_, Result<(u16, Vec<u8>), String>> {
+    fn fetch(&self, _request: Fetch) -> BoxFuture<'_, Result<Fetched, String>> {
         Box::pin(ready(Err("this server cannot send requests to other servers".into())))
     }
 
@@ -194,11 +194,25 @@ pub trait Host: Send + Sync {
 
 /// A request to a provider of single sign-on. There is no `Debug`, because it has secrets.
 #[doc(hidden)]
+#[derive(Clone)]
 pub struct Fetch {
     pub url: WebUrl,
     /// The body of a POST. Without one, it is a GET.
     pub form: Option<String>,
     pub authorization: Option<String>,
+    /// The file with a bearer token to send instead of `authorization`.
+    pub bearer_token_file: Option<String>,
+    /// The file with the only CAs to trust.
+    pub ca_file: Option<String>,
+}
+
+/// The response to a [`Fetch`].
+#[doc(hidden)]
+pub struct Fetched {
+    pub status: u16,
+    /// The header `Location`.
+    pub location: Option<String>,
+    pub body: Vec<u8>,
 }
 
 /// What `mc admin info` shows besides the content of the catalog.

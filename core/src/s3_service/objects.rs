@@ -281,7 +281,7 @@ impl Service {
             }
             ObjectCall::CreateUpload => {
                 let acl = self.acl_of_new(client, &path, CannedAcl::read(&request.head)?).await?;
-                self.create_upload(path, NewUpload::read(&request.head, acl, self.origin())).await
+                self.create_upload(client, path, NewUpload::read(&request.head, acl, self.origin())).await
             }
             ObjectCall::ListParts { upload, max_parts, part_marker } => {
                 self.list_parts(&path, &upload, max_parts, part_marker).await
@@ -427,7 +427,8 @@ impl Shown {
             }
         }
         let expiration = self.expiration.as_ref();
-        if let Some(expires) = expiration.and_then(|expires| expires.header(size_of(content), &tags, modified(head))) {
+        let start = || head.metadata.properties().lifecycle_start(head.written);
+        if let Some(expires) = expiration.and_then(|expires| expires.header(size_of(content), &tags, start())) {
             answer = answer.header(EXPIRATION, &expires);
         }
         if class == DEFAULT_STORAGE_CLASS { answer } else { answer.header("x-amz-storage-class", class) }

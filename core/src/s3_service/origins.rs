@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use super::auth::Client;
 use super::policy::Details;
 use super::{Login, Reply, Request, Service, answer};
+use crate::catalog::Lock;
 use crate::catalog::outbox::Feed;
 use crate::http::conditions::Conditions;
 use crate::object::origin::{Origin, OriginId, Site, Way};
@@ -26,18 +27,20 @@ impl Service {
         terms: Terms,
     ) -> Result<Self, S3Error> {
         if let (Some(origin), S3Call::Object { path, call, .. }) = (&terms.origin, call) {
-            self.check_copier((request, client), path, call.clone(), origin).await?;
+            let lock = Lock::of_upload(&request.head)?;
+            self.check_copier((request, client), path, call.clone(), origin, lock).await?;
         }
         Ok(Self { terms: Some(Arc::new(terms)), ..self })
     }
 
-    /// Checks the rights that this call needs for its origin, beside those of an ordinary one.
+    /// Checks the rights that this call needs for its origin, beside those of an ordinary one. `lock` is that of the new version.
     pub(super) async fn check_copier(
         &self,
         (request, client): (&Request<'_>, Client<'_>),
         path: &ObjectPath,
         call: ObjectCall,
         origin: &Origin,
+        lock: Lock,
     ) -> Result<(), S3Error> {
         let grants = client.as_grants().filter(|grants| client.0.is_some_and(Login::is_direct) && !grants.adds_only);
         let grants = grants.ok_or_else(|| {
@@ -64,11 +67,44 @@ impl Service {
             let message = "A version can keep its id only in a bucket with versioning. Enable that first.";
             return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
         }
-        // This replaces a version. The key of a replication must not destroy one by calling its write an import.
-        if is_import && has_versions && origin.id.as_ref().is_some_and(OriginId::is_null) {
-            let removal =
-                S3Call::Object { path: path.clone(), version: Some(VersionId::NULL), call: ObjectCall::Delete };
-            self.check_call(request, client, &removal, Details::Head, None).await?;
+        // Root's service accounts and temporary keys act for root too, but their own policies may limit them.
+        let is_root = acts_for_root && grants.is_unlimited();
+        if !is_root && !deletes {
+            self.check_copied_retention((request, client), &call, origin.way, lock).await?;
+        }
+        // Lifecycle rules trust the time of an import, both for the new version and for the one before it. An import of the
+        // version `null` even replaces one.
+        let replaces_null = has_versions && origin.id.as_ref().is_some_and(OriginId::is_null);
+        if is_import && (replaces_null || !is_root) {
+            let version = has_versions.then_some(VersionId::NULL);
+            let removal = S3Call::Object { path: path.clone(), version, call: ObjectCall::Delete };
+            self.check_call(request, client, &removal, Details::Head, None).await.map_err(as_refused_import)?;
+        }
+        Ok(())
+    }
+
+    /// Refuses a version that would be unprotected although the bucket's default retention or a policy requires a retention.
+    async fn check_copied_retention(
+        &self,
+        (request, client): (&Request<'_>, Client<'_>),
+        call: &S3Call,
+        way: Way,
+        lock: Lock,
+    ) -> Result<(), S3Error> {
+        let settings = self.settings(call.bucket().ok_or_else(answer::unexpected)?).await?;
+        let has_default = settings.record.lock.is_some_and(|lock| lock.default.is_some());
+        let has_expired = lock.check_new(self.host.time_of_day()).is_err();
+        // A replica without a retention gets the default, but an import does not.
+        let skips_default = has_expired || (way == Way::Import && lock.retention.is_none());
+        if has_default && skips_default {
+            return Err(denied(
+                "The bucket has a default retention, but this version's retention is missing or has expired. Only \
+                 the root key may import such a version.",
+            ));
+        }
+        // An expired retention must not satisfy a policy that requires one.
+        if has_expired {
+            self.check_call(request, client, call, Details::Lock(Lock { retention: None, ..lock }), None).await?;
         }
         Ok(())
     }
@@ -98,4 +134,12 @@ impl Service {
         let reply = reply.header(SITE, &Site::own(bucket.as_str(), settings.record.created).to_string());
         Ok(if targets.is_empty() { reply } else { reply.header(REPLICATES_TO, &targets.join(",")) })
     }
+}
+
+fn as_refused_import(error: S3Error) -> S3Error {
+    if error.code() != ErrorCode::AccessDenied {
+        return error;
+    }
+    let reason = "An import can replace versions or make them expire, so it needs the permission to delete them.";
+    denied(format!("{reason} {}", error.message()))
 }

@@ -469,6 +469,7 @@ impl Service {
             checked?;
             if !is_source && grants.is_some_and(|grants| grants.adds_only) {
                 only_adds = must_only_add(call, details, settings.record.rules())?;
+                Box::pin(self.require_own_upload(client, call)).await?;
             }
             // The rights of a user are only read from a catalog that is confirmed.
             needs_confirmation |= !is_within && grants.is_none();

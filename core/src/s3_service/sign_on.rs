@@ -2,21 +2,11 @@
 //!
 //! No server stores a login in progress. The browser keeps a random *verifier*, and the state, the nonce and the challenge of PKCE
 //! are hashes of it. So any API server can end the login.
-//!
-//! | the documents of a provider | a login |
-//! |---|---|
-//! | are fresh, and have the key of its token | uses them |
-//! | are being fetched | waits for that |
-//! | were fetched a moment ago, or that has failed | uses what there is, or fails at once |
-//! | otherwise | fetches them |
 
 use alloc::borrow::ToOwned as _;
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString as _};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -25,42 +15,19 @@ use sha2::{Digest as _, Sha256};
 
 use super::admin::Failure;
 use super::auth::Candidate;
-use super::{Event, Fetch, Login, Request, Service};
-use crate::auth::openid::{IdToken, Metadata, Person, Provider, Redirect, SigningKeys, WebUrl};
+use super::providers::Documents;
+use super::{Event, Fetch, Fetched, Login, Request, Service};
+use crate::auth::openid::{IdToken, Person, Provider, Redirect};
 use crate::base::name::escape::{escape_except, is_unreserved};
-use crate::base::time::Instant;
 use crate::s3::access::denied;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::sts::WebIdentity;
 
-/// How long a key that a provider has withdrawn may still count.
-const FRESH: Duration = Duration::from_secs(5 * 60);
-
-/// How long the keys count while the provider is down.
-const LASTS: Duration = Duration::from_secs(12 * 60 * 60);
-
-/// The least time between two fetches, so that tokens with unknown keys cannot flood the provider.
-const PAUSE: Duration = Duration::from_secs(2);
-
-/// The time limit of one request to a provider.
-const TIMEOUT: Duration = Duration::from_secs(5);
-
-/// What a server remembers of each provider, by its name.
-#[derive(Default)]
-pub(super) struct Providers(BTreeMap<String, Known>);
-
-#[derive(Default, Clone)]
-struct Known {
-    documents: Option<(Instant, Arc<Documents>)>,
-    /// When the fetch began that has not ended yet.
-    begun: Option<Instant>,
-    /// When the last fetch ended, and why it failed.
-    ended: Option<(Instant, String)>,
-}
-
-struct Documents {
-    metadata: Metadata,
-    keys: SigningKeys,
+/// How a browser wants to begin a login.
+pub struct SignOnStart<'a> {
+    pub provider: &'a str,
+    /// Leaves out the scope for the claim with the policies, because the provider has refused a request with it.
+    pub basic_scopes: bool,
 }
 
 /// What a browser brings back from a provider. There is no `Debug`, because it has secrets.
@@ -83,8 +50,12 @@ impl Service {
     /// # Errors
     /// If there is no such provider, or if it cannot be used.
     #[doc(hidden)]
-    pub async fn begin_sign_on(&self, request: &Request<'_>, provider: &str) -> Result<(String, String), S3Error> {
-        let (provider, redirect) = self.provider_of_console(request, provider)?;
+    pub async fn begin_sign_on(
+        &self,
+        request: &Request<'_>,
+        start: &SignOnStart<'_>,
+    ) -> Result<(String, String), S3Error> {
+        let (provider, redirect) = self.provider_of_console(request, start.provider)?;
         let documents = self.documents(provider, |_| true).await.map_err(|failure| failure.error)?;
         let url = documents
             .metadata
@@ -92,11 +63,16 @@ impl Service {
             .as_ref()
             .ok_or_else(|| self.unusable(provider, "it has no authorization endpoint").error)?;
         let verifier = [self.random_secret()?.expose(), self.random_secret()?.expose()].concat();
+        let scopes = if start.basic_scopes {
+            provider.scopes.clone()
+        } else {
+            provider.scopes_with_claim(&documents.metadata.supported_scopes)
+        };
         let query = form(&[
             ("response_type", "code"),
             ("client_id", &provider.client_id),
             ("redirect_uri", &redirect),
-            ("scope", &provider.scopes),
+            ("scope", &scopes),
             ("state", &hash(&["state", &provider.name, &verifier])),
             ("nonce", &hash(&["nonce", &verifier])),
             ("code_challenge", &hash(&[&verifier])),
@@ -184,7 +160,7 @@ impl Service {
     async fn redeem(&self, provider: &Provider, back: &SignOnReturn<'_>, redirect: &str) -> Result<Value, Failure> {
         let documents = self.documents(provider, |_| true).await?;
         let url =
-            documents.metadata.token_url.clone().ok_or_else(|| self.unusable(provider, "it has no token endpoint"))?;
+            documents.metadata.token_url.as_ref().ok_or_else(|| self.unusable(provider, "it has no token endpoint"))?;
         let mut fields = Vec::from([
             ("grant_type", "authorization_code"),
             ("code", back.code),
@@ -203,10 +179,9 @@ impl Service {
                 [("client_id", &*provider.client_id)].into_iter().chain(secret.map(|secret| ("client_secret", secret))),
             ),
         }
-        let (status, body) = self
-            .call_provider(Fetch { url, form: Some(form(&fields)), authorization })
-            .await
-            .map_err(|why| self.unusable(provider, &why))?;
+        let request = Fetch { form: Some(form(&fields)), authorization, ..Fetch::get(provider, url) };
+        let Fetched { status, body, .. } =
+            self.call_provider(request).await.map_err(|why| self.unusable(provider, &why))?;
         let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
         match (status, answer["error"].as_str().unwrap_or("no reason")) {
             (200, _) => Ok(answer),
@@ -247,10 +222,8 @@ impl Service {
         let access_token =
             access_token.filter(|token| provider.asks_userinfo && token.bytes().all(|byte| byte.is_ascii_graphic()));
         if let Some((url, access_token)) = documents.metadata.userinfo_url.as_ref().zip(access_token) {
-            let more = self
-                .download(url, Some(format!("Bearer {access_token}")))
-                .await
-                .map_err(|why| self.unusable(provider, &why))?;
+            let request = Fetch { authorization: Some(format!("Bearer {access_token}")), ..Fetch::get(provider, url) };
+            let more = self.download(request).await.map_err(|why| self.unusable(provider, &why))?;
             token.add_userinfo(&more).map_err(refused)?;
         }
         let mut person = token.person(provider, self.host.time_of_day());
@@ -266,95 +239,12 @@ impl Service {
         }
         Ok(person)
     }
-
-    /// The documents of a provider. They are fetched again unless they are fresh and `will_do`.
-    async fn documents(
-        &self,
-        provider: &Provider,
-        will_do: impl Fn(&Documents) -> bool,
-    ) -> Result<Arc<Documents>, Failure> {
-        let look = || self.host.state(|state| state.providers.0.get(&provider.name).cloned().unwrap_or_default());
-        let within = |known: &Known, age| {
-            known.documents.clone().filter(|(at, _)| self.host.now() < *at + age).map(|(_, documents)| documents)
-        };
-        if let Some(documents) = within(&look(), FRESH).filter(|documents| will_do(documents)) {
-            return Ok(documents);
-        }
-        loop {
-            let now = self.host.now();
-            let turn = self.host.state(|state| {
-                let known = state.providers.0.entry(provider.name.clone()).or_default();
-                // A request that was dropped never ends its fetch.
-                if known.begun.is_some_and(|at| now < at + 2 * TIMEOUT) {
-                    return None;
-                }
-                let is_due = known.ended.as_ref().is_none_or(|(at, _)| *at + PAUSE <= now);
-                known.begun = is_due.then_some(now);
-                Some(is_due)
-            });
-            match turn {
-                Some(true) => self.fetch_documents(provider).await,
-                Some(false) => {}
-                None => {
-                    self.host.sleep(Duration::from_millis(50)).await;
-                    continue;
-                }
-            }
-            let known = look();
-            return within(&known, LASTS)
-                .ok_or_else(|| unreachable_provider(provider, known.ended.as_ref().map_or("", |(_, why)| why)));
-        }
-    }
-
-    async fn fetch_documents(&self, provider: &Provider) {
-        let fetched = async {
-            let metadata = Metadata::read(&self.download(&provider.config_url, None).await?, &provider.config_url)?;
-            let keys = SigningKeys::read(&self.download(&metadata.keys_url, None).await?);
-            Ok::<_, String>(Documents {
-                keys: keys.ok_or_else(|| format!("{} did not return a JSON Web Key Set", metadata.keys_url))?,
-                metadata,
-            })
-        };
-        let (fetched, now) = (fetched.await, self.host.now());
-        let why = fetched.as_ref().err().cloned();
-        why.iter().for_each(|reason| self.host.report(Event::SignOnFailed { provider: &provider.name, reason }));
-        self.host.state(|state| {
-            let known = state.providers.0.entry(provider.name.clone()).or_default();
-            (known.begun, known.ended) = (None, Some((now, why.unwrap_or_default())));
-            known.documents = fetched.ok().map(|documents| (now, Arc::new(documents))).or(known.documents.take());
-        });
-    }
-
-    async fn download(&self, url: &WebUrl, authorization: Option<String>) -> Result<Vec<u8>, String> {
-        match self.call_provider(Fetch { url: url.clone(), form: None, authorization }).await? {
-            (200, body) => Ok(body),
-            (status, _) => Err(format!("{url} has answered with the status {status}")),
-        }
-    }
-
-    async fn call_provider(&self, request: Fetch) -> Result<(u16, Vec<u8>), String> {
-        let late = format!("{} has not answered within {} s", request.url, TIMEOUT.as_secs());
-        self.host.within(TIMEOUT, self.host.fetch(request)).await.unwrap_or(Err(late))
-    }
-
-    fn unusable(&self, provider: &Provider, reason: &str) -> Failure {
-        self.host.report(Event::SignOnFailed { provider: &provider.name, reason });
-        unreachable_provider(provider, reason)
-    }
 }
 
 const INVALID_TOKEN: &str = "InvalidIdentityToken";
 
 fn invalid_token(why: String) -> Failure {
     Failure::named(INVALID_TOKEN, 400, format!("The ID token was rejected: {why}."))
-}
-
-fn unreachable_provider(provider: &Provider, why: &str) -> Failure {
-    Failure::named(
-        "IDPCommunicationError",
-        503,
-        format!("The provider for {} cannot be used: {why}.", provider.display_name),
-    )
 }
 
 fn hash(parts: &[&str]) -> String {

@@ -15,6 +15,7 @@ use alloc::string::String;
 
 use sha2::{Digest as _, Sha256};
 
+use super::auth::Client;
 use super::buckets::no_such_bucket;
 use super::encryption::with_encryption_headers;
 use super::{Reply, Request, Service, answer};
@@ -24,9 +25,10 @@ use crate::catalog::extents::is_upload_id;
 use crate::catalog::{Upload, UploadParts, UploadRecord, query};
 use crate::object::origin::Origin;
 use crate::object::{Bucket, NOTES, ObjectPath, Properties, Version};
+use crate::s3::access::denied;
 use crate::s3::acl::Acl;
 use crate::s3::answer as documents;
-use crate::s3::call::{ListUploads, UploadId};
+use crate::s3::call::{ListUploads, ObjectCall, S3Call, UploadId};
 use crate::s3::encryption::Requested;
 use crate::s3::encryption::kept::with_encryption_of_upload;
 use crate::s3::error::{ErrorCode, S3Error};
@@ -87,6 +89,7 @@ impl Service {
     /// Starts an upload.
     pub(super) async fn create_upload(
         &self,
+        client: Client<'_>,
         path: ObjectPath,
         head: Result<NewUpload, S3Error>,
     ) -> Result<Reply, S3Error> {
@@ -101,6 +104,9 @@ impl Service {
         let (content_type, metadata) = upload.into_metadata()?;
         self.check_lock(&path.bucket, &metadata).await?;
         let mut metadata = kept::with_upload_checksum(metadata, checksum)?;
+        if let Some(id) = backup_key_of(client) {
+            metadata = kept::with_upload_backup_key(metadata, id)?;
+        }
         if let Some(encrypting) = &encrypting {
             metadata = with_encryption_of_upload(metadata, &encrypting.encryption)?;
         }
@@ -116,6 +122,25 @@ impl Service {
         let Some(checksum) = checksum else { return Ok(reply) };
         let reply = reply.header("x-amz-checksum-algorithm", checksum.algorithm.name());
         Ok(reply.header("x-amz-checksum-type", checksum.type_name()))
+    }
+
+    /// Refuses a backup key's call if it would change or end an upload that another client has begun.
+    pub(super) async fn require_own_upload(&self, client: Client<'_>, call: &S3Call) -> Result<(), S3Error> {
+        let S3Call::Object { path, call, .. } = call else { return Ok(()) };
+        let (ObjectCall::PutPart { upload, .. }
+        | ObjectCall::CopyPart { upload, .. }
+        | ObjectCall::CompleteUpload { upload }
+        | ObjectCall::AbortUpload { upload }) = call
+        else {
+            return Ok(());
+        };
+        match self.find_upload(upload, path).await {
+            Ok(begun) if kept::upload_backup_key(begun.metadata.properties()) == backup_key_of(client) => Ok(()),
+            Ok(_) => Err(denied("A backup key can continue or abort only the uploads that it has started itself.")),
+            // The call itself reports this, unless it repeats a completion that has succeeded.
+            Err(error) if error.code() == ErrorCode::NoSuchUpload => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 
     /// Finds an open upload.
@@ -192,6 +217,12 @@ impl Service {
         }
         Ok(answer::xml(listing.answer(bucket)))
     }
+}
+
+/// The id of the client's access key, if that is a backup key.
+fn backup_key_of(client: Client<'_>) -> Option<&str> {
+    let login = client.0?;
+    client.grants()?.adds_only.then_some(login.key.id.as_str())
 }
 
 /// The headers of a request that starts an upload.

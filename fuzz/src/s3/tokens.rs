@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use lode_core::auth::access_key::SecretKey;
-use lode_core::auth::openid::{IdToken, Metadata, Provider, SigningKeys, WebUrl, is_id_of_person};
+use lode_core::auth::openid::{IdToken, Metadata, Provider, SigningKeys, is_id_of_person};
 use lode_core::auth::token::Token;
 use lode_core::base::time::WallTime;
 use lode_core::s3::request::RequestHead;
@@ -21,12 +21,18 @@ pub fn tokens(data: &[u8]) {
         SigningKeys::read(data),
         StsCall::read(&RequestHead { method: "POST", target: b"/", headers: &[] }, data).is_ok(),
     );
-    let place = WebUrl::read("http://login:8080/x").expect("it is a URL");
-    if let Ok(metadata) = Metadata::read(data, &place) {
+    let provider = provider();
+    if let Ok(metadata) = Metadata::read(data, &provider) {
         for url in [Some(metadata.keys_url), metadata.token_url, metadata.userinfo_url].into_iter().flatten() {
-            assert!(url.is_secure || url.authority.eq_ignore_ascii_case(&place.authority), "{url}");
+            assert!(url.is_secure || url.authority.eq_ignore_ascii_case(&provider.config_url.authority), "{url}");
         }
     }
+}
+
+fn provider() -> Provider {
+    let settings = [("CONFIG_URL", "http://login:8080/x"), ("CLIENT_ID", "lode"), ("CLAIM_USERINFO", "on")];
+    let variables = settings.map(|(name, value)| (format!("LODE_OPENID_{name}"), value.to_owned()));
+    Provider::all_of(&variables.into()).expect("they are valid").remove(0)
 }
 
 fn session_token(text: &str) {
@@ -51,15 +57,10 @@ fn id_token(text: &str) {
     let _any_outcome = IdToken::read(text).is_ok();
     let (header, claims) = text.split_once('\n').unwrap_or_default();
     let whole = format!("{}.{}.AAAA", URL_SAFE_NO_PAD.encode(header), URL_SAFE_NO_PAD.encode(claims));
-    let variables = [("LODE_OPENID_CONFIG_URL", "http://login:8080/x"), ("LODE_OPENID_CLIENT_ID", "lode")];
-    let providers = Provider::all_of(&variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
-        .expect("they are valid");
-    let Some(token) = IdToken::read(&whole).ok().filter(|token| token.check(&providers[0], "us", None, NOW).is_ok())
-    else {
+    let provider = provider();
+    let Some(token) = IdToken::read(&whole).ok().filter(|token| token.check(&provider, "us", None, NOW).is_ok()) else {
         return;
     };
-    let (person, claims) = (token.person(&providers[0], NOW), claims.parse::<Value>().expect("the claims were read"));
-    assert!(
-        is_id_of_person(&person.id) && person.expires > NOW && claims["iss"] == "us" && token.is_for(&providers[0])
-    );
+    let (person, claims) = (token.person(&provider, NOW), claims.parse::<Value>().expect("the claims were read"));
+    assert!(is_id_of_person(&person.id) && person.expires > NOW && claims["iss"] == "us" && token.is_for(&provider));
 }

@@ -14,7 +14,7 @@ use lode_core::routes::access::BasicLogin;
 use lode_core::routes::console::{LinkRequest, S3Url, Session, ended_cookie};
 use lode_core::s3::error::S3Error;
 use lode_core::s3_service::Entrance;
-use lode_core::s3_service::SignOnReturn;
+use lode_core::s3_service::{SignOnReturn, SignOnStart};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -90,6 +90,8 @@ enum Credentials {
 #[derive(Deserialize)]
 struct Chosen {
     provider: String,
+    #[serde(default)]
+    basic_scopes: bool,
 }
 
 impl Console {
@@ -130,9 +132,10 @@ impl Console {
             let providers: Vec<_> = auth.service.providers().iter().map(row).collect();
             return Ok(Reply::json(StatusCode::Ok, &json!({ "providers": providers })));
         }
-        let Chosen { provider } = read_json(exchange, r#"{"provider": "_"}"#).await?;
+        let Chosen { provider, basic_scopes } = read_json(exchange, r#"{"provider": "_"}"#).await?;
         let head = HeadCopy::of(exchange);
-        let begun = auth.service.begin_sign_on(&head.request(&head.headers(), Entrance::Plain), &provider).await;
+        let start = SignOnStart { provider: &provider, basic_scopes };
+        let begun = auth.service.begin_sign_on(&head.request(&head.headers(), Entrance::Plain), &start).await;
         let (url, verifier) = begun.map_err(|error| not_signed_on(&error))?;
         Ok(Reply::json(StatusCode::Ok, &json!({ "url": url, "verifier": verifier })))
     }

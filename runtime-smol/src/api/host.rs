@@ -23,7 +23,7 @@ use lode_core::s3::client::{Content, Transport};
 use lode_core::s3::encryption::Salt;
 use lode_core::s3::lifecycle::Calendar;
 use lode_core::s3_service::{
-    BoxFuture, Event, Fetch, Host, Sealing, Service, Settings, Source, State, StoreFacts, Stored,
+    BoxFuture, Event, Fetch, Fetched, Host, Sealing, Service, Settings, Source, State, StoreFacts, Stored,
 };
 
 use super::node::Node;
@@ -156,12 +156,12 @@ impl Host for Server {
         Box::pin(self.in_turn(move || admin_body::seal(secret.expose(), &body)))
     }
 
-    fn fetch(&self, request: Fetch) -> BoxFuture<'_, Result<(u16, Vec<u8>), String>> {
-        Box::pin(providers::fetch(request))
+    fn fetch(&self, request: Fetch) -> BoxFuture<'_, Result<Fetched, String>> {
+        Box::pin(providers::fetch(request, self.0.own.external_cas.clone()))
     }
 
     fn send_event<'a>(&'a self, target: &'a Target, body: String) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(self.0.own.links.send(target, body))
+        Box::pin(self.0.own.links.send(target, body, &self.0.own.external_cas))
     }
 
     fn transport_to(&self, replica: &Replica) -> Result<Arc<dyn Transport>, String> {
@@ -246,7 +246,7 @@ impl Host for Server {
             }
             Event::DataLeft(error) => tracing::debug!(%error, "the data of a refused upload will be removed later"),
             Event::PolicyWarning { policy, warning } => {
-                tracing::warn!(policy, warning, "a part of a policy has no effect")
+                tracing::warn!(policy, warning, "a part of a policy may not work as intended")
             }
             Event::SignOnFailed { provider, reason } => self.0.served.note_failed_sign_on(provider, reason),
             _ => tracing::debug!(?event),

@@ -23,6 +23,7 @@ use crate::catalog::Catalog;
 use crate::data::LocalDisks;
 use crate::http::client::HttpClient;
 use crate::node::audit::AuditLog;
+use crate::tls::external::ExternalCas;
 use lode_core::auth::openid::Provider;
 use lode_core::auth::target::Target;
 
@@ -61,6 +62,7 @@ pub(crate) struct Node {
     pub(super) copy_needs_other_secret: AtomicBool,
     /// Encrypts access keys and users for the change log.
     pub(super) sealer: Option<crate::catalog::settings::KeySealer>,
+    pub(super) external_cas: ExternalCas,
     pub(super) providers: Vec<Provider>,
     /// The targets of events from the variables, and the connections to all targets.
     pub(super) targets: Vec<Target>,

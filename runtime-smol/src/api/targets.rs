@@ -14,12 +14,15 @@ use smol::lock::OnceCell;
 use crate::bus::EventPublisher;
 use crate::http::client::{ClientLimits, HttpClient, Request};
 use crate::tls::Trust;
+use crate::tls::external::ExternalCas;
 
 /// The longest answer of a webhook that is read, in order to keep its connection.
 const ANSWER_BYTES: usize = 64 << 10;
 
 /// Connections are closed after they were unused for this long, or up to twice as long.
 const IDLE: Duration = Duration::from_secs(60);
+
+const CA_PLACE: &str = "the server's SSL_CERT_FILE, or in the subdirectory CAs of its --certs-dir, and restart";
 
 /// The link to each target, and whether it was used lately.
 #[derive(Default)]
@@ -28,13 +31,14 @@ pub(super) struct Links(Mutex<BTreeMap<TargetId, (Arc<Link>, bool)>>);
 /// All messages that wait for a connection share one attempt to make it.
 struct Link {
     endpoint: Endpoint,
+    cas: ExternalCas,
     web: OnceCell<Result<(HttpClient, ServerAddress), String>>,
     amqp: OnceCell<Result<EventPublisher, String>>,
 }
 
 impl Links {
-    pub(super) async fn send(&self, target: &Target, body: String) -> Result<(), String> {
-        let link = self.link_to(target);
+    pub(super) async fn send(&self, target: &Target, body: String, cas: &ExternalCas) -> Result<(), String> {
+        let link = self.link_to(target, cas);
         match &target.endpoint {
             Endpoint::Webhook { url, authorization } => link.post(url, authorization.as_deref(), &body).await,
             Endpoint::Amqp(exchange) => Box::pin(link.publish(exchange, &body)).await,
@@ -49,7 +53,7 @@ impl Links {
         }
     }
 
-    fn link_to(&self, target: &Target) -> Arc<Link> {
+    fn link_to(&self, target: &Target, cas: &ExternalCas) -> Arc<Link> {
         let mut links = self.lock();
         if let Some((link, is_used)) = links.get_mut(&target.id)
             && link.endpoint == target.endpoint
@@ -59,7 +63,12 @@ impl Links {
             *is_used = true;
             return Arc::clone(link);
         }
-        let link = Arc::new(Link { endpoint: target.endpoint.clone(), web: OnceCell::new(), amqp: OnceCell::new() });
+        let link = Arc::new(Link {
+            endpoint: target.endpoint.clone(),
+            cas: cas.clone(),
+            web: OnceCell::new(),
+            amqp: OnceCell::new(),
+        });
         links.insert(target.id.clone(), (Arc::clone(&link), true));
         link
     }
@@ -71,7 +80,7 @@ impl Links {
 
 impl Link {
     async fn post(&self, url: &WebUrl, authorization: Option<&str>, body: &str) -> Result<(), String> {
-        let (client, address) = self.web.get_or_init(|| client_for(url)).await.as_ref()?;
+        let (client, address) = self.web.get_or_init(|| client_for(url, self.cas.clone())).await.as_ref()?;
         let request = Request::new(Method::Post, &url.target).host(&url.authority).body(body.as_bytes()).repeatable();
         let mut request = request.header("content-type", "application/json").header("user-agent", "lode");
         if let Some(authorization) = authorization {
@@ -91,16 +100,22 @@ impl Link {
     }
 
     async fn publish(&self, exchange: &Exchange, body: &str) -> Result<(), String> {
-        self.amqp.get_or_init(|| EventPublisher::open(exchange)).await.as_ref()?.publish(exchange, body).await
+        self.amqp
+            .get_or_init(|| EventPublisher::open(exchange, &self.cas))
+            .await
+            .as_ref()?
+            .publish(exchange, body)
+            .await
     }
 }
 
-async fn client_for(url: &WebUrl) -> Result<(HttpClient, ServerAddress), String> {
+async fn client_for(url: &WebUrl, cas: ExternalCas) -> Result<(HttpClient, ServerAddress), String> {
     let address = url.port().and_then(|port| format!("{}:{port}", url.host()).parse().ok());
     let address = address.ok_or_else(|| format!("{} is not a valid server address", url.authority))?;
     let mut client = HttpClient::new(ClientLimits { connect: Duration::from_secs(10), ..ClientLimits::default() });
     if url.is_secure {
-        client = client.tls(smol::unblock(Trust::of_system).await.map_err(|error| error.to_string())?);
+        let trust = smol::unblock(move || Trust::of_external(cas.read(), CA_PLACE)).await;
+        client = client.tls(trust.map_err(|error| error.to_string())?);
     }
     Ok((client, address))
 }

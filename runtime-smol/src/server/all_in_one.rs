@@ -262,6 +262,7 @@ fn api_server(
         .directory(disks.directory().clone())
         .local_disks(disks.local().clone())
         .disk_set(store.set.clone())
+        .external_cas(args.tls.certs_dir.as_ref().map(|directory| directory.join("CAs")))
         .providers(settings.providers.clone())
         .targets(crate::startup::targets::logged(&settings.targets))
         .default_undo(settings.default_undo)

@@ -19,6 +19,8 @@ use super::verifier::Verifier;
 /// for the address that the client calls, be it a name or an IP address. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Trust {
+    /// Where error messages tell the operator to put a missing CA, if not in `--tls-ca`.
+    ca_place: Option<&'static str>,
     /// `None`: the CAs of the system, or none.
     file: Option<Arc<Path>>,
     config: Arc<Reread<ClientConfig>>,
@@ -46,7 +48,7 @@ impl Trust {
     /// If the file cannot be read, or has no certificate.
     pub fn of_file(file: &Path) -> Result<Self, TrustError> {
         let config = Reread::new(vec![file.to_owned()], || config(Some(file)))?;
-        Ok(Self { file: Some(file.into()), config: Arc::new(config) })
+        Ok(Self { ca_place: None, file: Some(file.into()), config: Arc::new(config) })
     }
 
     /// Trusts the certificates in this PEM text. One may be the self-signed one of the server itself, as many stores have it.
@@ -65,7 +67,28 @@ impl Trust {
             config.dangerous().set_certificate_verifier(Arc::new(verifier));
             Ok(Arc::new(config))
         };
-        Ok(Self { file: None, config: Arc::new(Reread::new(Vec::new(), read)?) })
+        Ok(Self { ca_place: None, file: None, config: Arc::new(Reread::new(Vec::new(), read)?) })
+    }
+
+    /// Trusts these certificates for an identity provider or a webhook. One may be the server's own self-signed certificate.
+    pub(crate) fn of_external(
+        trusted: Vec<CertificateDer<'static>>,
+        ca_place: &'static str,
+    ) -> Result<Self, TrustError> {
+        let read = || {
+            let mut config = trusting(RootCertStore::empty())?;
+            // Only Lode's own servers bind a proof to the connection.
+            config.require_ems = false;
+            let verifier = Verifier::new(trusted, true, config.crypto_provider().signature_verification_algorithms);
+            config.dangerous().set_certificate_verifier(Arc::new(verifier));
+            Ok::<_, TrustError>(Arc::new(config))
+        };
+        Ok(Self { ca_place: Some(ca_place), file: None, config: Arc::new(Reread::new(Vec::new(), read)?) })
+    }
+
+    /// Explains why a handshake with this trust has failed, and what to do.
+    pub(crate) fn explain(&self, error: &io::Error) -> String {
+        self.ca_place.map_or_else(|| super::explain(error), |place| super::external::explain(error, place))
     }
 
     /// Trusts the CAs that the system trusts.
@@ -73,7 +96,7 @@ impl Trust {
     /// # Errors
     /// If there are none.
     pub fn of_system() -> Result<Self, TrustError> {
-        Ok(Self { file: None, config: Arc::new(Reread::new(Vec::new(), || config(None))?) })
+        Ok(Self { ca_place: None, file: None, config: Arc::new(Reread::new(Vec::new(), || config(None))?) })
     }
 
     /// Trusts every server at a loopback address, such as 127.0.0.1, and no other. The certificate of such a server is usually
@@ -88,7 +111,7 @@ impl Trust {
             config.dangerous().set_certificate_verifier(Arc::new(verifier));
             Ok::<_, TrustError>(Arc::new(config))
         };
-        Ok(Self { file: None, config: Arc::new(Reread::new(Vec::new(), read)?) })
+        Ok(Self { ca_place: None, file: None, config: Arc::new(Reread::new(Vec::new(), read)?) })
     }
 
     /// The client's side of a new connection to a server at this host, which is a name or an IP address.

@@ -1,4 +1,4 @@
-//! Checks the certificate of PostgreSQL or of another store. Unlike the verifier of rustls, it can leave out the name
+//! Checks the certificate of a server outside the cluster. Unlike the verifier of rustls, it can leave out the name
 //! (`verify-ca`), and it accepts a self-signed certificate that is itself among the roots. libpq does both.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};

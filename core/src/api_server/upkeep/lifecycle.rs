@@ -111,6 +111,8 @@ enum Place {
 enum Job {
     /// Finds out when this version has replaced it.
     ReadSuccessor(Candidate, Version),
+    /// Finds out when this version has arrived, if it is a replica.
+    ReadArrival(Candidate),
     /// Removes this if its tags fit.
     ReadTags(Candidate),
     Remove(Candidate),
@@ -155,6 +157,14 @@ impl Task for Lifecycles {
                 if let (Some(Found { record, .. }), Status::Replaced { newer, .. }) = (found, candidate.status) {
                     let status = Status::Replaced { since: record.written, newer };
                     pass.add_if_due(Candidate { status, backdated: None, ..candidate }, context);
+                }
+            }
+            (Job::ReadArrival(candidate), Ok(CatalogAnswer::Found(found))) => {
+                if let Some(Found { record, .. }) = found {
+                    let start = record
+                        .stored()
+                        .map_or(record.written, |stored| stored.metadata.properties().lifecycle_start(record.written));
+                    pass.add_if_due(Candidate { lifecycle_start: Some(start), ..candidate }, context);
                 }
             }
             (Job::ReadTags(candidate), Ok(CatalogAnswer::Found(found))) => {
@@ -253,7 +263,12 @@ impl Lifecycles {
         match outcome {
             Ok(CatalogAnswer::LifecycleTurn(Some(turn))) => pass.turn = (now, turn.now),
             Ok(CatalogAnswer::BucketSettings(settings)) => pass.enter(settings),
-            Ok(CatalogAnswer::ListedTagged(page)) => pass.read_bucket(page, Visit::objects, context),
+            Ok(CatalogAnswer::ListedTagged(page)) => {
+                pass.read_bucket(page.map(|page| (page, Vec::new())), Visit::objects, context)
+            }
+            Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Objects(page)))) => {
+                pass.read_bucket(Some(*page), Visit::objects, context)
+            }
             Ok(CatalogAnswer::ListedVersions(page)) => {
                 pass.read_bucket(page.map(|page| (page, Vec::new())), Visit::versions, context)
             }
@@ -389,6 +404,9 @@ impl Pass {
         if candidate.expires(rules, None, calendar(context)).is_some_and(|at| at <= self.now(context)) {
             self.waiting.push_back(match candidate.backdated {
                 Some(successor) => Job::ReadSuccessor(candidate, successor),
+                None if candidate.status == Status::Current && candidate.lifecycle_start.is_none() => {
+                    Job::ReadArrival(candidate)
+                }
                 None if rules.asks_for_tags() && candidate.content.is_some() => Job::ReadTags(candidate),
                 None => Job::Remove(candidate),
             });
@@ -421,7 +439,9 @@ impl Pass {
 
     fn begin(&self, job: &Job, context: &mut UpkeepContext<'_>) -> OperationId {
         match job {
-            Job::ReadTags(Candidate { path, version, .. }) | Job::ReadSuccessor(Candidate { path, .. }, version) => {
+            Job::ReadTags(Candidate { path, version, .. })
+            | Job::ReadArrival(Candidate { path, version, .. })
+            | Job::ReadSuccessor(Candidate { path, .. }, version) => {
                 let (path, version) = (path.clone(), Some(*version));
                 context.ask_catalog(Lifecycles::ID, CatalogRequest::Read { path, version })
             }

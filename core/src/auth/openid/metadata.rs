@@ -11,7 +11,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 
-use super::Algorithm;
+use super::{Algorithm, Provider};
 
 /// How many keys of a provider count.
 const MOST_KEYS: usize = 100;
@@ -63,8 +63,28 @@ impl WebUrl {
     fn may_name(&self, other: &Self) -> bool {
         let host = other.host().trim_matches(['[', ']']);
         let is_name = host.parse::<IpAddr>().is_err() && host.trim_end_matches('.').contains('.');
-        (self.is_secure, self.host(), self.port()) == (other.is_secure, other.host(), other.port())
-            || (other.is_secure && is_name)
+        self.has_origin_of(other) || (other.is_secure && is_name)
+    }
+
+    /// Whether both have the same scheme, host and port.
+    pub(crate) fn has_origin_of(&self, other: &Self) -> bool {
+        self.is_secure == other.is_secure && self.host() == other.host() && self.port() == other.port()
+    }
+
+    /// Where the header `Location` leads from here. `None` if it is invalid, or has another scheme, host or port.
+    pub(crate) fn redirected_to(&self, location: &str) -> Option<Self> {
+        let scheme = if self.is_secure { "https" } else { "http" };
+        let path = self.target.split('?').next()?;
+        let (directory, _) = path.rsplit_once('/')?;
+        let has_scheme = location.split(['/', '?']).next()?.contains(':');
+        let absolute = match location.as_bytes() {
+            _ if has_scheme => location.to_owned(),
+            [b'/', b'/', ..] => format!("{scheme}:{location}"),
+            [b'/', ..] => format!("{scheme}://{}{location}", self.authority),
+            [b'?', ..] => format!("{scheme}://{}{path}{location}", self.authority),
+            _ => format!("{scheme}://{}{directory}/{location}", self.authority),
+        };
+        Self::read(&absolute).filter(|next| self.has_origin_of(next))
     }
 }
 
@@ -83,16 +103,18 @@ pub struct Metadata {
     pub authorization_url: Option<WebUrl>,
     pub token_url: Option<WebUrl>,
     pub userinfo_url: Option<WebUrl>,
+    pub supported_scopes: Vec<String>,
     /// Whether the secret of the client goes into the form, and not into a header.
     pub wants_secret_in_form: bool,
 }
 
 impl Metadata {
-    /// Reads the document that was fetched from `place`.
+    /// Reads the document of this provider. Addresses that its settings replace or leave unused are ignored.
     ///
     /// # Errors
     /// Why it cannot be used.
-    pub fn read(text: &[u8], place: &WebUrl) -> Result<Self, String> {
+    pub fn read(text: &[u8], provider: &Provider) -> Result<Self, String> {
+        let place = &provider.config_url;
         let document: Value = serde_json::from_slice(text).unwrap_or_default();
         let other = || {
             format!(
@@ -106,13 +128,21 @@ impl Metadata {
             )),
             found => Ok(found),
         };
+        let keys_url = match &provider.keys_url {
+            Some(url) => url.clone(),
+            None => called("jwks_uri")
+                .map_err(|why| format!("{why}. Set the provider's JWKS_URI to the address of its signing keys"))?
+                .ok_or_else(other)?,
+        };
+        let scopes = document["scopes_supported"].as_array().into_iter().flatten();
         let methods = document["token_endpoint_auth_methods_supported"].as_array();
         Ok(Self {
             issuer: document["issuer"].as_str().ok_or_else(other)?.to_owned(),
-            keys_url: called("jwks_uri")?.ok_or_else(other)?,
+            keys_url,
             authorization_url: url("authorization_endpoint"),
             token_url: called("token_endpoint")?,
-            userinfo_url: called("userinfo_endpoint")?,
+            userinfo_url: if provider.asks_userinfo { called("userinfo_endpoint")? } else { None },
+            supported_scopes: scopes.filter_map(Value::as_str).map(String::from).collect(),
             wants_secret_in_form: methods
                 .is_some_and(|methods| methods.iter().all(|method| method != "client_secret_basic")),
         })

@@ -22,8 +22,11 @@ const PREFIXES: [&str; 2] = ["MINIO_IDENTITY_OPENID_", "LODE_OPENID_"];
 const CONSOLE_URLS: [&str; 2] = ["LODE_CONSOLE_URL", "MINIO_BROWSER_REDIRECT_URL"];
 
 /// What follows the prefix. A name that begins like another one comes before it. `_NAME` may follow, for further providers.
-const SETTINGS: [&str; 12] = [
+const SETTINGS: [&str; 15] = [
     "CONFIG_URL",
+    "JWKS_URI",
+    "CA_FILE",
+    "BEARER_TOKEN_FILE",
     "CLIENT_ID",
     "CLIENT_SECRET",
     "CLAIM_NAME",
@@ -45,6 +48,12 @@ pub struct Provider {
     pub display_name: String,
     /// Where its discovery document is.
     pub config_url: WebUrl,
+    /// Replaces the `jwks_uri` of that document.
+    pub keys_url: Option<WebUrl>,
+    /// The file with the only CAs to trust for this provider.
+    pub ca_file: Option<String>,
+    /// The file with the token that the provider requires for its discovery document and its signing keys.
+    pub bearer_token_file: Option<String>,
     pub client_id: String,
     pub client_secret: Option<SecretKey>,
     /// The claim that names the policies of a user, unless the provider has a role.
@@ -55,6 +64,8 @@ pub struct Provider {
     pub asks_userinfo: bool,
     /// With spaces between them.
     pub scopes: String,
+    /// Whether the operator has chosen them.
+    pub are_scopes_set: bool,
     pub redirect: Redirect,
 }
 
@@ -119,6 +130,13 @@ impl Provider {
         let config_url = WebUrl::read(url).ok_or_else(|| {
             format!("{variable} is invalid: write it like https://login.example.org/.well-known/openid-configuration")
         })?;
+        let keys_url = given.url("JWKS_URI")?;
+        let is_secure = config_url.is_secure && keys_url.as_ref().is_none_or(|url| url.is_secure);
+        if let Some((variable, _)) = given.0.get("BEARER_TOKEN_FILE")
+            && !is_secure
+        {
+            return Err(format!("{variable} is set, so that provider's CONFIG_URL and JWKS_URI must use https://"));
+        }
         let role = given
             .0
             .get("ROLE_POLICY")
@@ -139,6 +157,9 @@ impl Provider {
                 .unwrap_or(if name == "_" { "single sign-on" } else { name })
                 .to_owned(),
             config_url,
+            keys_url,
+            ca_file: given.text("CA_FILE").map(String::from),
+            bearer_token_file: given.text("BEARER_TOKEN_FILE").map(String::from),
             client_id: needed("CLIENT_ID")?.1.to_owned(),
             client_secret: given.text("CLIENT_SECRET").map(|secret| SecretKey::new(secret.to_owned())),
             claim_name: [given.text("CLAIM_PREFIX").unwrap_or(""), given.text("CLAIM_NAME").unwrap_or("policy")]
@@ -146,8 +167,24 @@ impl Provider {
             role: role.transpose()?,
             asks_userinfo: given.switch("CLAIM_USERINFO")? == Some(true),
             scopes: scopes.join(" "),
+            are_scopes_set: given.text("SCOPES").is_some(),
             redirect,
         })
+    }
+
+    /// Its scopes, and by default the one that is named like the claim with the policies, if that is `supported`. Dex and Authelia
+    /// send the claim `groups` only for the scope `groups`. Other supported scopes are left out, because Keycloak lists those
+    /// of all its clients, and refuses them for any other.
+    pub(crate) fn scopes_with_claim(&self, supported: &[String]) -> String {
+        let is_wanted = !self.are_scopes_set && self.role.is_none() && supported.contains(&self.claim_name);
+        let is_missing = self.scopes.split(' ').all(|scope| scope != self.claim_name);
+        if is_wanted && is_missing { format!("{} {}", self.scopes, self.claim_name) } else { self.scopes.clone() }
+    }
+
+    /// The bearer token goes only to servers that the operator has named, and not to those in a discovery document.
+    pub(crate) fn bearer_token_file_for(&self, url: &WebUrl) -> Option<&str> {
+        let is_named = self.keys_url.iter().chain([&self.config_url]).any(|named| named.has_origin_of(url));
+        self.bearer_token_file.as_deref().filter(|_| is_named)
     }
 
     /// The ARN by which clients ask for its role, if it has one. MinIO has the same, but with its region.
@@ -184,6 +221,11 @@ struct Given<'a>(BTreeMap<&'static str, (&'a str, &'a str)>);
 impl<'a> Given<'a> {
     fn text(&self, setting: &str) -> Option<&'a str> {
         self.0.get(setting).map(|(_, value)| *value)
+    }
+
+    fn url(&self, setting: &str) -> Result<Option<WebUrl>, String> {
+        let Some((variable, value)) = self.0.get(setting) else { return Ok(None) };
+        WebUrl::read(value).map(Some).ok_or_else(|| format!("{variable} is invalid: write it like https://HOST/PATH"))
     }
 
     fn switch(&self, setting: &str) -> Result<Option<bool>, String> {

@@ -84,7 +84,25 @@ fn a_discovery_document_leads_to_no_inner_address() {
         ("file:///etc/passwd", false),
     ] {
         let document = json!({ "issuer": "us", "jwks_uri": keys }).to_string();
-        assert_eq!(Metadata::read(document.as_bytes(), &provider().config_url).is_ok(), is_called, "{keys}");
+        assert_eq!(Metadata::read(document.as_bytes(), &provider()).is_ok(), is_called, "{keys}");
+    }
+}
+
+#[test]
+fn a_redirect_keeps_scheme_host_and_port() {
+    let from = WebUrl::read("https://login.example/a/b?c=/d").unwrap();
+    for (location, target) in [
+        ("https://LOGIN.example:443/x", Some("/x")),
+        ("//login.example/x", Some("/x")),
+        ("/x?to=http://y", Some("/x?to=http://y")),
+        ("x", Some("/a/x")),
+        ("?x", Some("/a/b?x")),
+        ("http://login.example:443/x", None),
+        ("https://login.example:444/x", None),
+        ("https://login.example@other.example/x", None),
+        ("//other.example/x", None),
+    ] {
+        assert_eq!(from.redirected_to(location).map(|url| url.target).as_deref(), target, "{location}");
     }
 }
 

@@ -20,6 +20,8 @@ pub const MAX_FORM_BYTES: usize = 8 << 20;
 
 const MAX_NAMES: usize = 10_000;
 
+const MEMBERS: [&str; 4] = ["bucket", "folder", "names", "file"];
+
 /// Objects and folders below one folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -54,9 +56,13 @@ impl Selection {
     }
 
     fn of_json(json: &str) -> Option<Self> {
+        // Permissions depend on the names, so any session gets this far. Parsed, a short value takes many times its size.
+        if count_separators(json) > MAX_NAMES + MEMBERS.len() {
+            return None;
+        }
         let members: BTreeMap<&str, &RawValue> = serde_json::from_str(json).ok()?;
         // With a misspelt member, the archive would have the whole bucket.
-        if members.keys().any(|name| !["bucket", "folder", "names", "file"].contains(name)) {
+        if members.keys().any(|name| !MEMBERS.contains(name)) {
             return None;
         }
         let text = |name| members.get(name).map_or(Some(String::new()), |text| serde_json::from_str(text.get()).ok());
@@ -77,6 +83,8 @@ impl Selection {
             let path = format!("{bucket}/{folder}{}", if let [only] = &*names { only } else { "" });
             file = format!("{}.zip", path.rsplit('/').find(|part| !part.is_empty())?);
         }
+        // Making a name safe copies it several times, and then keeps only its start.
+        file.truncate(file.floor_char_boundary(2 * MAX_KEY_BYTES));
         Some(Self { bucket, folder, names, file: names::safe(&file, 1) })
     }
 
@@ -89,6 +97,22 @@ impl Selection {
             escape_except(self.file.as_bytes(), is_unreserved)
         )
     }
+}
+
+/// Counts the commas outside of strings.
+fn count_separators(json: &str) -> usize {
+    let mut count = 0;
+    let mut is_in_string = false;
+    let mut bytes = json.bytes();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_in_string = !is_in_string,
+            b',' if !is_in_string => count += 1,
+            _ => {}
+        }
+    }
+    count
 }
 
 pub(crate) fn is_folder(name: &str) -> bool {

@@ -1,5 +1,6 @@
 //! Reads XML from clients. Namespaces, prefixes, comments and indentation are ignored.
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 
 use roxmltree::{Document, Node, ParsingOptions};
@@ -15,6 +16,11 @@ const MAX_NODES: u32 = 300_000;
 
 /// The most levels of elements in a document. The deepest documents of S3 have that many.
 const MAX_DEPTH: usize = 8;
+
+/// The most attributes of an element, and the most different attribute names in a document. S3 uses three, with namespaces.
+const MAX_ATTRIBUTES: usize = 16;
+
+const MAX_ATTRIBUTE_BYTES: usize = 1024;
 
 /// Other names that clients give to a root element. Most are the name of its type in Amazon's model, which some generated
 /// SDKs have written in its place.
@@ -44,6 +50,7 @@ pub(in crate::s3) fn document<T>(
     }
     let text = str::from_utf8(bytes).map_err(|_| malformed())?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(text).trim_start();
+    check_attributes(text)?;
     // Without a DTD, there are no entities that could expand.
     let options = ParsingOptions { allow_dtd: false, nodes_limit: MAX_NODES, ..ParsingOptions::default() };
     let document = Document::parse_with_options(text, options).map_err(|error| {
@@ -62,6 +69,39 @@ pub(in crate::s3) fn document<T>(
         return read(Received(element));
     }
     Err(malformed().with_message(alloc::format!("The root element of the XML you provided must be {root}.")))
+}
+
+/// Keeps the cost of parsing linear. The parser compares each attribute and namespace with all earlier ones, and some documents
+/// must be parsed before their request can be authorized.
+fn check_attributes(text: &str) -> Result<(), S3Error> {
+    let mut names = BTreeSet::new();
+    // No attribute can contain `<`, so each piece has all attributes of its tag.
+    for mut tag in text.split('<').filter(|tag| !tag.starts_with(['!', '?'])) {
+        let mut count = 0;
+        while let Some(Attribute { name, value }) = take_attribute(&mut tag) {
+            names.insert(name);
+            count += 1;
+            if names.len().max(count) > MAX_ATTRIBUTES || name.len() + value.len() > MAX_ATTRIBUTE_BYTES {
+                return Err(malformed().with_message("The XML you provided has too many or too long attributes."));
+            }
+        }
+    }
+    Ok(())
+}
+
+struct Attribute<'a> {
+    name: &'a str,
+    value: &'a str,
+}
+
+/// Removes the next attribute from the rest of a tag. `None` at the tag's end, or if it is malformed.
+fn take_attribute<'a>(tag: &mut &'a str) -> Option<Attribute<'a>> {
+    let (before, quoted) = tag.split_at(tag.find(['"', '\'', '>'])?);
+    let quote = quoted.chars().next().filter(|first| *first != '>')?;
+    let (value, rest) = quoted.strip_prefix(quote)?.split_once(quote)?;
+    let name = before.trim_ascii_end().strip_suffix('=')?.split_ascii_whitespace().next_back()?;
+    *tag = rest;
+    Some(Attribute { name, value })
 }
 
 /// The error for XML that is well-formed but does not have the expected content.

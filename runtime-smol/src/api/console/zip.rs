@@ -42,6 +42,9 @@ const NAME_COPIES: usize = 4;
 /// The least that is taken from the budget at a time.
 const RESERVED_BYTES: usize = 1 << 20;
 
+/// How many names of a refused request the audit log gets. Each repeats the folder, so all of them can far exceed the request.
+const REFUSED_NAMES: usize = 100;
+
 /// One request for an archive.
 struct Download<'a> {
     engine: &'a Arc<Engine<Node>>,
@@ -107,19 +110,20 @@ impl Download<'_> {
         let form = exchange.read_whole_body(MAX_FORM_BYTES as u64).await;
         let selection = form.map_err(|_| Selection::malformed()).and_then(|form| Selection::read(&form))?;
         let mut archive = service.archive(request, key, &selection);
-        if engine.own.audit.is_some() {
-            note(exchange, &selection, archive.is_check());
-        }
-        if archive.is_check() {
-            let found = archive.check().await?;
+        let is_check = archive.is_check();
+        if is_check {
+            let found = archive.check().await;
+            self.note(&selection, is_check, found.as_ref().err());
+            let found = found?;
             let told = json!({ "files": found.files, "bytes": found.bytes, "is_complete": found.is_complete });
             if let Some(exchange) = self.waiting.take() {
                 request::respond(exchange, Reply::json(StatusCode::Ok, &told)).await;
             }
             return Ok(());
         }
-        let first = self.next(&mut archive).await?;
-        match self.send(&selection, archive, first).await {
+        let first = self.next(&mut archive).await;
+        self.note(&selection, is_check, first.as_ref().err());
+        match self.send(&selection, archive, first?).await {
             Ok(()) => {}
             Err(Broken::Client(error)) => tracing::debug!(%error, "a client disconnected"),
             Err(error @ (Broken::Object(_) | Broken::Format(_))) => {
@@ -127,6 +131,16 @@ impl Download<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Tells the audit log what is selected.
+    fn note(&self, selection: &Selection, is_check: bool, refusal: Option<&S3Error>) {
+        let max_names = if refusal.is_some() { REFUSED_NAMES } else { usize::MAX };
+        let Some(exchange) = self.waiting.as_ref().filter(|_| self.engine.own.audit.is_some()) else { return };
+        let (bucket, parameters) = (Some(selection.bucket.to_string()), is_check.then(|| "check".to_owned()));
+        exchange.noted().note_operation(Operation { name: "zip".into(), bucket, parameters, ..Operation::default() });
+        let named = |name| NamedObject { key: format!("{}{name}", selection.folder), version: None, error: None };
+        exchange.noted().note_outcome(Outcome::Objects(selection.names.iter().take(max_names).map(named).collect()));
     }
 
     async fn next(&mut self, archive: &mut Archive<'_>) -> Result<Option<ArchiveEntry<FirstBytes>>, S3Error> {
@@ -202,14 +216,6 @@ async fn add(
     let crc = hasher.finish().as_bytes().iter().fold(0, |crc, byte| crc << 8 | u32::from(*byte));
     file.finish(DataDescriptorOutput::new(crc, size_bytes))?;
     Ok(())
-}
-
-/// Tells the audit log what is selected.
-fn note(exchange: &Exchange, selection: &Selection, is_check: bool) {
-    let (bucket, parameters) = (Some(selection.bucket.to_string()), is_check.then(|| "check".to_owned()));
-    exchange.noted().note_operation(Operation { name: "zip".into(), bucket, parameters, ..Operation::default() });
-    let named = |name| NamedObject { key: format!("{}{name}", selection.folder), version: None, error: None };
-    exchange.noted().note_outcome(Outcome::Objects(selection.names.iter().map(named).collect()));
 }
 
 impl Pending {

@@ -73,7 +73,8 @@ async fn open_stream(
                 return match uri.scheme {
                     AMQPScheme::AMQP => Ok(plain),
                     AMQPScheme::AMQPS => {
-                        plain.into_rustls(&tls.config()?.into(), tls.server_name.as_deref().unwrap_or(host)).await
+                        let name = tls.server_name.as_deref().unwrap_or(host);
+                        plain.into_rustls(&tls.config()?.into(), name).await.map_err(|error| tls.explained(error))
                     }
                 };
             }

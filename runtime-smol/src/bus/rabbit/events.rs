@@ -9,6 +9,7 @@ use smol::lock::Mutex;
 
 use super::dial::{Socket, dial};
 use super::url::BusUrl;
+use crate::tls::external::ExternalCas;
 
 const PERSISTENT: u8 = 2;
 
@@ -29,8 +30,9 @@ struct Subject {
 }
 
 impl EventPublisher {
-    pub(crate) async fn open(exchange: &Exchange) -> Result<Self, String> {
-        let url = exchange.url.parse::<BusUrl>().map_err(|error| error.to_string())?;
+    pub(crate) async fn open(exchange: &Exchange, cas: &ExternalCas) -> Result<Self, String> {
+        let mut url = exchange.url.parse::<BusUrl>().map_err(|error| error.to_string())?;
+        url.tls.external_cas = Some(cas.clone());
         let (connection, _socket) = dial(&url, fastrand::usize(..)).await.map_err(|error| error.to_string())?;
         Ok(Self { connection, idle: Mutex::default(), _socket })
     }

@@ -9,6 +9,9 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
 
+use crate::tls::external::{self, ExternalCas};
+use crate::tls::verifier::Verifier;
+
 /// A parameter concerns TLS if its name has one of these.
 const OF_TLS: [&str; 11] =
     ["ssl", "tls", "cert", "key", "cafile", "capath", "cadata", "verify", "cipher", "server_name", "password"];
@@ -21,6 +24,8 @@ pub(super) struct TlsOptions {
     key_file: Option<String>,
     /// The name that the broker's certificate has, if that is not its host.
     pub(super) server_name: Option<String>,
+    /// Set for an event target. Unlike the cluster's own broker, it may use a CA's self-signed certificate.
+    pub(super) external_cas: Option<ExternalCas>,
 }
 
 impl TlsOptions {
@@ -54,16 +59,32 @@ impl TlsOptions {
         Ok(options)
     }
 
+    /// Adds advice to the error of a handshake with an event target.
+    pub(super) fn explained(&self, error: io::Error) -> io::Error {
+        if self.external_cas.is_none() {
+            return error;
+        }
+        io::Error::new(error.kind(), external::explain(&error, "a file, and add ?cacertfile=FILE to the URL"))
+    }
+
     /// Reads the files, so that each connection has the present ones. Blocks.
     pub(super) fn config(&self) -> io::Result<ClientConfig> {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(match &self.ca_file {
-            Some(file) => certificates("cacertfile", file)?,
-            None => rustls_native_certs::load_native_certs().certs,
-        });
-        let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-        let builder =
-            builder.with_safe_default_protocol_versions().map_err(io::Error::other)?.with_root_certificates(roots);
+        let trusted = match (&self.ca_file, &self.external_cas) {
+            (Some(file), _) => certificates("cacertfile", file)?,
+            (None, Some(cas)) => cas.read(),
+            (None, None) => rustls_native_certs::load_native_certs().certs,
+        };
+        let provider = rustls::crypto::ring::default_provider();
+        let algorithms = provider.signature_verification_algorithms;
+        let builder = ClientConfig::builder_with_provider(Arc::new(provider));
+        let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;
+        let builder = if self.external_cas.is_some() {
+            builder.dangerous().with_custom_certificate_verifier(Arc::new(Verifier::new(trusted, true, algorithms)))
+        } else {
+            let mut roots = RootCertStore::empty();
+            roots.add_parsable_certificates(trusted);
+            builder.with_root_certificates(roots)
+        };
         let Some((certificate, key)) = self.certificate_file.as_ref().zip(self.key_file.as_ref()) else {
             return Ok(builder.with_no_client_auth());
         };

@@ -48,7 +48,7 @@ pub(super) async fn encrypt(
     match within(limit, TlsStream::open(socket, session, Vec::new())).await {
         Ok(Ok(stream)) => Ok(Stream::Tls(Box::new(stream))),
         Ok(Err(error)) => {
-            let reason = tls::explain(&error);
+            let reason = trust.explain(&error);
             if tls::is_new(&format!("{server}: {reason}")) {
                 tracing::warn!(%server, reason, "a TLS connection to a server failed, so no requests are sent to it");
             }

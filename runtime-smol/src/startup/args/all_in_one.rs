@@ -179,6 +179,7 @@ pub(crate) struct StoreTlsArgs {
     /// Directory with the certificate (public.crt) and private key (private.key), as in MinIO
     ///
     /// Subdirectories with these files serve additional host names. If both files are missing, the server uses plain HTTP.
+    /// The certificates in the subdirectory CAs are trusted for identity providers and event targets.
     #[arg(long, short = 'S', value_name = "DIR", conflicts_with = "certificate")]
     pub(crate) certs_dir: Option<PathBuf>,
 

@@ -251,7 +251,7 @@ fn a_stale_catalog_removes_nothing() {
 }
 
 #[test]
-fn days_count_from_the_origins_but_a_replica_replaces_when_it_arrives() {
+fn days_count_from_the_origin_of_an_import_and_from_the_arrival_of_a_replica() {
     let noncurrent = "<NoncurrentVersionExpiration><NoncurrentDays>2</NoncurrentDays></NoncurrentVersionExpiration>";
     let mut cluster =
         cluster(1, &[&format!("<Filter/>{noncurrent}"), &format!("<Filter><Prefix>c</Prefix></Filter>{EXPIRATION}")]);
@@ -259,7 +259,7 @@ fn days_count_from_the_origins_but_a_replica_replaces_when_it_arrives() {
     let then = cluster.wall().as_millis();
     cluster.pass(DAY * 4);
     for (key, version, way) in
-        [("a", 1, "import"), ("a", 2, "import"), ("b", 1, "replica"), ("b", 2, "replica"), ("c", 1, "replica")]
+        [("a", 1, "import"), ("a", 2, "import"), ("b", 1, "replica"), ("b", 2, "replica"), ("c", 1, "import")]
     {
         cluster.put(key, &[1, 2]);
         let (version, value) =

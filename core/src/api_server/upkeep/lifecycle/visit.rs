@@ -4,8 +4,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::base::time::WallTime;
-use crate::catalog::listing::{ListQuery, TaggedPage};
-use crate::catalog::origins::{OriginPage, OriginRequest};
+use crate::catalog::listing::ListQuery;
+use crate::catalog::origins::{ObjectPage, OriginPage, OriginRequest};
 use crate::catalog::version_listing::{ListedContent, VersionMarker, VersionQuery};
 use crate::catalog::{BucketRecord, CatalogRequest};
 use crate::object::origin::Way;
@@ -45,7 +45,10 @@ struct Last {
 pub(super) struct Candidate {
     pub(super) path: ObjectPath,
     pub(super) version: Version,
+    /// The time that clients see.
     pub(super) written: WallTime,
+    /// From when the age of a current version counts. `None` if it may be a replica, whose arrival listings do not show.
+    pub(super) lifecycle_start: Option<WallTime>,
     /// `None` for a delete marker.
     pub(super) content: Option<ListedContent>,
     pub(super) status: Status,
@@ -64,15 +67,14 @@ pub(super) enum Status {
 }
 
 impl Candidate {
-    /// When the rules remove this version. Without its tags, the earliest time that is possible.
+    /// When the rules remove this version. Without its tags or its arrival, the earliest time that is possible.
     pub(super) fn expires(&self, rules: &Lifecycle, tags: Option<&Tags>, calendar: Calendar) -> Option<WallTime> {
         let key = self.path.key.as_str();
         let content = self.content.map(|content| Content { size_bytes: content.size_bytes, tags });
+        let start = self.lifecycle_start.unwrap_or(self.written);
         match (self.status, content) {
-            (Status::Current, Some(content)) => {
-                rules.expiry(key, content, self.written, calendar).map(|expiry| expiry.at)
-            }
-            (Status::Current, None) => rules.marker_expiry(key, self.written, calendar),
+            (Status::Current, Some(content)) => rules.expiry(key, content, start, calendar).map(|expiry| expiry.at),
+            (Status::Current, None) => rules.marker_expiry(key, start, calendar),
             (Status::Replaced { since, newer }, content) => {
                 rules.noncurrent_expiry(key, content, since, newer, calendar)
             }
@@ -122,21 +124,23 @@ impl Visit {
     pub(super) fn question(&self, limit: usize) -> CatalogRequest {
         let (bucket, prefix, delimiter) = (self.record.bucket.clone(), self.prefix.clone(), None);
         let after = self.after.clone();
-        if self.record.rules().mode().is_some() {
-            let list = OriginRequest::List(VersionQuery { bucket, prefix, delimiter, after, limit });
-            return if self.asks_for_origins { list.into() } else { list.plain() };
-        }
-        let after = after.map(|after| after.key);
-        CatalogRequest::ListTagged(ListQuery { bucket, prefix, delimiter, after, limit })
+        let list = if self.record.rules().mode().is_some() {
+            OriginRequest::List(VersionQuery { bucket, prefix, delimiter, after, limit })
+        } else {
+            let after = after.map(|after| after.key);
+            OriginRequest::Objects(ListQuery { bucket, prefix, delimiter, after, limit })
+        };
+        if self.asks_for_origins { list.into() } else { list.plain() }
     }
 
     /// Reads a page of a bucket that keeps no versions.
-    pub(super) fn objects(&mut self, mut tagged: TaggedPage) -> Vec<Candidate> {
+    pub(super) fn objects(&mut self, (mut tagged, has_origins): ObjectPage) -> Vec<Candidate> {
         self.goes_on_after(tagged.page.next.take().map(|key| VersionMarker { key, version: None }));
-        let objects = tagged.contents().map(|(listed, content)| Candidate {
+        let objects = tagged.contents().enumerate().map(|(index, (listed, content))| Candidate {
             path: self.path(listed.key.clone()),
             version: listed.version,
             written: listed.written,
+            lifecycle_start: (has_origins.get(index) != Some(&true)).then_some(listed.written),
             content: Some(content),
             status: Status::Current,
             backdated: None,
@@ -175,6 +179,7 @@ impl Visit {
                     path: self.path(listed.key),
                     version,
                     written,
+                    lifecycle_start: (way != Some(Way::Replica)).then_some(written),
                     content,
                     status,
                     backdated,
