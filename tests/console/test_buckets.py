@@ -183,6 +183,21 @@ class Buckets(Browsing):
         self.sees("No unfinished uploads")
         self.assertEqual(code_of(lambda: self.s3.list_parts(**about, UploadId=upload)), "NoSuchUpload")
 
+    def test_a_metrics_only_key(self):
+        bucket = self.new_bucket()
+        self.log_in("#/keys")
+        self.button("Create an access key").click()
+        self.fill({"Name": "prometheus", "Buckets": bucket})
+        self.dialog.get_by_label("Permissions").select_option("metrics")
+        self.button("Create", self.dialog).click()
+        key = [self.dialog.get_by_role("group", name=name).text_content() for name in ("Access key", "Secret key")]
+        self.assertIn(f"username: {key[0]}", self.dialog.get_by_role("group", name="Setup for Prometheus").text_content())
+        self.assertEqual(code_of(lambda: self.server.client(key).list_objects_v2(Bucket=bucket)), "AccessDenied")
+        self.button("Done", self.dialog).click()
+        self.sees("Metrics only")
+        self.button(f"Delete {key[0]}").click()
+        self.confirm("Delete")
+
     def test_keys_and_their_lines_for_clients(self):
         bucket = self.new_bucket()
         self.server.put(bucket, "it's/mine.txt")

@@ -62,7 +62,7 @@ class Monitoring(unittest.TestCase):
         (far_key := folder() / "far.key").write_text("".join(f"{name}='{value}'\n" for name, value in ROOT_KEY.items()))
         self.lode("replicate", "add", "photos", "http://127.0.0.1:9010/photos", "--target-key-file", far_key, "--wait")
         self.lode("bucket", "set", "photos", "--quota", "1GiB")
-        prometheus = Prometheus(self, key_in(self.lode("key", "create", "prometheus", "--read-only", "--bucket", "none-of-ours")))
+        prometheus = Prometheus(self, key_in(self.lode("key", "create", "prometheus", "--metrics")))
         self.assertRaises(ClientError, client.get_object, Bucket="photos", Key="missing")
         prometheus.await_series("lode_api_requests_total")
         store_and_read(client, "photos")

@@ -1,6 +1,7 @@
 //! Access keys, as the catalog stores them. Both interfaces use them; [`crate::s3::access`] decides with them.
 
 mod access;
+mod metrics;
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -10,6 +11,7 @@ use core::str::FromStr;
 use smol_str::SmolStr;
 
 pub use self::access::{Access, AccessError, Right, Rights};
+pub use self::metrics::{MetricsScope, MetricsScopeError};
 use crate::base::time::WallTime;
 
 /// The longest name of a key, in characters.
@@ -31,6 +33,7 @@ pub struct AccessKey {
     /// For people, to remember what the key is for. It may be empty, and several keys may have the same.
     pub name: String,
     pub access: Access,
+    pub metrics: MetricsScope,
     /// Signatures of a disabled key are refused.
     pub is_enabled: bool,
     /// When the key was added, by the clock of the catalog.
@@ -57,7 +60,7 @@ pub struct Holder {
 }
 
 impl AccessKey {
-    /// Creates an enabled key. The catalog sets the time when the key is added.
+    /// Creates an enabled key that sees all metrics. The catalog sets the time when the key is added.
     ///
     /// # Errors
     /// If the secret or the name is invalid.
@@ -68,7 +71,16 @@ impl AccessKey {
         if name.chars().count() > MAX_KEY_NAME_CHARACTERS || name.chars().any(char::is_control) {
             return Err(AccessKeyError::Name);
         }
-        Ok(Self { id, secret, name, access, is_enabled: true, created: WallTime::EPOCH, holder: None })
+        Ok(Self {
+            id,
+            secret,
+            name,
+            access,
+            metrics: MetricsScope::All,
+            is_enabled: true,
+            created: WallTime::EPOCH,
+            holder: None,
+        })
     }
 
     /// See [`Holder::console_token`].
@@ -77,11 +89,18 @@ impl AccessKey {
     }
 
     /// Whether the other key is this one, whatever has happened to it since it was added. A client that has not
-    /// received an answer adds a key again.
+    /// received an answer adds a key again. So does a setup script after an upgrade, which is why `metrics` may differ.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
-        let Self { id, secret, name, access, is_enabled: _, created: _, holder: _ } = self;
+        let Self { id, secret, name, access, metrics: _, is_enabled: _, created: _, holder: _ } = self;
         *id == other.id && *secret == other.secret && *name == other.name && *access == other.access
+    }
+
+    /// Like [`is_same`](Self::is_same), but the two must also see the same metrics.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_equivalent(&self, other: &Self) -> bool {
+        self.is_same(other) && self.metrics == other.metrics
     }
 }
 

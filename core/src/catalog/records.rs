@@ -16,7 +16,7 @@
 //! | `recovery`    | `last`                   | `servers` that were read, `at` which time, `former_ids` |
 //! | `store`       | `owners`                 | the `ids` on its disks, `for_new_disks`, `shares_all`   |
 //!
-//! Times are milliseconds since 1970 by the catalog's clock.
+//! Times are milliseconds since 1970 by the catalog's clock. An access key also has `metrics`, unless it sees all of them.
 
 mod couriers;
 mod identities;
@@ -44,7 +44,7 @@ pub use self::leases::leases;
 use super::stale::{CatalogId, Reading};
 use super::upkeep::{Owners, UpkeepAnswer};
 use super::{CatalogAnswer, KeyAnswer, KeyRequest, SickReport};
-use crate::auth::access_key::{AccessKey, SecretKey};
+use crate::auth::access_key::{AccessKey, MetricsScope, SecretKey};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
@@ -147,15 +147,23 @@ pub fn access_keys(request: &KeyRequest) -> Procedure<'_, CatalogAnswer> {
     })
 }
 
-fn key_to_json(AccessKey { id: _, secret, name, access, is_enabled, created, holder: _ }: &AccessKey) -> Value {
+fn key_to_json(
+    AccessKey { id: _, secret, name, access, metrics, is_enabled, created, holder: _ }: &AccessKey,
+) -> Value {
     let (secret, access, created) = (secret.expose(), access.to_string(), created.as_millis());
-    json!({ "secret": secret, "name": name, "access": access, "is_enabled": is_enabled, "created": created })
+    let mut stored =
+        json!({ "secret": secret, "name": name, "access": access, "is_enabled": is_enabled, "created": created });
+    if *metrics != MetricsScope::All {
+        stored["metrics"] = metrics.as_str().into();
+    }
+    stored
 }
 
 fn read_key(id: &str, value: &Value) -> Option<AccessKey> {
     let secret = SecretKey::new(text(&value["secret"])?);
     let key = AccessKey::new(id.parse().ok()?, secret, text(&value["name"])?, text(&value["access"])?).ok()?;
-    Some(AccessKey { is_enabled: value["is_enabled"].as_bool()?, created: time(&value["created"])?, ..key })
+    let metrics = value.get("metrics").map_or(Some(MetricsScope::All), text)?;
+    Some(AccessKey { metrics, is_enabled: value["is_enabled"].as_bool()?, created: time(&value["created"])?, ..key })
 }
 
 /// Carries out [`ReportSick`](super::CatalogRequest::ReportSick). Two reports at the same time may miss each other; the next

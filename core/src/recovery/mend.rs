@@ -286,8 +286,8 @@ impl Survey<'_> {
         let (wanted, mut requests) = (self.plan_keys(&present), Vec::new());
         for id in present.keys().chain(wanted.keys()).collect::<BTreeSet<_>>() {
             match (present.get(id), wanted.get(id)) {
-                (Some(old), Some(new)) if old.is_same(new) && old.is_enabled == new.is_enabled => continue,
-                (Some(old), Some(new)) if old.is_same(new) => {
+                (Some(old), Some(new)) if old.is_equivalent(new) && old.is_enabled == new.is_enabled => continue,
+                (Some(old), Some(new)) if old.is_equivalent(new) => {
                     requests.push(KeyRequest::Enable { id: id.clone(), is_enabled: new.is_enabled });
                 }
                 (old, new) => {

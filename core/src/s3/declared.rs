@@ -17,7 +17,7 @@ pub use self::node::Mistake;
 use self::node::Node;
 use super::access::{BucketPolicy, IdentityPolicy};
 use super::call::BucketSetting;
-use crate::auth::access_key::{Access, AccessKey, AccessKeyError, AnyKeyId, KeyId, SecretKey};
+use crate::auth::access_key::{Access, AccessKey, AccessKeyError, AnyKeyId, KeyId, MetricsScope, SecretKey};
 use crate::auth::identity::{Label, MAX_ATTACHED};
 use crate::base::time::WallTime;
 use crate::catalog::{BucketLock, SettingName, SettingValue, Versioning, outbox};
@@ -45,8 +45,14 @@ pub struct Declared {
     pub groups: Vec<(usize, DeclaredGroup)>,
     pub users: Vec<(usize, DeclaredUser)>,
     pub service_accounts: Vec<(usize, DeclaredAccount)>,
-    /// Each with whether it is to be enabled.
-    pub keys: Vec<(usize, (AccessKey, Option<bool>))>,
+    pub keys: Vec<(usize, DeclaredKey)>,
+}
+
+#[derive(Debug, Clone)]
+pub struct DeclaredKey {
+    pub key: AccessKey,
+    pub is_enabled: Option<bool>,
+    pub metrics: Option<MetricsScope>,
 }
 
 #[derive(Debug, Clone)]
@@ -160,7 +166,7 @@ impl Declared {
             .chain(named(&self.groups, |group| format!("the group {}", group.name)))
             .chain(named(&self.users, |user| format!("the user or key {}", user.name)))
             .chain(named(&self.service_accounts, |account| format!("the user or key {}", account.id)))
-            .chain(named(&self.keys, |(key, _)| format!("the user or key {}", key.id)));
+            .chain(named(&self.keys, |DeclaredKey { key, .. }| format!("the user or key {}", key.id)));
         let mut seen = BTreeSet::new();
         all.find(|(_, name)| !seen.insert(name.clone()))
             .map_or(Ok(()), |(line, name)| Err(Mistake { line, what: format!("{name} appears twice") }))
@@ -312,12 +318,16 @@ fn is_for_backups(policy: &str) -> bool {
     IdentityPolicy::for_backups(&[], &[]).is_ok_and(|made| outline(&made) == outline(policy))
 }
 
-fn read_key(node: Node<'_>, find: FindSecret<'_>) -> Result<(AccessKey, Option<bool>), Mistake> {
-    let key = node.object(&["id", "secret", "name", "access", "enabled"])?;
+fn read_key(node: Node<'_>, find: FindSecret<'_>) -> Result<DeclaredKey, Mistake> {
+    let key = node.object(&["id", "secret", "name", "access", "metrics", "enabled"])?;
     let (id, access) = (key.needed("id")?.parsed()?, key.needed("access")?.parsed::<Access>()?);
     let (secret, name) = (secret(key.needed("secret")?, find)?, key.optional("name", Node::text)?.unwrap_or_default());
     let new = AccessKey::new(id, secret, name, access).map_err(|error| node.mistake(error))?;
-    Ok((new, key.optional("enabled", Node::flag)?))
+    Ok(DeclaredKey {
+        key: new,
+        is_enabled: key.optional("enabled", Node::flag)?,
+        metrics: key.optional("metrics", Node::parsed)?,
+    })
 }
 
 fn secret(node: Node<'_>, find: FindSecret<'_>) -> Result<SecretKey, Mistake> {

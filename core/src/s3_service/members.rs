@@ -13,7 +13,7 @@ use core::time::Duration;
 
 use super::Service;
 use super::identities::built_in;
-use crate::auth::access_key::{Access, AccessKey, Holder, KeyId, SecretKey};
+use crate::auth::access_key::{Access, AccessKey, Holder, KeyId, MetricsScope, SecretKey};
 use crate::auth::claims::TokenClaims;
 use crate::auth::identity::{Identity, Label, Name, Owner, ServiceAccount, SignIn, SignOn, User};
 use crate::auth::token::Token;
@@ -393,6 +393,7 @@ fn key_of(id: KeyId, secret: SecretKey, is_enabled: bool, created: WallTime, hol
         secret,
         name: holder.name.clone(),
         access: Access::none(),
+        metrics: MetricsScope::All,
         is_enabled,
         created,
         holder: Some(holder.into()),

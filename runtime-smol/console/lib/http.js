@@ -8,6 +8,7 @@
  * @property {"read-write" | "read-only" | "write-only"} rights
  * @property {string[]} buckets Empty for all.
  * @property {string[]} prefixes Empty for all.
+ * @property {"own-buckets" | "only"} [metrics] `only` for an access key that can do nothing else.
  * @property {string} created
  */
 

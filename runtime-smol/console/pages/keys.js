@@ -7,12 +7,12 @@ import { ask, field, input, lines, select } from "../lib/forms.js";
 import { call, isOperator, isUnlimited, query } from "../lib/http.js";
 import { badge, button, empty, heading, notice, table } from "../lib/widgets.js";
 import { accountList, createAccount } from "../team/accounts.js";
-import { changeOwnSecret, randomText, showSecret } from "../team/secrets.js";
+import { changeOwnSecret, randomText, showMetricsSecret, showSecret } from "../team/secrets.js";
 
 /** @typedef {import("../app.js").Page} Page */
 /** @typedef {import("../lib/http.js").Key} Key */
 
-const RIGHTS = { "read-write": "Read and write", "read-only": "Read only", "write-only": "Write only" };
+const RIGHTS = { "read-write": "Read and write", "read-only": "Read only", "write-only": "Write only", metrics: "Metrics only" };
 
 /** @param {Page} page */
 export async function open(page) {
@@ -66,6 +66,7 @@ async function keyList(page) {
 /** @param {Key} key */
 function rightsOf(key) {
   if (isUnlimited(key)) return [badge("Full access", "busy"), h("p", { class: "hint" }, "Can manage access keys and servers")];
+  if (key.metrics === "only") return [RIGHTS.metrics, h("p", { class: "hint" }, "Sees the names and sizes of all buckets")];
   const where = (key.buckets.join(", ") || "All buckets") + (key.prefixes.length ? `, below ${key.prefixes.join(" or ")}` : "");
   return [RIGHTS[key.rights], h("p", { class: "hint" }, name(where))];
 }
@@ -103,9 +104,12 @@ async function createKey(page) {
     select(RIGHTS, "read-write"),
   ];
   const [buckets, prefixes] = [input("", { placeholder: "All buckets" }), lines([], { placeholder: "All objects" })];
-  const named = () => buckets.value.split(/[\s,]+/).filter(Boolean);
+  const isForMetrics = () => rights.value === "metrics";
+  const named = () => (isForMetrics() ? [] : buckets.value.split(/[\s,]+/).filter(Boolean));
   const warning = h("div");
   const warn = () => {
+    buckets.disabled = isForMetrics();
+    prefixes.control.disabled = isForMetrics();
     const hasNoLimit = rights.value === "read-write" && !named().length && !prefixes.read().length;
     const missing = named().filter((bucket) => !known.some((other) => other.name === bucket));
     fill(
@@ -126,11 +130,15 @@ async function createKey(page) {
     const parameters = [
       ...given("rights", [rights.value]),
       ...given("bucket", named()),
-      ...given("prefix", prefixes.read()),
+      ...given("prefix", isForMetrics() ? [] : prefixes.read()),
       ...given("name", [title.value]),
     ];
     await call("PUT", `keys/${id}?${parameters.join("&")}`, { headers: { "x-lode-secret": secret } });
     page.refresh();
+    if (isForMetrics()) {
+      setTimeout(() => showMetricsSecret(id, secret));
+      return;
+    }
     setTimeout(() =>
       showSecret(page.session, {
         id,

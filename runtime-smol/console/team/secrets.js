@@ -45,6 +45,28 @@ export function showSecret({ s3_url, region }, { id, secret, bucket, prefix, may
     [...clients.keys()].map((client) => button(client, () => choose(client), { kind: "small" })),
   );
   choose("aws-cli");
+  showKey(id, secret, [tabs, code]);
+}
+
+/** @param {string} id @param {string} secret */
+export function showMetricsSecret(id, secret) {
+  const url = new URL("metrics", location.href);
+  const job = [
+    "scrape_configs:",
+    "  - job_name: lode",
+    `    scheme: ${url.protocol.replace(":", "")}`,
+    `    metrics_path: ${url.pathname}`,
+    "    basic_auth:",
+    `      username: ${id}`,
+    `      password: ${secret}`,
+    "    static_configs:",
+    `      - targets: ["${url.host}"]`,
+  ];
+  showKey(id, secret, [h("p", {}, "Add this to prometheus.yml:"), copyable(job.join("\n"), "Setup for Prometheus")]);
+}
+
+/** @param {string} id @param {string} secret @param {HTMLElement[]} setup How a client uses the access key. */
+function showKey(id, secret, setup) {
   const { show, close, signal } = dialog("The access key is ready");
   signal.addEventListener("abort", () => toast("The access key was created."));
   const key = facts([
@@ -56,8 +78,7 @@ export function showSecret({ s3_url, region }, { id, secret, bucket, prefix, may
     { class: "stack roomy" },
     notice("warning", "Copy the secret now. It is never shown again."),
     key,
-    tabs,
-    code,
+    ...setup,
   );
   show(content, h("footer", {}, button("Done", close, { kind: "primary" })));
 }

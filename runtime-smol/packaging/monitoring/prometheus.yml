@@ -9,7 +9,7 @@ rule_files:
 scrape_configs:
   # One job for each store. The alert for a server that is down looks at the jobs whose names begin with `lode`.
   - job_name: lode
-    # The id and the secret of: lode key create prometheus --read-only --bucket none-of-ours
+    # The id and the secret of: lode key create prometheus --metrics
     basic_auth:
       username: KEY_ID
       password_file: lode.secret

@@ -1,15 +1,18 @@
 //! The figures of an API server for `GET /metrics`.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use lode_core::api_server::upkeep::report::{Rebalancing, RebalancingState, UpkeepReport};
 use lode_core::api_server::{ApiServer as Machine, Strangers};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::time::Instant;
+use lode_core::catalog::history::History;
 use lode_core::cluster::health::Symptom;
 use lode_core::cluster::membership::{Membership, Trust};
 use lode_core::cluster::wire::DiskFault;
 use lode_core::http::refusal::Refusal;
+use lode_core::object::Bucket;
 
 use super::health::{WRITES, observe};
 use super::node::{CatalogView, Node};
@@ -20,11 +23,18 @@ use crate::node::metrics::{DiskState, Figures, Trouble};
 const DOUBTED: &str = "doubted";
 const SICK: &str = "sick";
 
-/// Collects the metrics of this API server. `catalog` is `None` if it has none.
-pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figures {
-    let observed = observe(engine, catalog);
+/// Collects the metrics of this API server. `catalog` is `None` if it has none. With `visible`, they tell nothing about
+/// other buckets.
+pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>, visible: Option<&BTreeSet<Bucket>>) -> Figures {
+    let mut observed = observe(engine, catalog);
     let is_ready =
         !engine.driver.has_failed() && engine.driver.look(|machine, now| machine.check(now, WRITES, &observed)).is_ok();
+    if let Some(visible) = visible {
+        observed.replicas.retain(|replica| visible.contains(replica.bucket()));
+        observed.histories.retain(|history| visible.contains(&history.id.bucket));
+        // An event target serves any number of buckets, and may be named after one.
+        observed.targets.clear();
+    }
     let dropped = engine.link().dropped();
     let (counters, members, requests, queries, bus_up) = engine.driver.look(|machine, _| {
         let membership = machine.membership();
@@ -106,20 +116,8 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
             .gauge("lode_catalog_up", "Whether the catalog answers.", catalog.trouble.is_none().into())
             .gauge("lode_catalog_stale", "Whether the catalog is older than the data.", is_stale.into());
     }
-    if let Some(all) = catalog.and_then(|catalog| catalog.histories.as_ref()) {
-        let deleted = all.iter().filter_map(|one| one.window.as_ref()?.deleted).count() as u64;
-        figures = figures
-            .gauge(
-                "lode_kept_versions",
-                "Versions that are kept for undo.",
-                all.iter().map(|one| one.kept.versions).sum(),
-            )
-            .gauge(
-                "lode_kept_bytes",
-                "Bytes of the versions that are kept for undo.",
-                all.iter().map(|one| one.kept.bytes).sum(),
-            )
-            .gauge("lode_kept_buckets", "Deleted buckets that an undo can restore.", deleted);
+    if catalog.is_some_and(|catalog| catalog.histories.is_some()) {
+        figures = with_kept(figures, &observed.histories);
     }
     if let Some(redundancy) = engine.driver.look(Redundancy::of) {
         figures = redundancy.add_to(figures);
@@ -145,6 +143,18 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
         Some(report) => with_upkeep(figures, &report),
         None => figures,
     }
+}
+
+fn with_kept(figures: Figures, all: &[History]) -> Figures {
+    let deleted = all.iter().filter_map(|one| one.window.as_ref()?.deleted).count() as u64;
+    figures
+        .gauge("lode_kept_versions", "Versions that are kept for undo.", all.iter().map(|one| one.kept.versions).sum())
+        .gauge(
+            "lode_kept_bytes",
+            "Bytes of the versions that are kept for undo.",
+            all.iter().map(|one| one.kept.bytes).sum(),
+        )
+        .gauge("lode_kept_buckets", "Deleted buckets that an undo can restore.", deleted)
 }
 
 /// The disks of all members, and of the data servers that should be members.

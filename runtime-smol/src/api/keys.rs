@@ -6,7 +6,7 @@
 use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
-use lode_core::auth::access_key::{AccessKey, SecretKey};
+use lode_core::auth::access_key::{AccessKey, MetricsScope, SecretKey};
 use lode_core::auth::identity::Name;
 use lode_core::catalog::query;
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest};
@@ -82,8 +82,9 @@ fn request_of(exchange: &Exchange, resource: KeyResource) -> Result<KeyRequest, 
     match (change.filter(|_| exchange.body_bytes() == Some(0)), secret) {
         (Some(KeyChange::Enable { is_enabled }), None) => Ok(KeyRequest::Enable { id, is_enabled }),
         (Some(KeyChange::Add { name, access }), Some(secret)) => {
-            let key = AccessKey::new(id, secret, name, access);
-            Ok(KeyRequest::Add(key.map_err(KeyResourceError::from)?))
+            let mut key = AccessKey::new(id, secret, name, access).map_err(KeyResourceError::from)?;
+            key.metrics = MetricsScope::for_new_key(&key.access);
+            Ok(KeyRequest::Add(key))
         }
         (Some(_) | None, _) => Err(KeyResourceError::Change.into()),
     }
@@ -105,11 +106,15 @@ pub(super) struct KeyRow<'a> {
     buckets: Vec<&'a str>,
     /// Empty for all.
     prefixes: Vec<&'a str>,
+    /// `own-buckets`, or `only` for a metrics-only key. Other access keys have the same row as in earlier releases.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    metrics: Option<&'static str>,
     created: String,
 }
 
 impl<'a> KeyRow<'a> {
     pub(super) fn of(key: &'a AccessKey) -> Self {
+        let limited_scope = key.buckets_in_metrics().map(|_| key.metrics.as_str());
         Self {
             id: key.id.as_str(),
             name: &key.name,
@@ -117,6 +122,7 @@ impl<'a> KeyRow<'a> {
             rights: key.access.rights.to_string(),
             buckets: key.access.buckets.iter().map(lode_core::object::Bucket::as_str).collect(),
             prefixes: key.access.prefixes.iter().map(lode_core::object::Key::as_str).collect(),
+            metrics: if key.is_metrics_only() { Some("only") } else { limited_scope },
             created: humantime::format_rfc3339_seconds(told(key.created)).to_string(),
         }
     }

@@ -253,8 +253,9 @@ impl Service {
 
     async fn metrics(&self, exchange: &Exchange) -> Reply {
         let engine = &self.engine;
-        let (buckets, catalog) = join(bucket_figures::of(engine), engine.own.describe_catalog()).await;
-        request::metrics(exchange, figures::of(engine, catalog.as_ref()).of_buckets(buckets))
+        let visible = exchange.noted().login().and_then(|login| login.key.buckets_in_metrics());
+        let (buckets, catalog) = join(bucket_figures::of(engine, visible), engine.own.describe_catalog()).await;
+        request::metrics(exchange, figures::of(engine, catalog.as_ref(), visible).of_buckets(buckets))
     }
 }
 

@@ -42,6 +42,8 @@ struct Row {
     rights: String,
     buckets: Vec<String>,
     prefixes: Vec<String>,
+    /// Servers of earlier releases send none.
+    metrics: Option<String>,
 }
 
 /// Carries out the command.
@@ -71,7 +73,8 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
         admin.add_account(&key, args).await?;
         return print_new(&key, args, if args.backup { "backup" } else { "same as user" }, output);
     }
-    let target = format!("/keys/{}?name={}&{access}", key.access_key(), escape_for_query(args.name.as_ref()));
+    let permissions = if args.metrics { "rights=metrics".to_owned() } else { access.to_string() };
+    let target = format!("/keys/{}?name={}&{permissions}", key.access_key(), escape_for_query(args.name.as_ref()));
     let secret = key.secret().expose();
     // Servers of earlier releases know only the first of these headers.
     let escaped = escape_for_query(secret.as_ref());
@@ -107,7 +110,7 @@ fn print_new(key: &RootKey, args: &CreateKeyArgs, rights: &str, output: Output) 
             "id": id,
             "secret": secret,
             "name": args.name,
-            "rights": rights,
+            "rights": if args.metrics { "metrics" } else { rights },
             "buckets": args.buckets.iter().map(ToString::to_string).collect::<Vec<_>>(),
             "prefixes": args.prefixes.iter().map(ToString::to_string).collect::<Vec<_>>(),
         }),
@@ -233,9 +236,15 @@ fn table_of_accounts(accounts: &[Value]) -> String {
 fn table(keys: &Keys) -> String {
     let mut table = Table::new(&["ID", "NAME", "RIGHTS", "BUCKETS", "PREFIXES", ""]);
     let all_or = |texts: &[String]| if texts.is_empty() { "all".to_owned() } else { texts.join(" ") };
-    for Row { id, name, enabled, rights, buckets, prefixes } in &keys.keys {
+    for Row { id, name, enabled, rights, buckets, prefixes, metrics } in &keys.keys {
         let state = if *enabled { "" } else { "disabled" };
-        let cells = [id, name, rights, &all_or(buckets), &all_or(prefixes), state];
+        let buckets = all_or(buckets);
+        let prefixes = all_or(prefixes);
+        let cells: [&str; 6] = if metrics.as_deref() == Some("only") {
+            [id, name, "metrics", "", "", state]
+        } else {
+            [id, name, rights, &buckets, &prefixes, state]
+        };
         table.row(cells.into_iter().map(|text| Cell::left(for_people(text))).collect());
     }
     table.render(false)

@@ -13,6 +13,7 @@ use crate::object::{Bucket, Key};
 /// *Text format*, used in databases and in the queries of Lode's own interface:
 /// `rights=read-only&bucket=photos&bucket=films&prefix=a/`. In the values, everything is escaped except letters, digits
 /// and `-._~/`. A text with anything else in it is refused, so that a release that knows less never allows more.
+/// `rights=metrics` alone is read as access to no bucket, and written in a form that earlier releases understand.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Access {
     pub rights: Rights,
@@ -119,6 +120,9 @@ impl FromStr for Access {
     type Err = AccessError;
 
     fn from_str(text: &str) -> Result<Self, AccessError> {
+        if text == "rights=metrics" {
+            return Ok(Self::none());
+        }
         let (mut rights, mut buckets, mut prefixes) = (None, BTreeSet::new(), BTreeSet::new());
         for pair in text.split('&') {
             let (name, value) = pair.split_once('=').ok_or_else(|| AccessError::unknown(pair))?;
@@ -126,6 +130,11 @@ impl FromStr for Access {
             let value = value.ok_or_else(|| AccessError::unknown(pair))?;
             let invalid = |reason: String| AccessError::Invalid { value: shortened(&value), reason };
             match name {
+                "rights" if value == "metrics" => {
+                    return Err(invalid(
+                        "a metrics-only access key has no buckets, prefixes or other permissions".into(),
+                    ));
+                }
                 "rights" => {
                     let known = Rights::ALL.iter().find(|(_, name)| *name == value).map(|(rights, _)| *rights);
                     let known = known

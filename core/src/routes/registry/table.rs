@@ -106,14 +106,14 @@ pub static ROUTES: &[Route] = &[
             ("public", "`read` or `none`."),
         ]),
     route("GET", "/keys", Right::Operator, "keys", Keys, Catalog)
-        .told("List the access keys", &[(200, "`{keys: [{id, name, enabled, rights, buckets, prefixes, created}]}`")]),
+        .told("List the access keys", &[(200, "`{keys: [{id, name, enabled, rights, buckets, prefixes, metrics, created}]}`")]),
     route("PUT", "/keys/{id}", Right::Operator, "keys", Keys, Catalog)
         .told(
             "Add an access key with the secret in the header `X-Lode-Secret`; or disable or enable one",
             &[(204, "It is done."), (404, "There is no such access key."), (409, "Another access key has this id.")],
         )
         .with(&[
-            ("rights", "`read-write`, `read-only` or `write-only`. Required for a new access key."),
+            ("rights", "`read-write`, `read-only`, `write-only` or `metrics`. Required for a new access key."),
             ("bucket", "Limits a new access key to this bucket; can be repeated."),
             ("prefix", "Limits a new access key to object keys that begin with this; can be repeated."),
             ("name", "What a new access key is for."),

@@ -86,7 +86,7 @@ pub async fn import(catalog: &dyn Catalog, settings: &Settings, surplus: Surplus
 pub async fn replace(catalog: &dyn Catalog, settings: &Settings) -> Result<(), SettingsError> {
     let wanted: BTreeMap<_, _> = settings.keys.iter().map(|key| (&key.id, key)).collect();
     for key in catalog.query(query::access_keys(None)).await? {
-        let request = match wanted.get(&key.id).filter(|wanted| wanted.is_same(&key)) {
+        let request = match wanted.get(&key.id).filter(|wanted| wanted.is_equivalent(&key)) {
             Some(wanted) if wanted.is_enabled == key.is_enabled => continue,
             Some(wanted) => KeyRequest::Enable { id: key.id, is_enabled: wanted.is_enabled },
             None => KeyRequest::Remove { id: key.id },

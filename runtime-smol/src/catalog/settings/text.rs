@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lode_core::auth::access_key::{AccessKey, SecretKey};
+use lode_core::auth::access_key::{AccessKey, MetricsScope, SecretKey};
 use lode_core::base::time::WallTime;
 use lode_core::catalog::{BucketRecord, BucketSettings, SettingName, SettingValue};
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,9 @@ struct KeyRow {
     secret: String,
     name: String,
     access: String,
+    /// Earlier releases wrote none, and their access keys see all metrics.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    metrics: Option<String>,
     enabled: bool,
 }
 
@@ -47,6 +50,7 @@ impl Settings {
             secret: key.secret.expose().to_owned(),
             name: key.name.clone(),
             access: key.access.to_string(),
+            metrics: needs_scope(key).then(|| key.metrics.as_str().to_owned()),
             enabled: key.is_enabled,
         });
         let buckets = self.buckets.iter().map(|BucketSettings { record, values, .. }| BucketRow {
@@ -83,6 +87,11 @@ impl Settings {
     }
 }
 
+/// Whether the scope would be lost unless it is written. `lode apply` reads this text too, and assumes the scope of a new key.
+fn needs_scope(key: &AccessKey) -> bool {
+    key.metrics != MetricsScope::All || MetricsScope::for_new_key(&key.access) != MetricsScope::All
+}
+
 /// The reason why a text has no settings. serde quotes a value of the wrong type, which may be a secret.
 fn not_settings(error: &serde_json::Error) -> String {
     let told = error.to_string();
@@ -96,6 +105,7 @@ fn not_settings(error: &serde_json::Error) -> String {
 impl KeyRow {
     fn parse(self) -> Result<AccessKey, Box<dyn std::error::Error>> {
         let mut key = AccessKey::new(self.id.parse()?, SecretKey::new(self.secret), self.name, self.access.parse()?)?;
+        key.metrics = self.metrics.as_deref().map_or(Ok(MetricsScope::All), str::parse)?;
         key.is_enabled = self.enabled;
         Ok(key)
     }

@@ -12,6 +12,10 @@ use crate::startup::args::CreateKeyArgs;
 use crate::startup::declared_file::text_of;
 use crate::startup::failure::Failure;
 
+/// The policy of a service account that is created with `--metrics`.
+const METRICS_POLICY: &str =
+    r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["admin:Prometheus"]}]}"#;
+
 impl Admin {
     /// Whether the client's rights come from policies. A server of an earlier release knows no such clients.
     pub(in crate::cli) async fn is_member(&self) -> bool {
@@ -43,7 +47,7 @@ impl Admin {
             "secretKey": key.secret().expose(),
             "name": args.name,
             "targetUser": args.user.as_ref().map(KeyId::as_str),
-            "policy": policy,
+            "policy": if args.metrics { Some(METRICS_POLICY) } else { policy.as_deref() },
             "expiration": args.expires.map(end).transpose()?,
             "backup": args.backup.then(|| json!({ "buckets": buckets, "prefixes": prefixes })),
         });

@@ -99,6 +99,10 @@ pub(crate) struct CreateKeyArgs {
     #[arg(long, conflicts_with_all = ["read_only", "write_only", "policy"])]
     pub(crate) backup: bool,
 
+    /// Allow only reading the metrics, including the names and sizes of all buckets
+    #[arg(long, conflicts_with_all = ["read_only", "write_only", "backup", "policy", "buckets", "prefixes"])]
+    pub(crate) metrics: bool,
+
     /// Owner, whose permissions limit the access key [default: the calling user, if any]
     #[arg(long, value_name = "NAME")]
     pub(crate) user: Option<KeyId>,
@@ -155,6 +159,7 @@ Examples:
   lode key create web-server --bucket photos --prefix public/ --read-only
   (umask 077; lode key create backups --backup --bucket backups > backups.env)
   lode key create ci --user ada --expires 90d
+  lode key create prometheus --metrics
   lode key list
   lode key delete LODE7HW2N4C6VDPY3KFS
   lode key enable LODE2JX5QZ3M7KQRT4AB

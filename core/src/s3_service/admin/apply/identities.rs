@@ -6,11 +6,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Admin, Failure, Plan, Step, at_line};
-use crate::auth::access_key::{AccessKey, KeyId};
+use crate::auth::access_key::{AccessKey, KeyId, MetricsScope};
 use crate::auth::identity::{Group, Identity, Label, Name, Owner, ServiceAccount, User};
 use crate::catalog::{CatalogRequest, KeyRequest, query};
 use crate::s3::call::BucketSetting;
-use crate::s3::declared::{Declared, DeclaredAccount, DeclaredGroup, DeclaredUser};
+use crate::s3::declared::{Declared, DeclaredAccount, DeclaredGroup, DeclaredKey, DeclaredUser};
 use crate::s3_service::admin::keys::check_text;
 use crate::s3_service::admin::policies::with_text;
 use crate::s3_service::admin::users::refuse_sign_on;
@@ -53,7 +53,7 @@ fn taken(id: &KeyId, by: &str) -> Failure {
 /// server from starting.
 pub(super) fn reclaim_ids(declared: &Declared, present: &mut BTreeMap<Name, Identity>, plan: &mut Plan) {
     let users = declared.users.iter().map(|(_, user)| (&user.name, None));
-    let keys = declared.keys.iter().map(|(_, (key, _))| (&key.id, None));
+    let keys = declared.keys.iter().map(|(_, DeclaredKey { key, .. })| (&key.id, None));
     let accounts = declared.service_accounts.iter().map(|(_, account)| (&account.id, account.user.as_ref()));
     for (id, declared_owner) in users.chain(keys).chain(accounts) {
         let name = Name::Key(id.clone());
@@ -91,8 +91,8 @@ impl Admin<'_> {
         for (line, account) in &declared.service_accounts {
             self.plan_account(account, &mut planned).await.map_err(at_line(*line))?;
         }
-        for (line, (key, is_enabled)) in &declared.keys {
-            self.plan_key(key, *is_enabled, &mut planned).await.map_err(at_line(*line))?;
+        for (line, key) in &declared.keys {
+            self.plan_key(key, &mut planned).await.map_err(at_line(*line))?;
         }
         Ok(())
     }
@@ -214,8 +214,7 @@ impl Admin<'_> {
 
     async fn plan_key(
         &self,
-        key: &AccessKey,
-        is_enabled: Option<bool>,
+        DeclaredKey { key, is_enabled, metrics }: &DeclaredKey,
         planned: &mut Planned<'_>,
     ) -> Result<(), Failure> {
         let id = key.id.clone();
@@ -226,9 +225,13 @@ impl Admin<'_> {
             |told: String, request| planned.plan.0.push((told, Step::Catalog(CatalogRequest::AccessKeys(request))));
         let old = self.service.query(query::access_keys(Some(id.clone()))).await?.pop();
         let is_enabled = is_enabled.unwrap_or_else(|| old.as_ref().is_none_or(|old| old.is_enabled));
+        // A new secret or name keeps the scope, so that monitoring goes on. Other permissions make it another access key.
+        let old_scope = old.as_ref().filter(|old| old.access == key.access).map(|old| old.metrics);
+        let metrics = metrics.or(old_scope).unwrap_or_else(|| MetricsScope::for_new_key(&key.access));
+        let new = AccessKey { metrics, is_enabled, ..key.clone() };
         match old {
-            Some(old) if old.is_same(key) && old.is_enabled == is_enabled => {}
-            Some(old) if old.is_same(key) => {
+            Some(old) if old.is_equivalent(&new) && old.is_enabled == is_enabled => {}
+            Some(old) if old.is_equivalent(&new) => {
                 push(
                     format!("{} the access key {id}", if is_enabled { "enable" } else { "disable" }),
                     KeyRequest::Enable { id, is_enabled },
@@ -240,7 +243,7 @@ impl Admin<'_> {
                 if old.is_some() {
                     push(format!("delete the access key {id}"), KeyRequest::Remove { id: id.clone() });
                 }
-                push(format!("add the access key {id}"), KeyRequest::Add(AccessKey { is_enabled, ..key.clone() }));
+                push(format!("add the access key {id}"), KeyRequest::Add(new));
             }
         }
         Ok(())
