@@ -44,10 +44,17 @@ impl RunningServer {
     pub(crate) fn of_container() -> Option<Self> {
         let is_process = |entry: &fs::DirEntry| entry.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit);
         let user = rustix::process::geteuid().as_raw();
-        let first = fs::read_dir("/proc").ok()?.flatten().filter(is_process).take(FIRST_PROCESSES);
-        let own = first.filter(|process| process.metadata().is_ok_and(|process| process.uid() == user));
-        let mut servers = own.filter_map(|process| Self::of_process(&process.path()));
-        servers.next().filter(|_| servers.next().is_none())
+        let processes = fs::read_dir("/proc").ok()?.flatten().filter(is_process);
+        Self::only_one(processes.map(|process| {
+            let is_own = process.metadata().is_ok_and(|process| process.uid() == user);
+            if is_own { Self::of_process(&process.path()) } else { None }
+        }))
+    }
+
+    /// The server among the first processes, unless any other process is a server too.
+    fn only_one(mut processes: impl Iterator<Item = Option<Self>>) -> Option<Self> {
+        let server = processes.by_ref().take(FIRST_PROCESSES).flatten().next()?;
+        processes.all(|other| other.is_none()).then_some(server)
     }
 
     fn of_process(process: &Path) -> Option<Self> {
@@ -60,5 +67,23 @@ impl RunningServer {
                 reads_files: words.next()? == "true",
             })
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_is_chosen_only_if_it_starts_early_and_is_alone() {
+        let address = (Ipv4Addr::LOCALHOST, 9000).into();
+        let server = RunningServer { s3: address, console: address, reads_files: true };
+        let is_chosen = |positions: &[usize]| {
+            RunningServer::only_one((0..100).map(|at| positions.contains(&at).then_some(server))).is_some()
+        };
+        assert!(is_chosen(&[2]));
+        assert!(!is_chosen(&[FIRST_PROCESSES]));
+        assert!(!is_chosen(&[2, 3]));
+        assert!(!is_chosen(&[2, 50]));
     }
 }
