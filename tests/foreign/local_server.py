@@ -34,7 +34,7 @@ class LocalServer(unittest.TestCase):
     def test_a_generated_key_is_found_with_the_advice(self):
         self.assertRegex(self.lode("status", variables={}, status=4), "127.0.0.1:7401.*127.0.0.1:9001")
         self.start("server", "d1", "d2", variables={})
-        self.assertIn("LODE_KEY_FILE=DIR/lode.sys/root.key", self.lode("status", variables={}, status=1))
+        self.assertRegex(self.lode("status", variables={}, status=1), "LODE_KEY_FILE .* DIR/lode.sys/root.key")
         key = {"LODE_KEY_FILE": "d1/lode.sys/root.key"}
         for words in [(), ("-s", ":9001"), ("-s", "http://127.0.0.1:9001/")]:
             told = self.lode("status", *words, variables=key)

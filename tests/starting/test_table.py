@@ -85,7 +85,7 @@ TABLE = {
 
 # What Lode's message names.
 REFUSED = {
-    "minio server": "MINIO_VOLUMES",
+    "minio server": "no data directory was given",
     "minio server data --no-such-option": "--no-such-option",
     "MINIO_ROOT_PASSWORD=short minio server data": "MINIO_ROOT_PASSWORD",
     "MINIO_KMS_SECRET_KEY=key:c2hvcnQ= minio server data": "32 bytes",

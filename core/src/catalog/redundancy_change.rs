@@ -30,7 +30,7 @@ pub enum ChangeRefusal {
     #[error("{} disks are needed for {to:#}, and the store has {servers} in service", .to.servers())]
     TooFewServers { to: Redundancy, servers: usize },
     /// `domains` is "disks", "machines" or "zones".
-    #[error("the store would tolerate fewer failed {domains} with {to:#} ({after}) than with {from:#} ({before})")]
+    #[error("the store would tolerate fewer failed {domains} with {to:#}: {after}, instead of {before} with {from:#}")]
     Weaker { from: Redundancy, to: Redundancy, domains: &'static str, before: usize, after: usize },
     #[error(
         "disks are missing, so it is not known whether the store would tolerate as many failed machines with \

@@ -196,8 +196,8 @@ impl Auth {
             return Reply::misunderstood(&error);
         }
         if self.is_key_required && !is_required {
-            let message = "this server was started with --require-key, so it requires an access key regardless of the \
-                 setting in the catalog";
+            let message =
+                "this server always requires an access key, because it runs as `lode server` or with --require-key";
             return Reply::error(StatusCode::Conflict, "key_always_required", message);
         }
         let value = is_required.then(|| "required".parse()).transpose();

@@ -45,8 +45,8 @@ pub(super) async fn answer(
     };
     if engine.driver.look(|machine, _| works(machine, server)) && !is_drained(&engine.own.client, server).await {
         let message = format!(
-            "{server} is a live data server: `lode drain {server}` removes it from the cluster without data loss. If it is \
-             faulty, stop it, and try again when `lode status` no longer shows it as healthy"
+            "{server} is still working: `lode drain {server}` removes it from the cluster without data loss. If it is \
+             faulty, unmount the disk or stop its data server, and try again when `lode status` no longer shows it as healthy"
         );
         return Reply::error(StatusCode::Conflict, "server_is_live", &message);
     }

@@ -21,7 +21,10 @@ pub enum CatalogUrl {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CatalogUrlError {
     /// The text starts with none of the known prefixes.
-    #[error("a catalog must be sqlite:PATH, postgres://user:password@host:port/database, or none")]
+    #[error(
+        "a catalog must be sqlite:PATH, postgres://user:password@host:port/database, or none. The catalog of \
+         `lode server DIR` is sqlite:DIR/lode.sys/catalog/catalog.db"
+    )]
     Kind,
     /// `sqlite:` without a path.
     #[error("the path of the file is missing after sqlite: write, for example, sqlite:/var/lib/lode/catalog.db")]

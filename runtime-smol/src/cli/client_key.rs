@@ -26,9 +26,8 @@ pub(super) const KEY_REQUIRED: &str = "key_required";
 pub(super) const KEY_REFUSED: &str = "key_refused";
 
 /// How to give a key to a command.
-const HOW: &str = "set LODE_ACCESS_KEY and LODE_SECRET_KEY, give an access key file with --key-file or LODE_KEY_FILE, or use \
-     --profile. If `lode server DIR` has generated the root key, set LODE_KEY_FILE=DIR/lode.sys/root.key; `lode \
-     dev` stores its root key in lode-data/s3-root-key";
+const HOW: &str = "set LODE_KEY_FILE or --key-file to an access key file, such as DIR/lode.sys/root.key (`lode dev`: \
+     lode-data/s3-root-key), or set LODE_ACCESS_KEY and LODE_SECRET_KEY. The variable AWS_ACCESS_KEY_ID is not used";
 
 /// Some commands read the key twice.
 static SAID: Once = Once::new();

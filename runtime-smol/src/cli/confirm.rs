@@ -8,7 +8,9 @@ use crate::startup::failure::Failure;
 /// Unless the user says yes on a terminal.
 pub(super) fn confirm(question: &str) -> Result<(), Failure> {
     if !io::stdin().is_terminal() {
-        return Err(Failure::Usage(format!("{question} Add --yes to confirm without a terminal. Nothing was changed")));
+        return Err(Failure::Usage(format!(
+            "nothing was changed, because there is no terminal to ask: \"{question}\" Add --yes to confirm"
+        )));
     }
     let mut answer = String::new();
     let asked = write!(io::stderr(), "{question} [y/N] ").and_then(|()| io::stdin().read_line(&mut answer));

@@ -74,9 +74,9 @@ async fn wait(data_server: &DataServer<'_>, output: Output) -> Result<Report, Fa
         } else if !has_told && moved.elapsed() >= STANDSTILL {
             has_told = true;
             progress.remark(&format!(
-                "no data has moved off {server} for {} seconds. If the cluster has only as many data servers as a \
-                 version has copies or shards, add a disk, or lower the redundancy with `lode redundancy set`. \
-                 `lode status` shows the repair",
+                "no data has moved off {server} for {} seconds. Each copy or shard needs its own disk (six with 4+2). If too \
+                 few disks would remain, add a disk, or lower the redundancy with `lode redundancy set`. \
+                 `lode status` shows the progress",
                 STANDSTILL.as_secs()
             ));
         }

@@ -48,8 +48,14 @@ pub(super) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
     };
     let downloaded = match downloaded {
         Ok(downloaded) => downloaded,
-        Err(failure) => {
+        Err(mut failure) => {
             sink.abandon(matches!(failure, Failure::Corrupt { .. }));
+            if let Failure::Refused { code, message, .. } = &mut failure
+                && code == "not_found"
+                && !name.is_of_s3()
+            {
+                *message = format!("{}: {message}", name.with_bucket());
+            }
             return Err(failure);
         }
     };

@@ -158,10 +158,12 @@ fn transport(endpoint: &Endpoint, trust: Option<Trust>) -> Result<S3Transport, F
 }
 
 fn failure(error: &Error, args: &ImportStoreArgs) -> Failure {
-    let advice = match (error.status, &args.source_key_file) {
-        (403, None) => " (give the source's access key with --source-key-file)",
-        _ => "",
+    let message = match (error.status, &args.source_key_file) {
+        (403, None) => {
+            format!("access was denied. Give the source's access key with --source-key-file. Details: {error}")
+        }
+        _ => error.to_string(),
     };
     let (status, code) = if error.status == 0 { (503, "unreachable") } else { (error.status, &*error.code) };
-    Failure::Refused { status, code: code.to_owned(), message: format!("{error}{advice}") }
+    Failure::Refused { status, code: code.to_owned(), message }
 }

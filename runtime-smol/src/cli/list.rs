@@ -13,9 +13,9 @@ use super::object::{Object, Place, is_plain};
 use crate::startup::args::{ListArgs, VersionsArgs};
 use crate::startup::failure::Failure;
 use crate::startup::name::{UrlName, escape_for_query, for_people};
-use crate::startup::output::{Output, print};
+use crate::startup::output::{Output, print, remark};
 use crate::startup::progress::size;
-use crate::startup::s3_url::S3Url;
+use crate::startup::s3_url::{S3Url, is_s3_url};
 
 /// Objects in a page.
 const PAGE: usize = 1000;
@@ -62,6 +62,7 @@ struct Version {
 pub(super) async fn objects(args: &ListArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
     let typed = args.prefix.clone().unwrap_or_default();
+    let names_bucket = is_s3_url(&typed);
     let (bucket, prefix) = match S3Url::parse(&typed, false)? {
         None => (None, typed),
         Some(S3Url { bucket: None, .. }) => return s3::buckets(&servers, output).await,
@@ -84,6 +85,9 @@ pub(super) async fn objects(args: &ListArgs, output: Output) -> Result<(), Failu
         has_entries |= !(page.objects.is_empty() && page.prefixes.is_empty());
         next = page.next;
         if next.is_none() {
+            if !has_entries && !names_bucket && output.shows_progress() {
+                remark("nothing was found in the bucket `objects`. To list another bucket, run `lode ls s3://BUCKET`");
+            }
             return if output.is_json() { print("]}\n") } else { Ok(()) };
         }
     }

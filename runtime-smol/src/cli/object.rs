@@ -64,6 +64,14 @@ impl Object {
         for_people(&self.told)
     }
 
+    /// The name with its bucket, for messages. Users may mistake the start of a name without `s3://` for a bucket.
+    pub(super) fn with_bucket(&self) -> String {
+        match &self.place {
+            Place::Plain(name) => format!("s3://objects/{}", for_people(name.told())),
+            Place::S3(_) => self.for_people(),
+        }
+    }
+
     pub(super) const fn is_of_s3(&self) -> bool {
         matches!(self.place, Place::S3(_))
     }

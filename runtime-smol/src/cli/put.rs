@@ -39,7 +39,8 @@ pub(super) async fn run(args: &PutArgs, output: Output) -> Result<(), Failure> {
     let stored = store(&servers, &request, &mut source, &progress, &sums).await?;
     let summary = progress.summary(stored.bytes);
     let remark = if stored.verified { "" } else { "; not verified, because the server sent no checksum" };
-    let human = format!("stored {}: {summary}{remark}\n", name.for_people());
+    let origin = if file.is_none() { " from standard input" } else { "" };
+    let human = format!("stored {}{origin}: {summary}{remark}\n", name.with_bucket());
     let Stored { bytes, checksum, verified } = stored;
     let checksum = checksum.to_string();
     output

@@ -13,7 +13,7 @@ use super::data_server::{DataServer, Route};
 use crate::startup::args::ScrubArgs;
 use crate::startup::failure::Failure;
 use crate::startup::output::Output;
-use crate::startup::progress::{Counting, size};
+use crate::startup::progress::{Counting, counted, size};
 
 /// How often the data servers are asked for their progress.
 const ASK_EVERY: Duration = Duration::from_millis(500);
@@ -82,7 +82,8 @@ impl Scrubbed {
     fn told(&self) -> String {
         let Report { files, bytes, damaged, unreadable, found, .. } = &self.report;
         let (server, read) = (&self.server, size(*bytes));
-        let mut text = format!("{server}: {files} files, {read}: {damaged} damaged, {unreadable} unreadable\n");
+        let files = counted(*files, "file", "files");
+        let mut text = format!("{server}: {files}, {read}: {damaged} damaged, {unreadable} unreadable\n");
         for what in found {
             text += &format!("  {what}\n");
         }

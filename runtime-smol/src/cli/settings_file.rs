@@ -14,6 +14,7 @@ use serde_json::{Map, Value, json};
 use crate::startup::args::{ImportArgs, SaveArgs};
 use crate::startup::failure::Failure;
 use crate::startup::output::{Output, remark};
+use crate::startup::progress::counted;
 use crate::startup::text_file;
 
 /// Writes the file.
@@ -36,9 +37,11 @@ pub(super) fn export(args: &SaveArgs, output: Output) -> Result<(), Failure> {
     save(&args.file, &text).map_err(failed)?;
     let (keys, buckets) = (settings.keys.len(), settings.buckets.len());
     let told = format!(
-        "exported {keys} access keys{} and the settings of {buckets} buckets to {}\n\
+        "exported {}{} and the settings of {} to {}\n\
          The file contains secret keys: keep it private.\n",
-        if users > 0 { format!(", {users} users") } else { String::new() },
+        counted(keys as u64, "access key", "access keys"),
+        if users > 0 { format!(", {}", counted(users as u64, "user", "users")) } else { String::new() },
+        counted(buckets as u64, "bucket", "buckets"),
         args.file.display()
     );
     output.done(&told, &json!({ "file": args.file, "keys": keys, "users": users, "buckets": buckets }))
@@ -70,7 +73,11 @@ pub(super) fn import(args: &ImportArgs, output: Output) -> Result<(), Failure> {
         Surplus::Stays => "existing entries were not changed",
         Surplus::Goes => "existing entries were not changed, except for limits on old versions",
     };
-    let mut told = format!("added {keys} access keys, and settings of {buckets} buckets; {stays}\n");
+    let mut told = format!(
+        "added {} and the settings of {}; {stays}\n",
+        counted(keys as u64, "access key", "access keys"),
+        counted(buckets as u64, "bucket", "buckets")
+    );
     if !lowered.is_empty() {
         told += &format!(
             "these buckets keep fewer old versions than before, and the others are deleted: {}\n",

@@ -28,7 +28,7 @@ use crate::startup::args::StatusArgs;
 use crate::startup::failure::Failure;
 use crate::startup::name::for_people;
 use crate::startup::output::{Output, colours, print};
-use crate::startup::progress::size;
+use crate::startup::progress::{counted, size};
 
 /// The maximum size of the answer in bytes. Enough for more than ten thousand data servers.
 pub(super) const VIEW_BYTES: usize = 16 * 1024 * 1024;
@@ -337,7 +337,7 @@ fn row_of_gone(address: &str, last_heard_ms: Option<u64>) -> Vec<Cell> {
     let [unknown, nothing] = [|| Cell::right("?"), || Cell::left("-")];
     vec![
         Cell::left(address),
-        Cell::left("gone").tone(Tone::Bad),
+        Cell::left("missing").tone(Tone::Bad),
         last_heard_ms.map_or_else(unknown, |ms| Cell::right(format!("{} ago", duration(ms)))),
         Cell::left("no").tone(Tone::Bad),
         nothing(),
@@ -361,7 +361,7 @@ impl DataServer {
 
     fn state(&self) -> Cell {
         let is_sick = self.health.as_deref() == Some("sick");
-        let state = if is_sick { "sick" } else { &self.state };
+        let state = if is_sick { "unhealthy" } else { &self.state };
         let (state, state_tone) = match self.damaged_blobs {
             0 if state == "live" => (state.to_owned(), Tone::Good),
             0 => (state.to_owned(), if is_sick { Tone::Bad } else { Tone::Doubtful }),
@@ -401,10 +401,6 @@ impl DataServer {
             Cell::left(software),
         ]
     }
-}
-
-fn counted(count: u64, one: &str, many: &str) -> String {
-    format!("{count} {}", if count == 1 { one } else { many })
 }
 
 /// Formats a duration: tenths of a second below a minute, otherwise the two largest units.
@@ -482,8 +478,8 @@ DATA SERVER     STATE      LAST HEARD  WRITES    ZONE    MACHINE   DISK     FREE
         let expected = "
 DATA SERVER     STATE            LAST HEARD  WRITES    ZONE    MACHINE   DISK     FREE    TOTAL  SOFTWARE
 127.0.0.1:7501  live, 2 damaged   1.2 s ago  draining  rack-7  3f9a12c4  sda   1.0 GiB  2.0 GiB  lode/0.1.0
-127.0.0.1:7503  gone              1m 1s ago  no        -       -         -           ?        ?  -
-127.0.0.1:7504  gone                      ?  no        -       -         -           ?        ?  -
+127.0.0.1:7503  missing           1m 1s ago  no        -       -         -           ?        ?  -
+127.0.0.1:7504  missing                   ?  no        -       -         -           ?        ?  -
 ";
         let told = view.render(false);
         assert!(told.ends_with(expected), "{told}");
@@ -496,7 +492,7 @@ DATA SERVER     STATE            LAST HEARD  WRITES    ZONE    MACHINE   DISK   
         (server.health, server.trouble) = (Some("sick".to_owned()), Some("its work stands still".to_owned()));
         server.trouble_ms = Some(61_000);
         let expected = "
-127.0.0.1:7502  sick    7.0 s ago  no        -       ?         ?           ?        ?  seed
+127.0.0.1:7502  unhealthy   7.0 s ago  no        -       ?         ?           ?        ?  seed
 
 127.0.0.1:7502 has been unhealthy for 1m 1s: its work stands still
 ";

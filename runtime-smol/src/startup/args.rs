@@ -83,13 +83,8 @@ Examples:
 const CLUSTER_EXAMPLES: &str = "
   A cluster of API and data servers in one process, for trying things out:
     lode dev
-    lode put holiday/photo.jpg photo.jpg
-    lode get holiday/photo.jpg copy.jpg
-
-  The same parts as separate processes, which find each other over RabbitMQ:
-    export RABBITMQ_SERVER=amqp://guest:guest@broker:5672
-    lode data --listen 10.0.0.11:7501 --root /srv/lode
-    lode api --listen 10.0.0.1:7401 --catalog sqlite:/var/lib/lode/catalog.db
+    lode put s3://objects/photo.jpg photo.jpg
+    lode get s3://objects/photo.jpg copy.jpg
 ";
 
 /// Lode: a distributed object store
@@ -158,15 +153,15 @@ pub(crate) enum Command {
     /// Generate a cluster key, with which servers authenticate each other
     #[command(after_help = "\
 Examples:
-  (umask 077; lode cluster-key > /etc/lode/cluster.key)
+  (umask 077; set -o noclobber; lode cluster-key > /etc/lode/cluster.key)
   lode data --cluster-key /etc/lode/cluster.key --listen 10.0.0.11:7501 --root /srv/lode
   lode api --cluster-key /etc/lode/cluster.key --listen 10.0.0.1:7401 --catalog postgres://db/lode")]
     ClusterKey,
     /// Generate an encryption key for S3 objects
     #[command(after_help = "\
 Examples:
-  (umask 077; lode encryption-key > /etc/lode/encryption.key)
-  lode api --encryption-key /etc/lode/encryption.key --s3 0.0.0.0:7601 --listen 10.0.0.1:7401")]
+  (umask 077; set -o noclobber; lode encryption-key > /etc/lode/encryption.key)
+  lode server /srv/lode --encryption-key /etc/lode/encryption.key")]
     EncryptionKey,
     /// Print a shell completion script
     #[command(after_help = "\

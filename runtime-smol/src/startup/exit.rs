@@ -40,7 +40,7 @@ Exit status:
   0    success; for a server, a clean shutdown after SIGTERM or SIGINT
   1    any failure not listed below
   2    invalid argument or setting
-  3    there is no object with this name
+  3    not found: no such object, bucket, user, policy or access key
   4    unavailable, try again: no server reached, connection lost, or 503
   5    corrupt: the checksum is wrong, or the object changed while it was read
   70   a server has failed an assertion, which is a bug: start it again

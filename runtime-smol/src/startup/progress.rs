@@ -145,6 +145,11 @@ fn summary(bytes: u64, elapsed: Duration) -> String {
     format!("{} in {:.1} s, {rate}/s", size(bytes), elapsed.as_secs_f64())
 }
 
+/// A number with its noun in the singular or plural.
+pub(crate) fn counted(count: u64, one: &str, many: &str) -> String {
+    format!("{count} {}", if count == 1 { one } else { many })
+}
+
 /// A size as people read it.
 pub(crate) fn size(bytes: u64) -> String {
     ByteSize::b(bytes).display().iec().to_string()

@@ -174,7 +174,10 @@ fn value_in(text: &str, place: &str, name: &str) -> Result<(usize, Value), Strin
         }
     }
     first.ok_or_else(|| {
-        format!("{place} has no line {name}=…; it needs lines of the form NAME=VALUE, as `lode key create` prints them")
+        format!(
+            "{place} has no line {name}=…; an access key file needs an ID and a secret, such as the lines \
+             AWS_ACCESS_KEY_ID=… and AWS_SECRET_ACCESS_KEY=… that `lode key create` prints"
+        )
     })
 }
 

@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use super::args::{SettingsArgs, WhichSettings};
 use super::failure::Failure;
 use super::output::remark;
+use super::progress::counted;
 use super::recovery_report::listed;
 use super::root_key;
 
@@ -189,8 +190,9 @@ impl Copied {
 
 impl fmt::Display for Copied {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (keys, buckets) = (self.settings.keys.len(), self.settings.buckets.len());
-        write!(f, "{keys} access keys and the settings of {buckets} buckets, as they were at {}", self.time)
+        let keys = counted(self.settings.keys.len() as u64, "access key", "access keys");
+        let buckets = counted(self.settings.buckets.len() as u64, "bucket", "buckets");
+        write!(f, "{keys} and the settings of {buckets}, as they were at {}", self.time)
     }
 }
 

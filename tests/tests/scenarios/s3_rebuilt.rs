@@ -268,7 +268,7 @@ fn keys_and_settings_of_buckets_come_back() {
     });
     let earliest = choices.split("--settings ").nth(1).and_then(|rest| rest.split(' ').next()).expect("an id");
     let said = store.run(with_key(&store, &key).args(["--settings", earliest]));
-    assert!(said.contains("1 access keys and the settings of 3 buckets"), "{said}");
+    assert!(said.contains("1 access key and the settings of 3 buckets"), "{said}");
     // A bucket from before the first copy of the empty catalog belongs to no series, so it may come back, too.
     let of_the_lost = |text: &str| {
         let mut all: serde_json::Value = serde_json::from_str(text).expect("it is JSON");
@@ -352,7 +352,7 @@ fn accept_a_backup(then: impl FnOnce(&mut Store)) {
         });
     };
     run(&store, &["key", "create", "earlier"]);
-    copy_has(&store, "1 access keys");
+    copy_has(&store, "1 access key and");
     run(&store, &["catalog", "backup", "--catalog", &catalog, &backup.display().to_string()]);
     run(&store, &["key", "create", "later"]);
     copy_has(&store, "2 access keys");
@@ -361,7 +361,7 @@ fn accept_a_backup(then: impl FnOnce(&mut Store)) {
     accept.args(["catalog", "accept", "--catalog", &catalog, "--data"]);
     store.run(accept.args(store.dev.datas.iter().map(ToString::to_string)));
     then(&mut store);
-    copy_has(&store, "1 access keys");
+    copy_has(&store, "1 access key and");
 }
 
 /// A cluster that removes garbage after `garbage_age`, and its S3 endpoint.

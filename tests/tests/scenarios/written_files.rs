@@ -71,7 +71,7 @@ fn settings_are_imported_however_an_editor_has_saved_them() {
     let secret = "\"12345678\"";
     for content in [format!("\u{feff}{}", settings("anna", secret)).into_bytes(), utf16(&settings("bert", secret))] {
         let (_, output, remarks) = import(&content);
-        assert!(output.contains("added 1 access keys"), "{output}{remarks}");
+        assert!(output.contains("added 1 access key and"), "{output}{remarks}");
     }
     let latin1 = settings("carl", secret).chars().map(|character| u8::try_from(character).expect("it fits")).collect();
     for content in [latin1, settings("carl", "12345678").into_bytes()] {

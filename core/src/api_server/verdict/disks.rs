@@ -167,7 +167,7 @@ impl Judge<'_> {
                 Cause::Draining,
                 Notice,
                 &format!("{name} is being drained."),
-                "Leave it running until it is empty.",
+                "Leave it running until it is empty. If too few disks would remain for the redundancy setting, add a disk.",
             );
         }
     }

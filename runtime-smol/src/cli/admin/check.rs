@@ -20,6 +20,7 @@ pub(in crate::cli) async fn run(
     }
     let answer = Admin::new(&common.cluster).get("check-access", &query).await?;
     let (is_allowed, reason) = (answer["allowed"] == true, answer["reason"].as_str().unwrap_or_default());
+    let reason = reason.strip_prefix("It is allowed ").unwrap_or(reason);
     output.answer(&format!("{}: {}\n", if is_allowed { "allowed" } else { "denied" }, for_people(reason)), &answer)?;
     if is_allowed { Ok(()) } else { Err(Failure::Denied) }
 }

@@ -78,7 +78,8 @@ fn told(event: &Value) -> String {
         ("", "") => "unknown".to_owned(),
         ("", one) | (one, "") => one.to_owned(),
         (user, key) if user == key => user.to_owned(),
-        (user, key) => format!("{user} ({key})"),
+        // The access key comes first: its owner, who may be the root user, need not have sent the request.
+        (user, key) => format!("{key} (owner: {user})"),
     };
     let key = if version == "null" { key } else { format!("{key}  (version {version})") };
     line([&time, &what, &event["size"].as_u64().map(size).unwrap_or_default(), &who, &address, &key])

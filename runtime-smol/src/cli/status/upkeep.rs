@@ -88,7 +88,7 @@ impl Upkeep {
         let rebalancing = rebalancing.as_ref().map(|rebalancing| rebalancing.render(colours)).unwrap_or_default();
         let copies = match (counted, counting) {
             (Some(counted), _) => counted.render(is_uniform.then_some(*wanted), *counting, losses, colours),
-            (None, Some(blobs)) => format!("being counted, {blobs} versions so far"),
+            (None, Some(blobs)) => format!("being counted, {} so far", versions(*blobs)),
             (None, None) => "not counted yet".to_owned(),
         };
         let repair = repair.render(counted.as_ref(), colours);
@@ -132,7 +132,8 @@ impl Counted {
                 .map(|spare| format!(", {blobs} can lose {}", counted(spare as u64, "disk", "disks")))
                 .unwrap_or_default(),
         });
-        let parts = parts.collect::<String>();
+        // If nothing is missing, the breakdown only repeats the redundancy setting.
+        let parts = if *short == 0 { String::new() } else { parts.collect() };
         let is_later = |event_ms: Option<u64>| event_ms.is_some_and(|event_ms| event_ms < *ago_ms);
         let since = match counting {
             Some(blobs) => format!(", being counted again: {blobs} so far"),
@@ -148,7 +149,7 @@ impl Counted {
             None => String::new(),
         };
         let since = if since.is_empty() { since } else { Tone::Doubtful.paint(&since, colours) };
-        format!("{blobs} versions{parts}: {state}; counted {} ago{since}", duration(*ago_ms))
+        format!("{}{parts}: {state}; counted {} ago{since}", versions(*blobs), duration(*ago_ms))
     }
 
     /// Explains why versions with too few copies are not being repaired.
@@ -158,10 +159,13 @@ impl Counted {
             (0, _) => None,
             (_, _) if *outdated => Some("nothing in progress".to_owned()),
             (_, 0) => Some(format!(
-                "{short} versions cannot be repaired now: no copy can be read, or no data server can store another \
-                 copy"
+                "{} cannot be repaired now: no copy can be read, or no data server can store another copy",
+                versions(*short)
             )),
-            (_, _) => Some(format!("{awaited} versions wait for data servers that may come back")),
+            (_, _) => Some(format!(
+                "{} for data servers that may come back",
+                counted(*awaited, "version waits", "versions wait")
+            )),
         }
     }
 }
@@ -183,12 +187,16 @@ impl Repair {
                 duration((*time_left_ms).max(1000))
             ),
         };
-        text += &format!("; {copies_made} copies made");
+        text += &format!("; {} made", super::counted(*copies_made, "copy", "copies"));
         if *copies_failed > 0 {
             text += &Tone::Doubtful.paint(&format!(", {copies_failed} failed"), colours);
         }
         text
     }
+}
+
+fn versions(count: u64) -> String {
+    counted(count, "version", "versions")
 }
 
 #[cfg(test)]

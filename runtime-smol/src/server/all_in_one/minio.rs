@@ -180,7 +180,7 @@ impl Variables {
         if !self.given.is_empty() {
             return Ok(self.given.clone());
         }
-        let missing = "no data directory was given: run `lode server DIR`, or set MINIO_VOLUMES";
+        let missing = "no data directory was given: run `lode server DIR`";
         let of_bitnami = self.unread.remove("MINIO_DATA_DIR").ok_or_else(|| Failure::Usage(missing.to_owned()))?;
         Ok(vec![of_bitnami.into()])
     }

@@ -200,8 +200,8 @@ pub(crate) struct StoreTlsArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Disks")]
 pub(crate) struct DiskArgs {
-    /// Erasure coding or number of copies of a new store on one machine [default: 2+1, 2+2, 3+2 or 4+2 for 3, 4, 5 or more
-    /// disks]
+    /// Erasure coding or number of copies of a new store on one machine [default: 2+1, 2+2, 3+2 or 4+2 for 3, 4, 5, and
+    /// 6 or more disks]
     ///
     /// After the first start, `lode redundancy set` changes it.
     #[arg(long, value_name = "K+M|N", env = "LODE_REDUNDANCY", conflicts_with = "copies")]

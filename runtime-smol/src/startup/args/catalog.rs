@@ -43,7 +43,7 @@ pub(crate) enum CatalogAction {
     /// sorts in a temporary file of about 3 KB for each object: in TMPDIR, or else beside an SQLite catalog or in /var/tmp.
     Recover(RecoverArgs),
 
-    /// Like `recover`, but needs an existing catalog and a list of all data servers
+    /// Prefer `recover`: this also needs an existing catalog and all data servers' addresses
     Reconcile(ReconcileArgs),
     /// Use a restored catalog as it is, and discard everything written since its backup
     ///
@@ -72,10 +72,10 @@ pub(crate) enum CatalogAction {
     /// Stop the API servers first; the data stays where it is. The command copies the catalog into an empty database and
     /// compares the two. After that, the SQLite file can no longer be opened. If the command is interrupted, run it again.
     Move(MoveArgs),
-    /// Export access keys and bucket settings to a file
+    /// Export access keys, users, policies and bucket settings to a file
     ///
-    /// A lost catalog can be rebuilt from the data servers, but access keys and settings can be recovered only with the root
-    /// key. The file contains the secret keys, and only its owner can read it. A backup of the catalog has them too.
+    /// On several machines, recovering a lost catalog's access keys from the disks needs the root key; this file does not.
+    /// The file contains the secret keys, and only its owner can read it. A backup of the catalog has them too.
     ExportSettings(SaveArgs),
     /// Import access keys and bucket settings from an exported file
     ///
@@ -103,6 +103,8 @@ pub(crate) enum CatalogAction {
 #[derive(Debug, Args)]
 pub(crate) struct CatalogPlace {
     /// Catalog: sqlite:PATH, or postgres://user:password@host:port/database
+    ///
+    /// The catalog of `lode server DIR` is sqlite:DIR/lode.sys/catalog/catalog.db.
     #[arg(long, value_name = "URL", env = "LODE_CATALOG", hide_env_values = true, value_parser = CatalogParser)]
     pub(crate) catalog: CatalogUrl,
 }
@@ -222,7 +224,7 @@ pub(crate) struct RecoveryArgs {
     #[command(flatten)]
     pub(crate) settings: SettingsArgs,
 
-    /// Only show what would be done. A catalog that is found to be stale is marked as stale
+    /// Only show what would be done. Even a dry run marks a stale catalog, which stops writes
     #[arg(long)]
     pub(crate) dry_run: bool,
 
@@ -249,7 +251,7 @@ pub(crate) struct AcceptArgs {
     #[arg(long = "data", value_name = "HOST:PORT", value_parser = server_address, required = true, num_args = 1..)]
     pub(crate) data_servers: Vec<ServerAddress>,
 
-    /// Only show what would be lost. A catalog that is found to be stale is marked as stale
+    /// Only show what would be lost. Even a dry run marks a stale catalog, which stops writes
     #[arg(long)]
     pub(crate) dry_run: bool,
 

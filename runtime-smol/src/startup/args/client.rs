@@ -169,7 +169,7 @@ pub(crate) struct ClusterArgs {
     /// API server, or console address of `lode server` [default: 127.0.0.1:7401, or else 127.0.0.1:9001]
     ///
     /// Write HOST:PORT, :PORT for this machine, or http(s)://HOST:PORT. If LODE_CONSOLE_ADDRESS or MINIO_CONSOLE_ADDRESS is
-    /// set, it takes the place of 127.0.0.1:9001.
+    /// set, it takes the place of 127.0.0.1:9001. In a container with a single `lode server`, that server's address does.
     ///
     /// Repeat the option or separate several with commas. If a server cannot be reached, the next one is tried. Reads are
     /// also tried on the next one if a server answers with an error.
@@ -219,17 +219,15 @@ pub(crate) struct OutputArgs {
 const PUT_EXAMPLES: &str = "\
 Examples:
   lode put s3://photos/holiday/ photo.jpg
-  lode put holiday/photo.jpg photo.jpg
-  tar cz src | lode put backup.tgz
-  lode put --raw-name a%20b%2Fc file
+  tar cz src | lode put s3://backups/src.tgz
+  lode put --raw-name s3://photos/a%20b%2Fc file
 ";
 
 const GET_EXAMPLES: &str = "\
 Examples:
   lode get s3://photos/holiday/photo.jpg .
-  lode get holiday/photo.jpg copy.jpg
-  lode get backup.tgz | tar tz
-  lode get --server 10.0.0.1:7401 --server 10.0.0.2:7401 big.iso big.iso
+  lode get s3://backups/src.tgz | tar tz
+  lode get --server 10.0.0.1:7401 --server 10.0.0.2:7401 s3://images/big.iso .
 ";
 
 const REMOVE_EXAMPLES: &str = "\
@@ -240,7 +238,7 @@ Examples:
 
 const LOCATE_EXAMPLES: &str = "\
 Examples:
-  lode locate holiday/photo.jpg --all
+  lode locate s3://photos/holiday/photo.jpg --all
 ";
 
 const STATUS_EXAMPLES: &str = "\

@@ -11,14 +11,14 @@ use super::client::{ClusterArgs, OutputArgs};
 use super::cluster_key::KeyFileArgs;
 use super::help::COMMON_OPTIONS;
 use super::tls::CommandTlsArgs;
-use super::values::address_or_disk;
+use super::values::{address_or_disk, disk_id};
 use crate::startup::exit::EXIT_STATUS_HELP;
 
 /// Move all data off a disk, so that you can remove it
 ///
-/// The server accepts no new objects, and API servers with a catalog copy its objects to other data servers. The
-/// command waits until the server is empty. You can interrupt the command: draining continues, even after a restart of
-/// the server, until you stop it with --cancel. Once it is empty, the server no longer belongs to the cluster.
+/// The disk accepts no new objects, and Lode copies its data to the other disks, which needs a catalog. The
+/// command waits until the disk is empty. You can interrupt the command: draining continues, even after a restart of
+/// the server, until you stop it with --cancel. Once it is empty, the disk no longer belongs to the cluster.
 #[derive(Debug, Args)]
 #[command(after_help = DRAIN_EXAMPLES, after_long_help = format!("{DRAIN_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct DrainArgs {
@@ -26,7 +26,7 @@ pub(crate) struct DrainArgs {
     #[arg(value_name = "HOST:PORT|DISK", value_parser = address_or_disk)]
     pub(crate) data_server: ServerAddress,
 
-    /// Stop draining; the server accepts objects again
+    /// Stop draining; the disk accepts objects again
     #[arg(long)]
     pub(crate) cancel: bool,
 
@@ -99,6 +99,7 @@ pub(crate) struct ForgetArgs {
 #[command(after_help = REPLACE_EXAMPLES, after_long_help = format!("{REPLACE_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct ReplaceArgs {
     /// Id of the old disk, as `lode status` shows it
+    #[arg(value_parser = disk_id)]
     pub(crate) disk: DiskId,
 
     /// Replace the disk even if it has the last copy of something
@@ -239,6 +240,7 @@ impl RouteArgs {
 
 const FORGET_EXAMPLES: &str = "\
 Examples:
+  lode forget disk-5f2c5b963b08
   lode forget 10.0.0.11:7501 --server 10.0.0.1:7401 --key-file admin.key
 ";
 
@@ -256,13 +258,14 @@ Examples:
 
 const SCRUB_EXAMPLES: &str = "\
 Examples:
+  lode scrub disk-5f2c5b963b08
   lode scrub 10.0.0.11:7501 10.0.0.12:7501
 Exit status 1 means that damage was found.
 ";
 
 const DRAIN_EXAMPLES: &str = "\
 Examples:
-  lode drain 10.0.0.11:7501
-  lode drain 10.0.0.11:7501 --cancel
+  lode drain disk-5f2c5b963b08
+  lode drain disk-5f2c5b963b08 --cancel
   lode drain 10.0.0.11:7501 --via 10.0.0.1:7401 --key-file admin.key
 ";

@@ -279,17 +279,16 @@ pub(crate) struct UpkeepArgs {
 
     /// Age at which data that belongs to no object is deleted, and how often to search for it
     ///
-    /// Such data remains, for example, after interrupted uploads. An upload that takes more than 24 times as long can
-    /// be refused at its end. Large S3 objects that are deleted keep their data this long for clients that are reading
-    /// them.
+    /// Such data remains, for example, after interrupted uploads. Uploads must finish within 24 times this duration.
+    /// Large S3 objects that are deleted keep their data for this duration, for clients that are still reading them.
     #[arg(long, value_name = "DURATION", default_value = "1h")]
     pub(crate) garbage_age: Duration,
 
     /// How long to keep data that is unknown to the catalog, counted from when it is found
     ///
     /// This data comes from uploads that failed, or was stored before the catalog was replaced by an older one without
-    /// anybody noticing. `lode catalog reconcile --set-aside` can bring it back. If --garbage-age is longer than this,
-    /// that applies; it also applies on disks with less than 5 % of free space.
+    /// anybody noticing. `lode catalog recover --set-aside` can bring it back. Lode uses --garbage-age instead if it is
+    /// longer, or if a disk has less than 5% free.
     ///
     /// The tombstones of objects that S3 clients have deleted expire after this time, too, plus twice --garbage-age.
     #[arg(long, value_name = "DURATION", default_value = "7days")]

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use lode_core::auth::access_key::KeyId;
 use lode_core::auth::identity::Label;
 
@@ -29,7 +29,7 @@ pub(crate) struct OneUser {
 
 #[derive(Debug, Args)]
 pub(crate) struct Named {
-    /// The name of the group or policy
+    /// Its name
     pub(crate) name: Label,
 
     #[command(flatten)]
@@ -154,13 +154,14 @@ pub(crate) enum PolicyAction {
 }
 
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("holder").args(["user", "group"]).required(true)))]
 pub(crate) struct Attachment {
     /// The names of the policies
     #[arg(value_name = "POLICY", required = true)]
     pub(crate) policies: Vec<Label>,
 
     /// User whose policies to change
-    #[arg(long, value_name = "NAME", required_unless_present = "group", conflicts_with = "group")]
+    #[arg(long, value_name = "NAME")]
     pub(crate) user: Option<KeyId>,
 
     /// Group whose policies to change

@@ -175,6 +175,14 @@ pub(super) fn address_or_disk(text: &str) -> Result<ServerAddress, String> {
     server_address(text)
 }
 
+/// Parses the id of a disk.
+///
+/// # Errors
+/// If it is anything else, such as the disk's directory.
+pub(super) fn disk_id(text: &str) -> Result<DiskId, String> {
+    text.parse().map_err(|_| "give the id of the disk, such as disk-5f2c5b963b08, which `lode status` shows".to_owned())
+}
+
 /// Parses an address that is not the id of a disk.
 ///
 /// # Errors

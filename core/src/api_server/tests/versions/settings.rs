@@ -65,8 +65,12 @@ fn a_change_needs_its_disks_and_a_weaker_one_a_confirmation() {
             "4+2",
             "the store would tolerate fewer failed machines with erasure coding 4+2 (1) than with 3 copies (2)",
         ),
-        ("photos", "1", "the store would tolerate fewer failed disks with 1 copy (0) than with 3 copies (2)"),
-        ("vault", "inherit", "the store would tolerate fewer failed disks with 3 copies (2) than with 4 copies (3)"),
+        ("photos", "1", "the store would tolerate fewer failed disks with 1 copy: 0, instead of 2 with 3 copies"),
+        (
+            "vault",
+            "inherit",
+            "the store would tolerate fewer failed disks with 3 copies: 2, instead of 3 with 4 copies",
+        ),
         ("", "4+3", "7 disks are needed for erasure coding 4+3, and the store has 6 in service"),
         ("lode.uploads", "4", &ChangeRefusal::HiddenBucket.to_string()),
     ] {
