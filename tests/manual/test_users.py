@@ -46,7 +46,7 @@ class Users(TerminalTest):
         self.assert_private("bob.env")
 
     def test_declared_store(self):
-        self.type(*self.steps_with_file("Declare a store", "store.json"))
+        self.type(*self.steps_with_file("Configure the store from a file", "store.json"))
         self.assertRegex(self.type("lode key list"), "nightly +backup")
         self.assertRegex(self.type("lode bucket list"), "photos .* 100.0 GiB")
         self.assert_private("eve.txt", "nightly.txt")

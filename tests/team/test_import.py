@@ -63,7 +63,7 @@ class Import(unittest.TestCase):
         old.delete_object(Key="0", VersionId=ids[0], **at)
         old.put_object_tagging(Key="2", Tagging={"TagSet": [{"Key": "c", "Value": "d"}]}, **at)
         old.put_object(Key="1", Body=b"back", **at)
-        self.assertIn("1 (4 B) copied, 1 changed, 1 removed, 0 unverified. Both sides are equal", importer.text("--yes", "--finish"))
+        self.assertIn("1 (4 B) copied, 1 changed, 1 removed. Both sides are equal", importer.text("--yes", "--finish"))
         self.assertEqual(contents(new, "photos"), contents(old, "photos"))
         self.assertEqual(new.get_bucket_lifecycle_configuration(**at)["Rules"], [rule])
 

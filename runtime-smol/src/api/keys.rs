@@ -27,8 +27,7 @@ const SECRET: &str = "x-lode-secret";
 /// The header for a secret that is not ASCII.
 const ESCAPED_SECRET: &str = "x-lode-secret-escaped";
 
-const NO_SUCH_KEY: &str =
-    "the catalog has no access key with this ID; to change the root key, start the API servers with another one";
+const NO_SUCH_KEY: &str = "no access key has this ID: `lode key list` shows the IDs. To change the root key, restart the servers with a new one";
 
 /// Answers a request about keys.
 ///

@@ -52,11 +52,11 @@ pub(super) fn last(report: &Report) -> Told {
 }
 
 pub(super) fn work(&Tally { copied, copied_bytes, changed, removed, unverified, .. }: &Tally) -> String {
-    let why = if unverified > 0 { " (only their length could be checked)" } else { "" };
-    format!(
-        "Versions: {} copied, {changed} changed, {removed} removed, {unverified} unverified{why}.",
-        amount(copied, copied_bytes)
-    )
+    let unverified = match unverified {
+        0 => String::new(),
+        count => format!(", {count} unverified (only their length could be checked)"),
+    };
+    format!("Versions: {} copied, {changed} changed, {removed} removed{unverified}.", amount(copied, copied_bytes))
 }
 
 /// A line for each note and error. Of the notes without a text in the state `routine`, only the first get one.
