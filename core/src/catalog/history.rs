@@ -20,6 +20,7 @@
 //! | one with a [`watched_bucket`] that has [`Readers`] | [`Watch::begin`], its own code, [`Watch::end`] |
 //! | an [unmarked](super::changes::ChangeRequest::Unmarked) one | its own code |
 
+mod contents;
 mod expiry;
 mod moves;
 mod request;
@@ -36,6 +37,7 @@ use alloc::sync::Arc;
 
 use futures_util::FutureExt as _;
 
+pub use self::contents::{ContentsPage, ContentsQuery, PastKey};
 pub use self::expiry::{MAX_TICK, TICK};
 pub use self::request::{
     Action, Column, History, HistoryAnswer, HistoryRequest, KeyUndo, Recovered, Refused, Undo, UndoPage, Whereabouts,
@@ -65,6 +67,7 @@ pub(crate) fn is_change(request: &CatalogRequest) -> bool {
         HistoryRequest::of(request),
         Some(
             HistoryRequest::SetWindow { .. }
+                | HistoryRequest::ExtendDeleted { .. }
                 | HistoryRequest::Revive { .. }
                 | HistoryRequest::Undo(Undo { apply: Some(_), .. })
                 | HistoryRequest::Expire { .. }
@@ -102,6 +105,8 @@ pub async fn answer<T: Tables>(
         HistoryRequest::SetWindow { bucket, length, at_once } => {
             window::set(tables, now, bucket, *length, *at_once).await?
         }
+        HistoryRequest::ExtendDeleted { bucket, length } => window::extend_deleted(tables, bucket, *length).await?,
+        HistoryRequest::Contents(query) => HistoryAnswer::Contents(contents::page(tables, query).await?),
         HistoryRequest::Revive { id, instead } => window::revive(tables, id, instead).await?,
         HistoryRequest::Events { id, query } => HistoryAnswer::Events(tables.events(id, query).await?),
         HistoryRequest::Timeline { id, prefix, after, step, columns } => {

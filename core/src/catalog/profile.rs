@@ -57,13 +57,14 @@ impl CatalogRequest {
                     (Reads, 1)
                 }
                 HistoryRequest::FindKept(blobs) => (Reads, blobs.len()),
-                HistoryRequest::Describe | HistoryRequest::Events { .. } | HistoryRequest::Timeline { .. } => {
-                    (Reads, MANY)
-                }
+                HistoryRequest::Describe
+                | HistoryRequest::Contents(_)
+                | HistoryRequest::Events { .. }
+                | HistoryRequest::Timeline { .. } => (Reads, MANY),
                 HistoryRequest::Undo(undo) => (if undo.apply.is_some() { WritesOnce } else { Reads }, MANY),
                 HistoryRequest::Expire { .. } => (Repeatable, 1),
                 HistoryRequest::Recover(_) => (Repeatable, MANY),
-                HistoryRequest::Purge { .. } => (WritesOnce, MANY),
+                HistoryRequest::Purge { .. } | HistoryRequest::ExtendDeleted { .. } => (WritesOnce, MANY),
                 HistoryRequest::SetWindow { .. } | HistoryRequest::Revive { .. } | HistoryRequest::Tick { .. } => {
                     (WritesOnce, 1)
                 }

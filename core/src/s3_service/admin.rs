@@ -18,6 +18,7 @@ mod store;
 mod table;
 mod targets;
 mod undo;
+mod undo_into;
 mod unreadable;
 mod users;
 
@@ -195,7 +196,7 @@ impl Admin<'_> {
             }
             Right::OwnOr(action) if self.own_name().is_none() && !call.is_read() => self.require(action)?,
             Right::Everything => self.require_everything("this")?,
-            Right::OwnOr(_) | Right::Login => {}
+            Right::OwnOr(_) | Right::PerBucket(_) | Right::Login => {}
         }
         exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
         let body = ReceivedBody::new(&self.request.head, self.login.payload.clone(), self.request.body_bytes, false)?;

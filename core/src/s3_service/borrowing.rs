@@ -9,6 +9,7 @@ use md5::{Digest as _, Md5};
 
 use super::Service;
 use crate::api_server::messages::versions::VersionHead;
+use crate::catalog::BucketSettings;
 use crate::object::{Bucket, Properties};
 use crate::redundancy::erasure::Settings;
 use crate::s3::error::S3Error;
@@ -36,14 +37,20 @@ impl Service {
         if theirs.get(Settings::OF_BUCKET) != ours.get(Settings::OF_BUCKET) {
             return Ok(false);
         }
-        self.note_lender(to, from.as_str()).await?;
+        self.note_lenders(to, &theirs).await?;
+        Ok(true)
+    }
+
+    /// Notes that the bucket `to` refers to data of the bucket with these settings.
+    pub(super) async fn note_lenders(&self, to: &Bucket, theirs: &BucketSettings) -> Result<(), S3Error> {
+        self.note_lender(to, theirs.record.bucket.as_str()).await?;
         // The source may be such a copy itself.
         for (name, lender) in &theirs.values {
             if name.as_str().starts_with(Settings::SHARED_PREFIX) {
                 self.note_lender(to, lender.as_str()).await?;
             }
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Each lender has a setting of its own, so that two copies at a time do not overwrite each other's.

@@ -37,7 +37,7 @@ const REPEATED_WITHIN: Duration = Duration::from_secs(60);
 const REMEMBERED_FOR: Duration = Duration::from_secs(10);
 
 /// What belongs to one version, and not to its content.
-const NOT_COPIED: [&str; 7] = [
+pub(super) const NOT_COPIED: [&str; 7] = [
     Properties::RETENTION,
     Properties::LEGAL_HOLD,
     Properties::VERSIONING,

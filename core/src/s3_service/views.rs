@@ -16,10 +16,10 @@ use super::settings::KnownSettings;
 use super::{Permit, Request, Service};
 use crate::base::time::{Instant, WallTime};
 use crate::catalog::history::History;
-use crate::catalog::query;
+use crate::catalog::{BucketSettings, query};
 use crate::object::Bucket;
 use crate::s3::access::{READ_HISTORY, denied};
-use crate::s3::call::{ObjectCall, S3Call};
+use crate::s3::call::{BucketSetting, ObjectCall, S3Call};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::view::{ViewName, view_name};
 
@@ -60,7 +60,19 @@ fn span(history: &History, now: WallTime) -> Option<(WallTime, WallTime)> {
     Some((window.since, last))
 }
 
+fn without_policy(known: &KnownSettings) -> Arc<KnownSettings> {
+    let mut settings = BucketSettings::clone(known);
+    settings.values.retain(|name, _| name.as_str() != BucketSetting::Policy.name());
+    Arc::new(KnownSettings::new(settings, Some(known)))
+}
+
 impl Service {
+    /// When the bucket was created that the catalog shows under this name at this time. `None` if there is no such view.
+    pub(super) async fn creation_of_viewed(&self, bucket: &Bucket, at: WallTime) -> Result<Option<WallTime>, S3Error> {
+        let viewed = self.query(query::bucket_configuration(bucket.at(at))).await?;
+        Ok(viewed.and_then(|settings| settings.record.created))
+    }
+
     /// [Decides](Self::authorize) about a call that may name a view. If it does, it is about [`Bucket::at`] afterwards.
     pub(super) async fn authorize_named(
         &self,
@@ -71,8 +83,12 @@ impl Service {
         let mut view = None;
         if let Some(name) = bucket_read_by(call).filter(|name| ViewName::read(name).is_some()) {
             view = Box::pin(self.find_view(request, client, name)).await?;
-            if let Some(view) = &view {
+            if let Some(view) = &mut view {
                 self.check_history_right(request, client, &view.base)?;
+                // Nobody can change the policy of a deleted bucket, so it could lock out the administrators permanently.
+                if client.as_grants().is_some_and(|grants| grants.is_unlimited()) {
+                    view.former = view.former.as_deref().map(without_policy);
+                }
                 name.clone_from(&view.base);
             }
         }
@@ -132,7 +148,12 @@ impl Service {
         };
         let covers =
             |history: &&History| span(history, now).is_some_and(|(first, last)| (first..=last).contains(&time));
-        let Some(history) = all.iter().rfind(covers) else {
+        let mut covering: Vec<_> = all.iter().filter(covers).collect();
+        if covering.len() > 1 {
+            let created = self.creation_of_viewed(base, time).await?;
+            covering.retain(|history| Some(history.id.created) == created);
+        }
+        let Some(history) = covering.pop() else {
             self.check_history_right(request, client, base)?;
             let spans = all.iter().rev().take(5).filter_map(|history| span(history, now));
             let spans: Vec<_> = spans

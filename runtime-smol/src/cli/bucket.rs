@@ -46,6 +46,23 @@ pub(super) async fn run(args: &BucketArgs, output: Output) -> Result<(), Failure
         BucketAction::Create { bucket, undo } => create(bucket, *undo, output).await,
         BucketAction::Delete(args) => delete(args, output).await,
         BucketAction::List { cluster, .. } => list(cluster, output).await,
+        BucketAction::Set {
+            deleted: true,
+            name,
+            undo: Some(length),
+            old_versions: None,
+            quota: None,
+            public: None,
+            website,
+            cluster,
+            ..
+        } if !website.is_given() => {
+            let (message, window) = Windows::extend_deleted(cluster, name, *length).await?;
+            output.done(&message, &json!({ "name": name.as_str(), "undo": window }))
+        }
+        BucketAction::Set { deleted: true, .. } => Err(Failure::Usage(
+            "a deleted bucket has only one setting that can change: use --deleted with --undo alone".to_owned(),
+        )),
         BucketAction::Set { name, old_versions, undo, quota, public, website, cluster, .. } => {
             set(name, (*old_versions, *quota, *public), *undo, website, cluster, output).await
         }

@@ -115,7 +115,9 @@ pub(crate) enum Failure {
     /// Another user or command has stopped the operation that this command waited for.
     #[error("{0}")]
     Cancelled(String),
-    #[error("some changes cannot be undone: their versions were purged, or conflict with other versions")]
+    #[error(
+        "some changes cannot be undone: their versions were purged, cannot be read, or conflict with other versions"
+    )]
     NotAllUndone,
     #[error("the target differs from the bucket")]
     ReplicaDiffers,

@@ -6,6 +6,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::contents::{ContentsPage, ContentsQuery};
 use super::tables::{BucketId, EventQuery, Kept, Keys, Neighbours, Usage};
 use super::window::Window;
 use crate::base::time::WallTime;
@@ -32,6 +33,11 @@ pub enum HistoryRequest {
         length: Duration,
         at_once: bool,
     },
+    /// Gives this length to the windows of all deleted buckets with this name. It shortens none, and is refused if all are longer.
+    ExtendDeleted {
+        bucket: Bucket,
+        length: Duration,
+    },
     /// Brings a deleted bucket back, empty, with its settings. These get another value, or none.
     Revive {
         id: BucketId,
@@ -50,6 +56,7 @@ pub enum HistoryRequest {
         columns: u32,
     },
     Undo(Undo),
+    Contents(ContentsQuery),
     /// Raises the time that servers have run to this, and tells it.
     Tick {
         ran: Duration,
@@ -93,6 +100,8 @@ pub enum HistoryAnswer {
     Events(Vec<Event>),
     Timeline(Vec<Column>),
     Undone(UndoPage),
+    /// `None` if the bucket has no view at that time.
+    Contents(Option<ContentsPage>),
     Ran(Duration),
     /// What was dropped, and whether there may be more.
     Dropped(Usage, bool),

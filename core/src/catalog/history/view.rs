@@ -8,7 +8,7 @@ use core::ops::Bound;
 use core::time::Duration;
 
 use super::request::Column;
-use super::tables::{BucketId, KeptQuery, Tables};
+use super::tables::{BucketId, KeptQuery, Row, Tables};
 use super::window;
 use crate::base::time::WallTime;
 use crate::catalog::listing::{ListQuery, Listing, MAX_PAGE, Scan, TaggedRow};
@@ -21,7 +21,7 @@ use crate::catalog::{
 };
 use crate::object::event::{Event, EventKind};
 use crate::object::origin::Origin;
-use crate::object::{Bucket, BucketSize, Key, Properties, Retention};
+use crate::object::{Bucket, BucketSize, Key, Properties, Retention, Version};
 
 /// The most steps of a time line.
 const MAX_COLUMNS: u32 = 1000;
@@ -64,14 +64,7 @@ pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) 
     let Some((name, (bucket, at))) = bucket_read_by(request).and_then(|name| Some((name, name.as_view()?))) else {
         unreachable!("the request reads a view")
     };
-    let mut all = window::all_named(tables, &bucket).await?;
-    all.retain(|(_, window)| window.since <= at && window.deleted.is_none_or(|deleted| at < deleted.time));
-    // A bucket that was brought back is older than those that had its name meanwhile.
-    let (id, window) = all
-        .into_iter()
-        .map(|(settings, window)| (BucketId::of(&settings.record), window))
-        .max_by_key(|(id, _)| id.created)
-        .unzip();
+    let (id, window) = window::find_at(tables, &bucket, at).await?.unzip();
     let purged = window
         .into_iter()
         .flat_map(|window| window.purged)
@@ -81,8 +74,10 @@ pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) 
     let view = View { id, at, purged };
     let record = view.id.as_ref().map(|id| BucketRecord::new(name.clone(), Retention::Old(0), Some(id.created)));
     Ok(if let CatalogRequest::Read { path, version } = request {
-        let found = view.read(tables, &path.key).await?;
-        CatalogAnswer::Found(found.filter(|found| version.is_none_or(|version| version == found.record.version)))
+        CatalogAnswer::Found(match version {
+            Some(version) => view.read_version(tables, &path.key, *version).await?,
+            None => view.read(tables, &path.key).await?,
+        })
     } else if let CatalogRequest::ReadMany { keys, .. } = request {
         let mut all = Vec::new();
         for key in keys {
@@ -125,8 +120,30 @@ impl View {
                 None if live.is_some() => tables.live(&id.path(key.clone()), live).await?.pop(),
                 None => None,
             };
+        self.shown(tables, id, row).await
+    }
+
+    /// Reads a version that was present, even if it was not the current one.
+    async fn read_version<T: Tables>(
+        &self,
+        tables: &mut T,
+        key: &Key,
+        version: Version,
+    ) -> Result<Option<Found>, T::Error> {
+        let Some(id) = self.id.as_ref().filter(|_| self.knows(key)) else { return Ok(None) };
+        let row = present_versions(tables, id, key, Some(version), self.at).await?.pop();
+        self.shown(tables, id, row).await
+    }
+
+    /// A version as the view shows it: with its tags and ACL of that time, and without an id.
+    async fn shown<T: Tables>(
+        &self,
+        tables: &mut T,
+        id: &BucketId,
+        row: Option<Row>,
+    ) -> Result<Option<Found>, T::Error> {
         let Some(row) = row.filter(|row| row.is_object()) else { return Ok(None) };
-        let mut record = before(&tables.amendments(id, key, self.at).await?, row.held.record);
+        let mut record = before(&tables.amendments(id, &row.held.path.key, self.at).await?, row.held.record);
         if let State::Object(stored) = &mut record.state {
             let mut properties = stored.metadata.properties().clone().with_versioning(None);
             let origin = properties.origin().map(|origin| Origin { id: None, ..origin }.to_string());
@@ -158,20 +175,7 @@ impl View {
         whole: Scan,
         rows: &mut Vec<(TaggedRow, bool)>,
     ) -> Result<Option<Scan>, T::Error> {
-        let up_to = |last: Option<&Key>| Scan {
-            until: last.map_or(whole.until.clone(), |last| only(last).until),
-            ..whole.clone()
-        };
-        // Only keys with events have versions that were not present. So this limits how many the database has to skip.
-        let changed = tables.changed_keys(id, &whole).await?;
-        let last = changed.get(whole.most - 1).map(|(key, _)| key.clone());
-        let mut all = tables.present(id, false, &up_to(last.as_ref()), self.at).await?;
-        let last = all.get(whole.most - 1).map(|(key, _)| key.clone()).or(last);
-        if changed.iter().any(|(_, time)| *time > self.at) {
-            all.extend(tables.present(id, true, &up_to(last.as_ref()), self.at).await?);
-            all.sort_by(|(one, first), (other, second)| one.cmp(other).then(second.version.cmp(&first.version)));
-            all.dedup_by(|(one, _), (other, _)| one == other);
-        }
+        let Highest { all, last } = highest_versions(tables, id, &whole, self.at).await?;
         rows.extend(
             all.iter().filter(|(key, _)| self.knows(key)).filter_map(|(key, record)| TaggedRow::of(key, record)),
         );
@@ -181,6 +185,61 @@ impl View {
             ..whole
         }))
     }
+}
+
+/// The highest present version of each key at the beginning of a range. It may be a tombstone.
+pub(super) struct Highest {
+    pub(super) all: Vec<(Key, VersionRecord)>,
+    /// The last key that was looked at. `None` if the range has no more.
+    pub(super) last: Option<Key>,
+}
+
+pub(super) async fn highest_versions<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    whole: &Scan,
+    at: WallTime,
+) -> Result<Highest, T::Error> {
+    let up_to =
+        |last: Option<&Key>| Scan { until: last.map_or(whole.until.clone(), |last| only(last).until), ..whole.clone() };
+    // Only keys with events have versions that were not present. So this limits how many the database has to skip.
+    let changed = tables.changed_keys(id, whole).await?;
+    let last = changed.get(whole.most - 1).map(|(key, _)| key.clone());
+    let mut all = tables.present(id, false, &up_to(last.as_ref()), at).await?;
+    let last = all.get(whole.most - 1).map(|(key, _)| key.clone()).or(last);
+    if changed.iter().any(|(_, time)| *time > at) {
+        all.extend(tables.present(id, true, &up_to(last.as_ref()), at).await?);
+        all.sort_by(|(one, first), (other, second)| one.cmp(other).then(second.version.cmp(&first.version)));
+        all.dedup_by(|(one, _), (other, _)| one == other);
+    }
+    Ok(Highest { all, last })
+}
+
+/// The versions of a key that were present at this time, oldest first; or only the one with this number.
+pub(super) async fn present_versions<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    key: &Key,
+    number: Option<Version>,
+    at: WallTime,
+) -> Result<Vec<Row>, T::Error> {
+    let path = id.path(key.clone());
+    let query = number.map_or(KeptQuery::Around(id, key, at), |number| KeptQuery::Number(&path, number));
+    let kept = tables.kept(query).await?.into_iter().filter(|kept| kept.id == *id && kept.gone > at);
+    let mut rows: Vec<Row> = kept.map(|kept| kept.row).collect();
+    if tables.settings(&id.bucket).await?.is_some_and(|live| BucketId::of(&live.record) == *id) {
+        rows.extend(tables.live(&path, number).await?);
+    }
+    rows.retain(|row| row.held.record.written <= at);
+    rows.sort_by_key(|row| row.held.record.version);
+    let mut present = Vec::new();
+    for row in rows {
+        let absences = tables.absences(id, key, row.held.record.version).await?;
+        if !absences.iter().any(|(gone, back)| (*gone..*back).contains(&at)) {
+            present.push(row);
+        }
+    }
+    Ok(present)
 }
 
 /// The range of one key. No key contains NUL.

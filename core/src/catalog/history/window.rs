@@ -5,7 +5,7 @@
 //! | off         | → open                       | -             | -                 | -                     |
 //! | open        | has it at once               | → shortening  | stays             | → deleted             |
 //! | shortening  | → open                       | waits anew    | → open, or off    | → deleted             |
-//! | deleted     | -                            | -             | → off             | -                     |
+//! | deleted     | has it at once               | -             | → off             | -                     |
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
@@ -174,6 +174,61 @@ pub(super) async fn set<T: Tables>(
         store(tables, &settings, &window).await?;
     }
     Ok(HistoryAnswer::Done)
+}
+
+pub(super) async fn extend_deleted<T: Tables>(
+    tables: &mut T,
+    bucket: &Bucket,
+    length: Duration,
+) -> Result<HistoryAnswer, T::Error> {
+    tables.hold(bucket).await?;
+    let length = length.min(MAX_WINDOW);
+    let mut answer = HistoryAnswer::Refused(Refused::NoSuchBucket);
+    for (id, text) in tables.deleted_buckets(Some(bucket)).await? {
+        let (settings, window) = read_deleted(&id, &text);
+        if window.length <= length {
+            store(tables, &settings, &Window { length, ..window }).await?;
+            answer = HistoryAnswer::Done;
+        }
+    }
+    Ok(answer)
+}
+
+/// The bucket that had this name at this time, if its window covers that time.
+///
+/// Several windows can cover it, because an undo can bring a bucket back after others have had its name. A bucket is empty
+/// when it is created, deleted or brought back. So only the one that was changed last can have had objects then.
+pub(super) async fn find_at<T: Tables>(
+    tables: &mut T,
+    bucket: &Bucket,
+    at: WallTime,
+) -> Result<Option<(BucketId, Window)>, T::Error> {
+    let mut all = all_named(tables, bucket).await?;
+    all.retain(|(_, window)| window.since <= at && window.deleted.is_none_or(|deleted| at < deleted.time));
+    let is_ambiguous = all.len() > 1;
+    let mut by_last_use = BTreeMap::new();
+    for (settings, window) in all {
+        let id = BucketId::of(&settings.record);
+        let used = if is_ambiguous { last_use(tables, &id, &window, at).await? } else { None };
+        by_last_use.insert((used, id.created), (id, window));
+    }
+    Ok(by_last_use.into_values().next_back())
+}
+
+/// When a bucket was last changed, up to `at`. `None` if it was empty from then until its deletion.
+async fn last_use<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    window: &Window,
+    at: WallTime,
+) -> Result<Option<WallTime>, T::Error> {
+    if window.deleted.is_some() && latest(tables, id).await? <= Some(at) {
+        return Ok(None);
+    }
+    let before = Some((at + Duration::from_millis(1), 0));
+    let last = EventQuery { keys: Keys::Prefix(String::new()), after: window.since, before, limit: 1 };
+    // The history begins at the last event that has expired.
+    Ok(Some(tables.events(id, &last).await?.pop().map_or(window.since, |event| event.time)))
 }
 
 pub(super) async fn revive<T: Tables>(

@@ -7,8 +7,8 @@ use core::time::Duration;
 use super::{Answer, Query};
 use crate::base::time::WallTime;
 use crate::catalog::history::{
-    BucketId, Column, EventQuery, History, HistoryAnswer, HistoryRequest, Kept, Refused, Undo, UndoPage, Usage,
-    Whereabouts,
+    BucketId, Column, ContentsPage, ContentsQuery, EventQuery, History, HistoryAnswer, HistoryRequest, Kept, Refused,
+    Undo, UndoPage, Usage, Whereabouts,
 };
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{BucketSettings, CatalogAnswer, CatalogFailure, SettingName, SettingValue};
@@ -34,6 +34,14 @@ pub fn describe() -> Refusable<(WallTime, Vec<History>)> {
 
 pub fn set_window(bucket: Bucket, length: Duration, at_once: bool) -> Refusable<()> {
     refusable!(HistoryRequest::SetWindow { bucket, length, at_once }, HistoryAnswer::Done => ())
+}
+
+pub(crate) fn extend_deleted(bucket: Bucket, length: Duration) -> Refusable<()> {
+    refusable!(HistoryRequest::ExtendDeleted { bucket, length }, HistoryAnswer::Done => ())
+}
+
+pub(crate) fn contents(query: ContentsQuery) -> Refusable<Option<ContentsPage>> {
+    refusable!(HistoryRequest::Contents(query), HistoryAnswer::Contents(page) => page)
 }
 
 pub fn revive(id: BucketId, instead: Vec<(SettingName, Option<SettingValue>)>) -> Refusable<()> {

@@ -10,13 +10,15 @@ use super::{Admin, Failure};
 use crate::base::time::WallTime;
 use crate::catalog::BucketSettings;
 use crate::catalog::history::{BucketId, EventQuery, History, Keys, MAX_WINDOW, Refused, Window};
-use crate::catalog::query::{Query, history};
-use crate::object::Key;
+use crate::catalog::query::{self, Query, history};
 use crate::object::event::Event;
+use crate::object::{Bucket, Key};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::timestamp::{Length, Timestamp};
 use crate::s3::view::view_name;
 use crate::s3_service::buckets::no_such_bucket;
+
+const GET_WINDOW: &str = "admin:GetUndoWindow";
 
 const MOST_EVENTS: usize = 1000;
 const MOST_COLUMNS: u32 = 500;
@@ -57,9 +59,27 @@ pub fn windows_to_json(all: &[History]) -> Value {
 
 impl Admin<'_> {
     pub(super) async fn list_windows(&self) -> Result<Value, Failure> {
-        let only = self.optional("bucket")?;
+        let check = |bucket: &Bucket| self.service.check_right_on(self.request, self.client(), bucket, GET_WINDOW);
+        if let Some(only) = self.optional::<Bucket>("bucket")? {
+            check(&only)?;
+            return self.describe_windows(|bucket| *bucket == only).await;
+        }
+        let answer = self.describe_windows(|bucket| check(bucket).is_ok()).await?;
+        if answer["windows"][0].is_null()
+            && let Err(refusal) = self.require(GET_WINDOW)
+        {
+            // The client may have the permission on a bucket that has no window yet.
+            let buckets = self.service.query(query::buckets()).await?;
+            if !buckets.iter().any(|(bucket, _)| check(bucket).is_ok()) {
+                return Err(refusal);
+            }
+        }
+        Ok(answer)
+    }
+
+    async fn describe_windows(&self, is_listed: impl Fn(&Bucket) -> bool) -> Result<Value, Failure> {
         let (now, mut all) = self.ask_history(history::describe()).await?;
-        all.retain(|one| only.as_ref().is_none_or(|only| one.id.bucket == *only));
+        all.retain(|one| is_listed(&one.id.bucket));
         let default = self.service.config.default_undo.as_secs();
         Ok(json!({ "now": exact(now), "default_seconds": default, "windows": windows_to_json(&all) }))
     }
@@ -70,11 +90,39 @@ impl Admin<'_> {
             return Err(Failure::invalid(format!("The longest undo window is {}.", Length(MAX_WINDOW))));
         }
         self.service.rely_on_catalog().await?;
-        let set = self.ask_history(history::set_window(bucket.clone(), length, false)).await;
-        self.service.forget_settings(&bucket);
-        set?;
+        let mut is_for_deleted = self.optional("deleted")?.unwrap_or(false);
+        if !is_for_deleted {
+            let set = self.service.in_steps().query(history::set_window(bucket.clone(), length, false)).await;
+            self.service.forget_settings(&bucket);
+            match set? {
+                Err(Refused::NoSuchBucket) => is_for_deleted = true,
+                outcome => outcome.map_err(|why| self.refused(why))?,
+            }
+        }
+        if is_for_deleted {
+            self.extend_deleted(&bucket, length).await?;
+        }
         self.service.after_steps(Ok(())).await?;
-        self.list_windows().await
+        self.describe_windows(|listed| *listed == bucket).await
+    }
+
+    async fn extend_deleted(&self, bucket: &Bucket, length: Duration) -> Result<(), Failure> {
+        let extended = self.service.in_steps().query(history::extend_deleted(bucket.clone(), length)).await?;
+        let Err(why) = extended else { return Ok(()) };
+        let (_, all) = self.ask_history(history::describe()).await?;
+        let windows = all.iter().filter(|one| one.id.bucket == *bucket).filter_map(|one| one.window.as_ref());
+        let shortest = windows.filter(|window| window.deleted.is_some()).map(|window| window.length).min();
+        let message = match shortest {
+            Some(present) => format!(
+                "The bucket {bucket} is deleted, so its undo window of {} can only be extended.",
+                Length(present)
+            ),
+            None if self.optional("deleted")? == Some(true) => {
+                format!("No deleted bucket named {bucket} has an undo window.")
+            }
+            None => return Err(self.refused(why)),
+        };
+        Err(no_such_bucket(bucket).with_message(message).into())
     }
 
     pub(super) async fn list_history(&self) -> Result<Value, Failure> {
@@ -137,6 +185,11 @@ impl Admin<'_> {
     async fn meant(&self, at: Option<WallTime>) -> Result<Meant, Failure> {
         let bucket = self.bucket()?;
         let (clock, all) = self.ask_history(history::describe()).await?;
+        let has_namesakes = all.iter().filter(|one| one.id.bucket == bucket).count() > 1;
+        let viewed = match at.filter(|_| has_namesakes) {
+            Some(at) => self.service.creation_of_viewed(&bucket, at).await?,
+            None => None,
+        };
         let named = all.into_iter().filter(|one| one.id.bucket == bucket).filter_map(|one| {
             let now = one.latest.map_or(clock, |latest| latest.max(clock));
             Some(Meant { id: one.id, window: one.window?, settings: one.settings?, clock, now })
@@ -145,7 +198,9 @@ impl Admin<'_> {
         let closest = named.min_by_key(|Meant { id, window, .. }| {
             let (created, deleted) = (id.created.as_millis(), window.deleted.map(|deleted| deleted.time.as_millis()));
             let since_deletion = deleted.map_or(0, |deleted| at.saturating_sub(deleted));
-            (created / 1000 > at / 1000, since_deletion, created > at, created.abs_diff(at))
+            // The time of its deletion also names a bucket, although it has no view then.
+            let is_named = viewed == Some(id.created) || deleted == Some(at);
+            (!is_named, created / 1000 > at / 1000, since_deletion, created > at, created.abs_diff(at))
         });
         if closest.is_none() {
             self.service.require_bucket(&bucket).await?;
@@ -194,8 +249,8 @@ impl Admin<'_> {
             (Refused::NameIsTaken, Ok(bucket)) => {
                 let view = view_name(&bucket, self.time("to").ok().flatten().unwrap_or(WallTime::EPOCH));
                 let message = format!(
-                    "The bucket {bucket} was deleted after that time, and a new bucket has the same name. Move \
-                     the objects out of the new one, delete it, and undo again. Or copy what you need from the \
+                    "The bucket {bucket} was deleted after that time, and a new bucket has the same name. Restore \
+                     the objects into another bucket with `lode undo --into BUCKET`, or copy what you need from the \
                      view s3://{view}."
                 );
                 Failure::named("BucketNameTaken", 409, message)
@@ -224,7 +279,7 @@ fn read_cursor(text: &str) -> Option<(WallTime, u64)> {
     Some((WallTime::from_millis(time.parse().ok()?), sequence.parse::<i64>().ok()?.try_into().ok()?))
 }
 
-fn outside(message: String) -> Failure {
+pub(super) fn outside(message: String) -> Failure {
     Failure::named("OutsideUndoWindow", 400, message)
 }
 

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use serde_json::{Value, json};
 
-use self::Right::{Action, Everything, Login, OnBucket, OwnOr};
+use self::Right::{Action, Everything, Login, OnBucket, OwnOr, PerBucket};
 use self::Sealed::{Answer, Both, Nothing, Request};
 use super::{Admin, Failure};
 use crate::s3::declared::MAX_DECLARED_BYTES;
@@ -21,6 +21,8 @@ pub(super) enum Right {
     Action(&'static str),
     /// This action on the bucket that the call names.
     OnBucket(&'static str),
+    /// This action on at least one bucket. The call checks that itself, and lists only those buckets.
+    PerBucket(&'static str),
     /// All rights, because the call can hand out any, or decides where events and objects go.
     Everything,
 }
@@ -94,13 +96,15 @@ pub(super) static CALLS: &[Call] = calls! {
     "POST" "apply" Everything, Nothing => apply;
     "GET" "unreadable" Everything, Nothing => list_unreadable;
 
-    "GET" "undo-windows" Action("admin:GetUndoWindow"), Nothing => list_windows;
+    "GET" "undo-windows" PerBucket("admin:GetUndoWindow"), Nothing => list_windows;
     "PUT" "set-undo-window" OnBucket("admin:SetUndoWindow"), Nothing => set_window;
     "GET" "history" OnBucket("admin:ReadHistory"), Nothing => list_history;
     "GET" "timeline" OnBucket("admin:ReadHistory"), Nothing => draw_timeline;
     "GET" "view-name" OnBucket("admin:ReadHistory"), Nothing => name_view;
     "GET" "undo" OnBucket("admin:Undo"), Nothing => undo;
     "POST" "undo" OnBucket("admin:Undo"), Nothing => undo;
+    "GET" "undo-into" OnBucket("admin:ReadHistory"), Nothing => undo_into;
+    "POST" "undo-into" OnBucket("admin:ReadHistory"), Nothing => undo_into;
     "GET" "targets" Action("admin:ServerInfo"), Nothing => list_targets;
     "PUT" "add-target" Everything, Nothing => add_target;
     "DELETE" "remove-target" Everything, Nothing => remove_target;
@@ -143,7 +147,7 @@ impl Admin<'_> {
             let (needs, own) = match call.right {
                 Login => ("login", false),
                 OwnOr(action) => (action, true),
-                Action(action) | OnBucket(action) => (action, false),
+                Action(action) | OnBucket(action) | PerBucket(action) => (action, false),
                 Everything => ("everything", false),
             };
             json!({ "method": call.method, "name": call.name, "needs": needs, "or_own": own })
@@ -160,7 +164,7 @@ mod tests {
     #[test]
     fn policies_know_each_action_of_the_table() {
         for call in CALLS {
-            if let OwnOr(action) | Action(action) | OnBucket(action) = call.right {
+            if let OwnOr(action) | Action(action) | OnBucket(action) | PerBucket(action) = call.right {
                 assert!(ADMIN_ACTIONS.contains(&action), "{}", call.name);
             }
         }

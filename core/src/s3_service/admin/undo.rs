@@ -28,7 +28,7 @@ const PAGE: usize = 200;
 
 /// A request ends after so many pages, or with the page in which this time has passed.
 const MOST_PAGES: usize = 10;
-const STRETCH: Duration = Duration::from_secs(1);
+pub(super) const STRETCH: Duration = Duration::from_secs(1);
 
 /// In how many keys a request looks for signs of a recovery.
 const SAMPLE: usize = 32;
@@ -75,6 +75,9 @@ impl Admin<'_> {
             self.service.after_steps(Ok(())).await?;
         } else if self.is_recovered(&meant, &page.keys, to).await? {
             notes.push(RECOVERED.into());
+        }
+        if page.keys.iter().any(|key| key.action == Action::Blocked) {
+            notes.push("To restore blocked objects into another bucket, use `lode undo --into BUCKET`.".into());
         }
         let keys = page.keys.iter().map(key_to_json).collect::<Result<Vec<_>, _>>()?;
         (answer["counts"], answer["keys"], answer["notes"]) = (counts(&keys), keys.into(), notes.into());
@@ -191,7 +194,7 @@ impl Admin<'_> {
 
 /// Tells where the history is not whole or not exact, and returns the purged prefixes. No plan can list their keys, whose events
 /// are gone.
-fn note_gaps<'a>(meant: &'a Meant, keys: &Keys, to: WallTime, notes: &mut Vec<String>) -> Vec<&'a str> {
+pub(super) fn note_gaps<'a>(meant: &'a Meant, keys: &Keys, to: WallTime, notes: &mut Vec<String>) -> Vec<&'a str> {
     if meant.clock + CLOCK_TOLERANCE < meant.now {
         notes.push(format!(
             "The clock was set back: the latest change has the time {}. Changes may appear later than they were.",

@@ -15,13 +15,16 @@ use crate::startup::output::{Output, print, remark};
 use crate::startup::progress::{Counting, size};
 
 /// What an undo does to a key, and what that means. The first three change it.
-const ACTIONS: [(&str, &str); 6] = [
+const ACTIONS: [(&str, &str); 9] = [
     ("restore", "restored"),
     ("delete", "deleted: did not exist at that time"),
     ("amend", "updated with earlier versions, tags or an ACL"),
     ("overtaken", "skipped: someone else made a later change"),
     ("blocked", "skipped: blocked by a locked version, or by one with the same version ID"),
     ("purged", "skipped: the version to restore was purged"),
+    ("denied", "skipped: you have no permission to read the content or the tags"),
+    ("unreadable", "skipped: the data cannot be read now; check `lode status`, and repeat the command"),
+    ("present", "skipped: already restored"),
 ];
 
 /// How many keys of each kind a summary names.
@@ -39,8 +42,7 @@ struct Tally {
 
 /// Carries out the command.
 pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), Failure> {
-    let pages = |method| Pages::new(&args.common.cluster, (method, "undo"), &args.which);
-    let (mut plan, mut planning) = (Tally::default(), pages(Method::Get)?.with("to", Some(Timestamp(args.to))));
+    let (mut plan, mut planning) = (Tally::default(), pages(args, Method::Get)?.with("to", Some(Timestamp(args.to))));
     let bar = (!args.dry_run).then(|| Counting::without_end(output, "planning", "keys"));
     while let Some(page) = planning.next().await? {
         for key in items(&page["keys"]).filter(|_| args.dry_run) {
@@ -54,6 +56,9 @@ pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), F
     (json["plan"], json["notes"], json["done"]) = (plan.to_json(), json!(plan.notes), Value::Null);
     if plan.sum(&ACTIONS[..3]) == 0 && plan.head["bucket"]["revives"] != true {
         let end = match (plan.sum(&ACTIONS) == 0 && plan.outcome().is_ok(), &args.which.by) {
+            (true, None) if args.into.is_some() => {
+                "There is nothing to restore: no such objects existed at that time.\n"
+            }
             (true, None) => "There is nothing to undo.\n",
             (true, Some(_)) => {
                 "There is nothing to undo. Check the name after --by: `lode history` shows who has made changes.\n"
@@ -72,12 +77,12 @@ pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), F
             } else {
                 print(&told)?
             }
-            confirm("Undo this?")?;
+            confirm(if args.into.is_some() { "Restore this?" } else { "Undo this?" })?;
         }
     }
 
     let mut applying =
-        pages(Method::Post)?.with("to", plan.head["to"].as_str()).with("plan", plan.head["plan"].as_str());
+        pages(args, Method::Post)?.with("to", plan.head["to"].as_str()).with("plan", plan.head["plan"].as_str());
     let (mut done, bar) = (Tally::default(), Counting::new(output, "undoing", plan.sum(&ACTIONS), "objects"));
     let advise = |_: &Failure| {
         bar.remark(&format!(
@@ -90,10 +95,22 @@ pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), F
         bar.done(done.sum(&ACTIONS));
     }
     drop(bar);
-    (json["done"], json["undo_to"]) = (done.to_json(), done.head["now"].clone());
-    let back = format!("lode undo {} --to {}", as_typed(&args.which), text(&json["undo_to"]));
-    output.done(&format!("Done:\n{}To undo this undo: {back}\n", done.lines("", &ACTIONS[3..])), &json)?;
+    json["done"] = done.to_json();
+    let last_line = if let Some(into) = &args.into {
+        format!("The restored objects are in s3://{into}")
+    } else {
+        json["undo_to"] = done.head["now"].clone();
+        format!("To undo this undo: lode undo {} --to {}", as_typed(&args.which), text(&json["undo_to"]))
+    };
+    output.done(&format!("Done:\n{}{last_line}\n", done.lines("", &ACTIONS[3..])), &json)?;
     plan.outcome().and(done.outcome())
+}
+
+fn pages(args: &UndoArgs, method: Method) -> Result<Pages, Failure> {
+    // An older server would ignore a new parameter of `undo`, and change the source.
+    let call = if args.into.is_some() { "undo-into" } else { "undo" };
+    let pages = Pages::new(&args.common.cluster, (method, call), &args.which)?;
+    Ok(pages.with("into", args.into.as_ref()).with("all-versions", args.all_versions.then_some(true)))
 }
 
 impl Tally {
@@ -125,8 +142,8 @@ impl Tally {
 
     /// A later change of somebody else is meant to win, so that is no failure.
     fn outcome(&self) -> Result<(), Failure> {
-        let is_whole =
-            self.count("blocked") + self.count("purged") == 0 && self.head["bucket"]["purged_prefixes"][0].is_null();
+        let has_skipped = ["blocked", "purged", "denied", "unreadable"].iter().any(|name| self.count(name) > 0);
+        let is_whole = !has_skipped && self.head["bucket"]["purged_prefixes"][0].is_null();
         if is_whole { Ok(()) } else { Err(Failure::NotAllUndone) }
     }
 
@@ -138,7 +155,9 @@ impl Tally {
         let [to, now] =
             ["to", "now"].map(|name| text(&self.head[name]).parse().map_or(args.to, |Timestamp(time)| time));
         let by = args.which.by.as_ref().map(|who| format!(" --by {}", quoted(who))).unwrap_or_default();
-        let mut told = format!("Plan for {}{by}, back to {}:\n", as_typed(&args.which), local_time::told(to, now));
+        let into = args.into.as_ref().map(|bucket| format!(" --into {bucket}")).unwrap_or_default();
+        let mut told =
+            format!("Plan for {}{by}{into}, back to {}:\n", as_typed(&args.which), local_time::told(to, now));
         told += &self.lines("to be ", if args.dry_run { &[] } else { &ACTIONS });
         told.extend(self.notes.iter().map(|note| text(note) + "\n"));
         told + &format!(
@@ -160,7 +179,8 @@ impl Tally {
             }
         }
         if self.count("versions") > self.count("restore") {
-            told += &format!("  versions {tense}restored with their original IDs: {}\n", self.count("versions"));
+            let ids = if self.head["bucket"]["into"].is_null() { "their original" } else { "new" };
+            told += &format!("  versions {tense}restored with {ids} IDs: {}\n", self.count("versions"));
         }
         told
     }

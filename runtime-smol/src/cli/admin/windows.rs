@@ -32,7 +32,12 @@ impl Windows {
         let query = [("bucket", bucket.as_str()), ("seconds", &to.as_secs().to_string())];
         let all = Self::listed_in(&Admin::new(cluster).call(Method::Put, "set-undo-window", &query, "").await?);
         let Some(window) = all.of(bucket.as_str()) else {
-            return Ok((format!("{bucket} has no undo window\n"), Value::Null));
+            // The server extends the windows of deleted buckets if no bucket has the name now.
+            return Ok(if to.is_zero() {
+                (format!("{bucket} has no undo window\n"), Value::Null)
+            } else {
+                all.extended(bucket, to)
+            });
         };
         let present = length(window);
         let rest = window["shorter"]["at"].as_str().map(|at| {
@@ -43,7 +48,43 @@ impl Windows {
                 to = Length(to)
             )
         });
-        Ok((format!("{bucket} has an undo window of {present}{}\n", rest.unwrap_or_default()), window.clone()))
+        let mut message = format!("{bucket} has an undo window of {present}{}\n", rest.unwrap_or_default());
+        if all.deleted().any(|deleted| length(deleted).0 < to) {
+            message += &format!(
+                "A deleted bucket with this name has a shorter window. To extend it: lode bucket set {bucket} --deleted --undo {}\n",
+                Length(to)
+            );
+        }
+        Ok((message, window.clone()))
+    }
+
+    /// Like [`set`](Self::set), for the deleted buckets with this name.
+    pub(in crate::cli) async fn extend_deleted(
+        cluster: &ClusterArgs,
+        bucket: &Bucket,
+        to: Duration,
+    ) -> Result<(String, Value), Failure> {
+        let query = [("bucket", bucket.as_str()), ("seconds", &to.as_secs().to_string()), ("deleted", "true")];
+        let answer = Admin::new(cluster).call(Method::Put, "set-undo-window", &query, "").await?;
+        let (message, window) = Self::listed_in(&answer).extended(bucket, to);
+        if window.is_null() {
+            return Err(Failure::InvalidResponse(
+                "the server ignored --deleted and changed the existing bucket's window: upgrade it".to_owned(),
+            ));
+        }
+        Ok((message, window))
+    }
+
+    fn extended(&self, bucket: &Bucket, to: Duration) -> (String, Value) {
+        let window = self.deleted().find(|window| length(window).0 == to);
+        (
+            format!("the deleted bucket {bucket} has an undo window of {}\n", Length(to)),
+            window.cloned().unwrap_or_default(),
+        )
+    }
+
+    fn deleted(&self) -> impl Iterator<Item = &Value> {
+        self.0.iter().filter(|window| !window["deleted"].is_null())
     }
 
     fn listed_in(answer: &Value) -> Self {

@@ -74,6 +74,10 @@ pub(crate) enum BucketAction {
         #[arg(long, value_name = "DURATION", value_parser = window, group = "setting")]
         undo: Option<Duration>,
 
+        /// Extend the undo window of deleted buckets with this name, even if the name is in use again
+        #[arg(long, requires = "undo")]
+        deleted: bool,
+
         /// Maximum size of the bucket, such as 10GiB, or none
         ///
         /// Old versions count toward the quota. Uploads that would exceed it are refused. Existing objects are never deleted.

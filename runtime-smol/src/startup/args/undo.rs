@@ -29,6 +29,17 @@ pub(crate) struct UndoArgs {
     #[arg(long, value_name = "TIME", value_parser = local_time::read)]
     pub(crate) to: WallTime,
 
+    /// Restore into this bucket, and leave the source unchanged
+    ///
+    /// The bucket is created if it does not exist. Otherwise it must be empty and private. Objects keep their metadata, tags and
+    /// encryption, but not their ACLs, locks, version IDs or modification times.
+    #[arg(long, value_name = "BUCKET", value_parser = bucket_named, conflicts_with = "by")]
+    pub(crate) into: Option<Bucket>,
+
+    /// With --into: also restore the old versions of that time, and enable versioning
+    #[arg(long, requires = "into")]
+    pub(crate) all_versions: bool,
+
     /// Only show the plan, with every affected object
     #[arg(long, conflicts_with = "yes")]
     pub(crate) dry_run: bool,
@@ -118,6 +129,7 @@ Examples:
   lode undo s3://photos --to '2h ago'
   lode undo s3://photos/2026/ --to 2027-01-05T09:00:00Z --by alice --yes
   lode undo s3://photos/cat.jpg --exact --to 09:00
+  lode undo s3://photos --to 09:00 --into photos-restored
 ";
 
 const HISTORY_EXAMPLES: &str = "\
