@@ -110,8 +110,7 @@ class OnSqlite(unittest.TestCase):
             until("the replica expires when it is due", lambda place=place: code_of(self.root.head_object, **place) == "404")
 
     def test_a_backup_key_changes_only_its_own_uploads(self):
-        store = Cluster(self.catalog("backup_uploads"))
-        self.addCleanup(store.kill)
+        store = self.store
         store.s3.create_bucket(Bucket="backups", ObjectLockEnabledForBucket=True)
         place = {"Bucket": "backups", "Key": "a"}
         store.s3.put_object(**place, Body=b"source")
