@@ -21,6 +21,8 @@ mod counters;
 mod deferred;
 mod delete;
 mod disks;
+#[doc(hidden)]
+pub mod drain_check;
 mod findings;
 mod gate;
 mod get;

@@ -14,6 +14,7 @@ mod client_body;
 mod cluster;
 mod console;
 mod departures;
+mod drain;
 mod effects;
 mod fetch;
 mod figures;

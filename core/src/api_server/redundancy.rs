@@ -1,6 +1,6 @@
 //! The redundancy that the settings want, what the cluster survives, and whether new versions get as many copies as usual.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::ApiServer;
@@ -13,7 +13,7 @@ use super::upkeep::report::Backlog;
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
 use crate::cluster::membership::{Member, Trust};
-use crate::object::{ObjectPath, Properties};
+use crate::object::{Bucket, ObjectPath, Properties};
 use crate::redundancy::copies::{Copies, quorum_of};
 use crate::redundancy::erasure::{CODED_FROM_BYTES, Redundancy, Settings, Wanted};
 use crate::redundancy::placement::domains::Domains;
@@ -103,6 +103,12 @@ impl ApiServer {
     #[must_use]
     pub fn redundancy(&self) -> Option<&Settings> {
         self.upkeep.as_ref()?.state.settings.get()
+    }
+
+    /// The buckets, live or deleted, whose undo windows hold a stronger redundancy than their setting.
+    #[must_use]
+    pub fn held_redundancy(&self) -> BTreeMap<Bucket, Redundancy> {
+        self.redundancy().map(|settings| settings.held_forms(self.config.copies)).unwrap_or_default()
     }
 
     /// The copies of a blob that is not coded, unless its bucket has a setting.

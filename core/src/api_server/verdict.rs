@@ -121,6 +121,7 @@ causes! {
     BucketDeleted "bucket_deleted" "A deleted bucket can be brought back."
     OtherRootSecret "other_root_secret" "A recovery would need another root secret than that of this server."
     Unchecked "unchecked" "The copies and shards have not been counted since the server started."
+    RedundancyWeakening "redundancy_weakening" "A bucket with an undo window is going to get weaker redundancy."
 }
 
 /// One thing that is wrong. Its texts are whole sentences, with commands in backticks.

@@ -23,6 +23,7 @@
 mod contents;
 mod expiry;
 mod moves;
+mod redundancy;
 mod request;
 mod restore;
 mod tables;
@@ -40,11 +41,12 @@ use futures_util::FutureExt as _;
 pub use self::contents::{ContentsPage, ContentsQuery, PastKey};
 pub use self::expiry::{MAX_TICK, TICK};
 pub use self::request::{
-    Action, Column, History, HistoryAnswer, HistoryRequest, KeyUndo, Recovered, Refused, Undo, UndoPage, Whereabouts,
+    Action, Column, History, HistoryAnswer, HistoryRequest, KeyUndo, Recovered, Refused, SetRedundancy, Undo, UndoPage,
+    Whereabouts,
 };
 pub use self::tables::{BucketId, Clocks, EventQuery, Kept, KeptQuery, Keys, Neighbours, Row, Tables, Usage};
 pub use self::watch::{Readers, Watch, watched_bucket};
-pub use self::window::{MAX_WINDOW, Moment, SETTING, Window};
+pub use self::window::{Hold, MAX_WINDOW, Moment, SETTING, Window};
 use super::upkeep::{LeaseRequest, UpkeepAnswer, UpkeepRequest};
 use super::{CatalogAnswer, CatalogRequest};
 use crate::base::time::WallTime;
@@ -61,13 +63,14 @@ pub fn unwrapped(request: &CatalogRequest) -> (&CatalogRequest, Option<&Arc<Caus
     }
 }
 
-/// Whether this is a request about history that moves or drops versions, or changes for how long they are kept.
+/// Whether this is a request about history that moves or drops versions, or changes for how long or how safely they are kept.
 pub(crate) fn is_change(request: &CatalogRequest) -> bool {
     matches!(
         HistoryRequest::of(request),
         Some(
             HistoryRequest::SetWindow { .. }
                 | HistoryRequest::ExtendDeleted { .. }
+                | HistoryRequest::SetRedundancy(_)
                 | HistoryRequest::Revive { .. }
                 | HistoryRequest::Undo(Undo { apply: Some(_), .. })
                 | HistoryRequest::Expire { .. }
@@ -107,6 +110,7 @@ pub async fn answer<T: Tables>(
         }
         HistoryRequest::ExtendDeleted { bucket, length } => window::extend_deleted(tables, bucket, *length).await?,
         HistoryRequest::Contents(query) => HistoryAnswer::Contents(contents::page(tables, query).await?),
+        HistoryRequest::SetRedundancy(request) => redundancy::set(tables, now, request).await?,
         HistoryRequest::Revive { id, instead } => window::revive(tables, id, instead).await?,
         HistoryRequest::Events { id, query } => HistoryAnswer::Events(tables.events(id, query).await?),
         HistoryRequest::Timeline { id, prefix, after, step, columns } => {

@@ -64,7 +64,9 @@ impl CatalogRequest {
                 HistoryRequest::Undo(undo) => (if undo.apply.is_some() { WritesOnce } else { Reads }, MANY),
                 HistoryRequest::Expire { .. } => (Repeatable, 1),
                 HistoryRequest::Recover(_) => (Repeatable, MANY),
-                HistoryRequest::Purge { .. } | HistoryRequest::ExtendDeleted { .. } => (WritesOnce, MANY),
+                HistoryRequest::Purge { .. }
+                | HistoryRequest::SetRedundancy(_)
+                | HistoryRequest::ExtendDeleted { .. } => (WritesOnce, MANY),
                 HistoryRequest::SetWindow { .. } | HistoryRequest::Revive { .. } | HistoryRequest::Tick { .. } => {
                     (WritesOnce, 1)
                 }

@@ -4,8 +4,8 @@ use alloc::string::ToString as _;
 use core::time::Duration;
 
 use crate::base::id::Incarnation;
-use crate::catalog::CatalogRequest;
 use crate::catalog::upkeep::LeaseRequest;
+use crate::catalog::{CatalogRequest, SettingName};
 use crate::object::Bucket;
 use crate::redundancy::erasure::{Redundancy, Settings};
 
@@ -37,7 +37,7 @@ pub enum ChangeRefusal {
          {to:#} as with {from:#}"
     )]
     MayBeWeaker { from: Redundancy, to: Redundancy },
-    #[error("another change of the redundancy may be under way: try again")]
+    #[error("a drain may be starting, or another change of the redundancy may be under way: try again")]
     Busy,
 }
 
@@ -57,12 +57,23 @@ impl Change {
         [take, LeaseRequest::Release { task: task(), by, result: None }].map(Into::into)
     }
 
-    /// What stores it. [Check it](crate::api_server::ApiServer::check_change) first, unless the store is new.
+    /// The setting that the affected buckets get, if the store has had this one.
+    pub(crate) fn target(&self, cluster: Option<Redundancy>) -> Option<Redundancy> {
+        if self.bucket.is_some() { self.to.or(cluster) } else { self.to }
+    }
+
+    pub(super) fn setting_name(&self) -> SettingName {
+        let name = if self.bucket.is_some() { Settings::OF_BUCKET } else { Settings::OF_CLUSTER };
+        name.parse().unwrap_or_else(|_| unreachable!("our names are valid"))
+    }
+
+    /// What stores it, without regard to undo windows. [Check it](crate::api_server::ApiServer::check_change) first, unless the
+    /// store is new. For a client's change, use [`change_request`](crate::api_server::ApiServer::change_request) instead.
     #[must_use]
     pub fn request(&self) -> CatalogRequest {
-        let name = if self.bucket.is_some() { Settings::OF_BUCKET } else { Settings::OF_CLUSTER };
-        let (Ok(name), Ok(value)) = (name.parse(), self.to.map(|to| to.to_string().parse()).transpose()) else {
-            unreachable!("our names are valid, and our values short")
+        let name = self.setting_name();
+        let Ok(value) = self.to.map(|to| to.to_string().parse()).transpose() else {
+            unreachable!("our values are short")
         };
         CatalogRequest::SetBucketSetting { bucket: self.bucket.clone().unwrap_or_else(Bucket::objects), name, value }
     }

@@ -15,7 +15,9 @@ use core::fmt;
 use core::str::FromStr;
 use core::time::Duration;
 
+use super::history::HistoryRequest;
 use super::stale::{CatalogId, Reading};
+use super::upkeep::{LeaseRequest, UpkeepRequest};
 use super::{CatalogRequest, State, VersionRecord};
 use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
@@ -90,6 +92,9 @@ pub fn path() -> ObjectPath {
 pub const fn is_outdated_by(request: &CatalogRequest) -> bool {
     if let CatalogRequest::AccessKeys(request) = request {
         return request.writes();
+    }
+    if let CatalogRequest::Upkeep(UpkeepRequest::Lease(LeaseRequest::History(request))) = request {
+        return matches!(**request, HistoryRequest::SetRedundancy(_));
     }
     matches!(
         request,

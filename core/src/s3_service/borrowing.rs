@@ -10,6 +10,7 @@ use md5::{Digest as _, Md5};
 use super::Service;
 use crate::api_server::messages::versions::VersionHead;
 use crate::catalog::BucketSettings;
+use crate::catalog::history::Window;
 use crate::object::{Bucket, Properties};
 use crate::redundancy::erasure::Settings;
 use crate::s3::error::S3Error;
@@ -34,7 +35,10 @@ impl Service {
             return Ok(true);
         }
         let (theirs, ours) = (self.fresh_settings(from).await?, self.settings(to).await?);
-        if theirs.get(Settings::OF_BUCKET) != ours.get(Settings::OF_BUCKET) {
+        let held = |window: Option<Window>| Some(window?.hold?.keeps);
+        if theirs.get(Settings::OF_BUCKET) != ours.get(Settings::OF_BUCKET)
+            || held(Window::of(&theirs)) != held(Window::of(&ours))
+        {
             return Ok(false);
         }
         self.note_lenders(to, &theirs).await?;

@@ -10,6 +10,7 @@ import { bar } from "../lib/widgets.js";
  * @typedef {object} Redundancy
  * @property {string} effective
  * @property {Record<string, string>} buckets
+ * @property {Record<string, string>} [held]
  * @property {number} coded_from_bytes
  * @property {string | null} warning
  * @property {{ by_spare: Record<string, number>, unreadable: number, lack_room: number } | null} stored
@@ -38,6 +39,9 @@ export function drawRedundancy(redundancy) {
   );
   const meaning = `Any ${data} of these ${disks} shards are enough to read a large object. Objects below ${size(coded_from_bytes)} have ${spare + 1} copies.`;
   const own = Object.entries(buckets).map(([bucket, setting]) => `${bucket} uses ${formOf(setting).told}`);
+  for (const [bucket, form] of Object.entries(redundancy.held ?? {})) {
+    own.unshift(`${bucket} keeps ${formOf(form).told} for its undo window`);
+  }
   if (own.length > MOST_BUCKETS) own.splice(MOST_BUCKETS, Infinity, `${number(own.length - MOST_BUCKETS)} more`);
   const counts = Object.entries(stored?.by_spare ?? {}).map(
     ([left, blobs]) => `${counted(blobs, "blob")} can lose ${counted(Number(left), "shard")}`,

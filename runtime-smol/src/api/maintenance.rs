@@ -11,8 +11,8 @@ use lode_core::http::refusal::Refusal;
 use lode_core::routes::maintenance::{Maintenance, MaintenanceResource, replaced_in};
 use serde_json::Value;
 
-use super::forget;
 use super::node::Node;
+use super::{drain, forget};
 use crate::http::client::{HttpClient, Request};
 use crate::http::server::Exchange;
 use crate::node::engine::Engine;
@@ -55,8 +55,19 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
         Ok(is_checking) => is_checking,
         Err(damage) => return Ok(Reply::error(StatusCode::InternalServerError, "catalog_damaged", &damage)),
     };
+    let mut lease = None;
+    if resource.work == Maintenance::Drain && method == Method::Post {
+        match Box::pin(drain::admit(engine, server)).await {
+            Ok(taken) => lease = taken,
+            Err(refusal) => return Ok(refusal),
+        }
+    }
     Ok(match pass_on(&engine.own.client, method, &resource).await {
         Ok(mut report) => {
+            // After a failure, the drain may still start. So the lease is then left to expire.
+            if let Some(lease) = lease {
+                lease.release(engine).await;
+            }
             if let Some(running) = report.get_mut("running").filter(|_| is_checking) {
                 *running = true.into();
             }

@@ -11,9 +11,11 @@ use lode_core::api_server::messages::versions::{VersionOperation, VersionRespons
 use lode_core::api_server::upkeep::report;
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::Instant;
+use lode_core::catalog::history::{HistoryAnswer, Refused};
 use lode_core::catalog::redundancy_change::{Change, ChangeRefusal};
 use lode_core::catalog::upkeep::{LeaseAnswer, UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::http::refusal::Refusal;
 use lode_core::object::Bucket;
 use lode_core::redundancy::erasure::{CODED_FROM_BYTES, Settings};
 use lode_core::routes::redundancy::{ChangeTargetError, INHERIT, parse_change};
@@ -53,31 +55,58 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
     Ok(outcome.err().unwrap_or_else(|| Reply::json(StatusCode::Ok, &engine.driver.look(Redundancy::of))))
 }
 
-async fn change_alone(engine: &Engine<Node>, change: &Change) -> Result<(), Reply> {
-    let [take, release] = Change::lease(Incarnation::new(fastrand::u64(..)), LEASE_LASTS);
-    // The other half of the lease is left for the write.
-    let write_by = engine.driver.look(|_, now| now) + LEASE_LASTS / 2;
-    if ask_catalog(engine, take).await? != CatalogAnswer::Upkeep(UpkeepAnswer::Lease(LeaseAnswer::Proceed)) {
-        return Err(refused(ChangeRefusal::Busy));
+/// The exclusive right to change the redundancy or to start a drain.
+pub(super) struct Lease {
+    /// The rest of the lease is left for the write.
+    pub(super) write_by: Instant,
+    release: CatalogRequest,
+}
+
+impl Lease {
+    /// `None` if another request has it.
+    pub(super) async fn take(engine: &Engine<Node>) -> Result<Option<Self>, Reply> {
+        let [take, release] = Change::lease(Incarnation::new(fastrand::u64(..)), LEASE_LASTS);
+        let write_by = engine.driver.look(|_, now| now) + LEASE_LASTS / 2;
+        let is_taken =
+            ask_catalog(engine, take).await? == CatalogAnswer::Upkeep(UpkeepAnswer::Lease(LeaseAnswer::Proceed));
+        Ok(is_taken.then_some(Self { write_by, release }))
     }
-    let outcome = check_and_write(engine, change, write_by).await;
-    let _it_expires_anyway = ask_catalog(engine, release).await;
+
+    pub(super) async fn release(self, engine: &Engine<Node>) {
+        let _it_expires_anyway = ask_catalog(engine, self.release).await;
+    }
+}
+
+async fn change_alone(engine: &Engine<Node>, change: &Change) -> Result<(), Reply> {
+    let lease = Lease::take(engine).await?.ok_or_else(|| refused(ChangeRefusal::Busy))?;
+    let outcome = check_and_write(engine, change, lease.write_by).await;
+    lease.release(engine).await;
     outcome
 }
 
 async fn check_and_write(engine: &Engine<Node>, change: &Change, write_by: Instant) -> Result<(), Reply> {
     let settings = read(engine).await?;
     let checked = engine.driver.look(|machine, now| {
-        if now < write_by { machine.check_change(&settings, change) } else { Err(ChangeRefusal::Busy) }
+        if now >= write_by {
+            return Err(ChangeRefusal::Busy);
+        }
+        machine.check_change(&settings, change)?;
+        Ok(machine.change_request(&settings, change))
     });
-    checked.map_err(refused)?;
-    ask_catalog(engine, change.request()).await?;
+    let answer = ask_catalog(engine, checked.map_err(refused)?).await?;
+    if answer == HistoryAnswer::Refused(Refused::NoSuchBucket).into() {
+        return Err(Reply::refusal(&Refusal::NoSuchBucket));
+    }
+    if settings.has_undo_windows() {
+        // The reply shows which buckets keep their redundancy.
+        let _the_change_is_made_anyway = read(engine).await;
+    }
     let to = change.to.map_or_else(|| INHERIT.to_owned(), |to| to.to_string());
     tracing::info!(bucket = change.bucket.as_ref().map(Bucket::as_str), "an operator has set the redundancy to {to}");
     Ok(())
 }
 
-async fn read(engine: &Engine<Node>) -> Result<Settings, Reply> {
+pub(super) async fn read(engine: &Engine<Node>) -> Result<Settings, Reply> {
     let answer = ask_catalog(engine, CatalogRequest::Upkeep(UpkeepRequest::Redundancy)).await?;
     let CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings)) = answer else {
         unreachable!("the answer of the catalog fits the request")
@@ -92,7 +121,7 @@ async fn ask_catalog(engine: &Engine<Node>, request: CatalogRequest) -> Result<C
     Ok(answer)
 }
 
-fn refused(refusal: ChangeRefusal) -> Reply {
+pub(super) fn refused(refusal: ChangeRefusal) -> Reply {
     Reply::error(StatusCode::Conflict, refusal.code(), &refusal.to_string())
 }
 
@@ -106,6 +135,11 @@ impl Redundancy {
             effective: cluster.clone().unwrap_or_else(|| machine.copies().most().to_string()),
             cluster,
             buckets: settings.buckets.iter().map(|(bucket, own)| (bucket.to_string(), own.to_string())).collect(),
+            held: machine
+                .held_redundancy()
+                .iter()
+                .map(|(bucket, form)| (bucket.to_string(), form.to_string()))
+                .collect(),
             coded_from_bytes: CODED_FROM_BYTES,
             warning: machine.shard_shortfall(now).map(|shortfall| shortfall.to_string()),
             stored: coding.tally.map(|tally| Stored {

@@ -5,6 +5,7 @@ pub(super) mod job;
 mod moving;
 mod purge;
 mod recover;
+mod redundancy;
 pub(super) mod servers;
 mod start_afresh;
 
@@ -34,6 +35,7 @@ pub(super) fn run(args: &CatalogArgs, output: Output) -> Result<(), Failure> {
         CatalogAction::ImportSettings(args) => settings_file::import(args, output),
         CatalogAction::EncryptionKeys(args) => keys_in_use::run(args, output),
         CatalogAction::Purge(args) => purge::purge(&*open(&args.common.place.catalog)?, args, output),
+        CatalogAction::SetRedundancy(args) => redundancy::set(&*open(&args.common.place.catalog)?, args, output),
         CatalogAction::SetUndo(args) => purge::set_undo(&*open(&args.common.place.catalog)?, args, output),
     }
 }

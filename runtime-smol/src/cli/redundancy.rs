@@ -31,7 +31,12 @@ pub(super) async fn run(args: &RedundancyArgs, output: Output) -> Result<(), Fai
     } else {
         "erasure-coded objects stay as they are until you set a number of copies\n"
     };
-    output.done(&(told.render_settings(usize::MAX) + next), &json)
+    let mut text = told.render_settings(usize::MAX) + next;
+    if told.has_holds() {
+        text +=
+            "a bucket with an undo window gets weaker redundancy only when the window has passed: see `lode status`\n";
+    }
+    output.done(&text, &json)
 }
 
 async fn read(response: Response) -> Result<(Redundancy, Value), Failure> {

@@ -40,7 +40,7 @@ pub(crate) use self::bench::{BenchArgs, Choose, Workload};
 pub(crate) use self::bucket::{BucketAction, BucketArgs, OneBucketArgs, Public, Quota, WebsiteArgs};
 pub(crate) use self::catalog::{
     AcceptArgs, CatalogAction, CatalogArgs, EncryptionKeysArgs, ImportArgs, MoveArgs, PurgeArgs, ReconcileArgs,
-    RecoverArgs, RecoveryArgs, SaveArgs, SetUndoArgs, StartAfreshArgs,
+    RecoverArgs, RecoveryArgs, SaveArgs, SetRedundancyArgs, SetUndoArgs, StartAfreshArgs,
 };
 pub(crate) use self::client::{
     ClusterArgs, GetArgs, LocateArgs, NameArgs, OutputArgs, PutArgs, RemoveArgs, StatusArgs, VersionArg,

@@ -357,7 +357,7 @@ impl<'a> UpkeepContext<'a> {
     }
 
     fn forms(&self) -> impl Iterator<Item = Redundancy> {
-        let of_buckets = self.state.settings.get().into_iter().flat_map(|settings| settings.buckets.values().copied());
-        of_buckets.chain([self.usually_wanted().form()])
+        let of_buckets = self.state.settings.get().into_iter().flat_map(Settings::all);
+        of_buckets.map(|setting| Wanted::by(setting, self.config.copies).form()).chain([self.usually_wanted().form()])
     }
 }

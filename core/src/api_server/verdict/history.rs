@@ -1,18 +1,58 @@
 //! The findings about undo windows.
 
 use alloc::format;
+use alloc::string::{String, ToString as _};
 
 use super::Severity::{Notice, Warning};
 use super::{Cause, Judge, counted};
-use crate::catalog::history::History;
+use crate::catalog::BucketSettings;
+use crate::catalog::history::{History, Window};
+use crate::redundancy::erasure::{Redundancy, Settings, Wanted};
 use crate::s3::timestamp::{Length, Timestamp};
 
 impl Judge<'_> {
+    fn weaker_redundancy(&mut self, settings: &BucketSettings, window: &Window) {
+        let Some(hold) = window.hold else { return };
+        let bucket = &settings.record.bucket;
+        let own: Option<Redundancy> = settings.get(Settings::OF_BUCKET).and_then(|text| text.parse().ok());
+        let cluster = self.server.redundancy().and_then(|settings| settings.cluster);
+        let requested = own.or(cluster);
+        let [from, to] = [hold.keeps, requested].map(|setting| Wanted::by(setting, self.server.config.copies).form());
+        let summary = if window.deleted.is_some() {
+            format!(
+                "The redundancy of the deleted bucket {bucket} was lowered to {to:#}. It keeps {from:#} while it is deleted."
+            )
+        } else {
+            let at = Timestamp(hold.asked.time + window.length);
+            format!(
+                "The redundancy of {bucket} drops from {from:#} to {to:#} at {at}, when its undo window has passed."
+            )
+        };
+        let scope = if own.is_some() { format!(" --bucket {bucket}") } else { String::new() };
+        let earlier = match own {
+            Some(_) if hold.keeps == cluster => None,
+            Some(_) => Some(from),
+            None => hold.keeps,
+        };
+        let [earlier, requested] =
+            [earlier, requested].map(|setting| setting.map_or_else(|| "inherit".into(), |to| to.to_string()));
+        let condition = if own.is_some() && window.deleted.is_some() { " once the bucket is restored" } else { "" };
+        let remedy = format!(
+            "If no administrator requested this, an access key may have been stolen. `lode redundancy set \
+             {earlier}{scope}` cancels the change{condition}. To apply it now, run `lode catalog set-redundancy \
+             {requested}{scope} --catalog URL` on the server."
+        );
+        self.find(Cause::RedundancyWeakening, Warning, &summary, &remedy);
+    }
+
     /// Comes last, because it adds to the findings about space.
     pub(super) fn history(&mut self) {
         let all = &self.observed.histories;
-        for History { id, window, kept, .. } in all {
+        for History { id, window, settings, kept, .. } in all {
             let (bucket, Some(window)) = (&id.bucket, window) else { continue };
+            if let Some(settings) = settings {
+                self.weaker_redundancy(settings, window);
+            }
             match (window.deleted, window.shorter) {
                 (Some(deleted), _) if kept.versions > 0 => {
                     let (at, kept) = (Timestamp(deleted.time), counted(kept.versions, "version", "versions"));

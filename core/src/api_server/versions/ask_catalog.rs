@@ -9,6 +9,7 @@ use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
 use super::context::refusal_of;
 use crate::base::id::RequestId;
+use crate::catalog::history::HistoryRequest;
 use crate::catalog::origins::OriginRequest;
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, SettingName, SettingValue};
@@ -24,6 +25,8 @@ pub(in super::super) struct AskCatalog {
     deletes: Option<Bucket>,
     /// The setting of redundancy to store, if that is the request.
     sets: Option<(Bucket, SettingName, Option<SettingValue>)>,
+    /// Whether the request changes the redundancy in a way that only the catalog can tell.
+    outdates_settings: bool,
     /// What to ask instead if the catalog is that of another program, and knows no origins.
     plain: Option<Box<CatalogRequest>>,
 }
@@ -36,15 +39,16 @@ impl AskCatalog {
         } else {
             None
         };
+        let outdates_settings = matches!(HistoryRequest::of(&what), Some(HistoryRequest::SetRedundancy(_)));
         let plain = OriginRequest::of(&what).map(|request| request.plain().into());
         context.ask_catalog(request, what);
-        Self { request, deletes, sets, plain }
+        Self { request, deletes, sets, outdates_settings, plain }
     }
 
     /// Creates a request that is refused before the catalog is asked.
     pub(in super::super) fn refused(request: RequestId, refusal: Refusal, context: &mut Context<'_>) -> Self {
         context.refuse(request, refusal);
-        Self { request, deletes: None, sets: None, plain: None }
+        Self { request, deletes: None, sets: None, outdates_settings: false, plain: None }
     }
 
     /// Sets how many old versions a bucket keeps, if the bucket exists.
@@ -66,6 +70,9 @@ impl AskCatalog {
         if let Some(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings))) = answer {
             context.note_settings(settings.clone());
         }
+        if self.outdates_settings {
+            context.change_settings(|_| {});
+        }
         let is_done = matches!(answer, Some(CatalogAnswer::Done | CatalogAnswer::BucketDeleted));
         if let Some((bucket, name, value)) = &self.sets {
             context.change_settings(|settings| {
@@ -75,7 +82,12 @@ impl AskCatalog {
             });
         }
         if let Some(bucket) = self.deletes.as_ref().filter(|_| is_done) {
-            context.change_settings(|settings| _ = settings.buckets.remove(bucket));
+            context.change_settings(|settings| {
+                // With an undo window, the setting outlives its bucket.
+                if !settings.protected.live.contains(bucket) {
+                    settings.buckets.remove(bucket);
+                }
+            });
         }
     }
 

@@ -73,6 +73,10 @@ async fn due<T: Tables>(
     if let Some((length, _)) = window.shorter.take_if(|(_, asked)| has_passed(asked)) {
         window.length = length;
     }
+    // Nobody can set a deleted bucket's redundancy back, so its hold lasts as long as its window.
+    if window.deleted.is_none() {
+        window.hold.take_if(|hold| has_passed(&mut hold.asked));
+    }
     if window.deleted.as_mut().is_some_and(has_passed) || window.length.is_zero() {
         return Ok((Some((settings, Window { length: Duration::ZERO, ..window })), END_OF_TIME));
     }

@@ -1,6 +1,7 @@
 //! Requests about history, and their answers. [`query::history`](crate::catalog::query::history) pairs them.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -10,10 +11,12 @@ use super::contents::{ContentsPage, ContentsQuery};
 use super::tables::{BucketId, EventQuery, Kept, Keys, Neighbours, Usage};
 use super::window::Window;
 use crate::base::time::WallTime;
+use crate::catalog::redundancy_change::Change;
 use crate::catalog::{BucketSettings, CatalogRequest, SettingName, SettingValue, VersionRecord};
 use crate::object::event::{Cause, Event};
 use crate::object::origin::Origin;
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version, VersionLabel};
+use crate::redundancy::erasure::Redundancy;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[allow(clippy::large_enum_variant, reason = "each request is boxed whole")]
@@ -38,6 +41,8 @@ pub enum HistoryRequest {
         bucket: Bucket,
         length: Duration,
     },
+    /// Changes a setting of redundancy. Buckets with a window keep a stronger one until the window has passed.
+    SetRedundancy(SetRedundancy),
     /// Brings a deleted bucket back, empty, with its settings. These get another value, or none.
     Revive {
         id: BucketId,
@@ -108,6 +113,20 @@ pub enum HistoryAnswer {
     Whereabouts(Option<Box<Whereabouts>>),
     Kept(Vec<Kept>),
     Settings(Option<Box<BucketSettings>>),
+}
+
+/// A change of the redundancy in a store with undo windows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SetRedundancy {
+    pub change: Change,
+    /// The names of the buckets with windows. They come from one snapshot: a transaction that listed live and deleted buckets
+    /// one after the other could miss one that is being restored.
+    pub(super) names: BTreeSet<Bucket>,
+    /// The setting that the affected buckets get.
+    pub(super) target: Option<Redundancy>,
+    /// The settings that are no stronger than `target`. That depends on the machines, which the catalog does not know.
+    pub(super) replaceable: BTreeSet<Option<Redundancy>>,
+    pub(super) is_forced: bool,
 }
 
 /// Why a request about history has changed nothing.

@@ -21,6 +21,7 @@ use crate::catalog::changes::{BucketField, Subject, bucket_of, bucket_to_json};
 use crate::catalog::runs::RunRequest;
 use crate::catalog::{BucketRecord, BucketSettings, CatalogRequest, SettingName, SettingValue};
 use crate::object::{Bucket, Key, Retention};
+use crate::redundancy::erasure::Redundancy;
 
 /// The name of the setting.
 pub const SETTING: &str = "undo";
@@ -38,6 +39,16 @@ pub struct Window {
     pub deleted: Option<Moment>,
     /// For keys with these prefixes, the history is whole only from a later time on.
     pub purged: BTreeMap<String, WallTime>,
+    pub hold: Option<Hold>,
+}
+
+/// The redundancy that a bucket keeps while a weaker setting waits for its window to pass.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Hold {
+    /// `None` stands for the copies of the servers' configuration.
+    pub keeps: Option<Redundancy>,
+    /// When the weaker setting was requested.
+    pub asked: Moment,
 }
 
 /// A time by both clocks.
@@ -50,7 +61,7 @@ pub struct Moment {
 
 impl Window {
     const fn new(length: Duration, since: WallTime) -> Self {
-        Self { length, since, shorter: None, deleted: None, purged: BTreeMap::new() }
+        Self { length, since, shorter: None, deleted: None, purged: BTreeMap::new(), hold: None }
     }
 
     /// The window of a bucket. One that cannot be read is as long as possible, so that damage drops nothing.
@@ -66,18 +77,21 @@ impl Window {
         purged.fold(self.since, |since, (_, until)| since.max(*until))
     }
 
-    fn read(text: &str) -> Option<Self> {
+    pub(super) fn read(text: &str) -> Option<Self> {
         let value: Value = text.parse().ok()?;
         let length = |value: &Value| value.as_u64().map(Duration::from_millis);
         let time = |value: &Value| value.as_u64().map(WallTime::from_millis);
         let moment = |value: &Value| Some(Moment { time: time(&value[0])?, ran: length(&value[1])? });
         let purged = value["purged"].as_object()?.iter().map(|(prefix, until)| Some((prefix.clone(), time(until)?)));
+        let hold = &value["redundancy_hold"];
+        let keeps = hold["keeps"].as_str().and_then(|text| text.parse().ok());
         Some(Self {
             length: length(&value["length"])?.min(MAX_WINDOW),
             since: time(&value["since"])?,
             shorter: length(&value["shorter"][0]).zip(moment(&value["shorter"][1])),
             deleted: moment(&value["deleted"]),
             purged: purged.collect::<Option<_>>()?,
+            hold: moment(&hold["asked"]).map(|asked| Hold { keeps, asked }),
         })
     }
 
@@ -86,13 +100,17 @@ impl Window {
         let length = |length: Duration| (WallTime::EPOCH + length).as_millis();
         let moment = |Moment { time, ran }| [time.as_millis(), length(ran)];
         let purged = self.purged.iter().filter(|(_, until)| **until > self.since);
-        let value = json!({
+        let mut value = json!({
             "length": length(self.length),
             "since": self.since.as_millis(),
             "shorter": self.shorter.map(|(to, asked)| (length(to), moment(asked))),
             "deleted": self.deleted.map(moment),
             "purged": purged.map(|(prefix, until)| (prefix, until.as_millis())).collect::<BTreeMap<_, _>>(),
         });
+        if let Some(Hold { keeps, asked }) = self.hold {
+            let keeps = keeps.map(|setting| setting.to_string());
+            value["redundancy_hold"] = json!({ "keeps": keeps, "asked": moment(asked) });
+        }
         value.to_string()
     }
 }
@@ -115,7 +133,7 @@ pub(super) async fn find<T: Tables>(
     Ok(all_named(tables, &id.bucket).await?.into_iter().find(|(settings, _)| BucketId::of(&settings.record) == *id))
 }
 
-fn read_deleted(id: &BucketId, text: &str) -> (BucketSettings, Window) {
+pub(super) fn read_deleted(id: &BucketId, text: &str) -> (BucketSettings, Window) {
     let bare = || {
         BucketSettings::new(
             BucketRecord::new(id.bucket.clone(), Retention::Unlimited, Some(id.created)),

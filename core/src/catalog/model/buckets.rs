@@ -162,7 +162,7 @@ impl Buckets {
     pub(super) fn redundancy(&self) -> Settings {
         let mut redundancy = Settings::default();
         for (bucket, settings) in &self.settings {
-            settings.iter().for_each(|(name, value)| redundancy.note(bucket, name.as_str(), value.as_str()));
+            settings.iter().for_each(|(name, value)| redundancy.note_live(bucket, name.as_str(), value.as_str()));
         }
         redundancy
     }

@@ -25,7 +25,7 @@ type Sure<T> = Result<T, Infallible>;
 #[derive(Debug, Clone, Default)]
 pub(super) struct History {
     clocks: Clocks,
-    deleted: BTreeMap<BucketId, String>,
+    pub(super) deleted: BTreeMap<BucketId, String>,
     /// Their holders are those of their blobs.
     pub(super) kept: BTreeMap<BlobId, Kept>,
     /// By time and sequence, with how long servers had run.

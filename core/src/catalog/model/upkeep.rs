@@ -33,7 +33,13 @@ impl Catalog {
             }
             UpkeepRequest::Lease(LeaseRequest::Origins(request)) => self.with_origins(request),
             UpkeepRequest::Lease(request) => self.run(now, records::leases(request)),
-            UpkeepRequest::Redundancy => CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(self.buckets.redundancy())),
+            UpkeepRequest::Redundancy => {
+                let mut settings = self.buckets.redundancy();
+                for (id, text) in &self.history.deleted {
+                    settings.note_deleted(&id.bucket, text);
+                }
+                CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings))
+            }
         }
     }
 }

@@ -8,7 +8,7 @@ use super::{Answer, Query};
 use crate::base::time::WallTime;
 use crate::catalog::history::{
     BucketId, Column, ContentsPage, ContentsQuery, EventQuery, History, HistoryAnswer, HistoryRequest, Kept, Refused,
-    Undo, UndoPage, Usage, Whereabouts,
+    SetRedundancy, Undo, UndoPage, Usage, Whereabouts,
 };
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{BucketSettings, CatalogAnswer, CatalogFailure, SettingName, SettingValue};
@@ -42,6 +42,10 @@ pub(crate) fn extend_deleted(bucket: Bucket, length: Duration) -> Refusable<()> 
 
 pub(crate) fn contents(query: ContentsQuery) -> Refusable<Option<ContentsPage>> {
     refusable!(HistoryRequest::Contents(query), HistoryAnswer::Contents(page) => page)
+}
+
+pub fn set_redundancy(request: SetRedundancy) -> Refusable<()> {
+    refusable!(HistoryRequest::SetRedundancy(request), HistoryAnswer::Done => ())
 }
 
 pub fn revive(id: BucketId, instead: Vec<(SettingName, Option<SettingValue>)>) -> Refusable<()> {

@@ -110,6 +110,7 @@ pub struct Settings {
     pub buckets: BTreeMap<Bucket, Redundancy>,
     /// For a bucket, the others with copies that refer to its data.
     borrowers: BTreeMap<Bucket, BTreeSet<Bucket>>,
+    pub(crate) protected: Protected,
 }
 
 impl Settings {
@@ -149,19 +150,24 @@ impl Settings {
     ///
     /// | blob | setting |
     /// |---|---|
-    /// | an object | that of its bucket |
+    /// | an object | that of its bucket, or a stronger one that an undo window holds |
     /// | a part | the strongest of its bucket and those that refer to data of that one; of all, if it names no bucket |
     /// | a manifest | the same, as copies: each read begins with it |
     /// | the change log and other notes | the strongest of all, as copies, and at least the configured ones: a recovery relies on these before it knows a setting |
     #[must_use]
     pub fn of(&self, path: &ObjectPath, properties: &Properties, configured: Copies) -> Option<Redundancy> {
-        let setting = if self.buckets.is_empty() || !path.bucket.is_hidden() {
-            self.of_bucket(&path.bucket)
+        let setting = if self.is_uniform() {
+            self.cluster
+        } else if !path.bucket.is_hidden() {
+            self.for_users([&path.bucket].into_iter(), configured)
         } else if let Some(bucket) = properties.get(FOR_BUCKET).and_then(|name| name.parse().ok()) {
             let users = [&bucket].into_iter().chain(self.borrowers.get(&bucket).into_iter().flatten());
-            strongest(users.map(|bucket| self.of_bucket(bucket)), configured)
+            self.for_users(users, configured)
+        } else if path.bucket.as_str() == NOTES {
+            strongest(self.all(), configured)
         } else {
             strongest(self.all(), configured)
+                .map(|form| self.protected_forms(configured).into_iter().fold(form, narrowed))
         }?;
         if path.bucket.as_str() == NOTES {
             return Some(Redundancy::Copies(setting.copies().max(configured.most())));
@@ -169,7 +175,52 @@ impl Settings {
         Some(if properties.get(Properties::PIECES).is_some() { Redundancy::Copies(setting.copies()) } else { setting })
     }
 
-    /// The setting for the objects of a bucket.
+    /// Whether all buckets follow the setting of the cluster.
+    fn is_uniform(&self) -> bool {
+        self.buckets.is_empty() && self.protected.held.is_empty()
+    }
+
+    /// The setting for data that all these buckets use.
+    fn for_users<'a>(&self, users: impl Iterator<Item = &'a Bucket> + Clone, configured: Copies) -> Option<Redundancy> {
+        let present = users.clone().map(|bucket| self.of_bucket(bucket));
+        let protected = users.flat_map(|bucket| self.of_windows(bucket));
+        let form = strongest(present.chain(protected.clone()), configured)?;
+        Some(protected.map(|setting| Wanted::by(setting, configured).form()).fold(form, narrowed))
+    }
+
+    /// The settings that the undo windows of all buckets with this name protect.
+    fn of_windows(&self, bucket: &Bucket) -> impl Iterator<Item = Option<Redundancy>> + Clone {
+        let live = self.protected.live.contains(bucket).then(|| self.of_bucket(bucket));
+        let deleted = self.protected.deleted.contains(bucket).then_some(self.cluster);
+        self.protected.held.get(bucket).into_iter().flatten().copied().chain(live).chain(deleted)
+    }
+
+    /// The forms that undo windows protect.
+    pub(crate) fn protected_forms(&self, configured: Copies) -> BTreeSet<Redundancy> {
+        let settings = self.protected.names().into_iter().flat_map(|bucket| self.of_windows(bucket));
+        settings.map(|setting| Wanted::by(setting, configured).form()).collect()
+    }
+
+    /// The buckets whose undo windows give them another form than their setting.
+    pub(crate) fn held_forms(&self, configured: Copies) -> BTreeMap<Bucket, Redundancy> {
+        let mut forms = BTreeMap::new();
+        for bucket in self.protected.held.keys() {
+            let setting = self.for_users([bucket].into_iter(), configured);
+            if setting != self.of_bucket(bucket) {
+                forms.insert(bucket.clone(), Wanted::by(setting, configured).form());
+            }
+        }
+        forms
+    }
+
+    /// Whether any bucket, live or deleted, has an undo window.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_undo_windows(&self) -> bool {
+        self.protected != Protected::default()
+    }
+
+    /// What the operator has set for the objects of a bucket.
     pub(crate) fn of_bucket(&self, bucket: &Bucket) -> Option<Redundancy> {
         self.buckets.get(bucket).copied().or(self.cluster)
     }
@@ -183,16 +234,45 @@ impl Settings {
             .unwrap_or(configured)
     }
 
-    /// The setting of the cluster and those of the buckets, each once.
+    /// The setting of the cluster, those of the buckets, and those that undo windows hold, each once.
     pub(crate) fn all(&self) -> impl Iterator<Item = Option<Redundancy>> + use<> {
-        self.buckets.values().copied().map(Some).chain([self.cluster]).collect::<BTreeSet<_>>().into_iter()
+        let held = self.protected.held.values().flatten().copied();
+        self.buckets.values().copied().map(Some).chain([self.cluster]).chain(held).collect::<BTreeSet<_>>().into_iter()
     }
 
     /// Whether both give each blob the same form.
     pub(crate) fn mean_the_same(&self, other: &Self) -> bool {
-        (self.cluster, &self.buckets) == (other.cluster, &other.buckets)
-            && (self.buckets.is_empty() || self.borrowers == other.borrowers)
+        if self.is_uniform() && other.is_uniform() { self.cluster == other.cluster } else { self == other }
     }
+}
+
+/// The buckets with an undo window, by where their redundancy comes from. A name can be in several fields, because deleted
+/// buckets may have had it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Protected {
+    /// Live buckets that follow their present setting.
+    pub(crate) live: BTreeSet<Bucket>,
+    /// Deleted buckets that follow the store's setting.
+    pub(crate) deleted: BTreeSet<Bucket>,
+    /// Buckets that keep an earlier setting: a weaker one waits, or they were deleted with a setting of their own.
+    pub(crate) held: BTreeMap<Bucket, BTreeSet<Option<Redundancy>>>,
+}
+
+impl Protected {
+    pub(crate) fn names(&self) -> BTreeSet<&Bucket> {
+        self.live.iter().chain(&self.deleted).chain(self.held.keys()).collect()
+    }
+}
+
+/// A form with the parity of `strongest` that survives as many failed machines as `protected`.
+///
+/// More parity alone does not ensure that: on three machines, 3 copies survive two of them, and 6+3 only one. A form with no
+/// less parity and no more data shards is at least as safe in any cluster.
+fn narrowed(strongest: Redundancy, protected: Redundancy) -> Redundancy {
+    if protected.survives() == 0 || strongest.needed() <= protected.needed() {
+        return strongest;
+    }
+    Code::new(protected.needed(), strongest.survives()).map_or(Redundancy::Copies(strongest.copies()), Redundancy::Code)
 }
 
 /// Of settings that survive as many disks, the one on the fewest servers survives the most machines.
@@ -246,6 +326,23 @@ mod tests {
 
     fn bucket(name: &str) -> Bucket {
         name.parse().unwrap()
+    }
+
+    #[test]
+    fn no_other_bucket_weakens_what_an_undo_window_protects() {
+        let part = ObjectPath { bucket: bucket("lode.uploads"), key: "a".parse().unwrap() };
+        for (held, of_lender, expected) in
+            [("4+2", "1", "4+2"), ("3", "6+3", "4"), ("2+1", "4+2", "2+2"), ("1", "4+2", "4+2")]
+        {
+            let mut settings = Settings::default();
+            settings.note(&Bucket::objects(), Settings::OF_CLUSTER, "1");
+            settings.note(&bucket("inbox"), Settings::OF_BUCKET, of_lender);
+            settings.note(&bucket("vault"), "redundancy-shared-1f", "inbox");
+            settings.protected.held.insert(bucket("vault"), [held.parse().ok()].into());
+            for properties in [Properties::of_part_for(&bucket("inbox")), Properties::default()] {
+                assert_eq!(settings.of(&part, &properties, Copies::default()), expected.parse().ok(), "{held}");
+            }
+        }
     }
 
     #[test]

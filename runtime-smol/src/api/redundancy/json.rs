@@ -13,6 +13,9 @@ pub struct Redundancy {
     /// That setting, or else the copies of this server's configuration.
     pub effective: String,
     pub buckets: BTreeMap<String, String>,
+    /// The buckets, live or deleted, whose undo windows hold a stronger redundancy than their setting.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub held: BTreeMap<String, String>,
     pub coded_from_bytes: u64,
     /// Why new large objects do not get all their shards now.
     pub warning: Option<String>,

@@ -41,9 +41,11 @@ const READ: &str = "
     LEFT JOIN lode.bucket_versioning g USING (bucket) LEFT JOIN lode.bucket_settings s USING (bucket)
     CROSS JOIN size WHERE b.bucket = $1";
 
-/// Repeats the condition of the index `settings_of_redundancy`.
+/// Repeats the condition of the index `settings_of_redundancy`. The row of a deleted bucket has all its settings, and no name.
 const REDUNDANCY: &str = "
-    SELECT bucket, name, value FROM lode.bucket_settings WHERE strpos(name, 'redundancy') > 0";
+    SELECT bucket, name, value FROM lode.bucket_settings WHERE strpos(name, 'redundancy') > 0
+    UNION ALL SELECT bucket, name, value FROM lode.bucket_settings WHERE name = 'undo'
+    UNION ALL SELECT bucket, NULL, settings FROM lode.deleted_buckets";
 
 /// Stores a setting, or removes it.
 pub(super) async fn set(
@@ -112,7 +114,11 @@ pub(super) async fn read(session: &mut Session, bucket: &Bucket, needs_size: boo
 pub(super) async fn redundancy(session: &mut Session) -> Result<Settings, DbError> {
     let mut settings = Settings::default();
     for row in session.rows(sqlx::query(REDUNDANCY)).await?.iter().map(Reading) {
-        settings.note(&row.text::<Bucket>("bucket")?, row.get("name")?, row.get("value")?);
+        let bucket: Bucket = row.text("bucket")?;
+        match row.get("name")? {
+            Some(name) => settings.note_live(&bucket, name, row.get("value")?),
+            None => settings.note_deleted(&bucket, row.get("value")?),
+        }
     }
     Ok(settings)
 }

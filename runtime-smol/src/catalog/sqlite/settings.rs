@@ -48,16 +48,23 @@ pub(super) fn of_bucket(connection: &Connection, bucket: &Bucket) -> Result<Opti
     Ok(Some(BucketSettings::new(record, rows.collect::<Result<_>>()?)))
 }
 
-/// Reads the redundancy of the cluster and of all buckets.
+/// Reads the redundancy of the cluster and of all buckets. The row of a deleted bucket has all its settings, and no name.
 pub(super) fn redundancy(connection: &Connection) -> Result<Settings> {
     let mut select = connection.prepare_cached(
         "SELECT b.name, s.name, s.value
          FROM bucket_settings s INDEXED BY settings_of_redundancy CROSS JOIN buckets b ON b.id = s.bucket
-         WHERE instr(s.name, 'redundancy') > 0",
+         WHERE instr(s.name, 'redundancy') > 0
+         UNION ALL SELECT b.name, s.name, s.value FROM buckets b CROSS JOIN bucket_settings s ON s.bucket = b.id AND s.name = 'undo'
+         UNION ALL SELECT bucket, NULL, settings FROM deleted_buckets",
     )?;
     let (mut rows, mut settings) = (select.query(())?, Settings::default());
     while let Some(row) = rows.next()? {
-        settings.note(&row::value::<Bucket>(row, 0)?, row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?);
+        let bucket: Bucket = row::value(row, 0)?;
+        let value = row.get_ref(2)?.as_str()?;
+        match row.get_ref(1)?.as_str_or_null()? {
+            Some(name) => settings.note_live(&bucket, name, value),
+            None => settings.note_deleted(&bucket, value),
+        }
     }
     Ok(settings)
 }

@@ -78,7 +78,7 @@ pub(super) fn set_undo(catalog: &dyn Catalog, args: &SetUndoArgs, output: Output
 }
 
 /// Only a server writes the change log. It looks for changes every second.
-fn warn_unless_logged(catalog: &dyn Catalog) {
+pub(super) fn warn_unless_logged(catalog: &dyn Catalog) {
     let is_window = |change: &Change| matches!(change.subject, Subject::BucketField { .. } | Subject::DeletedBucket(_));
     for _ in 0..30 {
         if smol::block_on(catalog.query(changes(true, None, 100)))

@@ -21,10 +21,16 @@ impl Redundancy {
         self.0.cluster.is_some()
     }
 
+    /// Whether an undo window holds a stronger redundancy than the setting.
+    pub(in crate::cli) fn has_holds(&self) -> bool {
+        !self.0.held.is_empty()
+    }
+
     /// Whether there is more to tell than the copies of the configuration.
     pub(super) fn is_used(&self) -> bool {
         self.is_set()
             || !self.0.buckets.is_empty()
+            || self.has_holds()
             || self.0.stored.as_ref().is_some_and(|stored| !stored.by_code.is_empty())
     }
 
@@ -43,8 +49,10 @@ impl Redundancy {
 
     /// Whether the last count found shards that no setting asks for. Without a setting, shards are not converted.
     fn has_shards_of_earlier_setting(&self) -> bool {
-        let is_wanted =
-            |code: &String| *code == self.0.effective || self.0.buckets.values().any(|setting| setting == code);
+        let is_wanted = |code: &String| {
+            *code == self.0.effective
+                || self.0.buckets.values().chain(self.0.held.values()).any(|setting| setting == code)
+        };
         self.is_set() && self.0.stored.as_ref().is_some_and(|stored| !stored.by_code.keys().all(is_wanted))
     }
 
@@ -64,6 +72,9 @@ impl Redundancy {
         }
         if self.0.buckets.len() > most_buckets {
             text += &format!("             and {} more: see `lode redundancy`\n", self.0.buckets.len() - most_buckets);
+        }
+        for (bucket, form) in self.0.held.iter().take(most_buckets) {
+            text += &format!("undo window  {bucket} keeps {}\n", self.explain(form));
         }
         text
     }

@@ -7,11 +7,13 @@ use humantime::Duration;
 use lode_core::base::address::ServerAddress;
 use lode_core::base::time::WallTime;
 use lode_core::object::Bucket;
+use lode_core::routes::redundancy::parse_setting;
 use lode_smol::catalog::CatalogUrl;
 
 use super::client::OutputArgs;
 use super::cluster_key::KeyFileArgs;
 use super::rebuild::{EarlierBuckets, SettingsArgs};
+use super::redundancy::Setting;
 use super::tls::CommandTlsArgs;
 use super::undo::{folder, window};
 use super::values::{CatalogParser, address_or_disk, server_address};
@@ -98,6 +100,11 @@ pub(crate) enum CatalogAction {
     ///
     /// With `lode bucket set --undo`, the change waits until the current window has passed. Servers can keep running.
     SetUndo(SetUndoArgs),
+    /// Lower the redundancy without waiting for undo windows
+    ///
+    /// With `lode redundancy set`, a bucket waits until its undo window has passed. Unlike that command, this one does not
+    /// check that the store has enough disks for the setting. Servers can keep running.
+    SetRedundancy(SetRedundancyArgs),
 }
 
 #[derive(Debug, Args)]
@@ -315,7 +322,21 @@ pub(crate) struct SetUndoArgs {
     pub(crate) common: ForGood,
 }
 
-// What the commands have that drop kept versions.
+#[derive(Debug, Args)]
+pub(crate) struct SetRedundancyArgs {
+    /// Erasure coding such as 4+2, a number of copies, or inherit to remove the setting
+    #[arg(value_name = "SETTING", value_parser = |text: &str| parse_setting(text).map(Setting))]
+    pub(crate) to: Setting,
+
+    /// Change only this bucket, and deleted buckets with its name
+    #[arg(long, value_name = "NAME", value_parser = bucket_named)]
+    pub(crate) bucket: Option<Bucket>,
+
+    #[command(flatten)]
+    pub(crate) common: ForGood,
+}
+
+// What the commands have that drop or weaken kept versions.
 #[derive(Debug, Args)]
 pub(crate) struct ForGood {
     #[command(flatten)]
@@ -343,6 +364,7 @@ impl CatalogArgs {
             CatalogAction::ImportSettings(args) => args.output,
             CatalogAction::EncryptionKeys(args) => args.output,
             CatalogAction::Purge(args) => args.common.output,
+            CatalogAction::SetRedundancy(args) => args.common.output,
             CatalogAction::SetUndo(args) => args.common.output,
         }
     }

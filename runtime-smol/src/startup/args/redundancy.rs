@@ -32,6 +32,7 @@ pub(crate) enum RedundancyAction {
     /// Change the redundancy of the store or of a bucket
     ///
     /// Existing objects are converted in the background, and stay readable. This needs an access key with full permissions.
+    /// A bucket with an undo window gets weaker redundancy only when the window has passed.
     Set {
         /// Erasure coding such as 4+2, a number of copies, or inherit to remove the setting
         ///

@@ -1,5 +1,6 @@
 -- Takes a catalog from version 14 back to version 13. It refuses while a service account is limited by the single sign-on that
--- created it, and prints the IDs of those accounts. Stop all API servers first. Then:
+-- created it, and prints the IDs of those accounts. It also refuses while weaker redundancy waits for an undo window.
+-- Stop all API servers first. Then:
 --
 --     psql --single-transaction --set ON_ERROR_STOP=1 --file 14_undo.sql URL
 
@@ -15,6 +16,10 @@ BEGIN
     IF limited_accounts IS NOT NULL THEN
         RAISE EXCEPTION 'single sign-on users have created service accounts that would gain permissions: delete them with `lode key delete`'
             USING DETAIL = limited_accounts;
+    END IF;
+    IF EXISTS (SELECT FROM lode.bucket_settings WHERE name = 'undo' AND strpos(value, '"redundancy_hold":{') > 0)
+        OR EXISTS (SELECT FROM lode.deleted_buckets WHERE strpos(settings, '"redundancy_hold\":{') > 0) THEN
+        RAISE EXCEPTION 'weaker redundancy is waiting for an undo window: cancel it, or apply it with `lode catalog set-redundancy`';
     END IF;
 END $$;
 

@@ -1,0 +1,44 @@
+//! `lode catalog set-redundancy`. It does not wait for undo windows, unlike any request from the network.
+
+use lode_core::catalog::history::SetRedundancy;
+use lode_core::catalog::query::history;
+use lode_core::catalog::redundancy_change::{Change, ChangeRefusal};
+use lode_core::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::object::Bucket;
+use lode_core::routes::redundancy::INHERIT;
+use lode_smol::catalog::Catalog;
+use serde_json::json;
+
+use super::purge::warn_unless_logged;
+use crate::cli::confirm::confirm;
+use crate::startup::args::SetRedundancyArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::Output;
+
+pub(super) fn set(catalog: &dyn Catalog, args: &SetRedundancyArgs, output: Output) -> Result<(), Failure> {
+    let change = Change::new(args.bucket.clone(), args.to.0);
+    if args.bucket.as_ref().is_some_and(Bucket::is_hidden) {
+        return Err(Failure::Usage(ChangeRefusal::HiddenBucket.to_string()));
+    }
+    let bucket = args.bucket.as_ref().map(Bucket::as_str);
+    let subject = bucket.unwrap_or("the store");
+    let to = change.to.map_or_else(|| INHERIT.to_owned(), |to| format!("{to:#}"));
+    if !args.common.yes {
+        confirm(&format!("Set the redundancy of {subject} to {to} now, without waiting for undo windows?"))?;
+    }
+    let failed = |error: CatalogFailure| Failure::Start(format!("{error}; run the command again"));
+    let answer = smol::block_on(catalog.ask(CatalogRequest::Upkeep(UpkeepRequest::Redundancy))).map_err(failed)?;
+    let CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings)) = answer else {
+        unreachable!("the answer of the catalog fits the request")
+    };
+    let query = history::set_redundancy(SetRedundancy::forced(&change, &settings));
+    if smol::block_on(catalog.query(query)).map_err(failed)?.is_err() {
+        return Err(Failure::Usage(format!("this catalog has no bucket {subject}: see `lode bucket list`")));
+    }
+    warn_unless_logged(catalog);
+    catalog.close();
+    let message =
+        format!("the redundancy of {subject} is set to {to}. Servers convert the objects in the background\n");
+    output.done(&message, &json!({ "bucket": bucket, "setting": change.to.map(|to| to.to_string()) }))
+}
