@@ -236,7 +236,7 @@ fn address_advice(errors: &[ClientError]) -> &'static str {
     if errors.iter().any(ClientError::is_distrust) {
         ""
     } else {
-        "; give the address of a running API server with --server or LODE_SERVER (for `lode server`, use its --console-address)"
+        ". Start the server, or give its address with --server or LODE_SERVER (for `lode server`, use its --console-address)"
     }
 }
 

@@ -158,8 +158,8 @@ impl Admin<'_> {
         let rules: Vec<_> = lifecycle.iter().flat_map(Lifecycle::ids_that_expire).collect();
         if !rules.is_empty() {
             notes.push(format!(
-                "These lifecycle rules may delete restored objects again: {rules:?}. Check them, and first \
-                 remove any that is unwanted."
+                "These lifecycle rules may delete restored objects again: {}. Remove unwanted rules first.",
+                rules.join(", ")
             ));
         }
         if is_public(&settings) {

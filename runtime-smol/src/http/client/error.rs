@@ -145,7 +145,7 @@ pub enum ResolveFailure {
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectFailure {
     /// No process listens on that port.
-    #[error("connection refused; is the server running?")]
+    #[error("connection refused")]
     Refused,
     /// The machine did not answer in time.
     #[error("no answer within {limit:?}")]

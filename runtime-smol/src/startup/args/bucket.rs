@@ -16,7 +16,7 @@ use crate::startup::s3_url::bucket_named;
 /// Create, list, configure and delete buckets
 ///
 /// Objects stored over the HTTP API are in the bucket `objects`. By default a bucket keeps only the current version of each
-/// object, and S3 clients need an access key to read it. This command needs API servers with a catalog.
+/// object, and S3 clients need an access key to read it.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(crate) struct BucketArgs {
@@ -63,6 +63,7 @@ pub(crate) enum BucketAction {
 
         /// Number of old versions to keep besides the current one, or unlimited
         ///
+        /// In an unversioned bucket, a value other than 0 turns on versioning.
         /// If you lower the number, excess versions are deleted in the background.
         #[arg(long, value_name = "N", allow_negative_numbers = true, group = "setting")]
         old_versions: Option<Retention>,
