@@ -16,6 +16,7 @@ mod codes;
 mod copies;
 mod faults;
 mod flapping;
+mod hostile;
 mod lanes;
 mod lasting;
 mod mix;
@@ -56,8 +57,14 @@ pub const UNDO_SEEDS: Range<u64> = 2_000_000_000_000..3_000_000_000_000;
 /// The plans of these seeds all have an import or a replica.
 pub const COPY_SEEDS: Range<u64> = 3_000_000_000_000..4_000_000_000_000;
 
+/// In the plans of these seeds, a client with the stolen root key attacks a bucket that has an undo window.
+pub const HOSTILE_SEEDS: Range<u64> = 4_000_000_000_000..5_000_000_000_000;
+
 #[must_use]
 pub fn from_seed(seed: u64) -> Plan {
+    if HOSTILE_SEEDS.contains(&seed) {
+        return with_hostile_root(seed);
+    }
     // Half of these seeds encrypt, and none of them would get undo.
     if COPY_SEEDS.contains(&seed) || (seed.is_multiple_of(14) && !UNDO_SEEDS.contains(&seed)) {
         return with_copies(seed);
@@ -74,6 +81,18 @@ pub fn from_seed(seed: u64) -> Plan {
             return plan;
         }
         streams_seed += UNDO_SEEDS.end - UNDO_SEEDS.start;
+    }
+}
+
+fn with_hostile_root(seed: u64) -> Plan {
+    let mut streams_seed = seed;
+    loop {
+        let mut plan = Plan { seed, ..without_undo(streams_seed) };
+        if undo::is_fit(&plan) {
+            hostile::add_to(&mut plan, &mut SeedStreams::new(streams_seed).stream("hostile", 0));
+            return plan;
+        }
+        streams_seed += HOSTILE_SEEDS.end - HOSTILE_SEEDS.start;
     }
 }
 

@@ -29,7 +29,7 @@ pub(crate) use self::redundancy::CODED_FROM_BYTES;
 pub use self::redundancy::Scope;
 pub(crate) use self::s3::SECOND_BUCKET_FROM;
 pub use self::s3::{BucketChange, COPIED_BYTES, LifecycleRule, S3Action, S3Lock, S3Policy, S3Retention, UploadEnd};
-pub use self::undo::{HistoryAction, Outage};
+pub use self::undo::{Attack, HistoryAction, Outage};
 use crate::base::node::Node;
 
 /// One run. Times are in microseconds of virtual time since the run began.

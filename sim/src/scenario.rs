@@ -217,6 +217,7 @@ pub const ALL: &[Scenario] = &[
     undo::RECOVERED,
     undo::JUMP,
     undo::GAP,
+    undo::THEFT,
     copies::KILLED,
     copies::TROUBLED,
     copies::RIVAL,

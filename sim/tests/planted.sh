@@ -26,8 +26,10 @@ for name in "${names[@]}"; do
     rm -rf "$out/sources" && mv "$folder/sources" "$out/sources"
     find "$out/sources/core" "$out/sources/sim" -name '*.rs' -exec touch {} +
     cargo build --quiet --release --manifest-path "$out/sources/Cargo.toml" -p lode-sim || exit 1
-    "$CARGO_TARGET_DIR/release/lode-sim" --runs "${SIM_RUNS:-50000}" --shrink="$folder/plan.json" --html "$folder/picture.html" \
-        >"$folder/printed" 2>&1
+    # Some bugs need the plans of a special range of seeds.
+    seed=$(sed -n 's/^First seed: //p' "sim/tests/planted/$name.patch")
+    "$CARGO_TARGET_DIR/release/lode-sim" --seed "${seed:-1}" --runs "${SIM_RUNS:-50000}" --shrink="$folder/plan.json" \
+        --html "$folder/picture.html" >"$folder/printed" 2>&1
     status=$?
     entries=$(python3 -c 'import json, sys; plan = json.load(open(sys.argv[1])); print(len(plan["faults"]) + len(plan["operations"]))' \
         "$folder/plan.json" 2>/dev/null || echo none)

@@ -131,6 +131,38 @@ class History(Browsing):
         self.assertEqual(self.server.names(bucket), keys)
 
     @thorough
+    def test_a_deleted_bucket_is_extended_and_restored_elsewhere(self) -> None:
+        bucket = self.keep([ODD, "trip/a"])
+        self.empty(bucket)
+        self.s3.delete_bucket(Bucket=bucket)
+        self.s3.create_bucket(Bucket=bucket)
+        self.log_in("#/buckets")
+        self.link(f"Restore {bucket}").click()
+        self.button("Extend the undo window").click()
+        self.fill({"Days": "30"})
+        self.confirm("Extend")
+        self.sees("can be undone for 30 days")
+        self.button("Restore into a new bucket").click()
+        self.fill({"Destination bucket": f"{bucket}-new"})
+        self.button("Show the plan").click()
+        self.sees("Restore 2 objects", self.dialog)
+        self.confirm("Restore")
+        self.assertEqual(self.server.names(f"{bucket}-new"), [ODD, "trip/a"])
+
+    @thorough
+    def test_permissions_on_one_bucket_are_enough(self) -> None:
+        bucket = self.keep(["a"])
+        self.empty(bucket)
+        actions = ["admin:*Undo*", "admin:ReadHistory", "s3:ListBucket"]
+        statement = {"Effect": "Allow", "Action": actions, "Resource": f"arn:aws:s3:::{bucket}"}
+        self.server.admin("PUT", "add-canned-policy", {"Version": "2012-10-17", "Statement": [statement]}, name="keeper")
+        self.log_in(page_of(bucket, "history"), self.server.add_user("keeper", "keeper"))
+        self.click_deletions()
+        self.button("Restore all").click()
+        self.confirm("Restore")
+        self.assertEqual(self.server.names(bucket), ["a"])
+
+    @thorough
     def test_a_shortening_shows_and_is_cancelled(self) -> None:
         bucket = self.new_bucket()
         self.log_in(page_of(bucket, "history"))

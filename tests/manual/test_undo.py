@@ -29,6 +29,9 @@ class Undo(TerminalTest):
         self.type("lode rm s3://photos/2026/a.jpg")
         self.type(download.with_values({"photos--20270102t072020139z": view}), "cmp earlier/2026/a.jpg photo.jpg")
 
+        restore, check = steps(PAGE, "Restore into a new bucket")
+        self.type(confirmed(restore), check)
+
     def test_purge(self):
         self.type("lode put s3://photos/raw/a.jpg photo.jpg", "lode rm s3://photos/raw/a.jpg")
         name_catalog, purge, shorten, check = steps(PAGE, "Free space")

@@ -74,6 +74,8 @@ CALLS = {
     "GET view-name": ("admin:ReadHistory", "bucket=past&at=SINCE", None),
     "GET undo": ("admin:Undo", "bucket=past&to=SINCE", None),
     "POST undo": ("admin:Undo", "bucket=past&to=SINCE&plan=0", None),
+    "GET undo-into": ("admin:ReadHistory", "bucket=past&to=SINCE&into=restored", None),
+    "POST undo-into": ("admin:ReadHistory", "bucket=past&to=SINCE&into=restored", None),
     "GET targets": ("admin:ServerInfo", "", None),
     "PUT add-target": (EVERYTHING, "name=hook", {"url": Webhook().url}),
     "POST test-target": (EVERYTHING, "name=hook", None),
@@ -87,8 +89,8 @@ CALLS = {
     "GET unreadable": (EVERYTHING, "", None),
     "POST apply": (EVERYTHING, "", {"text": json.dumps({"users": [{"name": "other", "enabled": False}]})}),
 }
-# A key for somebody else could have more rights than its maker.
-ALSO_EVERYTHING = {"PUT add-service-account"}
+# A key for somebody else could have more rights than its maker. A restore also needs S3 permissions on both buckets.
+ALSO_EVERYTHING = {"PUT add-service-account", "GET undo-into", "POST undo-into"}
 SEALED = {"add-user", "idp/builtin/policy/attach", "idp/builtin/policy/detach", "add-service-account", "update-service-account"}
 
 # The right of each route, a target, and the status for who may send it. Maintenance is about a server that does not exist.

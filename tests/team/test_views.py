@@ -125,7 +125,9 @@ class Views(unittest.TestCase):
         self.assertEqual(code_of(s3.copy_object, **bucket, Key="open", CopySource=f"{view}/secret"), denied)
         s3.delete_objects(**bucket, Delete={"Objects": [{"Key": "open"}, {"Key": "secret"}]})
         s3.delete_bucket(**bucket)
-        self.assertEqual([code_of(s3.get_object, Bucket=view, Key=key) for key in ("open", "secret")], [None, denied])
+        self.assertEqual([code_of(user.get_object, Bucket=view, Key=key) for key in ("open", "secret")], [None, denied])
+        # Nobody can change the policy any more, so it does not bind administrators.
+        self.assertIsNone(code_of(s3.get_object, Bucket=view, Key="secret"))
 
     def test_each_change_tells_who_has_made_it(self) -> None:
         self.s3.create_bucket(Bucket="deeds", ObjectLockEnabledForBucket=True, ObjectOwnership="ObjectWriter")

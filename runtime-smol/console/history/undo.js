@@ -3,13 +3,13 @@
 import { admin } from "../lib/admin.js";
 import { h, name, objectName } from "../lib/dom.js";
 import { counted, exactly, iso, number, sentence, size } from "../lib/format.js";
-import { dialog } from "../lib/forms.js";
-import { badge, notice, withCode } from "../lib/widgets.js";
+import { checkbox, dialog, field, form, input } from "../lib/forms.js";
+import { badge, button, notice, withCode } from "../lib/widgets.js";
 import { countIn, nothingToDo, offer } from "../objects/job.js";
 
 /** @typedef {{ key: string, action: keyof typeof ACTIONS, size: number | null, public: boolean }} Step */
 /** @typedef {{ plan: string, cursor: string | null, keys: Step[], notes?: string[], bucket?: { revives: boolean } }} Sheet */
-/** @typedef {{ bucket: string, prefix?: string, key?: string, by?: string }} Selection */
+/** @typedef {{ bucket: string, prefix?: string, key?: string, by?: string, into?: string, "all-versions"?: string }} Selection */
 
 /** Those with a reason leave the key as it is. */
 const ACTIONS = /** @type {const} */ ({
@@ -24,6 +24,9 @@ const ACTIONS = /** @type {const} */ ({
     why: "Object Lock or a conflicting version prevents the restore.",
   },
   purged: { title: "Skip", tone: "warning", about: "whose old content was purged", why: "Its old content was purged." },
+  present: { title: "Skip", tone: "good", about: "already restored", why: "" },
+  denied: { title: "Skip", tone: "warning", about: "that you may not read", why: "You have no permission to read it." },
+  unreadable: { title: "Skip", tone: "bad", about: "that cannot be read now", why: "Its data cannot be read now." },
 });
 
 /** How many keys the plan names for each action. It counts all. */
@@ -37,9 +40,24 @@ async function* stepsOf(read) {
   }
 }
 
+/** Asks for the destination first. @param {Selection} selection @param {number} to @param {() => void} done */
+export function undoInto(selection, to, done) {
+  const shown = dialog("Restore into a new bucket");
+  const into = input("", { required: true });
+  const versions = checkbox("Also restore old versions", false);
+  const action = async () => {
+    shown.close();
+    await undo({ ...selection, into: into.value.trim(), "all-versions": String(versions.control.checked) }, to, done);
+  };
+  const hint = "It is created if it does not exist. Otherwise it must be empty and private.";
+  const options = { submit: "Show the plan", action, beside: button("Cancel", shown.close) };
+  shown.show(form(options, field("Destination bucket", into, hint), versions.shown));
+}
+
 /** @param {Selection} selection @param {number} to @param {() => void} done It is also called if only some are restored. */
 export async function undo(selection, to, done) {
-  const { bucket, prefix, key, by } = selection;
+  const { bucket, prefix, key, by, into } = selection;
+  const call = into === undefined ? "undo" : "undo-into";
   const shown = dialog(["Restore ", objectName(key || prefix || `all of ${bucket}`), "?"]);
   const asked = { ...selection, to: iso(to) };
   const groups = Object.entries(ACTIONS).map(([action, told]) => ({ action, ...told, count: 0, bytes: 0, named: h("ul") }));
@@ -48,7 +66,7 @@ export async function undo(selection, to, done) {
   const notes = new Set();
   const plan = stepsOf(async (cursor) => {
     /** @type {Sheet} */
-    const sheet = await admin("GET", "undo", { ...asked, cursor }, { signal: shown.signal });
+    const sheet = await admin("GET", call, { ...asked, cursor }, { signal: shown.signal });
     first ??= sheet;
     sheet.notes?.forEach((note) => notes.add(note));
     return sheet;
@@ -68,7 +86,7 @@ export async function undo(selection, to, done) {
     job.total = left ?? 0;
     const applied = stepsOf((cursor) => {
       job.signal.throwIfAborted();
-      return job.send(() => admin("POST", "undo", { ...asked, cursor, plan: first?.plan }));
+      return job.send(() => admin("POST", call, { ...asked, cursor, plan: first?.plan }));
     });
     for await (const steps of applied) {
       for (const { key, action } of steps) {
@@ -77,6 +95,7 @@ export async function undo(selection, to, done) {
       }
       left = job.total - job.done;
     }
+    if (into) return `Restored ${counted(job.done, "object")} into ${into}.`;
     return `${revives ? `The bucket ${bucket} was restored. ` : ""}The changes to ${counted(job.done, "object")} were undone.`;
   };
   const parts = groups.map(({ title, tone, about, count, bytes, named }) => {
@@ -84,21 +103,19 @@ export async function undo(selection, to, done) {
     const keys = h("div", { class: "choices", tabindex: 0 }, named, count > NAMED && `and ${number(count - NAMED)} more`);
     return count > 0 && h("details", { open: count <= 5 }, h("summary", {}, badge(title, tone), told), keys);
   });
+  const summary = into
+    ? ["This fills ", h("strong", {}, name(into)), " with the objects as they were on "]
+    : ["This undoes the changes made by ", by ? h("strong", {}, name(by)) : "anybody", " since "];
+  const hint = into
+    ? `The bucket ${bucket} does not change. The copies do not keep their ACLs and locks.`
+    : "Objects that this restore overwrites or deletes are kept, so you can undo it too.";
   offer(
     shown,
     { submit: "Restore", verb: "restored", work, done },
-    h(
-      "p",
-      {},
-      "This undoes the changes made by ",
-      by ? h("strong", {}, name(by)) : "anybody",
-      " since ",
-      h("strong", {}, exactly(to)),
-      ".",
-    ),
+    h("p", {}, summary, h("strong", {}, exactly(to)), "."),
     parts,
     exposed > 0 && notice("warning", `${counted(exposed, "object becomes", "objects become")} public through an ACL.`),
     [...notes].map((note) => notice("warning", withCode(sentence(note)))),
-    h("p", { class: "hint" }, "Objects that this restore overwrites or deletes are kept, so you can undo it too."),
+    h("p", { class: "hint" }, hint),
   );
 }

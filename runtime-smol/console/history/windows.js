@@ -4,7 +4,7 @@ import { bucketPage } from "../lib/address.js";
 import { admin, may } from "../lib/admin.js";
 import { h } from "../lib/dom.js";
 import { counted, moment, size } from "../lib/format.js";
-import { count, field, form, select } from "../lib/forms.js";
+import { ask, count, field, form, select } from "../lib/forms.js";
 import { unless } from "../lib/s3.js";
 import { badge, button, card, notice, table, toast } from "../lib/widgets.js";
 
@@ -116,6 +116,21 @@ export function windowCard({ bucket, session, refresh }, live) {
     h("p", { class: "hint" }, "Shortening it, or turning it off, takes effect only after a delay as long as the current window."),
     form(options, h("div", { class: "columns" }, field("Keep changes for", length), field("Unit of the window", unit))),
   );
+}
+
+/** The window of a deleted bucket can only grow. @param {Page} page @param {UndoWindow} window */
+export function extendButton({ session, refresh }, { bucket, seconds }) {
+  const extend = () => {
+    const least = Math.ceil(seconds / DAY);
+    const days = count(String(least), { required: true, min: least, max: 366 });
+    const action = async () => {
+      await admin("PUT", "set-undo-window", { bucket, seconds: String(days.valueAsNumber * DAY), deleted: "true" });
+      refresh();
+    };
+    const hint = "This applies to all deleted buckets with this name. You cannot shorten it again.";
+    ask({ title: "Extend the undo window", submit: "Extend", action }, field("Days", days, hint));
+  };
+  return may(session, "SetUndoWindow") && button("Extend the undo window", extend, { kind: "small" });
 }
 
 /** @param {Page} page @param {UndoWindow[]} windows */

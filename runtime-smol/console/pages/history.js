@@ -4,8 +4,8 @@ import { crumbs, showTab } from "../buckets/frame.js";
 import { changes, pastFolder } from "../history/lists.js";
 import { justBefore, readCounts } from "../history/spikes.js";
 import { Timeline } from "../history/timeline.js";
-import { undo } from "../history/undo.js";
-import { keptBy, lengthOf, readWindows, shortening, windowCard } from "../history/windows.js";
+import { undo, undoInto } from "../history/undo.js";
+import { extendButton, keptBy, lengthOf, readWindows, shortening, windowCard } from "../history/windows.js";
 import { bucketPage } from "../lib/address.js";
 import { admin, may } from "../lib/admin.js";
 import { fill, h } from "../lib/dom.js";
@@ -112,7 +112,8 @@ class History {
       ),
     );
     if (!window.deleted) return showTab(page, "history", shortening(page, window), content);
-    const gone = notice("warning", "This bucket was deleted on ", moment(window.deleted), ". Restoring brings it back.");
+    const extend = h("p", { class: "actions" }, extendButton(page, window));
+    const gone = notice("warning", "This bucket was deleted on ", moment(window.deleted), ". Restoring brings it back.", extend);
     page.show(
       `History · ${page.bucket}`,
       heading([h("a", { class: "above", href: "#/buckets" }, "Buckets"), page.bucket]),
@@ -235,6 +236,7 @@ class History {
       const all = prefix ? "this folder" : "all";
       const actions = [
         restore && button(`Restore ${all}`, () => restore({ prefix }), { icon: "undo", kind: "primary" }),
+        button("Restore into a new bucket", () => undoInto({ bucket, prefix }, to, () => this.#reload())),
         button(`Download ${all}`, () => downloadZip(view, prefix, []), { icon: "download" }),
       ];
       return [

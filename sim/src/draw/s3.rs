@@ -47,7 +47,7 @@ pub(super) enum Theme {
 }
 
 /// Each theme, the share of the runs that have it in thousandths, and its weight in these.
-const THEMES: [(Theme, u64, usize); 14] = [
+pub(super) const THEMES: [(Theme, u64, usize); 14] = [
     (Theme::Puts, 1000, 3),
     (Theme::Reads, 800, 2),
     (Theme::Uploads, 650, 3),

@@ -171,6 +171,7 @@ pub struct LifecycleRule {
 pub enum S3Policy {
     PublicRead,
     DenyPuts,
+    DenyReads,
 }
 
 /// How a client ends its upload.
@@ -210,9 +211,9 @@ impl S3Action {
             // An import that fails stores an object several times.
             Self::Configure(BucketChange::Copies(_)) => 6 * COPIED_BYTES,
             // An undo may copy each object.
-            Self::Configure(BucketChange::History(HistoryAction::Undo { .. } | HistoryAction::DeleteAndUndo)) => {
-                6 * COPIED_BYTES
-            }
+            Self::Configure(BucketChange::History(
+                HistoryAction::Undo { .. } | HistoryAction::DeleteAndUndo | HistoryAction::Attack(_),
+            )) => 6 * COPIED_BYTES,
             Self::Upload { parts, part_bytes, .. } => (parts as u64 + 2) * part_bytes + 4 * COPIED_BYTES,
             // A copy may be stored once more when the upload is completed.
             Self::UploadCopies { parts, part_bytes, .. } => 2 * (parts as u64 + 2) * part_bytes + 4 * COPIED_BYTES,

@@ -21,6 +21,25 @@ pub enum HistoryAction {
     Notify,
     /// The target that has a short queue fails for a while.
     Outage { seconds: u8, how: Outage },
+    /// A client with the stolen root key tries to make the bucket's contents unrecoverable. They are restored at the end of the run.
+    Attack(Attack),
+}
+
+/// What a client with the stolen root key does after it has emptied the bucket.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Attack {
+    /// Turns the undo window off.
+    EndWindow,
+    /// Denies all reads with a bucket policy.
+    DenyReads,
+    /// Denies all reads, deletes the bucket, and takes its name with a bucket that a locked object makes permanent.
+    TakeName,
+    /// Deletes the bucket, and creates one with the same name and an undo window.
+    Replace,
+    /// Deletes the bucket, and brings back the one that had its name before.
+    ReviveOther,
 }
 
 /// What a failing target does with an event.
@@ -63,6 +82,7 @@ impl std::fmt::Display for HistoryAction {
             Self::Undo { back, is_for_all: true } => write!(f, "undoes {back} changes in the bucket of"),
             Self::Undo { back, is_for_all: false } => write!(f, "goes {back} changes back with"),
             Self::DeleteAndUndo => f.write_str("deletes and brings back the bucket of"),
+            Self::Attack(attack) => write!(f, "uses the stolen root key ({attack:?}) on the bucket of"),
             Self::Notify => f.write_str("asks for the events in the bucket of"),
             Self::Outage { seconds, .. } => write!(f, "breaks a target for {seconds} s, which has the events of"),
         }

@@ -3,7 +3,7 @@
 use super::{Scenario, Seen, Story};
 use crate::base::coverage::{InnerPoint, Point};
 use crate::base::node::Node::{Api, Catalog};
-use crate::plan::{CatalogSetup, FaultKind, HistoryAction, Outage, S3Action};
+use crate::plan::{Attack, CatalogSetup, FaultKind, HistoryAction, Outage, S3Action};
 
 /// An object is written at 8 s, overwritten at 9 s, and deleted at 10 s.
 fn accident(setting: HistoryAction) -> Story {
@@ -59,4 +59,20 @@ pub(super) const GAP: Scenario = Scenario {
         (12..22).fold(story, |story, at| story.at(at.into()).s3(Api(1), 1, S3Action::Put)).plan()
     },
     expect: |run| Seen::of(run).reached(InnerPoint::EventGivenUp),
+};
+
+pub(super) const THEFT: Scenario = Scenario {
+    name: "a-stolen-root-key-destroys-nothing",
+    story: "An attacker with the root key swaps a bucket with another one of the same name three times, denies all \
+            reads, and takes the name with a locked object. The state before each attack is restored into a new bucket.",
+    plan: || {
+        let mut story = accident(HistoryAction::Window { seconds: 3600 });
+        let attacks = [Attack::Replace, Attack::ReviveOther, Attack::ReviveOther, Attack::TakeName];
+        for (at, attack) in [15.0, 25.0, 35.0, 45.0].into_iter().zip(attacks) {
+            story = story.at(at).s3(Api(1), 1, S3Action::Put);
+            story = story.at(at + 5.0).s3(Api(1), 1, HistoryAction::Attack(attack).into());
+        }
+        story.plan()
+    },
+    expect: |run| Seen::of(run).reached(InnerPoint::UndoRestored),
 };

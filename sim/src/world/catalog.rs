@@ -309,8 +309,12 @@ impl World<'_> {
         self.follow_history(what, &answer);
         self.follow_import(Some(what));
         self.note_transaction(what, &answer);
-        if matches!(what, CatalogRequest::SetBucketSetting { .. } | CatalogRequest::DeleteBucket { .. }) {
+        // Undo windows hold a bucket's earlier redundancy.
+        if matches!(what, CatalogRequest::SetBucketSetting { .. } | CatalogRequest::DeleteBucket { .. })
+            || history::HistoryRequest::of(what).is_some()
+        {
             self.note_settings();
+            self.check_held_redundancy();
         }
         for held in before.unwrap_or_default() {
             if self.kept_after(held.record.blob.before(), 1).first() != Some(&held) {

@@ -100,8 +100,10 @@ pub(super) fn with_short_days(plan: &Plan, mut config: ApiConfig) -> ApiConfig {
         matches!(
             operation.action,
             Action::S3(
-                S3Action::Configure(BucketChange::Lifecycle(_) | BucketChange::History(HistoryAction::DeleteAndUndo))
-                    | S3Action::RecreateBucket { .. }
+                S3Action::Configure(
+                    BucketChange::Lifecycle(_)
+                        | BucketChange::History(HistoryAction::DeleteAndUndo | HistoryAction::Attack(_))
+                ) | S3Action::RecreateBucket { .. }
             )
         )
     };
@@ -124,6 +126,7 @@ impl World<'_> {
                     locked(&self.s3.targets).outage = Some((how, self.now + Duration::from_secs(seconds.into())));
                     return;
                 }
+                HistoryAction::Attack(_) => self.note_attack(),
                 HistoryAction::View { .. } | HistoryAction::Undo { .. } => self.check_all_views(),
                 HistoryAction::Window { .. } | HistoryAction::DeleteAndUndo | HistoryAction::Notify => {}
             }
@@ -243,6 +246,7 @@ impl World<'_> {
         let fate = self.exchanges.get(client.0).map(|open| open.fate);
         let is_cut = matches!(fate, Some(Fate::ResetEarly | Fate::Stalls | Fate::NoBodies));
         let ((server, service), desk) = (self.s3_server(node), self.s3.tasks.desk.clone());
+        let of_redundancy = self.redundancy_request(node, &sent);
         let task = self.s3.tasks.spawn(node, async move {
             let response = match &*sent {
                 Sent::S3(request) => server.serve(&service, request, is_cut).await.map(Received::S3),
@@ -256,7 +260,8 @@ impl World<'_> {
                     Some(Received::Operator(users::change(&server, &service, *number, value.as_ref()).await))
                 }
                 Sent::Operator(command) => {
-                    let mut told = operator::obey(&*server, command).await;
+                    let request = of_redundancy.unwrap_or_else(|| operator::request_of(command));
+                    let mut told = operator::obey(&*server, request).await;
                     if matches!(told, Told::Done { .. })
                         && let Err(unknown) = service.log_for_client().await
                     {

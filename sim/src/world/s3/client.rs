@@ -2,6 +2,7 @@
 //! failed for the moment, and then asks the next API server.
 
 mod actions;
+mod attacks;
 mod copies;
 mod undo;
 mod uploads;

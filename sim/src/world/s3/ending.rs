@@ -72,6 +72,7 @@ impl World<'_> {
         let states = Rc::new(RefCell::new(Vec::new()));
         let read = Rc::clone(&states);
         self.s3.tasks.spawn(self.last_reader, async move {
+            first.restore_after_attacks().await;
             for back in [2, 5] {
                 first.read_view(back).await;
             }

@@ -2,10 +2,12 @@
 
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
+use lode_core::catalog::history::HistoryAnswer;
+use lode_core::catalog::redundancy_change::Change;
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, QUOTA};
 use lode_core::http::refusal::Refusal;
 use lode_core::object::Bucket;
-use lode_core::redundancy::erasure::{Redundancy, Settings};
+use lode_core::redundancy::erasure::Redundancy;
 use lode_core::s3_service::Host;
 
 use super::http::{access_key, parsed, user_of};
@@ -21,8 +23,8 @@ pub(crate) enum Command {
     Redundancy(u16, Scope, Option<Redundancy>),
 }
 
-pub(super) async fn obey(host: &dyn Host, command: &Command) -> Told {
-    let answer = match host.ask(VersionOperation::AskCatalog(request_of(command))).await {
+pub(super) async fn obey(host: &dyn Host, request: CatalogRequest) -> Told {
+    let answer = match host.ask(VersionOperation::AskCatalog(request)).await {
         ApiResponse::Version(VersionResponse::Catalog(answer)) => answer,
         ApiResponse::Refused(Refusal::NoSuchBucket) => return Told::Refused("NoSuchBucket".to_owned()),
         other @ (ApiResponse::Version(_)
@@ -36,7 +38,9 @@ pub(super) async fn obey(host: &dyn Host, command: &Command) -> Told {
         Told::Value(keys.first().map_or(Value::Unset, |key| if key.is_enabled { Value::On } else { Value::Off }))
     } else if let CatalogAnswer::BucketSettings(Some(settings)) = &answer {
         Told::Value(settings.get(QUOTA).map_or(Value::Unset, |bytes| Value::Number(parsed(bytes))))
-    } else if matches!(answer, CatalogAnswer::Done | CatalogAnswer::AccessKeys(KeyAnswer::Done)) {
+    } else if matches!(answer, CatalogAnswer::Done | CatalogAnswer::AccessKeys(KeyAnswer::Done))
+        || answer == HistoryAnswer::Done.into()
+    {
         Told::Done { version: None, name: String::new(), is_late: false }
     } else if matches!(answer, CatalogAnswer::BucketSettings(None)) {
         Told::Refused("NoSuchBucket".to_owned())
@@ -45,7 +49,16 @@ pub(super) async fn obey(host: &dyn Host, command: &Command) -> Told {
     }
 }
 
-fn request_of(command: &Command) -> CatalogRequest {
+pub(super) fn change_of(key: u16, of: Scope, to: Option<Redundancy>) -> Change {
+    let bucket = match of {
+        Scope::Cluster => None,
+        Scope::Objects => Some(Bucket::objects()),
+        Scope::S3Bucket => Some(parsed(bucket_of(key))),
+    };
+    Change::new(bucket, to)
+}
+
+pub(super) fn request_of(command: &Command) -> CatalogRequest {
     let bucket = |key: &u16| parsed::<Bucket>(bucket_of(*key));
     match command {
         Command::Key(number, value) => {
@@ -57,14 +70,7 @@ fn request_of(command: &Command) -> CatalogRequest {
                 Some(value) => KeyRequest::Enable { id: key.id, is_enabled: *value == Value::On },
             })
         }
-        Command::Redundancy(key, of, to) => {
-            let (bucket, name) = match of {
-                Scope::Cluster => (Bucket::objects(), Settings::OF_CLUSTER),
-                Scope::Objects => (Bucket::objects(), Settings::OF_BUCKET),
-                Scope::S3Bucket => (bucket(key), Settings::OF_BUCKET),
-            };
-            CatalogRequest::SetBucketSetting { bucket, name: parsed(name), value: to.map(|to| parsed(&to.to_string())) }
-        }
+        Command::Redundancy(key, of, to) => change_of(*key, *of, *to).request(),
         Command::Quota(key, None) => CatalogRequest::BucketSettings { bucket: bucket(key) },
         Command::Quota(key, Some(value)) => {
             let value = if let Value::Number(bytes) = value { Some(parsed(&bytes.to_string())) } else { None };

@@ -150,6 +150,7 @@ pub(super) fn document(facet: Facet, value: &Value, bucket: &str) -> Option<Stri
             let (effect, action) = match policy {
                 S3Policy::PublicRead => ("Allow", "GetObject"),
                 S3Policy::DenyPuts => ("Deny", "PutObject"),
+                S3Policy::DenyReads => ("Deny", "GetObject*"),
             };
             let about = format!(r#""Action": "s3:{action}", "Resource": "arn:aws:s3:::{bucket}/*""#);
             let statement = format!(r#"{{"Effect": "{effect}", "Principal": "*", {about}}}"#);

@@ -123,7 +123,7 @@ fn either(word: Option<&str>, on: &str, off: &str) -> Option<Value> {
 }
 
 fn policy(body: &str, bucket: &str) -> Option<Value> {
-    let mut known = [S3Policy::PublicRead, S3Policy::DenyPuts].map(Value::Policy).into_iter();
+    let mut known = [S3Policy::PublicRead, S3Policy::DenyPuts, S3Policy::DenyReads].map(Value::Policy).into_iter();
     known.find(|value| document(Facet::Policy, value, bucket).as_deref() == Some(body))
 }
 

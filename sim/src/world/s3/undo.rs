@@ -4,11 +4,14 @@
 //! |---|---|
 //! | `views_are_true` | a view shows the objects of its time and exists throughout the window, also in a recovered catalog |
 //! | `kept_stays` | the catalog lists a displaced object throughout the window, so all rules for copies hold for it |
+//! | `kept_stays_redundant` | a weaker setting of redundancy does not apply to the bucket before its window has passed |
 //! | `kept_goes` | it lets go of it afterwards |
 //! | `undo_restores` | an undo gives each key that nobody else writes the object of its time, and its versions with ids |
+//! | `kept_is_restorable` | whatever the root key has done, the objects from before each attack can be restored into a new bucket |
 
 mod ending;
 pub(super) mod past;
+mod redundancy;
 pub(super) mod targets;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,6 +56,7 @@ pub(super) struct Follower {
     /// By their keys and times, those that a removal or an undo has moved. Only the log tells a recovery of that.
     /// With whether that was their last move.
     moved: BTreeMap<(ObjectPath, WallTime), bool>,
+    held: redundancy::Held,
     ending: ending::Ending,
 }
 
@@ -127,10 +131,16 @@ impl World<'_> {
         self.check_kept();
     }
 
+    /// An attack begins. What the window promises now must be restorable at the end of the run.
+    pub(super) fn note_attack(&self) {
+        self.s3.records.past.borrow_mut().note_attack(self.now, just_before(self.catalog_wall()));
+    }
+
     /// A backup that is restored without a recovery promises nothing.
     pub(crate) fn forget_history(&mut self) {
         self.s3.follower.facts.iter_mut().for_each(|fact| fact.is_owed = false);
         self.s3.follower.kept.clear();
+        self.s3.follower.held = redundancy::Held::Unknown;
         self.s3.records.past.take();
     }
 
@@ -325,6 +335,8 @@ impl World<'_> {
         past.promise = past.promise.filter(|_| knows_bucket);
         self.follow_bucket(past);
         if !knows_bucket {
+            past.attacks.clear();
+            self.s3.follower.held = redundancy::Held::Unknown;
             self.take_window_as_it_is(past);
         }
         // What the recovery has dated anew passes like any change.

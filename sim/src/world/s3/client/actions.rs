@@ -106,7 +106,7 @@ impl Client {
     }
 
     /// Each attempt has its own content and stamp, so that a read tells which one was stored.
-    async fn put(&self, only_if: Option<OnlyIf>, is_damaged: bool, marks: Marks) {
+    pub(super) async fn put(&self, only_if: Option<OnlyIf>, is_damaged: bool, marks: Marks) {
         let length_bytes = if self.number(0..=15) == 0 { 0 } else { self.chance.borrow_mut().u64(8..=COPIED_BYTES) };
         let put = || {
             let marks = Marks { stamp: self.unique(), ..marks.clone() };
@@ -125,7 +125,7 @@ impl Client {
         self.put(Some(only_if), false, Marks::default()).await;
     }
 
-    async fn set(&self, facet: Facet, value: Value) {
+    pub(super) async fn set(&self, facet: Facet, value: Value) {
         self.change(Point::S3Configured, || Asked::Set { facet, version: None, value: value.clone(), bypasses: false })
             .await;
     }
@@ -209,7 +209,7 @@ impl Client {
         Value::Number(2 * self.unique() + self.number(0..=1) as u64)
     }
 
-    fn retention(&self, S3Retention { is_compliance, seconds }: S3Retention) -> Value {
+    pub(super) fn retention(&self, S3Retention { is_compliance, seconds }: S3Retention) -> Value {
         let now = (self.desk.clocks().world - Instant::START).as_secs();
         Value::Retention { is_compliance, until: Some(now + 1 + u64::from(seconds.min(3600))) }
     }

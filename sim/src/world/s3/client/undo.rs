@@ -23,10 +23,8 @@ impl Client {
     pub(super) async fn act_on_history(&self, action: HistoryAction) {
         let before = |back| self.records.past.borrow().before(back);
         match action {
-            HistoryAction::Window { seconds } => {
-                let call = format!("set-undo-window?bucket={}&seconds={seconds}", BUCKETS[0]);
-                self.repeat(async |client| client.administer("PUT", &call).await.map(drop)).await;
-            }
+            HistoryAction::Window { seconds } => self.set_window(seconds).await,
+            HistoryAction::Attack(attack) => self.attack(attack).await,
             HistoryAction::Notify => {
                 self.repeat(async |client| client.ask(requests::notify(targets::rules())).await.map(drop)).await;
             }
@@ -45,6 +43,11 @@ impl Client {
             }
             HistoryAction::Outage { .. } => unreachable!("the world does this"),
         }
+    }
+
+    pub(super) async fn set_window(&self, seconds: u16) {
+        let call = format!("set-undo-window?bucket={}&seconds={seconds}", BUCKETS[0]);
+        self.repeat(async |client| client.administer("PUT", &call).await.map(drop)).await;
     }
 
     /// Tries something until it is answered for good. Servers refuse it for some seconds after a recovery.
@@ -87,7 +90,9 @@ impl Client {
         for key in earlier.keys.keys().copied() {
             let read = client.of(key).call(Asked::Get { version: None, portion: Portion::Whole }).await;
             let Some(steps) = self.promised(&earlier, key, time) else { continue };
-            for told in [&listed, &read] {
+            // The policy of an existing bucket holds for its views too.
+            let is_denied = matches!(&read, Told::Refused(code) if code == "AccessDenied") && self.may_deny_reads();
+            for told in [&listed].into_iter().chain((!is_denied).then_some(&read)) {
                 if !steps.iter().any(|step| self.shows(told, key, step.current())) {
                     self.complain(
                         "views_are_true",
@@ -108,7 +113,7 @@ impl Client {
         (earlier.promises(now, time) && past.promises(now, time)).then_some(steps)
     }
 
-    fn shows(&self, told: &Told, key: u16, look: Option<Look>) -> bool {
+    pub(super) fn shows(&self, told: &Told, key: u16, look: Option<Look>) -> bool {
         match told {
             Told::Entries(all) => {
                 let own = all.iter().filter(|entry| entry.key == key);
@@ -124,7 +129,7 @@ impl Client {
     }
 
     /// Plans an undo and applies it. `None` if it has to be repeated.
-    async fn undo(&self, to: WallTime, is_for_all: bool) -> Option<()> {
+    pub(super) async fn undo(&self, to: WallTime, is_for_all: bool) -> Option<()> {
         let (earlier, began) = (self.records.past.borrow().clone(), self.desk.clocks().world);
         let only = if is_for_all { String::new() } else { format!("&key={}", name_of(self.key)) };
         let call = format!("undo?bucket={}&to={}{only}", BUCKETS[0], exact_date_of(to));

@@ -82,6 +82,13 @@ pub(super) struct Promise {
     shorter: Option<(Duration, Instant)>,
 }
 
+impl Promise {
+    /// Until when it protects the present state, whatever clients ask for from now on.
+    pub(super) fn lasts_until(self, now: Instant) -> Instant {
+        self.shorter.map_or(now + self.length, |(_, from)| from)
+    }
+}
+
 #[derive(Debug, Clone)]
 pub(in crate::world::s3) struct Past {
     pub(in crate::world::s3) keys: BTreeMap<u16, KeyPast>,
@@ -93,12 +100,29 @@ pub(in crate::world::s3) struct Past {
     pub(super) deleted: Option<WallTime>,
     /// The time of the last recovery, which has lost older tags.
     pub(in crate::world::s3) recovered: Option<WallTime>,
+    /// These promises hold even after another bucket has taken the name.
+    pub(in crate::world::s3) attacks: Vec<BeforeAttack>,
+}
+
+/// A time just before an attack, and until when the objects of that time must be restorable.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::world::s3) struct BeforeAttack {
+    pub(in crate::world::s3) time: WallTime,
+    pub(in crate::world::s3) until: Instant,
 }
 
 impl Default for Past {
     fn default() -> Self {
         let (keys, changes) = Default::default();
-        Self { keys, promise: None, horizon: WallTime::EPOCH, changes, deleted: None, recovered: None }
+        Self {
+            keys,
+            promise: None,
+            horizon: WallTime::EPOCH,
+            changes,
+            deleted: None,
+            recovered: None,
+            attacks: Vec::new(),
+        }
     }
 }
 
@@ -130,6 +154,13 @@ impl Past {
         let until = shorter.map_or(now + length, |(length, from)| from.max(now + length));
         self.changes.push((self.horizon, until));
         Some(until)
+    }
+
+    pub(super) fn note_attack(&mut self, now: Instant, time: WallTime) {
+        let Some(promise) = self.promise_at(now).filter(|_| self.promises(now, time)) else { return };
+        let later_changes = self.changes.iter().filter(|(changed, _)| *changed > time);
+        let until = later_changes.fold(promise.lasts_until(now), |end, (_, until)| end.min(*until));
+        self.attacks.push(BeforeAttack { time, until });
     }
 
     /// Whether the bucket has had its window from this time on.
