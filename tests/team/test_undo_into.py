@@ -67,7 +67,9 @@ class OnSqlite(Restoring):
         with ThreadPoolExecutor(8) as pool:
             list(pool.map(lambda key: self.put("photos", key), keys))
         then = self.moment()
-        self.wipe("photos")
+        # Both pages have kept versions among the live ones.
+        for key in keys[::10]:
+            self.s3.delete_object(Bucket="photos", Key=key)
         self.s3.create_bucket(Bucket="new")
         for key in ["0", "110", "z"]:
             self.put("new", key)

@@ -115,7 +115,15 @@ impl World<'_> {
         }
         let records = Rc::clone(&self.s3.records);
         let past = &mut *records.past.borrow_mut();
+        let was_deleted = past.deleted.is_some();
         self.follow_bucket(past);
+        if matches!(HistoryRequest::of(what), Some(HistoryRequest::Revive { .. }))
+            && was_deleted
+            && past.deleted.is_none()
+        {
+            // It returns with its settings, also if other buckets have had its name meanwhile.
+            self.s3_log().unjudged.entry(Scope::Bucket(BUCKETS[0])).or_insert(self.now);
+        }
         if let Some(HistoryRequest::SetWindow { length, .. }) = HistoryRequest::of(what)
             && *answer == HistoryAnswer::Done.into()
         {

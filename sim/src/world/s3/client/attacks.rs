@@ -43,6 +43,8 @@ impl Client {
                 self.insist(|| Asked::DeleteBucket).await;
                 self.repeat(async |client| client.undo(earlier.time, true).await).await;
                 self.insist(|| Asked::CreateBucket { has_locks: false }).await;
+                // The checkers expect nothing of another bucket with this name until a client asks for its window.
+                self.set_window(3600).await;
             }
         }
     }
@@ -65,7 +67,11 @@ impl Client {
             }
         }
         if self.may_deny_reads() {
-            self.set(Facet::Policy, Value::Unset).await;
+            // Unlike the last reads, this write may get no acknowledgement, because all disks may be drained.
+            let writer = Self { is_last: false, ..self.clone() };
+            while self.show(Facet::Policy, None).await == Some(DENIAL) {
+                writer.set(Facet::Policy, Value::Unset).await;
+            }
             self.desk.order(Order::Sleep(POLICY_AGE)).await;
         }
         // Full or drained disks may accept no writes. The objects must still be readable then.
