@@ -57,6 +57,8 @@ pub struct Holder {
     pub logged_name: String,
     /// For a console session after single sign-on: the session token that must accompany the access key's ID.
     pub console_token: Option<String>,
+    /// For such a session: the access key that signs its presigned URLs, if that is another one.
+    pub link_key: Option<Arc<AccessKey>>,
 }
 
 impl AccessKey {

@@ -61,11 +61,19 @@ pub(super) struct Remembered {
     by_token: BTreeMap<String, (Instant, Arc<Member>)>,
     /// Many members share a group or a policy, which is read once for all.
     records: BTreeMap<Name, (Instant, Arc<Identity>)>,
-    /// By their text, so they never go stale. Without this, a client with a wrong secret could have a policy parsed again and again.
-    parsed: BTreeMap<String, Result<Arc<IdentityPolicy>, S3Error>>,
+    /// These never go stale. Without them, a client with a wrong secret could have a policy parsed again and again.
+    parsed: BTreeMap<PolicySource, Parsed>,
     /// How often this server has changed a record. What was read before a change is not remembered.
     changes: u64,
 }
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct PolicySource {
+    text: String,
+    claims_digest: Option<[u8; 32]>,
+}
+
+type Parsed = Result<Arc<IdentityPolicy>, S3Error>;
 
 fn remember<K: Ord, V>(all: &mut BTreeMap<K, (Instant, V)>, key: K, since: Instant, value: V) {
     if all.len() >= MOST {
@@ -147,10 +155,10 @@ impl Service {
                 .with_message("The user of this temporary access key was deleted.")
         };
         let parent = parent.ok_or_else(gone)?;
-        let secret = Token::secret(sealed, of_store, &parent.key.secret);
         if token.is_for_console {
-            return Ok(reader.finish(parent.into_console_session(sealed, secret), Some(sealed)));
+            return Ok(reader.finish(parent.into_console_session(token, sealed, of_store), Some(sealed)));
         }
+        let secret = Token::secret(sealed, of_store, &parent.key.secret);
         let mut member = parent.derive(Kind::Temporary, token.id, secret, true, token.expires);
         member.expires = true;
         reader.limit(&mut member, "its session policy", token.policy.as_deref());
@@ -200,22 +208,28 @@ impl Reader<'_> {
     }
 
     /// The policy with this text, for these claims.
-    fn parse(&self, text: &str, claims: Option<&TokenClaims>) -> Result<Arc<IdentityPolicy>, S3Error> {
-        let host = &self.service.host;
-        let policy = host.state(|state| state.members.parsed.get(text).cloned()).unwrap_or_else(|| {
-            let policy = IdentityPolicy::read(text.as_bytes()).map(Arc::new);
-            host.state(|state| {
-                if state.members.parsed.len() >= MOST_POLICIES {
-                    state.members.parsed.clear();
-                }
-                state.members.parsed.insert(text.to_owned(), policy.clone());
-            });
-            policy
-        })?;
+    fn parse(&self, text: &str, claims: Option<&TokenClaims>) -> Parsed {
+        let source = |claims_digest| PolicySource { text: text.to_owned(), claims_digest };
+        let policy = self.parse_once(source(None), || IdentityPolicy::read(text.as_bytes()))?;
         match claims.filter(|_| policy.depends_on_claims()) {
-            Some(claims) => policy.for_claims(claims).map(Arc::new),
+            Some(claims) => self.parse_once(source(Some(claims.digest())), || policy.for_claims(claims)),
             None => Ok(policy),
         }
+    }
+
+    fn parse_once(&self, source: PolicySource, parse: impl FnOnce() -> Result<IdentityPolicy, S3Error>) -> Parsed {
+        let host = &self.service.host;
+        if let Some(known) = host.state(|state| state.members.parsed.get(&source).cloned()) {
+            return known;
+        }
+        let policy = parse().map(Arc::new);
+        host.state(|state| {
+            if state.members.parsed.len() >= MOST_POLICIES {
+                state.members.parsed.clear();
+            }
+            state.members.parsed.insert(source, policy.clone());
+        });
+        policy
     }
 
     fn limit(&self, member: &mut Member, origin: &str, text: Option<&str>) {
@@ -371,10 +385,17 @@ impl Member {
     }
 
     /// This user, with a secret that depends on the token. So nobody can take the token out of a presigned URL.
-    fn into_console_session(self, token: &str, secret: SecretKey) -> Self {
-        let holder =
-            Holder { parent: Some(Arc::clone(&self.key)), console_token: Some(token.to_owned()), ..self.holder() };
-        Self { key: key_of(self.key.id.clone(), secret, self.key.is_enabled, self.key.created, holder), ..self }
+    fn into_console_session(self, mut token: Token, sealed: &str, of_store: &SecretKey) -> Self {
+        let key_with = |sealed: String, link_key| {
+            let secret = Token::secret(&sealed, of_store, &self.key.secret);
+            let holder =
+                Holder { parent: Some(Arc::clone(&self.key)), console_token: Some(sealed), link_key, ..self.holder() };
+            key_of(self.key.id.clone(), secret, self.key.is_enabled, self.key.created, holder)
+        };
+        // Whoever gets a presigned URL can read its token, so that has the claims only if a policy needs them.
+        token.sign_in = token.sign_in.map(|sign_in| SignIn { claims: None, ..sign_in });
+        let link_key = (!self.grants.depend_on_claims()).then(|| key_with(token.seal(of_store), None));
+        Self { key: key_with(sealed.to_owned(), link_key), ..self }
     }
 
     /// The holder of the credentials that are derived from this member.
@@ -407,5 +428,6 @@ fn holder_of(id: &KeyId, sign_on: Option<&SignOn>) -> Holder {
         logged_name: sign_on.map_or_else(|| id.to_string(), |sign_on| Cause::sso_user(&sign_on.name, id.as_str())),
         parent: None,
         console_token: None,
+        link_key: None,
     }
 }

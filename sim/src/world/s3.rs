@@ -459,11 +459,16 @@ impl World<'_> {
         if let (Received::S3(response), Some(Ask::Versioned(VersionedAsk::S3(sent)))) =
             (&response, self.exchanges.get(client.0).map(|open| &open.ask))
             && let Sent::S3(request) = &**sent
-            && let Some(version) = response.header("x-amz-version-id").and_then(|id| Version::new(id.parse().ok()?))
             && let Some((bucket, key)) = request.path[1..].split_once('/')
         {
-            let is_new = request.method != "GET" && request.query.iter().all(|(name, _)| *name == "uploadId");
-            self.id_is_told(ObjectPath { bucket: parsed(bucket), key: parsed(key) }, version, is_new);
+            let path = || ObjectPath { bucket: parsed(bucket), key: parsed(key) };
+            let stamp = request.headers.iter().find(|(name, _)| *name == far::STAMP);
+            if let Some(version) = response.header("x-amz-version-id").and_then(|id| Version::new(id.parse().ok()?)) {
+                let is_new = request.method != "GET" && request.query.iter().all(|(name, _)| *name == "uploadId");
+                self.id_is_told(path(), version, is_new);
+            } else if let Some((_, stamp)) = stamp.filter(|_| status == 200 && response.header("etag").is_some()) {
+                self.null_is_told(&path(), stamp);
+            }
         }
         if let Some(step) = self.step_of(client) {
             step.outcome = Outcome::Http(response);

@@ -9,10 +9,14 @@ type Answers = &'static [(u16, &'static str)];
 
 const VERSION: Parameters = &[("version", "The number of a version; by default the current one.")];
 const NO_SERVER: (u16, &str) = (404, "`no_such_server`: there is no such data server.");
-const DRAIN: Answers = &[(200, "`{draining, kept, blobs, objects}`: what the server still has."), NO_SERVER];
+const DRAINED: (u16, &str) = (200, "`{draining, kept, blobs, objects}`: what the server still has.");
+const DRAIN: Answers = &[DRAINED, NO_SERVER];
+const NO_DRAIN: (u16, &str) =
+    (409, "`needed_for_undo`: a bucket with an undo window needs the server; or `change_under_way`.");
 const SCRUB: Answers = &[(200, "`{running, folder, folders, files, bytes, damaged, unreadable, found}`"), NO_SERVER];
 const IS_LIVE: (u16, &str) = (409, "`server_is_live`: drain it, or stop it first.");
-const SETTINGS: (u16, &str) = (200, "`{cluster, effective, buckets, coded_from_bytes, warning, stored, conversion}`");
+const SETTINGS: (u16, &str) =
+    (200, "`{cluster, effective, buckets, held, coded_from_bytes, warning, stored, conversion}`");
 const OF_S3: Answers = &[(200, "The S3 response. Its errors are XML.")];
 
 /// All routes. The busiest come first.
@@ -57,7 +61,7 @@ pub static ROUTES: &[Route] = &[
     route("GET", "/cluster/{server}/drain", Right::OperatorAlways, "drain", Maintenance, Base)
         .told("Read the progress of a drain", DRAIN),
     route("POST", "/cluster/{server}/drain", Right::OperatorAlways, "drain", Maintenance, Base)
-        .told("Start to move all copies off a data server", DRAIN),
+        .told("Start to move all copies off a data server", &[DRAINED, NO_SERVER, NO_DRAIN]),
     route("DELETE", "/cluster/{server}/drain", Right::OperatorAlways, "drain", Maintenance, Base)
         .told("Let a data server accept objects again", DRAIN),
     route("GET", "/cluster/{server}/scrub", Right::OperatorAlways, "scrub", Maintenance, Base)
@@ -140,7 +144,7 @@ pub static ROUTES: &[Route] = &[
     route("GET", "/console/sign-on", Right::Anybody, "sign-on", SignOn, Console)
         .told("List the providers of single sign-on", &[(200, "`{providers: [{name, display_name}]}`")]),
     route("POST", "/console/sign-on", Right::OwnPage, "sign-on", SignOn, Console)
-        .told("Begin a login at the provider in the JSON body `{provider}`", &[(200, "`{url, verifier}`"), (503, "It does not answer.")]),
+        .told("Begin a login at the provider in the JSON body `{provider, basic_scopes?}`", &[(200, "`{url, verifier}`"), (503, "It does not answer.")]),
     route("GET", "/oauth_callback", Right::Anybody, "console", File, Console)
         .told("Open the console after a login at a provider", &[(200, "Its page, which completes the login.")]),
     route("*", "/console/s3", Right::Session, "s3", ConsoleS3, ConsoleAndCatalog)

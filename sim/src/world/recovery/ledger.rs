@@ -30,6 +30,8 @@ pub(super) struct Write {
     pub(super) is_acknowledged: bool,
     /// Whether the acknowledgement had a version id, which promises that earlier versions stay.
     pub(super) is_id_told: bool,
+    /// Whether an S3 client got a success without a version id. The API server's acknowledgement can still become a 503 before that.
+    pub(super) is_null_told: bool,
     /// The position of the write that has displaced it.
     pub(super) displaced_by: Option<usize>,
     /// Whether a recovery has left it out. Its label may have been on its way, so its outcome is still unknown.
@@ -105,6 +107,16 @@ impl Ledger {
 }
 
 impl World<'_> {
+    /// The S3 upload with this stamp in its metadata has succeeded without a version id.
+    pub(crate) fn null_is_told(&mut self, path: &ObjectPath, stamp: &str) {
+        let has_stamp = |write: &&mut Write| {
+            write.record.stored().is_some_and(|stored| stored.metadata.iter().any(|entry| entry == ("stamp", stamp)))
+        };
+        if let Some(write) = self.recoveries.ledger.writes.get_mut(path).into_iter().flatten().find(has_stamp) {
+            write.is_null_told = true;
+        }
+    }
+
     /// The catalog has committed a new version of this key.
     pub(crate) fn note_write(&mut self, path: &ObjectPath, written: &Written) {
         if written.written.is_none() || path.bucket.is_hidden() || !self.is_kept_up() {
@@ -126,6 +138,7 @@ impl World<'_> {
             manifest: None,
             is_acknowledged: false,
             is_id_told: false,
+            is_null_told: false,
             displaced_by: None,
             is_undone: false,
             has_returned: false,

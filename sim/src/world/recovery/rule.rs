@@ -102,8 +102,7 @@ impl KeyHistory<'_> {
     fn has_got_id(&self, write: &Write, real: &VersionRecord, recovered: &VersionRecord) -> bool {
         let enabled = Some(Versioning::Enabled);
         let is_undone = self.is_versioning_unlogged() && self.rules.mark() == enabled;
-        let was_told_null = write.is_acknowledged && !write.is_id_told;
-        is_undone && !was_told_null && *real.state.marked(enabled) == recovered.state
+        is_undone && !write.is_null_told && *real.state.marked(enabled) == recovered.state
     }
 
     fn is_versioning_unlogged(&self) -> bool {
