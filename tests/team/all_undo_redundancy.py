@@ -21,6 +21,22 @@ class OneMachine(Accidents):
         self.on_machine("set-redundancy", "5+1", "--yes")
         self.assertEqual(held(self.store), {})
 
+    def test_the_wait_begins_again_when_a_deleted_bucket_is_restored(self) -> None:
+        def deadline() -> str:
+            found = re.search(r"drops from .*? at (\S+),", status(self.store))
+            return found[1] if found else ""
+
+        self.start(SIX, "--redundancy", "3")
+        self.put(self.bucket("photos"), "a")
+        request(self.store, "1")
+        first = until("the status warns", deadline)
+        then = self.moment()
+        self.wipe("photos")
+        self.s3.delete_bucket(Bucket="photos")
+        until("the status knows of the deletion", lambda: not deadline())
+        self.undo("photos", then)
+        self.assertGreater(until("the status warns again", deadline), first)
+
     def test_a_forgotten_disk_brings_its_data_back(self) -> None:
         self.start("d1", "d2", "d3", "--redundancy", "1")
         self.put(self.bucket("photos"), *map(str, range(40)))

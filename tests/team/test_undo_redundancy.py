@@ -45,6 +45,8 @@ class Data(Accidents):
         self.s3.delete_bucket(Bucket="deleted")
 
         request(self.store, "1")
+        self.store.lode("undo", "s3://deleted", "--to", then, "--into", "restored", "--yes")
+        self.assertEqual(redundancy(self.store)["buckets"], {"restored": "4+2"})
         await_conversion(self.store)
         self.store.stop()
         home = self.catalog().parents[2]

@@ -111,7 +111,7 @@ pub async fn answer<T: Tables>(
         HistoryRequest::ExtendDeleted { bucket, length } => window::extend_deleted(tables, bucket, *length).await?,
         HistoryRequest::Contents(query) => HistoryAnswer::Contents(contents::page(tables, query).await?),
         HistoryRequest::SetRedundancy(request) => redundancy::set(tables, now, request).await?,
-        HistoryRequest::Revive { id, instead } => window::revive(tables, id, instead).await?,
+        HistoryRequest::Revive { id, instead } => window::revive(tables, now, id, instead).await?,
         HistoryRequest::Events { id, query } => HistoryAnswer::Events(tables.events(id, query).await?),
         HistoryRequest::Timeline { id, prefix, after, step, columns } => {
             HistoryAnswer::Timeline(view::timeline(tables, id, prefix, *after, *step, *columns).await?)

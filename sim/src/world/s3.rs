@@ -462,12 +462,12 @@ impl World<'_> {
             && let Some((bucket, key)) = request.path[1..].split_once('/')
         {
             let path = || ObjectPath { bucket: parsed(bucket), key: parsed(key) };
-            let stamp = request.headers.iter().find(|(name, _)| *name == far::STAMP);
+            let stamp = request.headers.iter().find(|(name, _)| *name == far::STAMP).cloned();
             if let Some(version) = response.header("x-amz-version-id").and_then(|id| Version::new(id.parse().ok()?)) {
                 let is_new = request.method != "GET" && request.query.iter().all(|(name, _)| *name == "uploadId");
                 self.id_is_told(path(), version, is_new);
             } else if let Some((_, stamp)) = stamp.filter(|_| status == 200 && response.header("etag").is_some()) {
-                self.null_is_told(&path(), stamp);
+                self.null_is_told(&path(), &stamp);
             }
         }
         if let Some(step) = self.step_of(client) {

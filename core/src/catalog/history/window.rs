@@ -251,6 +251,7 @@ async fn last_use<T: Tables>(
 
 pub(super) async fn revive<T: Tables>(
     tables: &mut T,
+    now: WallTime,
     id: &BucketId,
     instead: &[(SettingName, Option<SettingValue>)],
 ) -> Result<HistoryAnswer, T::Error> {
@@ -283,7 +284,10 @@ pub(super) async fn revive<T: Tables>(
     }
     tables.mark(Subject::Bucket(bucket())).await?;
     store(tables, &settings, &Window { length: Duration::ZERO, ..window.clone() }).await?;
-    store(tables, &settings, &Window { deleted: None, ..window }).await?;
+    // The operator could not cancel a weaker redundancy while the bucket was deleted, so its wait begins again.
+    let asked = Moment { time: now, ran: tables.clocks().await?.ran };
+    let hold = window.hold.map(|hold| Hold { asked, ..hold });
+    store(tables, &settings, &Window { deleted: None, hold, ..window }).await?;
     Ok(HistoryAnswer::Done)
 }
 

@@ -136,6 +136,12 @@ impl Restore<'_> {
         if !exists {
             notes.push(format!("The bucket {} will be created.", self.into));
         }
+        if self.source.window.hold.is_some() {
+            notes.push(format!(
+                "Somebody has lowered the redundancy of {bucket}. Check that of {} with `lode redundancy`.",
+                self.into
+            ));
+        }
         if self.source.window.deleted.is_some() {
             notes.push(format!(
                 "The restore must finish within the undo window. To extend it: `lode bucket set {bucket} --deleted --undo DURATION`."

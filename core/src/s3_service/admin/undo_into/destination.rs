@@ -1,7 +1,7 @@
 //! The destination of a restore must be private, and empty except for what an earlier attempt has restored.
 
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
 use super::{Outcome, Restore, Step};
@@ -11,6 +11,7 @@ use crate::catalog::{BucketSettings, Stored, VersionRecord, Versioning, outbox, 
 use crate::object::event::Source;
 use crate::object::s3_properties::TAGGING;
 use crate::object::{Bucket, Key, Properties, Retention};
+use crate::redundancy::erasure::{Redundancy, Settings};
 use crate::s3::access::{BucketGuard, denied};
 use crate::s3::acl::{Acl, User};
 use crate::s3::call::{BucketCall, BucketSetting, S3Call, SettingAction};
@@ -117,12 +118,29 @@ impl Restore<'_> {
         let steps = self.admin.service.in_steps();
         if !exists {
             let is_new = steps.query(query::create_bucket(self.into.clone())).await?;
+            if is_new {
+                self.pass_redundancy_on(&steps).await?;
+            }
             steps.open_first_window(&self.into, is_new, steps.config.default_undo).await?;
         }
         if self.has_all_versions && !keeps_all_versions(&*steps.fresh_settings(&self.into).await?) {
             steps.set_versioning(&self.into, Versioning::Enabled).await?;
         }
         Ok(self.admin.service.after_steps(Ok(())).await?)
+    }
+
+    /// Gives a new destination the source's redundancy, if the store's is weaker. An attacker may have lowered that.
+    async fn pass_redundancy_on(&self, steps: &Service) -> Result<(), Failure> {
+        let read = |settings: &BucketSettings, name| settings.get(name)?.parse::<Redundancy>().ok();
+        let of_source =
+            self.source.window.hold.map_or_else(|| read(&self.source.settings, Settings::OF_BUCKET), |hold| hold.keeps);
+        let of_store = read(&*steps.fresh_settings(&Bucket::objects()).await?, Settings::OF_CLUSTER);
+        if let Some((of_source, of_store)) = of_source.zip(of_store)
+            && of_source.survives() > of_store.survives()
+        {
+            steps.set_setting_named(&self.into, Settings::OF_BUCKET, Some(&of_source.to_string())).await?;
+        }
+        Ok(())
     }
 
     /// The service that writes these steps. It checks the settings again, because they can change during a restore.
