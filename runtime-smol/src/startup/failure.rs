@@ -116,7 +116,7 @@ pub(crate) enum Failure {
     #[error("{0}")]
     Cancelled(String),
     #[error(
-        "some changes cannot be undone: their versions were purged, cannot be read, or conflict with other versions"
+        "some changes cannot be undone: their versions were purged, cannot or may not be read, or conflict with other versions"
     )]
     NotAllUndone,
     #[error("the target differs from the bucket")]

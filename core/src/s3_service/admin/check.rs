@@ -78,6 +78,9 @@ impl Admin<'_> {
         }) {
             reason += " This check knows only the standard claims of the latest sign-in, so a session may get another answer.";
         }
+        if is_allowed && action == "AbortMultipartUpload" && client.grants().is_some_and(|grants| grants.adds_only) {
+            reason += " A backup key can abort only its own uploads.";
+        }
         Ok(json!({ "allowed": is_allowed, "reason": reason }))
     }
 
@@ -91,6 +94,13 @@ impl Admin<'_> {
         }
         Ok(match action {
             _ if ON_BUCKETS.contains(&action) => service.decide_on(request, client, &self.bucket()?, action),
+            "admin:Prometheus" if client.access().is_some() => {
+                let is_limited = client.0.is_some_and(|login| login.key.buckets_in_metrics().is_some());
+                Ok(format!(
+                    "This access key may read the metrics of {} buckets.",
+                    if is_limited { "its own" } else { "all" }
+                ))
+            }
             _ if action.contains("ServiceAccount") => trial.on_service_accounts(),
             _ if action.starts_with("sts:") => trial.on_sts(),
             _ if action.starts_with("admin:") || action == "ListAllMyBuckets" => {

@@ -43,7 +43,7 @@ const NO_ROOM: &str = "With versioning, an undo adds versions, and the disks hav
      disk, start the server with a smaller --reserve, or run `lode catalog purge`, but do not purge \
      past the time that you want to restore.";
 
-const RECOVERED: &str =
+pub(super) const RECOVERED: &str =
     "The catalog was recovered since then, so older tags and ACLs are unknown: objects keep their last ones.";
 
 impl Admin<'_> {
@@ -73,7 +73,7 @@ impl Admin<'_> {
         }
         if !self.call.is_read() {
             self.service.after_steps(Ok(())).await?;
-        } else if self.is_recovered(&meant, &page.keys, to).await? {
+        } else if self.is_recovered(&meant, page.keys.iter().map(|undo| &undo.key).collect(), to).await? {
             notes.push(RECOVERED.into());
         }
         if page.keys.iter().any(|key| key.action == Action::Blocked) {
@@ -118,8 +118,8 @@ impl Admin<'_> {
     }
 
     /// Whether a recovery has found changes since then. It shows in all keys that were changed before it, so a sample will do.
-    async fn is_recovered(&self, meant: &Meant, keys: &[KeyUndo], after: WallTime) -> Result<bool, Failure> {
-        for KeyUndo { key, .. } in keys.iter().step_by(keys.len() / SAMPLE + 1) {
+    pub(super) async fn is_recovered(&self, meant: &Meant, keys: Vec<&Key>, after: WallTime) -> Result<bool, Failure> {
+        for &key in keys.iter().step_by(keys.len() / SAMPLE + 1) {
             let query = EventQuery { keys: Keys::One(key.clone()), after, before: None, limit: PAGE };
             let events = self.ask_history(history::events(meant.id.clone(), query)).await?;
             if events.iter().any(|event| event.cause.source == Source::Recovery) {

@@ -15,7 +15,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use super::history::{Meant, exact, outside};
-use super::undo::{STRETCH, note_gaps};
+use super::undo::{RECOVERED, STRETCH, note_gaps};
 use super::{Admin, Failure};
 use crate::base::time::WallTime;
 use crate::catalog::VersionRecord;
@@ -111,6 +111,11 @@ impl Restore<'_> {
             .ok_or_else(|| outside(format!("The bucket has no history at {}. Choose another time.", exact(self.to))))?;
         if !self.has_all_versions && drop_old_versions(&mut page.keys) {
             notes.push(LEFT_BEHIND.into());
+        }
+        if admin.call.is_read()
+            && admin.is_recovered(&self.source, page.keys.iter().map(|past| &past.key).collect(), self.to).await?
+        {
+            notes.push(RECOVERED.into());
         }
         if exists {
             self.refuse_other_keys(after.as_ref(), &page).await?;

@@ -63,7 +63,7 @@ fn a_change_needs_its_disks_and_a_weaker_one_a_confirmation() {
         (
             "",
             "4+2",
-            "the store would tolerate fewer failed machines with erasure coding 4+2 (1) than with 3 copies (2)",
+            "the store would tolerate fewer failed machines with erasure coding 4+2: 1, instead of 2 with 3 copies",
         ),
         ("photos", "1", "the store would tolerate fewer failed disks with 1 copy: 0, instead of 2 with 3 copies"),
         (
@@ -77,7 +77,7 @@ fn a_change_needs_its_disks_and_a_weaker_one_a_confirmation() {
         let check =
             |is_confirmed| cluster.bench.server.check_change(&settings, &Change { is_confirmed, ..change(bucket, to) });
         assert_eq!(check(false).err().map(|refusal| refusal.to_string()).unwrap_or_default(), refusal);
-        assert_eq!(check(true).is_ok(), refusal.is_empty() || refusal.starts_with("fewer"), "{to}");
+        assert_eq!(check(true).is_ok(), refusal.is_empty() || refusal.contains("tolerate fewer"), "{to}");
     }
 }
 

@@ -46,6 +46,7 @@ const OTHER_ROWS: &str = "
     INSERT INTO listeners VALUES ('former', 'queue', 5);
     INSERT INTO dead_uploads VALUES ('cc', 5);
     INSERT INTO records VALUES ('long', 'one', hex(zeroblob(10000))), ('removed', 'one', hex(zeroblob(5000)));
+    INSERT INTO records VALUES ('identity', 'tokens', json_object('kind', 'tokens', 'secret', 'a'));
     DELETE FROM records WHERE kind = 'removed'";
 
 /// Makes a closed catalog with some objects.
@@ -144,7 +145,7 @@ fn each_of_500_flipped_bits_is_found_and_none_changes_an_answer() {
         (name.as_str(), random.choice(pages).unwrap() * PAGE_BYTES - from_end, random.usize(..8))
     });
     let in_header = (0..24).chain(28..40).chain(44..92).map(|offset| ("header", offset, offset % 8));
-    let disguises = [("no room", 20, 4), ("schema 5", 63, 3), ("schema 15", 63, 1), ("no page size", 16, 4)];
+    let disguises = [("no room", 20, 4), ("schema 6", 63, 3), ("schema 15", 63, 0), ("no page size", 16, 4)];
     for (name, offset, bit) in in_trees.chain(in_header).chain(disguises) {
         flip(&file, offset, bit);
         let place = format!("{name}: bit {bit} at {offset}");
