@@ -138,7 +138,8 @@ class Recovery(unittest.TestCase):
         self.add("ada")
         keys, browser = self.clients["ada"]
         person = key_in(web_identity(store.url, self.provider.token(preferred_username="Eve")))
-        for key, name in [*((key, "ada") for key in keys), (person, "Eve")]:
+        (eve,) = (f"sso:Eve ({name})" for name, user in store.admin("GET", "list-users").items() if user["signsOnAs"] == "Eve")
+        for key, name in [*((key, "ada") for key in keys), (person, eve)]:
             for method, operation in [("GET", "GetObject"), ("PUT", "PutObject")]:
                 answer = send(method, f"{store.url}/data/a", key)
                 expected[answer.headers["x-amz-request-id"]] = {"user": name, "client": key[0], "operation": operation, "status": 200}
@@ -153,4 +154,4 @@ class Recovery(unittest.TestCase):
         by_request = {line["request"]: line for line in lines}
         self.assertEqual({request: {name: by_request[request].get(name) for name in told} for request, told in expected.items()}, expected)
         logins = [(line["operation"], line.get("user")) for line in lines if str(line["operation"]).startswith("AssumeRole")]
-        self.assertEqual(logins, [("AssumeRole", "ada"), ("AssumeRoleWithWebIdentity", "Eve")])
+        self.assertEqual(logins, [("AssumeRole", "ada"), ("AssumeRoleWithWebIdentity", eve)])

@@ -138,7 +138,7 @@ class Upkeep(Sites):
         here.s3.delete_object(Bucket="photos", Key="00")
         here.s3.put_object(Bucket="photos", Key="new", Body=b"x")
         until("both changes are handled", lambda: not report(here, "photos")["backlog"])
-        self.assertIn("left out disks", report(here, "photos")["error"])
+        self.assertIn("ran without some disks", report(here, "photos")["error"])
         self.assertEqual(len(listed(far, "photos")), 21)
         self.assertEqual(here.s3.head_object(Bucket="photos", Key="01")["ReplicationStatus"], "PENDING")
         here.stop()
