@@ -81,7 +81,8 @@ class WithProvider(SigningOn):
         self.confirm("Create")
         log = self.server.folder / "audit.log"
         line = until("it is logged", lambda: next((line for line in log.read_text().split("\n")[:-1] if '"PutObject"' in line), None))
-        self.assertEqual((json.loads(line)["user"], json.loads(line)["key"]), (ODD, "by-ada/"))
+        self.assertRegex(json.loads(line)["user"], rf"^sso:{ODD} \(oidc-\w+\)$")
+        self.assertEqual(json.loads(line)["key"], "by-ada/")
 
         self.go("#/keys")
         expect(self.main.get_by_role("button")).to_have_text(["Create a service account"])
