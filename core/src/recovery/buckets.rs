@@ -99,7 +99,8 @@ impl Log {
             // changed after the clock was set back.
             let replaced = logged.record.created.unwrap_or(WallTime::EPOCH).as_millis()..base.revision;
             fields.retain(|(_, (entry, _))| !replaced.contains(&entry.change.revision));
-            // Unless a backup has it from an earlier bucket of that name, and an undo has since logged the whole bucket again.
+            // A backup can also have such a field from an earlier bucket of that name. Ignore it if an undo has since logged
+            // the whole bucket again.
             let is_catalog_behind = matches!(self.buckets.get(&logged.record.bucket), Some((_, Origin::DataServers)));
             if is_catalog_behind && !replaced.is_empty() {
                 fields.retain(|(_, (entry, origin))| {

@@ -44,7 +44,7 @@ pub(super) fn unescape(text: &str) -> String {
     USUAL.translate(text)
 }
 
-/// The same pattern without repeated stars, each of which would cost a step in every match.
+/// Collapses each run of stars into one. The pattern means the same, and is faster to match.
 pub(super) fn simplified(pattern: &str) -> String {
     let mut simple = String::new();
     for character in pattern.chars() {

@@ -392,7 +392,7 @@ impl Member {
                 Holder { parent: Some(Arc::clone(&self.key)), console_token: Some(sealed), link_key, ..self.holder() };
             key_of(self.key.id.clone(), secret, self.key.is_enabled, self.key.created, holder)
         };
-        // Whoever gets a presigned URL can read its token, so that has the claims only if a policy needs them.
+        // The recipient of a presigned URL can read its token. So leave the claims out unless a policy needs them.
         token.sign_in = token.sign_in.map(|sign_in| SignIn { claims: None, ..sign_in });
         let link_key = (!self.grants.depend_on_claims()).then(|| key_with(token.seal(of_store), None));
         Self { key: key_with(sealed.to_owned(), link_key), ..self }
