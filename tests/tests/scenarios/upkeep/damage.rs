@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
+use std::process::Output;
 
 use lode_tests::base::wait;
 use lode_tests::disks::folder;
@@ -49,10 +50,32 @@ fn segments_that_are_cut_or_removed_are_found_and_mended() {
     stage.assert_readable();
 }
 
-/// Flips one bit in each of a hundred blobs, packed or not, in at most one copy of each blob.
 #[test]
 #[ignore = "needs RabbitMQ"]
 fn bits_that_flip_are_found_by_a_scrub_and_mended() {
+    let stage = stage_with_flipped_bits();
+    // Nothing may read first. The repairs after a read can cause a compaction, which finds the remaining damage.
+    let output = scrub(&stage);
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
+    wait::until_true(LIMIT, "a scrub finds nothing any more", || scrub(&stage).status.success());
+    stage.assert_readable();
+}
+
+#[test]
+#[ignore = "needs RabbitMQ"]
+fn bits_that_flip_reach_no_client() {
+    stage_with_flipped_bits().assert_readable();
+}
+
+fn scrub(stage: &Stage) -> Output {
+    let servers: Vec<String> = stage.cluster.datas.iter().map(|data| data.address.to_string()).collect();
+    let arguments: Vec<&str> = ["scrub"].into_iter().chain(servers.iter().map(String::as_str)).collect();
+    lode::run(&arguments)
+}
+
+/// Flips one bit in each of a hundred blobs, packed or not, in at most one copy of each blob.
+fn stage_with_flipped_bits() -> Stage {
     let mut stage = Stage::new();
     stage.put(150);
     stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
@@ -63,14 +86,7 @@ fn bits_that_flip_are_found_by_a_scrub_and_mended() {
         }
     }
     assert_eq!(damaged.len(), 100);
-    stage.assert_readable();
-    let servers: Vec<String> = stage.cluster.datas.iter().map(|data| data.address.to_string()).collect();
-    let scrub = || lode::run(&["scrub"].into_iter().chain(servers.iter().map(String::as_str)).collect::<Vec<_>>());
-    let output = scrub();
-    assert_eq!(output.status.code(), Some(1), "{output:?}");
-    stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
-    wait::until_true(LIMIT, "a scrub finds nothing any more", || scrub().status.success());
-    stage.assert_readable();
+    stage
 }
 
 fn flip_a_bit(file: &Path, at: u64) {
