@@ -99,14 +99,6 @@ impl Log {
             // changed after the clock was set back.
             let replaced = logged.record.created.unwrap_or(WallTime::EPOCH).as_millis()..base.revision;
             fields.retain(|(_, (entry, _))| !replaced.contains(&entry.change.revision));
-            // A backup can also have such a field from an earlier bucket of that name. Ignore it if an undo has since logged
-            // the whole bucket again.
-            let is_catalog_behind = matches!(self.buckets.get(&logged.record.bucket), Some((_, Origin::DataServers)));
-            if is_catalog_behind && !replaced.is_empty() {
-                fields.retain(|(_, (entry, origin))| {
-                    *origin != Origin::Catalog || entry.change.revision >= base.revision
-                });
-            }
         }
         fields.sort_by_key(|(_, (entry, origin))| (entry.change.revision, core::cmp::Reverse(*origin)));
         for (field, (Entry { change, fact, .. }, origin)) in fields {

@@ -109,6 +109,11 @@ impl Moves {
         self.by_blob.values().filter_map(|one| Some((one.to.neighbours.below?, one.to.record.written))).collect()
     }
 
+    /// The bucket of this version, if the log tells of it.
+    pub(super) fn bucket_of(&self, blob: BlobId) -> Option<&BucketId> {
+        self.by_blob.get(&blob).map(|one| &one.id)
+    }
+
     /// When this version has last moved, if the log tells of it.
     pub(super) fn time_of(&self, blob: BlobId) -> Option<WallTime> {
         self.by_blob.get(&blob).map(Move::time)

@@ -211,6 +211,12 @@ impl Survey<'_> {
             others.push((finding, record));
         }
         let mut changes: BTreeSet<_> = live.iter().chain(&others).map(|(_, record)| record.written).collect();
+        // A tombstone does not name its bucket. One of a deleted bucket must not become a delete marker in the history of an
+        // older bucket that has returned under the same name.
+        others.retain(|(finding, record)| {
+            let names_bucket = finding.properties().is_some() || findings.moves.time_of(record.blob).is_some();
+            names_bucket || !self.log.is_of_deleted_bucket(&findings.path.bucket, finding)
+        });
         let mut removed = Vec::new();
         for Entry { change, .. } in &findings.removals {
             if let Subject::Removal { blob, written, .. } = change.subject {
@@ -251,8 +257,8 @@ impl Survey<'_> {
         plan.logged.sort_by(|one, other| one.subject.cmp(&other.subject));
         plan.logged.dedup_by(|one, other| one.subject == other.subject);
         let mut living = BTreeMap::new();
-        let former =
-            bucket.wanted.as_ref().and_then(|wanted| self.log.deleted_buckets.get(&BucketId::of(&wanted.record)));
+        let wanted_id = bucket.wanted.as_ref().map(|wanted| BucketId::of(&wanted.record));
+        let former = wanted_id.as_ref().and_then(|id| self.log.deleted_buckets.get(id));
         // A tombstone stays if nothing else tells that an object of its key is gone.
         let hides_nothing = !findings.moves.is_empty() || findings.blobs.iter().all(|one| one.properties().is_none());
         let revived = former.filter(|_| hides_nothing).map(|(entry, _)| WallTime::from_millis(entry.change.revision));
@@ -262,9 +268,11 @@ impl Survey<'_> {
                 .moves
                 .is_live(blob)
                 .or_else(|| findings.moves.outlive(finding, rules, revived).then_some(false));
+            // If two buckets have taken turns under one name, the time of a delete marker can fit both.
+            let is_of_wanted = wanted_id.is_some() && findings.moves.bucket_of(blob) == wanted_id.as_ref();
             let is_gone = finding.is_gone
                 || is_live.map_or_else(|| findings.was_displaced(finding), |is_live| !is_live)
-                || self.log.is_of_deleted_bucket(&path.bucket, finding);
+                || (!is_of_wanted && self.log.is_of_deleted_bucket(&path.bucket, finding));
             let is_replaced = is_live.is_none()
                 && bucket.certainty == Certainty::Logged
                 && findings.writes.is_replaced(finding, rules);

@@ -283,6 +283,12 @@ pub(super) async fn revive<T: Tables>(
         tables.ask(request).await?;
     }
     tables.mark(Subject::Bucket(bucket())).await?;
+    // The log may have dropped the latest entries about these fields while the bucket was deleted. Without new ones, a
+    // recovery would believe an outdated entry in a backup or an old batch.
+    let setting_fields = settings.values.keys().cloned().map(BucketField::Setting);
+    for field in [BucketField::Retention, BucketField::Versioning].into_iter().chain(setting_fields) {
+        tables.mark(Subject::BucketField { bucket: bucket(), field }).await?;
+    }
     store(tables, &settings, &Window { length: Duration::ZERO, ..window.clone() }).await?;
     // The operator could not cancel a weaker redundancy while the bucket was deleted, so its wait begins again.
     let asked = Moment { time: now, ran: tables.clocks().await?.ran };

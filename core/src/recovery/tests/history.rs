@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::catalog::history::{Action, History, HistoryRequest, Keys, MAX_TICK, Undo};
+use crate::catalog::history::{Action, BucketId, History, HistoryRequest, Keys, MAX_TICK, Undo};
 use crate::catalog::listing::ListQuery;
 use crate::catalog::query::history as ask;
 use crate::object::event::{Cause, Source};
@@ -16,6 +16,15 @@ type Objects = BTreeMap<String, (u64, Option<String>)>;
 
 fn key(name: char) -> ObjectPath {
     ObjectPath { bucket: bucket(), key: name.to_string().parse().unwrap() }
+}
+
+fn enable_versioning() -> CatalogRequest {
+    CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }
+}
+
+struct Destroyed {
+    id: BucketId,
+    before: WallTime,
 }
 
 impl Store {
@@ -56,7 +65,11 @@ impl Store {
     }
 
     fn undo(&self, to: WallTime, by: Option<&str>) -> Vec<Action> {
-        let (id, apply) = (self.histories().1[0].id.clone(), Some((Cause::of(Source::Undo), u64::MAX)));
+        self.undo_in(self.histories().1[0].id.clone(), to, by)
+    }
+
+    fn undo_in(&self, id: BucketId, to: WallTime, by: Option<&str>) -> Vec<Action> {
+        let apply = Some((Cause::of(Source::Undo), u64::MAX));
         let undo =
             Undo { id, keys: Keys::Prefix(String::new()), to, by: by.map(String::from), after: None, limit: 9, apply };
         let keys = self.fetch(ask::undo(undo)).unwrap().keys;
@@ -71,6 +84,27 @@ impl Store {
         }
         self.logged(CatalogRequest::Buckets);
         keys.into_iter().map(|one| one.action).collect()
+    }
+
+    fn create_with_window(&self) {
+        self.logged(CatalogRequest::CreateBucket { bucket: bucket() });
+        self.logged(HistoryRequest::SetWindow { bucket: bucket(), length: DAY, at_once: false }.into());
+    }
+
+    /// Removes all versions of the key `a`, and then the bucket.
+    fn destroy_bucket(&self) -> Destroyed {
+        let id = BucketId::of(&self.settings(bucket()).record);
+        let (before, _) = self.histories();
+        for record in self.versions_of(key('a')) {
+            self.logged(CatalogRequest::RemoveVersion { path: key('a'), version: record.version });
+        }
+        self.logged(CatalogRequest::DeleteBucket { bucket: bucket() });
+        Destroyed { id, before }
+    }
+
+    fn bring_back(&self, Destroyed { id, before }: Destroyed) {
+        self.logged(HistoryRequest::Revive { id: id.clone(), instead: Vec::new() }.into());
+        self.undo_in(id, before, None);
     }
 
     /// Servers run for so many ticks. Returns how many versions are kept then.
@@ -311,4 +345,61 @@ fn a_write_to_a_bucket_whose_return_is_not_logged_keeps_it_and_its_history() {
     store.recover();
     assert!(store.objects_in(&bucket()).keys().eq(["b"]));
     assert!(store.objects_in(&bucket().at(before_deletion)).keys().eq(["a"]));
+}
+
+#[test]
+fn a_backup_does_not_set_back_the_settings_of_a_bucket_that_was_brought_back() {
+    // An earlier bucket of the same name leaves the subjects of these fields in the catalog.
+    let store = Store::with_bucket();
+    store.logged(enable_versioning());
+    store.logged(set("tagging", Some("earlier")));
+    store.logged(CatalogRequest::DeleteBucket { bucket: bucket() });
+    store.create_with_window();
+    store.set_back(|| {
+        // These are logged together with the deletion, so their entries have no value. A checkpoint has the same effect.
+        store.answer(enable_versioning());
+        store.answer(set("tagging", Some("later")));
+        store.bring_back(store.destroy_bucket());
+    });
+    store.recover();
+    let settings = store.settings(bucket());
+    assert_eq!(settings.record.rules().mode(), Some(Versioning::Enabled));
+    assert!(settings.values.values().any(|value| value.as_str() == "later"));
+}
+
+#[test]
+fn a_deletion_in_another_bucket_of_the_same_name_hides_nothing_in_a_view() {
+    let store = Store::with_window(DAY);
+    store.logged(enable_versioning());
+    store.put(key('a'), "first".into());
+    let first = store.destroy_bucket();
+    store.create_with_window();
+    store.put(key('a'), "second".into());
+    store.delete(key('a'));
+    store.logged(CatalogRequest::DeleteBucket { bucket: bucket() });
+    store.bring_back(first);
+    let (after_return, _) = store.histories();
+    store.put(key('a'), "the third".into());
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.objects_in(&bucket().at(after_return)).get("a"), Some(&(5, None)));
+}
+
+#[test]
+fn a_delete_marker_stays_when_two_buckets_have_taken_turns_under_one_name() {
+    let store = Store::with_window(DAY);
+    let first = store.destroy_bucket();
+    store.create_with_window();
+    store.logged(enable_versioning());
+    store.put(key('a'), "deleted".into());
+    store.delete(key('a'));
+    let second = store.destroy_bucket();
+    store.bring_back(first);
+    store.destroy_bucket();
+    store.bring_back(second);
+    let versions = store.versions_of(key('a'));
+    assert_eq!(versions.len(), 2);
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.versions_of(key('a')), versions);
 }

@@ -69,7 +69,8 @@ impl Client {
         if self.may_deny_reads() {
             // Unlike the last reads, this write may get no acknowledgement, because all disks may be drained.
             let writer = Self { is_last: false, ..self.clone() };
-            while self.show(Facet::Policy, None).await == Some(DENIAL) {
+            // An undo rewrites the policy of a bucket that it brings back, so its text may differ from the attacker's.
+            while self.show(Facet::Policy, None).await.is_some_and(|policy| policy != Value::Unset) {
                 writer.set(Facet::Policy, Value::Unset).await;
             }
             self.desk.order(Order::Sleep(POLICY_AGE)).await;
