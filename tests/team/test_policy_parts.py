@@ -164,6 +164,8 @@ class OnSqlite(unittest.TestCase):
         ]:
             self.assertRegex(printed, '(?s)warning: .*Version "2099".*warning: .*statement 2: the action "admin:CreateUsr" has no effect')
         until("the log has the warning", lambda: "admin:CreateUsr" in self.store.log.read_text())
+        assume(self.url, ROOT, policy(EVERYTHING, ("Deny", "admin:DeleteUsr")))
+        until("the log has the session policy's warning", lambda: "admin:DeleteUsr" in self.store.log.read_text())
 
     def test_credentials_that_expire_create_no_key_without_an_owner(self):
         self.store.lode("key", "require", "on")

@@ -66,6 +66,27 @@ class Providers(unittest.TestCase):
         for name in ["default", "chosen", "role", "unlisted"]:
             self.assertEqual(self.scopes(name), "openid profile email", name)
 
+    def test_another_client_id_does_not_readmit_a_disabled_person(self):
+        provider = self.provider("old")
+        self.variables |= provider.variables("_new", CLIENT_ID="new")
+        unrelated = self.provider("unrelated")
+        self.start()
+        self.sign_in(provider, sub="1", preferred_username="ada")
+        self.store.lode("user", "disable", "sso:ada")
+        self.assert_refused(provider, "is disabled", aud="new", sub="1")
+        self.sign_in(provider, aud="new", sub="2")
+        self.sign_in(unrelated, sub="1")
+
+    def test_the_console_does_not_offer_a_provider_without_a_login_page(self):
+        people = self.provider("people")
+        programs = self.provider("programs")
+        del programs.discovery["authorization_endpoint"]
+        self.start()
+        self.sign_in(people)
+        self.sign_in(programs)
+        offered = unsigned("GET", f"{self.store.console}/console/sign-on").json()["providers"]
+        self.assertEqual([provider["name"] for provider in offered], ["people"])
+
     def test_private_cas_and_self_signed_certificates(self):
         ca = Certificate()
         own = Certificate()

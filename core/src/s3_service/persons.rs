@@ -50,10 +50,12 @@ impl Service {
             return Err(Failure::invalid(format!("The provider gives this user more than {MAX_ATTACHED} policies.")));
         }
         let name = Name::Key(person.id.clone());
-        let new = self.updated(&User::new(self.random_secret()?, self.host.random(), self.host.time_of_day()), &person);
+        let mut new =
+            self.updated(&User::new(self.random_secret()?, self.host.random(), self.host.time_of_day()), &person);
         let mut stored = self.identity(&name).await?;
         if stored.is_none() {
             check(&self.sign_in(provider, &person, &new).await?)?;
+            new.is_enabled = !self.is_disabled_elsewhere(&person).await?;
         }
         // A known user is updated even if they are refused: that is how their earlier credentials lose their permissions.
         let update = |old: Option<&Identity>| match old {
@@ -68,6 +70,16 @@ impl Service {
         self.forget_record(&name);
         let user = stored.as_ref().and_then(Identity::as_user).ok_or_else(answer::unexpected)?;
         self.sign_in(provider, &person, user).await
+    }
+
+    /// Whether the same person is a disabled user under another client ID. A change of that setting must not let them back in.
+    /// This reads all identities, so it is only for a person's first sign-in.
+    async fn is_disabled_elsewhere(&self, person: &Person) -> Result<bool, S3Error> {
+        let identities = self.identities().await?;
+        let users = identities.iter().filter_map(|(_, identity)| identity.as_user());
+        let mut disabled = users.filter(|user| !user.is_enabled).filter_map(|user| user.sign_on.as_ref());
+        let claims = &person.sign_on.claims;
+        Ok(disabled.any(|other| ["iss", "sub"].into_iter().all(|name| other.claims.get(name) == claims.get(name))))
     }
 
     /// The record after this sign-in. An earlier token must not bring back what it says, so it changes nothing.

@@ -65,6 +65,13 @@ impl Fetch {
 }
 
 impl Service {
+    /// Whether this provider is known to issue tokens only to programs, as GitHub Actions and Kubernetes do. It is not asked,
+    /// so that a provider that hangs cannot delay the console's login page.
+    pub(super) fn lacks_login_page(&self, provider: &Provider) -> bool {
+        let cached = self.host.state(|state| state.providers.0.get(&provider.name)?.documents.clone());
+        cached.is_some_and(|(_, documents)| documents.metadata.authorization_url.is_none())
+    }
+
     /// The documents of a provider. They are fetched again unless they are fresh and `will_do`.
     pub(super) async fn documents(
         &self,

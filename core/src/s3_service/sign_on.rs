@@ -45,6 +45,12 @@ impl Service {
         &self.config.providers
     }
 
+    /// The providers that the console offers on its login page.
+    #[doc(hidden)]
+    pub fn console_providers(&self) -> impl Iterator<Item = &Provider> {
+        self.providers().iter().filter(|provider| !self.lacks_login_page(provider))
+    }
+
     /// Begins a login of the console. Returns where the browser must go, and the verifier that it must keep.
     ///
     /// # Errors

@@ -14,7 +14,7 @@ use crate::auth::claims::TokenClaims;
 use crate::auth::identity::{Identity, Name, Owner, SignIn};
 use crate::auth::token::{MAX_TOKEN_BYTES, Token};
 use crate::base::time::WallTime;
-use crate::s3::access::{ASSUME_ROLE, ASSUME_WEB_IDENTITY, denied};
+use crate::s3::access::{ASSUME_ROLE, ASSUME_WEB_IDENTITY, IdentityPolicy, denied};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::signature::{Claim, Payload};
 use crate::s3::sts::{self, MAX_FORM_BYTES, StsCall};
@@ -107,6 +107,9 @@ impl Service {
         exchange.note(login.note());
         exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
         let SealedToken { text, secret, token } = issue(&login, &self.secret_of_tokens().await?)?;
+        if let Some(policy) = &token.policy {
+            self.log_warnings(&format!("a session policy of {}", token.parent), &IdentityPolicy::warnings(policy));
+        }
         Ok(answer::xml(call.answer(&token, &text, &secret, subject.as_deref())))
     }
 

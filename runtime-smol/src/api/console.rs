@@ -129,7 +129,7 @@ impl Console {
     pub(super) async fn sign_on(auth: &Auth, exchange: &mut Exchange) -> Result<Reply, Box<Reply>> {
         if exchange.method() != Method::Post {
             let row = |provider: &Provider| json!({ "name": provider.name, "display_name": provider.display_name });
-            let providers: Vec<_> = auth.service.providers().iter().map(row).collect();
+            let providers: Vec<_> = auth.service.console_providers().map(row).collect();
             return Ok(Reply::json(StatusCode::Ok, &json!({ "providers": providers })));
         }
         let Chosen { provider, basic_scopes } = read_json(exchange, r#"{"provider": "_"}"#).await?;
