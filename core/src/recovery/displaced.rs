@@ -5,6 +5,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
+use core::time::Duration;
 
 use super::finding::Finding;
 use super::history::Moves;
@@ -13,6 +14,9 @@ use crate::base::time::WallTime;
 use crate::catalog::changes::{Entry, Subject};
 use crate::catalog::{VersionRules, Versioning};
 use crate::object::{BlobId, Version, s3_properties};
+
+/// How long after dating a version a commit may mark it for the log.
+const COMMIT_TIME: Duration = Duration::from_secs(1);
 
 /// The writes to one key that can have displaced earlier versions.
 #[derive(Default)]
@@ -58,6 +62,31 @@ impl Writes {
         let Some(label) = finding.label() else { return false };
         let unseen = self.unseen.len() - self.unseen.partition_point(|version| *version <= label.version);
         unseen > 0 && (is_null(finding, rules) || !rules.retention.keeps(later + unseen))
+    }
+}
+
+/// A version that was marked for the log, but was gone when its entry was made.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Vanished {
+    pub(super) version: Version,
+    pub(super) marked: WallTime,
+}
+
+/// Recognizes the delete markers `null` that a write has replaced, so that the log only says that they are gone.
+/// Their blobs look like those of markers with an ID, but the commit of such a marker leaves no entry at all.
+pub(super) fn find_replaced_markers(blobs: &mut [Finding], vanished: &BTreeSet<Vanished>) {
+    if vanished.is_empty() {
+        return;
+    }
+    let replacing = blobs.iter().filter(|one| one.is_null_marker || mark(one) == Some(Versioning::Suspended));
+    let last_null = replacing.filter_map(place).max();
+    let is_bare_tombstone =
+        |one: &Finding| one.properties().is_none() && one.held.is_none() && one.revisions.is_empty();
+    for finding in blobs.iter_mut().filter(|one| is_bare_tombstone(one) && place(one) < last_null) {
+        let Some((written, version)) = place(finding) else { continue };
+        // Another bucket with this name may have used the same number at another time.
+        let of_commit = Vanished { version, marked: written }..Vanished { version, marked: written + COMMIT_TIME };
+        finding.is_null_marker |= vanished.range(of_commit).next().is_some();
     }
 }
 

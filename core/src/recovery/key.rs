@@ -22,7 +22,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::buckets::{BucketPlan, Certainty};
-use super::displaced::{Writes, beyond_retention, completed_again, replaced_nulls, twins};
+use super::displaced::{
+    Vanished, Writes, beyond_retention, completed_again, find_replaced_markers, replaced_nulls, twins,
+};
 use super::finding::{Finding, SEPARATOR};
 use super::history::{HistoryPlan, Move, Moves, Outcome};
 use super::{Choices, Survey};
@@ -109,6 +111,7 @@ impl Findings {
         let (blobs, removals, gaps, writes, moves) = Default::default();
         let mut findings = Self { path, blobs, writes, moves, removals, gaps, removed_times: BTreeMap::new() };
         let (mut seen, mut moved) = (BTreeSet::new(), Vec::new());
+        let mut vanished = BTreeSet::new();
         for line in lines {
             if line.starts_with('{') {
                 findings.removals.push(line.parse().ok()?);
@@ -116,6 +119,10 @@ impl Findings {
                 moved.push(Move::of(entry.parse().ok()?)?);
             } else if let Some(version) = line.strip_prefix("seen ") {
                 seen.insert(version.parse().ok()?);
+            } else if let Some(entry) = line.strip_prefix("vanished ") {
+                let (version, revision) = entry.split_once(' ')?;
+                let marked = WallTime::from_millis(revision.parse().ok()?);
+                vanished.insert(Vanished { version: version.parse().ok()?, marked });
             } else {
                 findings.blobs.push(Finding::of_lines(line.split(SEPARATOR))?);
             }
@@ -131,6 +138,7 @@ impl Findings {
         if let Some(since) = bucket.versioning_enabled_since() {
             findings.blobs.iter_mut().for_each(|finding| finding.follow_enabled_versioning(since));
         }
+        find_replaced_markers(&mut findings.blobs, &vanished);
         findings.writes = Writes::of(&findings.blobs, &findings.removals, seen);
         findings.moves = Moves::of(moved, &findings.blobs);
         findings.gaps.sort_by_key(|gap| gap.removed);

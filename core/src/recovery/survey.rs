@@ -182,6 +182,10 @@ impl Log {
             }
             Subject::Upload(_) => outside.keep_state("upload", &entry, origin)?,
             Subject::Sharing { .. } => outside.keep_state("sharing", &entry, origin)?,
+            Subject::Version { path, version } if entry.fact == Fact::Gone => {
+                let line = format!("vanished {version} {revision}");
+                outside.keep(&format!("key {path}\0{line}"), &line)?;
+            }
             Subject::Version { .. } => outside.file_version(entry, None, origin)?,
             Subject::VersionField { field, .. } => outside.file_version(entry, Some(field), origin)?,
             Subject::Removal { path, version, blob, .. } => {

@@ -5,6 +5,7 @@
 mod reencryption;
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::task::{Poll, Waker};
@@ -20,7 +21,7 @@ use crate::catalog::query::{self, Query};
 use crate::catalog::settings_copy::{self, Series};
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, State, VersionRecord};
 use crate::http::conditions::Conditions;
-use crate::object::{Metadata, Version};
+use crate::object::{Bucket, Metadata, Version};
 use crate::s3::error::{ErrorCode, S3Error};
 
 /// How many subjects or batches are listed at a time.
@@ -211,8 +212,11 @@ impl Service {
             after = page.changes.get(PAGE - 1).map(|last| last.subject.clone());
             wish.extend(page.changes.extract_if(.., |change| change.subject == Subject::All));
             let now = self.host.time_of_day();
+            let entries = self.entries(&page).await?;
+            let buckets = entries.iter().filter_map(Entry::bucket_of_gone_version).cloned().collect();
+            let versioned = self.versioned_among(buckets).await?;
             let (expired, needed): (Vec<_>, _) =
-                self.entries(&page).await?.into_iter().partition(|entry| entry.has_expired(now));
+                entries.into_iter().partition(|entry| entry.has_expired(now, &versioned));
             self.store_entries(needed).await?;
             self.change_marks(ChangeRequest::Forget, expired.into_iter().map(|entry| entry.change).collect()).await?;
             if after.is_none() {
@@ -227,6 +231,16 @@ impl Service {
             }
         }
         Ok(())
+    }
+
+    /// Those of these buckets whose versioning is enabled or suspended.
+    async fn versioned_among(&self, buckets: BTreeSet<Bucket>) -> Result<BTreeSet<Bucket>, S3Error> {
+        let mut versioned = BTreeSet::new();
+        for bucket in buckets {
+            let record = self.query_directly(query::bucket_records(Some(bucket))).await?.pop();
+            versioned.extend(record.filter(|record| record.versioning.is_some()).map(|record| record.bucket));
+        }
+        Ok(versioned)
     }
 
     /// Waits until this task may write. `None` if a round that began in the meantime has stored all marks.

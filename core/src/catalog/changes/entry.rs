@@ -3,9 +3,8 @@
 use crate::auth::identity::Identity;
 use crate::catalog::history::{Neighbours, Whereabouts};
 use crate::cluster::inventory::CommittedBlob;
-use crate::object::VersionLabel;
-use crate::object::origin::Origin;
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
@@ -21,7 +20,8 @@ use crate::catalog::{
     BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Completion, Found, State, Upload, UploadRecord,
     VersionRecord, share,
 };
-use crate::object::Version;
+use crate::object::origin::Origin;
+use crate::object::{Bucket, Version, VersionLabel};
 
 /// How many subjects are read concurrently.
 const AT_A_TIME: usize = 8;
@@ -130,9 +130,21 @@ impl Entry {
         Self { change, fact, labels: Vec::new() }
     }
 
-    /// Whether the log needs this entry no longer.
-    pub(crate) fn has_expired(&self, now: WallTime) -> bool {
+    /// The bucket, if this entry says that a version is gone.
+    pub(crate) const fn bucket_of_gone_version(&self) -> Option<&Bucket> {
+        if let (Fact::Gone, Subject::Version { path, .. }) = (&self.fact, &self.change.subject) {
+            Some(&path.bucket)
+        } else {
+            None
+        }
+    }
+
+    /// Whether the log needs this entry no longer. The `versioned` buckets have their versioning enabled or suspended.
+    pub(crate) fn has_expired(&self, now: WallTime, versioned: &BTreeSet<Bucket>) -> bool {
+        let is_old = WallTime::from_millis(self.change.revision) + KEPT_FOR <= now;
         match (&self.fact, &self.change.subject) {
+            // Nothing else shows that a tombstone which a disk still has was a delete marker `null`, and so was replaced.
+            (Fact::Gone, Subject::Version { path, .. }) if versioned.contains(&path.bucket) => is_old,
             // Whatever has displaced the version tells that it is gone.
             (Fact::Gone, Subject::Version { .. } | Subject::VersionField { .. } | Subject::Sharing { .. }) => true,
             // The window of its bucket tells that.
@@ -141,7 +153,7 @@ impl Entry {
             (Fact::Gone, Subject::BucketField { .. }) => true,
             // No backup may bring back a key that was revoked.
             (Fact::Gone, Subject::Key(_) | Subject::Identity(_)) => false,
-            (Fact::Gone | Fact::GoneAfter(_), _) => WallTime::from_millis(self.change.revision) + KEPT_FOR <= now,
+            (Fact::Gone | Fact::GoneAfter(_), _) => is_old,
             (Fact::Bucket(_) | Fact::Key(_) | Fact::Version(_) | Fact::Upload(_) | Fact::Completion(_), _) => false,
             (Fact::NullMarker(_) | Fact::ForeignMarker { .. } | Fact::Identity(_) | Fact::Kept(_), _) => false,
         }

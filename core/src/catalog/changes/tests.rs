@@ -57,3 +57,15 @@ proptest! {
         prop_assert_eq!(batch.to_string().parse::<Batch>(), Ok(batch));
     }
 }
+
+#[test]
+fn only_a_versioned_bucket_keeps_the_entry_of_a_version_that_is_gone() {
+    let path = ObjectPath { bucket: "photos".parse().unwrap(), key: "cat".parse().unwrap() };
+    let versioned = [path.bucket.clone()].into();
+    let change = Change { subject: Subject::Version { path, version: Version::FIRST }, revision: 5000 };
+    let marked = WallTime::from_millis(change.revision);
+    let entry = Entry::new(change, Fact::Gone);
+    assert!(entry.has_expired(marked, &[].into()));
+    assert!(!entry.has_expired(marked, &versioned));
+    assert!(entry.has_expired(marked + KEPT_FOR, &versioned));
+}

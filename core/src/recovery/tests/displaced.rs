@@ -97,3 +97,18 @@ fn a_delete_marker_keeps_the_id_null() {
         }
     }
 }
+
+#[test]
+fn a_null_marker_that_is_replaced_before_it_is_logged_stays_gone() {
+    let store = Store::with_bucket();
+    store.set_versioning(Versioning::Enabled);
+    store.put(path(), "first".into());
+    store.mark_deleted();
+    store.set_versioning(Versioning::Suspended);
+    store.commit(path(), State::Tombstone, String::new(), Conditions::default());
+    store.put(path(), "null".into());
+    store.logged(CatalogRequest::Buckets);
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.ids(), [(4, true), (2, false), (1, false)]);
+}
