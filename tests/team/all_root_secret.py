@@ -65,7 +65,8 @@ class Machines(unittest.TestCase):
         first, second = self.machine(), self.machine()
         ada = first.user("ada", "readwrite")
         self.change_secret(first)
-        until("the copy has the new secret", lambda: self.rehearse(first).returncode == 0)
+        # A slow second machine may write its first copy last. That one stays for a minute.
+        until("the copy has the new secret", lambda: self.rehearse(first).returncode == 0, limit=180)
         until("the machine with the old secret warns", lambda: self.warns(second, ROOT))
 
         bob = second.user("bob", "readwrite")

@@ -36,7 +36,7 @@ class Disasters(Accidents):
 
         self.assertIn("The bucket deleted was deleted", self.lode("status"))
         plan = self.lode("undo", "s3://plain", "--to", then, "--dry-run")
-        self.assertRegex(plan, r'(?s)setting lifecycle was changed.*shorter undo window.*\["all"\].*tags and ACLs are unknown')
+        self.assertRegex(plan, r'(?s)setting lifecycle was changed.*shorter undo window.*objects again: all\..*tags and ACLs are unknown')
         self.assertEqual(self.store.call("GET", "undo", bucket="plain", to=then, by=ROOT[0])[1]["Code"], "AuthorUnknown")
         self.s3.delete_bucket_lifecycle(Bucket="plain")
         left_out = [self.undo(name, then)["bucket"]["left_out"] for name in names]
