@@ -31,6 +31,12 @@ pub(super) fn matches_escaped(pattern: &str, text: &str) -> bool {
     wildcards.matches(&wildcards.translate(pattern), text)
 }
 
+/// Whether the text differs from the pattern before its first wildcard, escape or variable. It cannot fit then.
+pub(super) fn starts_differently(pattern: &str, text: &str) -> bool {
+    let literal = pattern.bytes().take_while(|byte| !matches!(byte, b'*' | b'?' | b'$'));
+    literal.zip(text.bytes()).any(|(expected, found)| expected != found)
+}
+
 /// The pattern that fits only this text.
 pub(super) fn escape(text: &str) -> Cow<'_, str> {
     if !text.contains(['$', '*', '?']) {
@@ -157,6 +163,7 @@ mod tests {
             let escaped = escape(&text);
             prop_assert_eq!(&unescape(&escaped), &text);
             prop_assert!(matches_escaped(&escaped, &text));
+            prop_assert!(!starts_differently(&escaped, &text));
             prop_assert_eq!(matches_escaped(&escaped, &other), text == other);
             prop_assert_eq!(matches_escaped(&simplified(&["**", &escaped, "**"].concat()), &other), other.contains(&text));
         }
@@ -173,6 +180,7 @@ mod tests {
             }
             let [slow_pattern, slow_text] = [&pattern, &text].map(|text| text.chars().collect::<Vec<_>>());
             prop_assert_eq!(matches(&pattern, &text), slow(&slow_pattern, &slow_text));
+            prop_assert!(!starts_differently(&pattern, &text) || !matches(&pattern, &text));
         }
     }
 }

@@ -60,7 +60,7 @@ use self::variables::{has_variable, resolve};
 use crate::auth::access_key::KeyId;
 use crate::object::Bucket;
 use crate::s3::call::S3Call;
-use crate::s3::pattern::{matches, matches_escaped};
+use crate::s3::pattern::{matches, matches_escaped, starts_differently};
 use crate::s3::request::RequestHead;
 
 /// The longest policy, in bytes.
@@ -292,7 +292,10 @@ impl Statement {
     /// `key` is that of the client, for variables.
     fn has_resource(&self, resource: &str, key: Option<&KeyId>) -> bool {
         let fits = |pattern: &String| resolve(pattern, key).is_some_and(|pattern| matches_escaped(&pattern, resource));
-        let is_listed = |patterns: &[String]| patterns.iter().any(fits);
+        // Most of a user's patterns are about other buckets, and each request checks all of them.
+        let is_listed = |patterns: &[String]| {
+            patterns.iter().any(|pattern| !starts_differently(pattern, resource) && fits(pattern))
+        };
         match &self.resources {
             Listed::These(patterns) => is_listed(patterns),
             Listed::Others(patterns) => !is_listed(patterns),
