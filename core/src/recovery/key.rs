@@ -160,6 +160,12 @@ impl Findings {
         writes.iter().is_sorted_by(|(_, earlier), (_, later)| earlier < later)
     }
 
+    /// Whether the log has the removal of this version. That entry names another blob if this one was shared first.
+    fn was_removed(&self, finding: &Finding) -> bool {
+        let Some(label) = finding.label() else { return false };
+        self.removed_times.get(&label.version).is_some_and(|times| times.contains(&label.written))
+    }
+
     /// Whether a write had displaced this version when a later one was removed.
     fn was_displaced(&self, finding: &Finding) -> bool {
         let Some(label) = finding.label() else { return false };
@@ -200,7 +206,8 @@ impl Survey<'_> {
             let was_committed = self.is_believed(finding) && (finding.label().is_some() || !has_id());
             // What left a bucket before that was deleted and brought back has an entry, unless the window has passed it.
             let is_expired = self.log.revival_after(&findings.path.bucket, finding);
-            let is_there = (finding.is_readable() && !is_expired) || findings.moves.time_of(blob).is_some();
+            let may_be_kept = finding.is_readable() && !is_expired && !findings.was_removed(finding);
+            let is_there = may_be_kept || findings.moves.time_of(blob).is_some();
             if living.contains(&blob) || finding.is_gone || finding.is_unused_manifest() || !was_committed || !is_there
             {
                 continue;
