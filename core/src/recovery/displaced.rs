@@ -7,16 +7,13 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::time::Duration;
 
-use super::finding::Finding;
+use super::finding::{Finding, ONE_TRANSACTION_MILLIS};
 use super::history::Moves;
 use super::placeholder;
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Entry, Subject};
 use crate::catalog::{VersionRules, Versioning};
 use crate::object::{BlobId, Version, s3_properties};
-
-/// How long after dating a version a commit may mark it for the log.
-const COMMIT_TIME: Duration = Duration::from_secs(1);
 
 /// The writes to one key that can have displaced earlier versions.
 #[derive(Default)]
@@ -72,9 +69,9 @@ pub(super) struct Vanished {
     pub(super) marked: WallTime,
 }
 
-/// Recognizes the delete markers `null` that a write has replaced, so that the log only says that they are gone.
-/// Their blobs look like those of markers with an ID, but the commit of such a marker leaves no entry at all.
-pub(super) fn find_replaced_markers(blobs: &mut [Finding], vanished: &BTreeSet<Vanished>) {
+/// Sets `is_null_marker` on the `null` delete markers that a write has replaced. On disk they look like markers with an ID.
+/// But the log has an entry that says they are gone, and the commit of an ordinary marker leaves no entry at all.
+pub(super) fn flag_replaced_markers(blobs: &mut [Finding], vanished: &BTreeSet<Vanished>) {
     if vanished.is_empty() {
         return;
     }
@@ -85,7 +82,8 @@ pub(super) fn find_replaced_markers(blobs: &mut [Finding], vanished: &BTreeSet<V
     for finding in blobs.iter_mut().filter(|one| is_bare_tombstone(one) && place(one) < last_null) {
         let Some((written, version)) = place(finding) else { continue };
         // Another bucket with this name may have used the same number at another time.
-        let of_commit = Vanished { version, marked: written }..Vanished { version, marked: written + COMMIT_TIME };
+        let commit_end = written + Duration::from_millis(ONE_TRANSACTION_MILLIS);
+        let of_commit = Vanished { version, marked: written }..Vanished { version, marked: commit_end };
         finding.is_null_marker |= vanished.range(of_commit).next().is_some();
     }
 }

@@ -25,7 +25,7 @@ use crate::s3::kept::{ACL, ACL_IS_LOGGED, TAGGING};
 pub(super) const SEPARATOR: &str = "\u{1e}";
 
 /// The revisions that one transaction gives differ by less than this.
-const ONE_TRANSACTION_MILLIS: u64 = 1000;
+pub(super) const ONE_TRANSACTION_MILLIS: u64 = 1000;
 
 /// One statement about a blob.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -23,7 +23,7 @@ use core::time::Duration;
 
 use super::buckets::{BucketPlan, Certainty};
 use super::displaced::{
-    Vanished, Writes, beyond_retention, completed_again, find_replaced_markers, replaced_nulls, twins,
+    Vanished, Writes, beyond_retention, completed_again, flag_replaced_markers, replaced_nulls, twins,
 };
 use super::finding::{Finding, SEPARATOR};
 use super::history::{HistoryPlan, Move, Moves, Outcome};
@@ -138,7 +138,7 @@ impl Findings {
         if let Some(since) = bucket.versioning_enabled_since() {
             findings.blobs.iter_mut().for_each(|finding| finding.follow_enabled_versioning(since));
         }
-        find_replaced_markers(&mut findings.blobs, &vanished);
+        flag_replaced_markers(&mut findings.blobs, &vanished);
         findings.writes = Writes::of(&findings.blobs, &findings.removals, seen);
         findings.moves = Moves::of(moved, &findings.blobs);
         findings.gaps.sort_by_key(|gap| gap.removed);
