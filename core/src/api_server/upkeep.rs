@@ -26,6 +26,7 @@ mod context;
 mod copy_check;
 mod displaced;
 mod foreign;
+mod introductions;
 mod job;
 mod labelling;
 mod labels;
@@ -64,6 +65,7 @@ use core::time::Duration;
 
 use self::catalog_check::Verdict;
 pub(super) use self::context::UpkeepContext;
+use self::introductions::Introductions;
 pub(super) use self::labelling::{LabelOutcome, Labelling};
 use self::labels::Labels;
 use self::report::{Backlog, CodingReport, ForeignCopies, Rebalancing, UpkeepReport};
@@ -269,10 +271,12 @@ impl Upkeep {
         self.tasks.run.may_lack_lease = true;
     }
 
-    /// How many data servers have yet to learn about new versions.
+    /// How many data servers have yet to learn about new versions or new servers.
     pub(super) fn labels_to_tell(&self, pending: &Pending) -> usize {
         pending.awaited_by(Labels::ID)
             + pending.awaited_by(Telling::ID)
+            + pending.awaited_by(Introductions::ID)
+            + usize::from(self.tasks.newcomers.next_deadline(&self.state).is_some())
             + usize::from(self.tasks.telling.next_deadline(&self.state).is_some())
             + usize::from(self.tasks.run.is_leaving() && self.refusal().is_none())
     }

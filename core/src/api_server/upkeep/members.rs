@@ -36,6 +36,7 @@ impl Tasks {
     /// A data server has joined, has come back after it was removed, or has restarted.
     pub(in crate::api_server) fn joined(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
         context.state.last_commits.has_come(server);
+        self.newcomers.joined(server, context);
         self.catalog.joined(server, context);
         let was_given_up = context.state.absences.has_given_up(server);
         let somebody_was_missed = context.state.absences.is_anybody_missed();

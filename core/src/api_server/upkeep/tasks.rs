@@ -9,6 +9,7 @@ use super::collection::Collection;
 use super::context::UpkeepContext;
 use super::copy_check::CopyCheck;
 use super::displaced::Displaced;
+use super::introductions::Introductions;
 use super::job::Ended;
 use super::labelling::LabelOutcome;
 use super::labels::Labels;
@@ -83,6 +84,7 @@ tasks! { |first_at, config|
     passes:     Passes       = Passes,                    needs None;
     displaced:  Displaced    = Displaced::default(),      needs None;
     telling:    Telling      = Telling::default(),        needs None;
+    newcomers:  Introductions = Introductions::default(), needs None;
     staleness:  Staleness    = Staleness::new(first_at),  needs None;
     catalog:    CatalogCheck = CatalogCheck::default(),   needs None;
     settings:   SettingsPoll = SettingsPoll,              needs None;
@@ -158,6 +160,7 @@ impl Tasks {
     /// The API server is about to stop: delayed messages are sent now.
     pub(in crate::api_server) fn end(&mut self, now: Instant) {
         self.telling.end(now);
+        self.newcomers.end(now);
         self.lifecycles.end();
         self.run.end();
     }

@@ -64,6 +64,8 @@ pub(super) struct Cluster {
     /// The blob and the number of targets of each recoding.
     pub(super) recodes: Vec<(BlobId, usize)>,
     pub(super) live: BTreeSet<ServerAddress>,
+    /// The others that each data server was told of.
+    pub(super) known_servers: BTreeMap<ServerAddress, BTreeSet<ServerAddress>>,
     /// How often each server was restarted.
     starts: BTreeMap<ServerAddress, u64>,
     /// Servers whose disks do not respond, although their heartbeats arrive.
@@ -163,6 +165,7 @@ impl Cluster {
             listing_takes: Duration::ZERO,
             copying_takes: Duration::ZERO,
             remembered: BTreeMap::new(),
+            known_servers: BTreeMap::new(),
             labels: BTreeMap::new(),
             requests: BTreeMap::new(),
             rewritten: Vec::new(),
@@ -546,7 +549,8 @@ impl Cluster {
             UpkeepEffect::ReadUpload { read, path, .. } => {
                 UpkeepInput::UploadRead { read, target: self.targets.get(&path).cloned() }
             }
-            UpkeepEffect::ExchangeCommits { exchange, server, catalog, commits, .. } => {
+            UpkeepEffect::ExchangeCommits { exchange, server, catalog, commits, servers, .. } => {
+                self.known_servers.entry(server.clone()).or_default().extend(servers);
                 let outcome = answers(&server, &working);
                 let known = self.remembered.entry((server, catalog)).or_default();
                 if outcome.is_ok() {

@@ -204,3 +204,15 @@ fn data_servers_that_never_answer_do_not_hide_that_the_catalog_was_reconciled() 
         assert_eq!(cluster.apis[0].catalog_status(), Some(CatalogStatus { id, is_stale: false }), "{failing}");
     }
 }
+
+#[test]
+fn every_data_server_soon_hears_of_one_that_joins_later() {
+    let mut cluster = Cluster::of(1, 6, 3, &upkeep());
+    cluster.stops(6);
+    cluster.restart_with(Catalog::new());
+    cluster.pass(MINUTE);
+    cluster.known_servers.clear();
+    cluster.starts(6);
+    cluster.pass(Duration::from_secs(7));
+    assert_eq!(cluster.known_servers.values().filter(|known| known.contains(&address(6))).count(), 6);
+}
