@@ -1,13 +1,19 @@
 //! Ids for versions that exist only to use up a number. A recovery enters such a version, and removes it again.
 
-use crate::object::{BlobId, CommitProof};
+use crate::object::{BlobId, CommitProof, Version};
 
 /// No run gives out the numbers from here to [`CommitProof::FIRST_NUMBER`].
 const FIRST_NUMBER: u64 = CommitProof::FIRST_NUMBER / 2;
 
-/// The placeholder for a blob that is set aside. Under its own id, the blob would be deleted with the version.
-pub(super) fn of(blob: BlobId) -> BlobId {
-    BlobId::numbered(blob.uploader(), FIRST_NUMBER + blob.number() % FIRST_NUMBER)
+/// Spreads nearby version numbers over all placeholders. It is odd, so that different numbers stay different.
+const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
+
+/// The placeholder that uses up `version` because a blob is set aside. Under its own id, the blob would be deleted with the version.
+///
+/// A later recovery may skip further for the same blob. It needs another placeholder, because a catalog enters no blob twice.
+pub(super) fn of(blob: BlobId, version: Version) -> BlobId {
+    let number = blob.number() ^ version.number().wrapping_mul(SPREAD);
+    BlobId::numbered(blob.uploader(), FIRST_NUMBER + number % FIRST_NUMBER)
 }
 
 pub(super) fn is_one(blob: BlobId) -> bool {

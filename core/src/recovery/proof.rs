@@ -47,6 +47,7 @@ impl Survey<'_> {
             blobs.iter().filter(|finding| self.is_set_aside(finding) && !finding.is_gone).filter(may_be_last);
         let blobs = set_aside.filter(|finding| !finding.is_unused_manifest()).filter_map(Finding::blob);
         let blob = blobs.filter(|blob| !self.log.is_void(*blob)).max()?;
-        (!self.options.lacks_servers).then(|| (above_all(self.end()), placeholder::of(blob)))
+        let version = above_all(self.end());
+        (!self.options.lacks_servers).then(|| (version, placeholder::of(blob, version)))
     }
 }

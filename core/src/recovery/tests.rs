@@ -247,6 +247,27 @@ fn a_bucket_whose_deletion_was_given_up_keeps_its_objects() {
 }
 
 #[test]
+fn a_second_recovery_skips_numbers_for_the_same_uncommitted_blob() {
+    let store = Store::with_bucket();
+    let mut uncommitted = store.blobs.lock().unwrap().values().next().unwrap().0.clone();
+    uncommitted.blob = BlobId::numbered(Incarnation::new(7), crate::object::CommitProof::FIRST_NUMBER);
+    uncommitted.description = Description { path: path(), what: Described::Tombstone };
+    uncommitted.label = None;
+    store.blobs.lock().unwrap().insert(uncommitted.blob, (uncommitted, String::new()));
+    store.recover();
+
+    let mut removed = Version::FIRST;
+    store.set_back(|| {
+        removed = store.put(path(), "removed".into());
+        store.logged(CatalogRequest::RemoveVersion { path: path(), version: removed });
+        store.collect();
+    });
+    assert!(removed > Version::FIRST);
+    store.recover();
+    assert!(store.put(path(), "later".into()) > removed);
+}
+
+#[test]
 fn closing_a_bucket_in_a_stale_catalog_holds_and_undoes_nothing() {
     let store = Store::with_bucket();
     let name = || BucketSetting::Policy.name().parse().unwrap();
