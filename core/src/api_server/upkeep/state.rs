@@ -107,7 +107,7 @@ pub(super) enum News {
     RunsEnded(Vec<Lease>),
     /// These versions of an ended run may lack their labels.
     ToLabel(Vec<HeldBlob>),
-    /// A doubtful blob is a version.
+    /// This blob is a version, and its holders are in doubt.
     Kept(BlobId),
     /// A task waits for a label under this ticket.
     AwaitsLabel(OperationId, Labelling),

@@ -11,7 +11,8 @@
 //! | judging     | the catalog knows all blobs              | settling                                             |
 //! | judging     | it does not                              | inquiring                                            |
 //! | inquiring   | the `inquiry` is over                    | settling; resting, if all were set aside             |
-//! | settling    | the catalog has settled the blobs        | settling, for each kind of shard; then resting       |
+//! | settling    | the catalog has settled the blobs        | settling, for each kind of shard; then confirming    |
+//! | confirming  | the page is listed again                 | resting                                              |
 //! | any         | the catalog fails                        | resting                                              |
 //!
 //! Each data server has a lease of its own, so several API servers sweep different ones.
@@ -94,6 +95,16 @@ pub(super) struct Sweep {
     foreign: Foreign,
     /// The blobs of the present page that were judged to be versions.
     versions: BTreeSet<BlobId>,
+    recorded: Recorded,
+}
+
+/// The copies and shards of versions in the present page. Settling records their holder, although a repair may have removed them
+/// since they were listed.
+#[derive(Debug, Clone, Default)]
+struct Recorded {
+    /// Where the page begins.
+    after: Option<BlobId>,
+    stored: BTreeSet<BlobId>,
 }
 
 #[derive(Debug, Clone)]
@@ -120,6 +131,7 @@ enum Step {
         holder: Holder,
         rest: Found,
     },
+    Confirming,
 }
 
 /// The ids of whole blobs, by what a server has of them: a shard, or a copy.
@@ -201,6 +213,9 @@ impl Task for Sweep {
             (Step::Judging { server, blobs, after, next }, Ok(CatalogAnswer::Settled(outcomes))) => {
                 let kept = outcomes.iter().filter(|(_, outcome)| matches!(outcome, BlobOutcome::Kept(_)));
                 self.versions = kept.map(|(blob, _)| *blob).collect();
+                let stored =
+                    blobs.iter().map(|entry| entry.blob).filter(|blob| self.versions.contains(&blob.split_shard().0));
+                self.recorded = Recorded { after, stored: stored.collect() };
                 let (outcomes, mut known, mut unknown) = (BTreeMap::from_iter(outcomes), Found::new(), BTreeMap::new());
                 for entry in blobs {
                     let (blob, shard) = entry.blob.split_shard();
@@ -230,7 +245,8 @@ impl Task for Sweep {
                 | Step::Listing
                 | Step::Judging { .. }
                 | Step::Inquiring { .. }
-                | Step::Settling { .. },
+                | Step::Settling { .. }
+                | Step::Confirming,
                 Ok(_) | Err(_),
             ) => {}
         }
@@ -238,6 +254,10 @@ impl Task for Sweep {
 
     fn server_answered(&mut self, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
         if let UpkeepInput::Listed { outcome, .. } = input {
+            if matches!(self.step, Step::Confirming) {
+                return self.confirmed(outcome.ok(), context);
+            }
+            self.recorded = Recorded::default();
             self.listed(outcome, context);
         } else if let UpkeepInput::ListedVersions { outcome, .. } = input {
             self.described(outcome.ok(), context);
@@ -273,6 +293,7 @@ impl Sweep {
             set_aside: BTreeMap::new(),
             foreign: Foreign::default(),
             versions: BTreeSet::new(),
+            recorded: Recorded::default(),
         }
     }
 
@@ -408,13 +429,29 @@ impl Sweep {
     /// Records in the catalog that this server holds the blobs. Blobs that belong to no version become garbage.
     fn settle(&mut self, server: ServerAddress, mut rest: Found, context: &mut UpkeepContext<'_>) {
         let Some((shard, blobs)) = rest.pop_first() else {
-            self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Low) };
+            if self.recorded.stored.is_empty() || !context.is_asked(&server) {
+                return self.confirmed(None, context);
+            }
+            context.list_blobs(Self::ID, server, self.recorded.after);
+            self.step = Step::Confirming;
             return;
         };
         let holder = Holder { server, shard };
         let held_on = Some(holder.entry());
         context.ask_catalog(Self::ID, CatalogRequest::Settle { blobs: blobs.into_iter().collect(), held_on });
         self.step = Step::Settling { holder, rest };
+    }
+
+    /// Ends a page. The versions that have left it meanwhile are checked, which corrects their holders.
+    fn confirmed(&mut self, page: Option<InventoryPage>, context: &mut UpkeepContext<'_>) {
+        let recorded = core::mem::take(&mut self.recorded);
+        if let Some(page) = page {
+            let present = page.blobs.iter().map(|entry| entry.blob).collect();
+            for gone in recorded.stored.difference(&present) {
+                context.tell(News::Kept(gone.split_shard().0));
+            }
+        }
+        self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Low) };
     }
 
     /// A catalog that has forgotten a version between two questions is damaged. Without its holder, the copy is not collected, and
