@@ -179,7 +179,13 @@ impl Service {
         let mut logging = if origin.is_some() { Logging::Needed } else { Logging::Needless };
         let marker = match mode {
             None => None,
-            Some(Versioning::Enabled) => Some(VersionId::shown(version, false, origin)),
+            Some(Versioning::Enabled) => {
+                let is_null = !Box::pin(self.has_id(&settings.record, &path, version, origin)).await?;
+                if is_null {
+                    logging = Logging::Needed;
+                }
+                Some(VersionId::shown(version, is_null, origin))
+            }
             // The client may remove the version `null` next, so an old answer about the versioning will not do.
             Some(Versioning::Suspended) => {
                 let found = self.find_version(&path, WhichVersion::Number(version)).await?;

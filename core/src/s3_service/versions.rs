@@ -16,7 +16,7 @@ use crate::http::select::Selection;
 use crate::object::origin::{Origin, OriginId};
 use crate::s3::origin;
 
-use crate::catalog::{VersionRules, Versioning, query};
+use crate::catalog::{BucketRecord, VersionRules, Versioning, query};
 use crate::object::{Bucket, Key, ObjectPath, Version};
 
 use crate::s3::answer::{self as documents, ListedOrigin, NextVersions, Page};
@@ -102,7 +102,38 @@ impl Service {
         };
         Box::pin(self.flush_rules(&settings.record)).await?;
         let rules = settings.record.rules().for_origin(origin);
-        Ok((rules.mode() == Some(Versioning::Enabled)).then(|| VersionId::shown(version, false, origin)))
+        if rules.mode() != Some(Versioning::Enabled) {
+            return Ok(None);
+        }
+        if Box::pin(self.has_id(&settings.record, path, version, origin)).await? {
+            return Ok(Some(VersionId::shown(version, false, origin)));
+        }
+        // Its blob says that it has an id, so only the log can tell a recovery otherwise.
+        Box::pin(self.log_for_client()).await?;
+        Ok(None)
+    }
+
+    /// Whether a version that was just written has its own id. `before` is its bucket, with versioning enabled, at the start of the
+    /// request. If that was suspended since, the write has made the version `null`.
+    pub(super) async fn has_id(
+        &self,
+        before: &BucketRecord,
+        path: &ObjectPath,
+        version: Version,
+        origin: Option<&Origin>,
+    ) -> Result<bool, S3Error> {
+        // Object Lock forbids a suspension, and an origin brings its own id.
+        if before.lock.is_some() || origin.is_some() {
+            return Ok(true);
+        }
+        let found = self.find_version(path, WhichVersion::Number(version)).await;
+        if let Some(found) = found.map_err(|_| UnknownOutcome::InPart)? {
+            return Ok(!found.is_null);
+        }
+        // Another request has already removed or replaced it.
+        let records = self.query(query::bucket_records(Some(path.bucket.clone()))).await;
+        let record = records.map_err(|_| UnknownOutcome::InPart)?.pop();
+        Ok(record.is_none_or(|record| record.rules().mode() == Some(Versioning::Enabled)))
     }
 
     /// Adds to the error for a missing object or version whether it is a delete marker. A request for a delete marker by
