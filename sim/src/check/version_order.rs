@@ -66,6 +66,12 @@ fn judge(catalogued: &Catalogued, recovered: &[Recovered], name: &Name<'_>, page
         // `ids_are_kept` judges where the numbers go on.
         let next = catalogued.commits.iter().find(|commit| commit.name == name.id && commit.at > *at);
         let last = next.map(|next| next.version - 1).max(kept.last().map(|last| last.version)).unwrap_or(0);
+        // Without a log, a recovery keeps all versions. The operator then sets the limit again, which removes the oldest ones.
+        for (later, commit) in kept.iter().rev().enumerate() {
+            if !catalogued.setup.retention().keeps(later) {
+                entries.push(Entry { op: Op::Remove(commit.version), began: *at, ended: None });
+            }
+        }
         let kept = kept.iter().map(|commit| (commit.version, commit.content)).collect();
         entries.push(Entry { op: Op::Recover(Row { last, kept }), began: *at, ended: Some(*at) });
     }

@@ -312,7 +312,13 @@ impl World<'_> {
 
     fn note_change(&mut self, path: &ObjectPath, real: &[VersionRecord], back: &[VersionRecord]) {
         let (at, name) = (self.now, self.name_of_key(&path.key));
-        for record in real.iter().filter(|record| back.iter().all(|other| other.blob != record.blob)) {
+        let undone = real.iter().filter(|record| back.iter().all(|other| other.blob != record.blob));
+        // The operator has set the limit of `objects` again, which removes the versions beyond it.
+        let limit =
+            self.catalog.as_ref().filter(|_| path.bucket == Bucket::objects()).map(|node| node.setup().retention());
+        let surplus =
+            back.iter().rev().enumerate().filter(|(later, _)| limit.is_some_and(|limit| !limit.keeps(*later)));
+        for record in undone.chain(surplus.map(|(_, record)| record)) {
             let blob = self.blob_id(record.blob);
             self.history.catalog.iter_mut().for_each(|catalogued| catalogued.gone.push(Gone { at, blob }));
         }

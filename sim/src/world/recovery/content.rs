@@ -6,6 +6,7 @@ use lode_core::auth::identity::{Identity, Name};
 use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::{ChangeRequest, Subject};
 use lode_core::catalog::history::BucketId;
+use lode_core::catalog::lock::BucketLock;
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::query;
 use lode_core::catalog::{
@@ -131,6 +132,10 @@ impl Content {
 
     pub(super) fn rules(&self, name: &Bucket) -> VersionRules {
         self.buckets.get(name).map(|bucket| bucket.record.rules()).unwrap_or_default()
+    }
+
+    pub(super) fn lock(&self, name: &Bucket) -> Option<BucketLock> {
+        self.buckets.get(name)?.record.lock
     }
 
     /// Whether `part` belongs to an open upload to `object`.

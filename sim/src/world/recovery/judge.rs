@@ -86,6 +86,7 @@ impl World<'_> {
                 real: truth.real.of_key(path),
                 recovered: back.of_key(path),
                 rules: back.rules(&path.bucket),
+                lock: back.lock(&path.bucket),
                 knows_retention: checker == "recovery_is_whole" && truth.real.has_logged(&path.bucket),
             };
             if let Some(fault) = history.judge().err().or_else(|| truth.real.other_origin(&back, path)) {

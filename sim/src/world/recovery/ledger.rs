@@ -27,6 +27,8 @@ pub(super) struct Write {
     pub(super) record: VersionRecord,
     /// The manifest that has taken the place of its blob, if that was shared.
     pub(super) manifest: Option<BlobId>,
+    /// Manifests that a recovery has left out. A later one may find them.
+    earlier_manifests: Vec<BlobId>,
     pub(super) is_acknowledged: bool,
     /// Whether the acknowledgement had a version id, which promises that earlier versions stay.
     pub(super) is_id_told: bool,
@@ -52,6 +54,13 @@ struct Request {
 /// Whether two records are of the same version, at different times or in different catalogs.
 pub(super) fn is_same(one: &VersionRecord, other: &VersionRecord) -> bool {
     (one.version, one.written) == (other.version, other.written)
+}
+
+impl Write {
+    /// Whether this blob was committed as this version.
+    pub(super) fn has_blob(&self, blob: BlobId) -> bool {
+        self.record.blob == blob || self.manifest == Some(blob) || self.earlier_manifests.contains(&blob)
+    }
 }
 
 impl Ledger {
@@ -127,8 +136,7 @@ impl World<'_> {
         let writes = self.recoveries.ledger.writes.entry(path.clone()).or_default();
         let position = writes.len();
         for earlier in writes.iter_mut() {
-            let is_its = |blob| blob == earlier.record.blob || Some(blob) == earlier.manifest;
-            if written.garbage.iter().any(|garbage| is_its(garbage.blob)) {
+            if written.garbage.iter().any(|garbage| earlier.has_blob(garbage.blob)) {
                 earlier.displaced_by = Some(position);
             }
         }
@@ -136,6 +144,7 @@ impl World<'_> {
         writes.push(Write {
             record,
             manifest: None,
+            earlier_manifests: Vec::new(),
             is_acknowledged: false,
             is_id_told: false,
             is_null_told: false,
@@ -147,7 +156,7 @@ impl World<'_> {
 
     pub(crate) fn note_sharing(&mut self, path: &ObjectPath, version: Version, manifest: BlobId) {
         if let Some(write) = self.recoveries.ledger.latest_with(path, version) {
-            write.manifest = Some(manifest);
+            write.earlier_manifests.extend(write.manifest.replace(manifest));
         }
     }
 

@@ -7,7 +7,10 @@
 //! The [ledger](super::ledger) tells which writes were acknowledged. Any other change counts as acknowledged unless it is still marked
 //! for the change log. That no client hears of it earlier is for `acknowledged_is_logged` and the checkers of S3 to say.
 
+use std::borrow::Cow;
+
 use lode_core::catalog::changes::{BucketField, Subject};
+use lode_core::catalog::lock::{BucketLock, with_default};
 use lode_core::catalog::{State, VersionRecord, VersionRules, Versioning};
 use lode_core::object::{Bucket, ObjectPath, Retention, Version};
 
@@ -23,6 +26,7 @@ pub(super) struct KeyHistory<'a> {
     pub(super) recovered: &'a [VersionRecord],
     /// Those of the recovered bucket.
     pub(super) rules: VersionRules,
+    pub(super) lock: Option<BucketLock>,
     /// Whether the recovery knows how many old versions the bucket keeps. If not, it keeps all that it finds.
     pub(super) knows_retention: bool,
 }
@@ -44,8 +48,7 @@ impl KeyHistory<'_> {
 
     fn may_be_there(&self, record: &VersionRecord) -> Result<(), String> {
         let VersionRecord { blob, version, written, .. } = record;
-        let has_blob = |write: &&Write| write.record.blob == *blob || write.manifest == Some(*blob);
-        let Some(write) = self.writes.iter().find(has_blob) else {
+        let Some(write) = self.writes.iter().find(|write| write.has_blob(*blob)) else {
             return Err(format!("{blob} was never committed"));
         };
         if !is_same(&write.record, record) {
@@ -53,14 +56,18 @@ impl KeyHistory<'_> {
             return Err(format!("{blob} is version {version} of {written:?}, and was {real_version} of {real_time:?}"));
         }
         if let Some(real) = self.real.iter().find(|real| is_same(real, record)) {
-            let is_right = real == record || self.is_changed_unlogged(record) || self.has_got_id(write, real, record);
+            let is_right = real == record
+                || self.is_changed_unlogged(record)
+                || self.has_got_id(write, real, record)
+                || self.has_got_default_retention(real, record);
             return if is_right { Ok(()) } else { Err(format!("{record:?} should be {real:?}")) };
         }
         let is_current = self.recovered.last() == Some(record);
+        let may_have_had_id = record.state == State::Tombstone || !(write.is_id_told || write.is_null_told);
         let may_be_back = match write.displaced_by.map(|by| &self.writes[by]) {
             // Only the log tells that a delete marker is `null`, or that the versioning was suspended during a write.
             Some(successor) if !is_current && self.is_changed_unlogged(&successor.record) => true,
-            Some(_) if !is_current && record.state == State::Tombstone && self.is_changed_unlogged(record) => true,
+            Some(_) if !is_current && may_have_had_id && self.is_changed_unlogged(record) => true,
             Some(successor) if is_current => !self.must_have_happened(successor),
             Some(successor) => !self.knows_retention || self.lacks_write_from(write) || !self.has_happened(successor),
             None => false,
@@ -80,7 +87,7 @@ impl KeyHistory<'_> {
         let is_taken_away = match write.displaced_by.map(|by| &self.writes[by]) {
             _ if self.is_replaced_without_versioning(record) => true,
             _ if is_live => self.has_lost_its_place(record),
-            Some(successor) => self.may_have_happened(successor),
+            Some(successor) => self.may_have_happened(successor) || self.is_full_of_later_versions(record),
             None => true,
         };
         // An undo with an unknown outcome has brought it back.
@@ -105,6 +112,15 @@ impl KeyHistory<'_> {
         is_undone && !write.is_null_told && *real.state.marked(enabled) == recovered.state
     }
 
+    /// Whether it differs only by the bucket's default retention, whose removal had an unknown outcome, and is undone.
+    fn has_got_default_retention(&self, real: &VersionRecord, recovered: &VersionRecord) -> bool {
+        let is_unlogged = self.unlogged.iter().any(|subject| {
+            matches!(subject, Subject::BucketField { bucket, field: BucketField::Setting(name) }
+                if *bucket == self.path.bucket && name.as_str() == "object-lock")
+        });
+        is_unlogged && *with_default(Cow::Borrowed(&real.state), self.lock) == recovered.state
+    }
+
     fn is_versioning_unlogged(&self) -> bool {
         let versioning = Subject::BucketField { bucket: self.path.bucket.clone(), field: BucketField::Versioning };
         self.unlogged.contains(&versioning)
@@ -115,6 +131,12 @@ impl KeyHistory<'_> {
         let keeps_all = self.rules.retention == Retention::Unlimited && !self.rules.replaces_null();
         let is_extra = |other: &&VersionRecord| !self.real.iter().any(|real| is_same(real, other));
         !keeps_all && self.recovered.iter().filter(is_extra).any(|extra| extra.written >= record.written)
+    }
+
+    /// Whether the recovered key has as many later versions as its bucket keeps. Each of those is judged on its own.
+    fn is_full_of_later_versions(&self, record: &VersionRecord) -> bool {
+        let later = self.recovered.iter().filter(|other| other.version > record.version).count();
+        !self.rules.retention.keeps(later)
     }
 
     /// Whether this is a tombstone that no client can see.
