@@ -12,9 +12,12 @@ pub mod fair_share;
 #[doc(hidden)]
 pub mod identity;
 #[doc(hidden)]
+pub mod import_record;
+#[doc(hidden)]
 pub mod openid;
 #[doc(hidden)]
 pub mod replica;
+mod send_error;
 #[doc(hidden)]
 pub mod target;
 #[doc(hidden)]

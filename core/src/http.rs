@@ -6,6 +6,8 @@
 pub mod conditions;
 pub mod content_range;
 pub mod digest;
+#[doc(hidden)]
+pub mod proxy;
 pub mod range;
 pub mod refusal;
 pub mod select;

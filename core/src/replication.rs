@@ -5,16 +5,25 @@
 //! A [`Mirror`] remembers nothing, so it can be stopped at any moment. It lists both buckets, and knows its copies by their
 //! [origins](crate::object::origin). It keeps these rules:
 //!
-//! 1. Versions only append, oldest first. If one fails, its key stops there.
+//! 1. Versions only append, oldest first. If one fails, its key stops there. A replica skips one that the target refuses.
 //! 2. No listing and no error means "delete". The source must say 404 for that very version, in a bucket that exists.
-//! 3. An import never changes a key that a client has written at the target. The commit checks that, too.
+//! 3. An import never changes a key that a client has written at the target. The commit checks that, too. Nor does it change
+//!    one that a client has deleted, retagged or unlocked there.
 //! 4. A replica weakens no lock, and loses a version only on request. What is current there is what is current here,
 //!    unless that would cost something newer.
+//! 5. A replica loses only what its source is known to have deleted, or what the operator has confirmed.
 
+mod absence;
 mod attributes;
+mod content;
+mod cross_check;
+mod features;
+mod headers;
 pub mod import;
 mod key;
+mod ledger;
 mod listing;
+mod local_changes;
 mod parts;
 mod pass;
 mod plan;
@@ -25,13 +34,18 @@ pub mod users;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
 
+pub(crate) use self::features::Features;
+pub(crate) use self::ledger::{KeyRecord, Ledger, Tombstone};
 pub use self::pass::{Mode, Observer, Pass, measure};
 pub use self::report::{Difference, Kind, Tally};
+use crate::auth::replica::TargetOptions;
 use crate::base::time::WallTime;
 use crate::object::origin::{Site, Way};
 use crate::s3::client::{At, Error, Listed, Remote};
+use crate::s3::lifecycle::Lifecycle;
 
 /// The metadata in which a foreign target keeps the origin. So the table of its ids outlives our catalog.
 const ORIGIN_METADATA: &str = "x-amz-meta-lode-origin";
@@ -54,6 +68,25 @@ pub struct Rules {
     pub at_a_time: usize,
     /// The least size of each part but the last.
     pub part_bytes: u64,
+    /// An import has the defaults.
+    pub target: TargetOptions,
+    pub import: ImportRules,
+}
+
+/// What the operator allows an import to leave behind.
+#[derive(Debug, Clone, Copy)]
+pub struct ImportRules {
+    /// Whether only the latest version of each key is copied.
+    pub is_current_only: bool,
+    /// Whether objects that the source encrypts are stored as plain text.
+    pub allows_unencrypted: bool,
+    /// Whether an object with too much metadata is copied without its largest entries.
+    pub trims_metadata: bool,
+}
+
+impl ImportRules {
+    /// Leaves nothing behind.
+    pub const COMPLETE: Self = Self { is_current_only: false, allows_unencrypted: false, trims_metadata: false };
 }
 
 /// What events have told about a key.
@@ -69,6 +102,14 @@ pub struct News {
     pub removed: BTreeSet<String>,
     /// Whether one of those was imported. Only then can its id mean a version that another site has put there.
     pub was_imported: bool,
+    /// The ids of the versions that the target has refused before.
+    pub refused: BTreeSet<String>,
+    /// Whether the operator has agreed that the target loses what the source lacks.
+    pub is_confirmed: bool,
+    /// Whether a recent listing has shown that the target lacks the key.
+    pub is_absent_at_target: bool,
+    /// Whether tags or locks may have changed that `changed` does not name.
+    pub may_lack_changes: bool,
 }
 
 /// Copies one bucket to another. It only reads the source.
@@ -76,18 +117,29 @@ pub struct Mirror {
     pub source: Remote,
     pub target: Remote,
     pub rules: Rules,
+    pub(crate) features: Arc<Features>,
+    /// Only a replica has one.
+    pub(crate) ledger: Option<Box<dyn Ledger>>,
     lanes: parts::ExtraLanes,
+    /// For an import: whether clients may have changed any key at the target without a note.
+    is_untracked: bool,
+    /// For the plan of an import: whether the copy will revert local changes.
+    will_overwrite: bool,
+    /// For a repeated import: the rules by which the target may have removed what an earlier run has copied.
+    lifecycle: Option<Lifecycle>,
 }
 
 impl Rules {
     #[must_use]
     pub fn import(source: &Remote) -> Self {
-        let site = source.site.unwrap_or_else(|| Site::of(&source.store().endpoint().host, &source.name));
+        let bucket = source.site.unwrap_or_else(|| Site::of(&source.store().endpoint().host, &source.name));
+        // The import of one folder must not remove what has come from another one.
+        let site = if source.folder().is_empty() { bucket } else { Site::of(&bucket.to_string(), source.folder()) };
         Self { way: Way::Import, removes_versions: true, ..Self::replica(site) }
     }
 
     #[must_use]
-    pub const fn replica(site: Site) -> Self {
+    pub fn replica(site: Site) -> Self {
         Self {
             way: Way::Replica,
             site,
@@ -98,6 +150,8 @@ impl Rules {
             checks_etags: true,
             at_a_time: 16,
             part_bytes: 5 << 20,
+            import: ImportRules::COMPLETE,
+            target: TargetOptions::default(),
         }
     }
 }
@@ -105,17 +159,23 @@ impl Rules {
 impl Mirror {
     #[must_use]
     pub fn new(source: Remote, target: Remote, rules: Rules) -> Self {
-        Self { source, target, rules, lanes: parts::ExtraLanes::default() }
+        Self {
+            source,
+            target,
+            rules,
+            features: Arc::default(),
+            ledger: None,
+            lanes: parts::ExtraLanes::default(),
+            is_untracked: false,
+            will_overwrite: false,
+            lifecycle: None,
+        }
     }
 
     /// Fails if the source is gone, or has begun to keep versions since it was opened.
     async fn check_source(&self) -> Result<(), Error> {
-        let source = &self.source;
-        if source.versioning.is_some() {
-            return source.exists().await;
-        }
-        let now = Box::pin(source.store().open(&source.name)).await?;
-        now.versioning.map_or(Ok(()), |_| Err(Error::broken("the source has just enabled versioning; try again")))
+        self.source.check_versioning().await?;
+        self.source.exists().await
     }
 
     /// Whether the target is a Lode, which keeps ids and times.

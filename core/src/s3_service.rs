@@ -31,6 +31,7 @@ mod history_expiry;
 mod holders;
 mod host;
 mod identities;
+mod imports;
 mod list;
 mod listed_metadata;
 mod listeners;
@@ -179,6 +180,9 @@ pub struct Settings {
     /// The targets of events from the variables. Further ones are in the catalog.
     #[doc(hidden)]
     pub targets: Vec<Target>,
+    /// The URL by which events name this server.
+    #[doc(hidden)]
+    pub own_url: String,
 }
 
 impl Default for Settings {
@@ -204,6 +208,7 @@ impl Default for Settings {
             default_undo: Duration::ZERO,
             providers: Vec::new(),
             targets: Vec::new(),
+            own_url: String::new(),
         }
     }
 }
@@ -315,6 +320,9 @@ impl Service {
 
     /// Handles a request of S3. Nothing of its body is read before it is allowed, except the fields of a form.
     pub async fn handle(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Response {
+        // A write needs its ID before the commit, which stores its events.
+        let id = (!matches!(request.head.method, "GET" | "HEAD")).then(|| self.host.random());
+        let request = &Request { id, ..*request };
         let outcome = if request.is_at_s3_address() && request.head.method == "OPTIONS" {
             exchange.note(Note::Operation("preflight".into()));
             Box::pin(self.preflight(request)).await.map(Response::Reply)
@@ -325,7 +333,7 @@ impl Service {
             self.serve(request, exchange).await
         };
         match outcome {
-            Ok(response) => self.with_id(response),
+            Ok(response) => self.with_id(id, response),
             Err(error) if error.code() == ErrorCode::InsufficientStorage => {
                 Response::Reply(self.refusal(request, Box::pin(self.naming_kept_versions(error)).await))
             }

@@ -486,7 +486,11 @@ impl ApiServerBuilder {
             machine = machine.guarded(credentials.guard().clone());
             client = client.proving(credentials);
         }
+        // Receivers may call this URL, so it never comes from a client's `Host` header.
+        let public_url = console.as_ref().and_then(|(_, endpoint)| endpoint.s3_url.as_ref()).map(ToString::to_string);
+        let own_url = public_url.or_else(|| s3.as_ref().map(|(_, endpoint)| endpoint.url())).unwrap_or_default();
         let node = Node {
+            own_url,
             client,
             local: self.local,
             catalog: self.catalog,

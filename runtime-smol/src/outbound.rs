@@ -19,6 +19,7 @@ use lode_core::s3::client::{
 use crate::base::chunks::ChunkRoom;
 use crate::base::clock;
 use crate::http::client::{self, ClientError, ClientLimits, HttpClient, Upload, UploadState};
+use crate::tls::external::ExternalCas;
 use crate::tls::{Trust, TrustError};
 
 const MAX_SILENCE: Duration = Duration::from_secs(60);
@@ -56,20 +57,34 @@ impl S3Transport {
     /// Without `trust`, HTTPS trusts the CAs of the system.
     ///
     /// # Errors
-    /// If those are needed, and there are none.
+    /// If TLS cannot be used.
     pub fn new(is_https: bool, trust: Option<Trust>) -> Result<Self, TrustError> {
+        Self::with_timeout(is_https, trust, MAX_SILENCE)
+    }
+
+    /// Like [`new`](Self::new), but a request fails after this long without progress.
+    ///
+    /// # Errors
+    /// If the CAs of the system are needed, and there are none.
+    pub fn with_timeout(is_https: bool, trust: Option<Trust>, timeout: Duration) -> Result<Self, TrustError> {
         let mut client = HttpClient::new(ClientLimits {
-            connect: Duration::from_secs(10),
-            head: MAX_SILENCE,
-            stall: MAX_SILENCE,
+            connect: timeout.min(Duration::from_secs(10)),
+            head: timeout,
+            stall: timeout,
             // Some servers close after 5 s, and a write that meets this is not repeated.
             idle: Duration::from_secs(4),
             ..ClientLimits::default()
         });
         if is_https {
-            client = client.tls(trust.map_or_else(Trust::of_system, Ok)?);
+            client = client.tls(trust.map_or_else(|| Trust::of_store_cas(&ExternalCas::default()), Ok)?);
         }
         Ok(Self { client, is_https, meter: Arc::default() })
+    }
+
+    /// Follows `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. This is only for stores outside the cluster.
+    #[must_use]
+    pub fn through_proxies(self) -> Self {
+        Self { client: self.client.through_proxies(), ..self }
     }
 
     /// Limits the content that is sent and received. 0 is no limit.
@@ -111,7 +126,11 @@ impl S3Transport {
             let upload = self.client.upload(&server, &request, Some(length_bytes)).await;
             self.pour(content, length_bytes, upload.map_err(|error| failed(&host, &error))?, &host).await?
         };
-        let (status, headers) = (response.status(), Headers(response.headers().texts().collect()));
+        let status = response.status();
+        let mut headers = Headers(response.headers().texts().collect());
+        if response.headers().has_latin1() {
+            headers.push(Headers::HAD_LATIN1, "1");
+        }
         let meter = (method == Method::Get && headers.get("etag").is_some()).then(|| self.meter.clone());
         Ok(Response { status, headers, content: Box::new(Download { response, host, meter }) })
     }
@@ -209,14 +228,10 @@ fn failed(host: &str, error: &ClientError) -> Error {
         Error::refused(400, "InvalidRequest", text)
     } else if matches!(error, ClientError::MalformedHead { what } if !what.contains("header")) {
         Error::broken(format!("{text}; check the port, and whether the URL must begin with https://"))
-    } else if text.contains("speaks plain HTTP") {
+    } else if text.contains("does not use TLS") {
         Error::broken("it speaks plain HTTP, and not TLS: begin the URL with http://")
-    } else if text.contains("that of a CA") {
-        Error::broken(
-            "its certificate is self-signed: name its file in --source-ca (import) or --target-ca (replicate)",
-        )
     } else {
-        Error::broken(text.replace("--tls-ca or LODE_TLS_CA", "--source-ca (import) or --target-ca (replicate)"))
+        Error::broken(text)
     };
     error.at(host)
 }

@@ -54,7 +54,7 @@ pub const LASTING_SEEDS: Range<u64> = 1_000_000_000_000..2_000_000_000_000;
 /// The plans of these seeds all have an undo window or events.
 pub const UNDO_SEEDS: Range<u64> = 2_000_000_000_000..3_000_000_000_000;
 
-/// The plans of these seeds all have an import or a replica.
+/// The plans of these seeds all have an import or a replica. Only their far stores have quirks.
 pub const COPY_SEEDS: Range<u64> = 3_000_000_000_000..4_000_000_000_000;
 
 /// In the plans of these seeds, a client with the stolen root key attacks a bucket that has an undo window.
@@ -101,7 +101,11 @@ fn with_copies(seed: u64) -> Plan {
     loop {
         let mut plan = Plan { seed, ..without_undo(streams_seed) };
         copies::add_to(&mut plan, &mut SeedStreams::new(streams_seed).stream("copies", 0));
-        if !COPY_SEEDS.contains(&seed) || plan.copy_actions().next().is_some() {
+        if !COPY_SEEDS.contains(&seed) {
+            return plan;
+        }
+        if plan.copy_actions().next().is_some() {
+            copies::add_quirks(&mut plan, &mut SeedStreams::new(seed).stream("quirks", 0));
             return plan;
         }
         streams_seed += COPY_SEEDS.end - COPY_SEEDS.start;

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::catalog::{CatalogSetup, Condition, UpkeepSetup};
 pub(crate) use self::catalog_loss::CatalogLoss;
-pub use self::copies::{CopyAction, FarWrite, Trouble};
+pub use self::copies::{CopyAction, FarWrite, Quirk, Trouble};
 pub use self::outside::{Ability, Demands, FOREVER_US};
 pub(crate) use self::redundancy::CODED_FROM_BYTES;
 pub use self::redundancy::Scope;

@@ -224,6 +224,8 @@ pub const ALL: &[Scenario] = &[
     copies::FULL,
     copies::NO_DELETES,
     copies::RECOVERED,
+    copies::QUIRKY_SOURCE,
+    copies::QUIRKY_TARGET,
     s3::TWICE,
     s3::ABORTED,
     s3::REMOVED_MEANWHILE,

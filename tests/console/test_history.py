@@ -217,3 +217,13 @@ class History(Browsing):
         Hook.status = 200
         self.button("Dismiss the event gap of hook:webhook").click()
         self.sees("Up to date")
+
+        Hook.status = 400
+        self.server.put(bucket, "refused")
+        self.sees("1 event held back")
+        self.check("refused-events")
+        self.button("Retry all refused events of hook:webhook").click()
+        self.sees("Retrying the refused events")
+        self.button(f"Drop the event of {bucket}/refused").click()
+        self.page.get_by_role("dialog").get_by_role("button", name="Drop", exact=True).click()
+        self.sees("Up to date")

@@ -38,6 +38,7 @@ class Replication(Browsing):
         self.sees("holding back 20 deletions")
         self.check("replication-held")
         self.button(f"Replicate deletions {bucket} to {url}").click()
+        self.sees("old-19")
         self.confirm("Remove")
         self.sees("Up to date")
         self.assertEqual(far.names("far"), [ODD])

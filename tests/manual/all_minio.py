@@ -17,6 +17,14 @@ class Minio(TerminalTest):
         self.retry(f"curl -fsS http://localhost:{port}/minio/health/cluster")
         return lode
 
+    def test_find_hidden_objects(self):
+        self.type(steps(PAGE, "Switch over")[0])
+        self.start_minio()
+        self.retry("mc alias set app http://localhost:9000 admin change-this-one")
+        self.type("mc mb app/photos; for key in a/b a a-b c/d; do echo text | mc pipe app/photos/$key; done")
+        (find,) = steps(PAGE, "Find hidden objects")
+        self.assertRegex(self.type(find).strip(), r"^\S*/minio/photos/a/b$")
+
     def test_switch_over_and_roll_back(self):
         credentials, beside, follow, finish, instead, check = steps(PAGE, "Switch over")
         self.type(credentials)

@@ -35,6 +35,7 @@ class Events(TerminalTest):
         self.type("lode rm s3://photos/photo.jpg")
         receiver.wait_for("{…s3:ObjectRemoved:Delete…}")
         self.retry(check)
+        self.type(*steps(PAGE, "Refused events"))
         self.type(*steps(PAGE, "Gaps"))
 
     def test_an_amqp_target_is_registered(self):

@@ -80,18 +80,18 @@ def scratch():
     return folder
 
 
-def client(url, key=ROOT, service="s3", **config):
+def client(url, key=ROOT, service="s3", region="us-east-1", **config):
     """A key is an id and a secret, and perhaps a session token."""
     names = dict(zip(["aws_access_key_id", "aws_secret_access_key", "aws_session_token"], key, strict=False))
     config = {"retries": {"total_max_attempts": 1}, "s3": {"addressing_style": "path"}} | config
-    return _session.client(service, endpoint_url=url, region_name="us-east-1", config=Config(**config), **names)
+    return _session.client(service, endpoint_url=url, region_name=region, config=Config(**config), **names)
 
 
-def signed(method, url, key=ROOT, body=b"", headers=None):
+def signed(method, url, key=ROOT, body=b"", headers=None, region="us-east-1"):
     """Sends a request with a signature of version 4, or without a key."""
     request = AWSRequest(method, url, data=body, headers=headers or {})
     if key:
-        S3SigV4Auth(Credentials(*key), "s3", "us-east-1").add_auth(request)
+        S3SigV4Auth(Credentials(*key), "s3", region).add_auth(request)
     return HTTP.request(method, url, body=body or None, headers=dict(request.headers), redirect=False)
 
 

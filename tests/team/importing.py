@@ -14,11 +14,11 @@ KEPT += ["ObjectLockMode", "ObjectLockRetainUntilDate"]
 
 
 class Importer:
-    def __init__(self, test: TestCase, store: Store, url: str, *words: str) -> None:
+    def __init__(self, test: TestCase, store: Store, url: str, *words: str, key: tuple[str, str] = ROOT) -> None:
         self.test, self.store, self.log = test, store, store.folder / "import.log"
         file = store.folder / "old.key"
         file.touch(0o600)
-        file.write_text(f"AWS_ACCESS_KEY_ID={ROOT[0]}\nAWS_SECRET_ACCESS_KEY={ROOT[1]}\n")
+        file.write_text(f"AWS_ACCESS_KEY_ID={key[0]}\nAWS_SECRET_ACCESS_KEY={key[1]}\n")
         self.words = ["import", url, "--source-key-file", str(file), *words]
 
     def text(self, *words: str, status: int = 0) -> str:

@@ -4,6 +4,7 @@
 purpose, state the difference here.
 """
 
+import copy
 import json
 import re
 import shutil
@@ -42,6 +43,17 @@ PERMISSIONS = {
 def by_key(messages):
     """Events are ordered only within an object key. The stable sort keeps that order."""
     return sorted(messages, key=lambda message: message["Key"])
+
+
+def as_in_release(message):
+    """The recorded release did not name its server in events, and counted `sequencer` in microseconds."""
+    message = copy.deepcopy(message)
+    elements = message["Records"][0]["responseElements"]
+    del elements["x-minio-deployment-id"], elements["x-minio-origin-endpoint"]
+    elements["x-amz-id-2"] = ""
+    event = webhook.object_in(message)
+    event["sequencer"] = f"{int(event['sequencer'], 16) // 1000:016X}"
+    return message
 
 
 def announced_writes(messages):
@@ -139,7 +151,7 @@ class StoredRelease:
         until("the outbox is empty", lambda: webhook.report(self.store, "hook")["backlog"] == 0)
         gap = webhook.report(self.store, "hook")["gap"]
         if self.has_catalog:
-            self.assertEqual(by_key(hook.messages), by_key(pending))
+            self.assertEqual(by_key(map(as_in_release, hook.messages)), by_key(pending))
             self.assertIsNone(gap)
         else:
             # events.md: after a recovery, writes are announced again, removals may be missing, and the target reports a gap.

@@ -24,7 +24,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         message, hook = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), self.server
         hook.awake.wait()
-        status = 400 if "poison" in message["Key"] else hook.status
+        status = hook.poison_status if "poison" in message["Key"] else hook.status
         hook.requests.append((self.path, self.headers))
         if status == 200:
             hook.messages.append(message)
@@ -32,7 +32,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Webhook(ThreadingHTTPServer):
-    """Answers with `status`, and hangs unless it is `awake`. It refuses keys with `poison` in them."""
+    """Answers with `status`, and hangs unless it is `awake`. It refuses keys with `poison` in them, with `poison_status`."""
 
     request_queue_size = 64
 
@@ -42,6 +42,7 @@ class Webhook(ThreadingHTTPServer):
             self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.url = f"http{'s' if tls else ''}://127.0.0.1:{self.server_port}/hook"
         self.status, self.connections, self.awake = 200, 0, Event()
+        self.poison_status = 400
         self.messages: list[dict] = []
         self.requests: list[tuple[str, Message]] = []
         self.awake.set()

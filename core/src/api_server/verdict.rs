@@ -110,7 +110,7 @@ causes! {
     TargetDown "target_down" "Events wait for a target that does not take them."
     EventsMissed "events_missed" "A target may have missed events."
     ReplicaFailing "replica_failing" "A replica has stopped, or does not take some or all objects."
-    ReplicaHeld "replica_held" "Many removals at a replica wait for the operator."
+    ReplicaHeld "replica_held" "Removals at a replica wait for the operator."
     ReplicaBehind "replica_behind" "A change has waited long for a replica."
     Starting "starting" "The server has yet to hear its disks and check its catalog."
     DiskSlow "disk_slow" "A disk is late with its work or its heartbeat."

@@ -17,9 +17,9 @@ use crate::base::time::WallTime;
 /// The longest name of a key, in characters.
 pub const MAX_KEY_NAME_CHARACTERS: usize = 100;
 
-/// The ID of an access key, which is not secret: 3 to 128 letters, digits and the characters `.-_@+`, so it can be a
-/// mail address. It has nothing that separates the parts of a signature or an ACL, or that is a wildcard in a policy. Only
-/// the root key of a server may have other characters, because its id is never stored.
+/// The ID of an access key, which is not secret: 3 to 128 bytes of letters and digits in any script, single spaces between them,
+/// and the characters `.-_@+`. It has nothing that separates the parts of a signature or an ACL, or that is a wildcard in a
+/// policy. Only the root key of a server may have other characters, because its id is never stored.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyId(SmolStr);
 
@@ -139,7 +139,7 @@ impl fmt::Debug for SecretKey {
 /// Why something is not an access key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AccessKeyError {
-    #[error("an access key ID must have 3 to 128 letters, digits and the characters . - _ @ +")]
+    #[error("an access key ID must have 3 to 128 letters, digits, single inner spaces and the characters . - _ @ +")]
     Id,
     #[error("a secret key must have 8 to 1024 bytes, no control characters, and no space at its start or end")]
     Secret,
@@ -161,8 +161,9 @@ impl FromStr for KeyId {
     type Err = AccessKeyError;
 
     fn from_str(text: &str) -> Result<Self, AccessKeyError> {
-        let is_taken = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_' | b'@' | b'+');
-        if (3..=128).contains(&text.len()) && text.bytes().all(is_taken) {
+        let is_taken = |character: char| character.is_alphanumeric() || ".-_@+".contains(character);
+        let is_word = |word: &str| !word.is_empty() && word.chars().all(is_taken);
+        if (3..=128).contains(&text.len()) && text.split(' ').all(is_word) {
             Ok(Self(SmolStr::new(text)))
         } else {
             Err(AccessKeyError::Id)

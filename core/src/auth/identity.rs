@@ -13,6 +13,8 @@
 //! | `target ID`, kind `target` or `replica` | `settings` |
 //! | `progress ID` | `catalog`, `until`, `gap`, `resend` |
 //! | `progress ID`, kind `standing` | `bucket`, `url`, `catalog`, `terms`, `keeps_versions`, `due`, `scan`, `held`, `agreed` |
+//! | `import bucket NAME` | `site`, `source`, `changed_keys`, `settings` |
+//! | `import users` | `digests` |
 //!
 //! Times are milliseconds since 1970.
 
@@ -28,9 +30,11 @@ use smol_str::SmolStr;
 
 use super::access_key::{KeyId, SecretKey};
 use super::claims::{Profile, TokenClaims};
+use super::import_record::{Digests, ImportedBucket, read_digests};
 use super::replica::{Replica, Standing};
 use super::target::{Progress, Target, TargetId};
 use crate::base::time::WallTime;
+use crate::object::Bucket;
 
 /// The most policies of one user or group, and the most groups of one user.
 pub const MAX_ATTACHED: usize = 64;
@@ -54,6 +58,8 @@ pub enum Name {
     Tokens,
     Target(TargetId),
     Progress(TargetId),
+    ImportedBucket(Bucket),
+    ImportedUsers,
 }
 
 /// A record. `Debug` prints no secrets.
@@ -69,6 +75,9 @@ pub enum Identity {
     Progress(Progress),
     Replica(Arc<Replica>),
     Standing(Arc<Standing>),
+    ImportedBucket(Arc<ImportedBucket>),
+    /// The digests cover secrets, so they would help to guess a weak one.
+    ImportedUsers(Digests),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -167,7 +176,15 @@ impl Identity {
     /// Whether the change log must encrypt it.
     #[must_use]
     pub const fn has_secret(&self) -> bool {
-        matches!(self, Self::User(_) | Self::ServiceAccount(_) | Self::Tokens(_) | Self::Target(_) | Self::Replica(_))
+        matches!(
+            self,
+            Self::User(_)
+                | Self::ServiceAccount(_)
+                | Self::Tokens(_)
+                | Self::Target(_)
+                | Self::Replica(_)
+                | Self::ImportedUsers(_)
+        )
     }
 
     #[must_use]
@@ -209,7 +226,9 @@ impl Identity {
             | Self::Target(_)
             | Self::Progress(_)
             | Self::Replica(_)
-            | Self::Standing(_) => {}
+            | Self::Standing(_)
+            | Self::ImportedBucket(_)
+            | Self::ImportedUsers(_) => {}
         }
         self
     }
@@ -237,6 +256,8 @@ impl Identity {
             Self::Progress(progress) => progress.to_json(),
             Self::Replica(rule) => json!({ "kind": "replica", "settings": rule.settings }),
             Self::Standing(standing) => standing.to_json(),
+            Self::ImportedBucket(record) => record.to_json(),
+            Self::ImportedUsers(digests) => json!({ "kind": "imported users", "digests": digests }),
         }
     }
 
@@ -287,8 +308,19 @@ impl Identity {
             (Name::Progress(_), "progress") => Self::Progress(Progress::of_json(value)?),
             (Name::Target(_), "replica") => Self::Replica(Arc::new(Replica::new(&value["settings"]).ok()?)),
             (Name::Progress(_), "standing") => Self::Standing(Arc::new(Standing::of_json(value)?)),
+            (Name::ImportedBucket(_), "imported bucket") => {
+                Self::ImportedBucket(Arc::new(ImportedBucket::from_json(value)?))
+            }
+            (Name::ImportedUsers, "imported users") => Self::ImportedUsers(read_digests(&value["digests"])?),
             (
-                Name::Key(_) | Name::Group(_) | Name::Policy(_) | Name::Tokens | Name::Target(_) | Name::Progress(_),
+                Name::Key(_)
+                | Name::Group(_)
+                | Name::Policy(_)
+                | Name::Tokens
+                | Name::Target(_)
+                | Name::Progress(_)
+                | Name::ImportedBucket(_)
+                | Name::ImportedUsers,
                 _,
             ) => return None,
         })
@@ -454,6 +486,8 @@ impl Name {
             Some(("policy", name)) => name.parse().ok().map(Self::Policy),
             Some(("target", id)) => TargetId::read(id).map(Self::Target),
             Some(("progress", id)) => TargetId::read(id).map(Self::Progress),
+            Some(("import", "users")) => Some(Self::ImportedUsers),
+            Some(("import", rest)) => rest.strip_prefix("bucket ")?.parse().ok().map(Self::ImportedBucket),
             Some(_) | None => (text == "tokens").then_some(Self::Tokens),
         }
     }
@@ -468,6 +502,8 @@ impl fmt::Display for Name {
             Self::Tokens => f.write_str("tokens"),
             Self::Target(id) => write!(f, "target {id}"),
             Self::Progress(id) => write!(f, "progress {id}"),
+            Self::ImportedBucket(bucket) => write!(f, "import bucket {bucket}"),
+            Self::ImportedUsers => f.write_str("import users"),
         }
     }
 }

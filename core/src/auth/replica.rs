@@ -1,5 +1,6 @@
 //! Replicas: the [targets](super::target) that are buckets of other S3 stores, and get the objects of one bucket here.
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use core::fmt;
@@ -31,8 +32,21 @@ pub struct Replica {
     pub queue_limit: u64,
     /// The least size of the parts of an upload.
     pub part_bytes: Option<u64>,
+    pub target: TargetOptions,
     /// What it was [made](Self::new) of, with its secrets.
     pub(super) settings: Value,
+}
+
+/// How the target stores the copies.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TargetOptions {
+    /// The folder that has all copies. It is empty, or ends with a slash.
+    pub prefix: String,
+    pub storage_class: Option<String>,
+    pub allows_unencrypted: bool,
+    pub allows_unlocked: bool,
+    /// Whether the bucket was imported from the target. An object that only the target has may then have been deleted here.
+    pub was_import_source: bool,
 }
 
 /// How far a replica has come, apart from its queues. It has no secret, so each recovery brings it back.
@@ -55,6 +69,14 @@ pub struct Standing {
     pub held: u64,
     /// Whether the operator has agreed to all removals of the next scan that ends.
     pub is_agreed: bool,
+    /// How many unconfirmed removals the operator has seen. The agreement does not hold if the scan finds more.
+    pub agreed_limit: Option<u64>,
+    /// What some copies lack because the target does not support it: `encryption`, `locks`, `redirects` or `tags`.
+    pub omitted: BTreeSet<String>,
+    /// Whether refused versions were skipped. If the queues are lost, a version that the target lacks then counts as refused.
+    pub has_skipped: bool,
+    /// How many failures the operator has dropped since the last scan began.
+    pub dropped: u64,
 }
 
 /// A comparison of both buckets. It counts removals in a first round, and queues them in a second one.
@@ -68,8 +90,12 @@ pub struct Scan {
     pub target_versions: u64,
     /// Those that were found and not queued.
     pub removals: u64,
+    /// Those of them that need the operator's confirmation.
+    pub unconfirmed: u64,
     /// How many removals it may still queue.
     pub allowed: u64,
+    /// Whether the operator has confirmed these.
+    pub is_confirmed: bool,
 }
 
 impl Replica {
@@ -84,19 +110,30 @@ impl Replica {
             optional(&settings[name], |value| value.as_u64().filter(|number| (1..=most).contains(number)))
                 .map_err(|()| format!("{name} must be a number from 1 to {most}"))
         };
-        let prefix = optional(&settings["prefix"], |value| text::<String>(value).filter(|text| text.len() <= 1024));
+        let string = |name| {
+            optional(&settings[name], |value| text::<String>(value).filter(|text| text.len() <= 1024))
+                .map_err(|()| format!("the {name} must be a string of at most 1024 bytes"))
+        };
+        let target = TargetOptions {
+            prefix: string("target_prefix")?.unwrap_or_default(),
+            storage_class: string("storage_class")?,
+            allows_unencrypted: flag("allows_unencrypted")?.unwrap_or(false),
+            allows_unlocked: flag("allows_unlocked")?.unwrap_or(false),
+            was_import_source: flag("was_import_source")?.unwrap_or(false),
+        };
         let site = |name| settings[name].as_str().and_then(Site::read);
         Ok(Self {
             bucket: text(&settings["bucket"]).ok_or("the bucket is missing")?,
             site: site("site").ok_or("the site is missing")?,
             far_site: site("far_site"),
             url: text(&settings["url"]).ok_or("the URL is missing")?,
-            prefix: prefix.map_err(|()| "the prefix must be a string of at most 1024 bytes")?.unwrap_or_default(),
+            prefix: string("prefix")?.unwrap_or_default(),
             deletes: flag("deletes")?.unwrap_or(true),
             removes_versions: flag("removes_versions")?.unwrap_or(false),
             rate: number("rate", 1 << 50)?,
             queue_limit: number("queue_limit", MAX_QUEUE_LIMIT)?.unwrap_or(DEFAULT_QUEUE_LIMIT),
             part_bytes: number("part_bytes", 5 << 30)?,
+            target: target.checked()?,
             settings: settings.clone(),
         })
     }
@@ -108,6 +145,22 @@ impl Replica {
     }
 }
 
+impl TargetOptions {
+    fn checked(mut self) -> Result<Self, &'static str> {
+        if self.prefix.split_terminator('/').any(|name| matches!(name, "" | "." | "..")) {
+            return Err("the target prefix must name a folder, such as backups/home/");
+        }
+        if !self.prefix.is_empty() && !self.prefix.ends_with('/') {
+            self.prefix.push('/');
+        }
+        let is_word = |class: &str| !class.is_empty() && class.bytes().all(|byte| byte.is_ascii_graphic());
+        if !self.storage_class.as_deref().is_none_or(is_word) {
+            return Err("the storage class must be one word, such as STANDARD_IA");
+        }
+        Ok(self)
+    }
+}
+
 impl fmt::Debug for Replica {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Replica({} at {})", self.bucket, self.url)
@@ -116,7 +169,17 @@ impl fmt::Debug for Replica {
 
 impl Scan {
     pub(crate) const fn new(since: WallTime, allowed: u64) -> Self {
-        Self { since, after: None, keys: 0, bytes: 0, target_versions: 0, removals: 0, allowed }
+        Self {
+            since,
+            after: None,
+            keys: 0,
+            bytes: 0,
+            target_versions: 0,
+            removals: 0,
+            unconfirmed: 0,
+            allowed,
+            is_confirmed: false,
+        }
     }
 }
 
@@ -135,12 +198,25 @@ impl Standing {
             scan: None,
             held: 0,
             is_agreed: false,
+            agreed_limit: None,
+            omitted: BTreeSet::new(),
+            has_skipped: false,
+            dropped: 0,
         }
     }
 
     /// Asks for a scan in the place of events from this time on.
     pub(crate) fn miss(&mut self, since: WallTime) {
         (self.due, self.lacks_events) = (self.due.or(Some(since)), true);
+    }
+
+    /// Begins the scan that is due. It finds omissions and dropped failures again.
+    pub(crate) fn begin_scan(&mut self) {
+        if let Some(since) = self.due.take() {
+            self.scan = Some(Scan::new(since, 0));
+            self.omitted.clear();
+            self.dropped = 0;
+        }
     }
 
     /// Since when a scan has been due or running.
@@ -159,13 +235,17 @@ impl Standing {
     }
 
     pub(super) fn to_json(&self) -> Value {
-        let scan = self.scan.as_ref().map(|Scan { since, after, keys, bytes, target_versions, removals, allowed }| {
-            (since.as_millis(), after, keys, bytes, target_versions, removals, allowed)
-        });
+        let scan =
+            self.scan.as_ref().map(|Scan { since, after, keys, bytes, target_versions, removals, allowed, .. }| {
+                (since.as_millis(), after, keys, bytes, target_versions, removals, allowed)
+            });
         json!({
             "kind": "standing", "bucket": self.bucket.to_string(), "url": self.url, "catalog": self.catalog,
             "terms": self.terms, "keeps_versions": self.keeps_versions, "due": self.due.map(WallTime::as_millis),
             "scan": scan, "held": self.held, "lacks_events": self.lacks_events, "agreed": self.is_agreed,
+            "agreed_limit": self.agreed_limit, "omitted": self.omitted, "has_skipped": self.has_skipped, "dropped": self.dropped,
+            "scan_unconfirmed": self.scan.as_ref().map(|scan| scan.unconfirmed),
+            "scan_confirmed": self.scan.as_ref().map(|scan| scan.is_confirmed),
         })
     }
 
@@ -173,7 +253,17 @@ impl Standing {
         let scan = |scan: &Value| {
             let (since, after, keys, bytes, target_versions, removals, allowed) =
                 serde_json::from_value(scan.clone()).ok()?;
-            Some(Scan { since: WallTime::from_millis(since), after, keys, bytes, target_versions, removals, allowed })
+            Some(Scan {
+                since: WallTime::from_millis(since),
+                after,
+                keys,
+                bytes,
+                target_versions,
+                removals,
+                unconfirmed: value["scan_unconfirmed"].as_u64().unwrap_or(0),
+                allowed,
+                is_confirmed: value["scan_confirmed"] == true,
+            })
         };
         Some(Self {
             bucket: text(&value["bucket"])?,
@@ -186,6 +276,11 @@ impl Standing {
             held: value["held"].as_u64()?,
             lacks_events: value["lacks_events"].as_bool()?,
             is_agreed: value["agreed"].as_bool()?,
+            // Earlier releases did not store the rest.
+            agreed_limit: value["agreed_limit"].as_u64(),
+            omitted: serde_json::from_value(value["omitted"].clone()).unwrap_or_default(),
+            has_skipped: value["has_skipped"] == true,
+            dropped: value["dropped"].as_u64().unwrap_or(0),
         })
     }
 }
@@ -203,8 +298,11 @@ mod tests {
             let (rule, now) = (Replica::new(&settings).unwrap(), WallTime::from_millis(number));
             let shown = format!("{rule:?}");
             prop_assert!(!shown.contains("s3cret"));
-            let scan = Some(Scan { after: Some(after.clone()), keys: 1, bytes: 2, removals: 3, ..Scan::new(now, number) });
+            let scan = Some(Scan { after: Some(after.clone()), keys: 1, bytes: 2, removals: 3, unconfirmed: 2, ..Scan::new(now, number) });
             let mut standing = Standing { due: None, scan, is_agreed: true, ..Standing::new(&rule, number, now) };
+            standing.omitted.insert("tags".into());
+            standing.agreed_limit = Some(number);
+            standing.has_skipped = true;
             prop_assert_eq!(Standing::of_json(&standing.to_json()), Some(standing.clone()));
             prop_assert_eq!(standing.covers(&key), key <= after);
             standing.start_over(WallTime::EPOCH);

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 
 use super::identity::{optional, time};
 use super::openid::WebUrl;
+pub use super::send_error::{SendError, SendErrorKind};
 use crate::base::name::escape::unescape;
 use crate::base::time::WallTime;
 use crate::object::Bucket;
@@ -72,6 +73,8 @@ pub struct Exchange {
     pub kind: String,
     pub is_durable: bool,
     pub is_auto_deleted: bool,
+    /// Whether an event counts as delivered although a queue has rejected it.
+    pub skips_full_queues: bool,
 }
 
 /// How far a target has come. The change log has it, so it outlives the outbox.
@@ -144,7 +147,7 @@ impl fmt::Debug for Target {
 
 impl Target {
     /// `settings` has a `url`, and may have `queue_limit`. For HTTP it may have `auth_token`, for AMQP `exchange`,
-    /// `exchange_type`, `routing_key`, `durable` and `auto_deleted`.
+    /// `exchange_type`, `routing_key`, `durable`, `auto_deleted` and `skip_full_queues`.
     ///
     /// # Errors
     /// What is wrong, without any value.
@@ -183,6 +186,7 @@ impl Target {
                 kind: if kind.is_empty() { "fanout" } else { kind }.into(),
                 is_durable: settings["durable"] != false,
                 is_auto_deleted: settings["auto_deleted"] == true,
+                skips_full_queues: settings["skip_full_queues"] == true,
             };
             (format!("{name}:amqp"), Endpoint::Amqp(exchange))
         };

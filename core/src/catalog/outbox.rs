@@ -5,6 +5,7 @@
 //!
 //! Writers count nothing, so that they share no row. API servers drop the [excess](OutboxRequest::Excess) every few seconds.
 
+mod held;
 mod notice;
 mod replicas;
 mod rules;
@@ -17,12 +18,13 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
+pub use self::held::{Batch, HeldEvent, HeldQuery, HeldRequest, Hold};
 pub use self::notice::{Content, Notice};
 pub use self::replicas::{Change, Feed, Lane, REPLICAS, ReplicaReport, ReplicaRequest, Sight};
 pub use self::rules::{Filter, Rule, SETTING};
 use super::profile::Effect;
 use super::upkeep::{LeaseRequest, UpkeepAnswer};
-use super::{BucketSettings, CatalogAnswer, CatalogRequest, State, history};
+use super::{BucketSettings, CatalogAnswer, CatalogRequest, VersionRecord, history};
 use crate::auth::target::{Gap, Progress, Target, TargetId};
 use crate::base::time::WallTime;
 use crate::object::event::{Cause, Event, EventKind, Source};
@@ -38,6 +40,8 @@ const MAX_EXCESS: usize = 10_000;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Queue {
     Target(TargetId),
+    /// The events that a target has refused, and the later events of their keys.
+    Held(TargetId),
     /// An API server, by a random number.
     Listener(u64),
     Replica(TargetId, Lane),
@@ -73,8 +77,11 @@ pub struct Listener {
 pub struct Backlogs {
     /// By the clock of the catalog.
     pub now: WallTime,
-    /// In order.
+    /// In order, and including held events.
     pub targets: Vec<(TargetId, Backlog)>,
+    /// How many events are held.
+    pub held: BTreeMap<TargetId, u64>,
+    pub has_listeners: bool,
     pub replicas: BTreeMap<(TargetId, Lane), Backlog>,
     /// The listeners that have left rows behind.
     pub expired: BTreeSet<u64>,
@@ -91,6 +98,9 @@ pub struct TargetReport {
     pub backlog: Option<Backlog>,
     /// Why the backlog was not delivered at the last attempt.
     pub error: Option<String>,
+    /// How much of the backlog is held, and why the target has refused the oldest of those events.
+    pub held: u64,
+    pub refusal: Option<String>,
     pub progress: Option<Progress>,
 }
 
@@ -124,6 +134,7 @@ pub enum OutboxRequest {
         keys: BTreeSet<Key>,
         since: WallTime,
     },
+    Held(TargetId, HeldRequest),
     Replica(TargetId, ReplicaRequest),
 }
 
@@ -131,6 +142,8 @@ pub enum OutboxRequest {
 pub enum OutboxAnswer {
     Done,
     Entries(Vec<Entry>),
+    Batch(Batch),
+    Held(Vec<HeldEvent>),
     /// The sequence and the time of each.
     Excess(Vec<(u64, WallTime)>),
     Backlogs(Backlogs),
@@ -159,6 +172,16 @@ pub trait Tables {
 
     /// Removes the entries in these ranges of sequences. Both ends are included.
     async fn dequeue(&mut self, queue: &str, ranges: &[(u64, u64)]) -> Result<(), Self::Error>;
+
+    async fn held(&mut self, queue: &str, query: HeldQuery<'_>) -> Result<Vec<HeldEvent>, Self::Error>;
+
+    /// Gives entries of either queue these holds, and puts them in the queue `held`. Skips those that no longer exist.
+    async fn set_holds(&mut self, new: &str, held: &str, holds: &[Hold]) -> Result<(), Self::Error>;
+
+    /// Makes others who lock this queue wait until the transaction ends. A catalog with a single writer has nothing to do.
+    async fn lock_queue(&mut self, _queue: &str) -> Result<(), Self::Error> {
+        Ok(())
+    }
 
     /// In any order.
     async fn backlogs(&mut self) -> Result<Vec<(String, Backlog)>, Self::Error>;
@@ -195,11 +218,11 @@ impl Audience {
         self.rules.is_empty() && self.feeds.is_empty() && self.listeners.is_empty()
     }
 
-    /// Adds the event once to each queue that wants it. `state` is that of its version.
+    /// Adds the event once to each queue that wants it. `record` is its version.
     ///
     /// # Errors
     /// If the tables fail.
-    pub async fn tell<T: Tables>(&self, tables: &mut T, event: &Event, state: &State) -> Result<(), T::Error> {
+    pub async fn tell<T: Tables>(&self, tables: &mut T, event: &Event, record: &VersionRecord) -> Result<(), T::Error> {
         let mut told = Vec::new();
         for rule in &self.rules {
             if !told.contains(&&rule.target)
@@ -207,14 +230,14 @@ impl Audience {
                     rule.filter.name_of(notice::kind_of(event), event.cause.source, event.path.key.as_str())
             {
                 told.push(&rule.target);
-                tables.enqueue(&rule.target.to_string(), notice::entry(event, state, name, &rule.id)).await?;
+                tables.enqueue(&rule.target.to_string(), notice::entry(event, record, name, &rule.id)).await?;
             }
         }
         for feed in &self.feeds {
             feed.tell(tables, event).await?;
         }
         for queue in &self.listeners {
-            tables.enqueue(queue, notice::entry(event, state, "", "")).await?;
+            tables.enqueue(queue, notice::entry(event, record, "", "")).await?;
         }
         Ok(())
     }
@@ -256,6 +279,7 @@ pub async fn answer<T: history::Tables>(
             announce(tables, target, bucket, keys, *since).await?;
             OutboxAnswer::Done
         }
+        OutboxRequest::Held(id, request) => Box::pin(held::answer(tables, now, id, request)).await?,
         OutboxRequest::Replica(id, request) => Box::pin(replicas::answer(tables, id, request)).await?,
     };
     Ok(answer.into())
@@ -285,7 +309,7 @@ async fn announce<T: history::Tables>(
             let (record, cause) = (&row.held.record, Cause::of(Source::Recovery));
             let mut event = row.event(versioning, EventKind::of_write(record, versioning), record.written, &cause);
             event.sequence = tables.next_sequence().await?;
-            audience.tell(tables, &event, &record.state).await?;
+            audience.tell(tables, &event, record).await?;
         }
     }
     Ok(())
@@ -293,9 +317,18 @@ async fn announce<T: history::Tables>(
 
 impl Backlogs {
     fn of(now: WallTime, queues: &[(String, Backlog)], listeners: &[Listener]) -> Self {
-        let mut targets: Vec<_> =
-            queues.iter().filter_map(|(queue, backlog)| Some((TargetId::read(queue)?, *backlog))).collect();
-        targets.sort_by(|(one, _), (other, _)| one.cmp(other));
+        let mut targets = BTreeMap::new();
+        let mut held = BTreeMap::new();
+        for (queue, backlog) in queues {
+            let held_for = queue.strip_suffix(" held");
+            let Some(id) = TargetId::read(held_for.unwrap_or(queue)) else { continue };
+            if held_for.is_some() {
+                held.insert(id.clone(), backlog.events);
+            }
+            let total = targets.entry(id).or_insert(Backlog { events: 0, ..*backlog });
+            total.events += backlog.events;
+            total.oldest = total.oldest.min(backlog.oldest);
+        }
         // A lease that is much too long was taken before the clock was set back.
         let alive = listeners.iter().filter(|row| now < row.until && row.until <= now + LISTENER_LEASE * 2);
         let alive: BTreeSet<_> = alive.map(|row| &row.queue).collect();
@@ -304,7 +337,14 @@ impl Backlogs {
             .filter(|queue| !alive.contains(queue))
             .filter_map(|queue| queue.strip_prefix("listener ")?.parse().ok());
         let replicas = queues.iter().filter_map(|(queue, backlog)| Some((Lane::of_queue(queue)?, *backlog))).collect();
-        Self { now, targets, replicas, expired: expired.collect() }
+        Self {
+            now,
+            targets: targets.into_iter().collect(),
+            held,
+            has_listeners: !alive.is_empty(),
+            replicas,
+            expired: expired.collect(),
+        }
     }
 }
 
@@ -335,6 +375,7 @@ impl OutboxRequest {
             Self::Excess { .. } | Self::Backlogs => (Effect::Reads, usize::MAX),
             Self::Remove { sequences, .. } => (Effect::Repeatable, sequences.len()),
             Self::Listen { buckets, .. } => (Effect::WritesOnce, buckets.len()),
+            Self::Held(_, request) => request.profile(),
             Self::Announce { keys, .. } => (Effect::WritesOnce, keys.len()),
             Self::Replica(_, ReplicaRequest::Look { .. }) => (Effect::Reads, 1),
             Self::Replica(_, ReplicaRequest::Settle { done, new }) => (Effect::WritesOnce, done.len() + new.len()),
@@ -347,6 +388,7 @@ impl fmt::Display for Queue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Target(id) => id.fmt(f),
+            Self::Held(id) => write!(f, "{id} held"),
             Self::Listener(id) => write!(f, "listener {id}"),
             Self::Replica(id, lane) => lane.queue(id).fmt(f),
         }

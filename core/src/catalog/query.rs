@@ -165,6 +165,12 @@ pub fn swap_identity(name: Name, old: Option<Identity>, new: Option<Identity>) -
     query!(IdentityRequest::swap(name, old, new), CatalogAnswer::Upkeep(UpkeepAnswer::Swapped(is_done)) => is_done)
 }
 
+/// The records about imports.
+#[doc(hidden)]
+pub fn import_records() -> Query<Vec<(Name, Identity)>> {
+    query!(IdentityRequest::IMPORTS, CatalogAnswer::Upkeep(UpkeepAnswer::Identities(all)) => all)
+}
+
 /// One access key, or all, ordered by id.
 pub fn access_keys(only: Option<KeyId>) -> Query<Vec<AccessKey>> {
     query!(CatalogRequest::AccessKeys(KeyRequest::Read { only }), CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)) => keys)

@@ -103,6 +103,9 @@ pub struct Cause {
     pub key: String,
     /// The IP address of the client.
     pub address: String,
+    /// These two go to targets and listeners. The history does not keep them.
+    pub user_agent: String,
+    pub request_id: Option<u64>,
 }
 
 /// Marks a name that comes from a single sign-on provider. The name of a local user has no colon.

@@ -146,12 +146,12 @@ impl Properties {
         self.origin().map_or(written, |origin| origin.time)
     }
 
-    /// From when lifecycle rules count the age of a current version that this store has written then. A replica is never older
-    /// than that, because its writer needs no permission to delete versions.
+    /// From when lifecycle rules count the age of a current version that this store has written then. A replica's own time does
+    /// not count, because its writer needs no permission to delete versions or to change lifecycle rules.
     pub(crate) fn lifecycle_start(&self, written: WallTime) -> WallTime {
         self.origin().map_or(written, |origin| match origin.way {
             Way::Import => origin.time,
-            Way::Replica => origin.time.max(written),
+            Way::Replica => written,
         })
     }
 

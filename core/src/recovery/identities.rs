@@ -24,6 +24,7 @@ impl Survey<'_> {
         let (driver, mut plan) = (self.outside.0, Plan::default());
         let mut present: BTreeMap<_, _> = self.outside.fetch(query::identities(None)).await?.into_iter().collect();
         present.extend(self.outside.fetch(query::outbox::targets()).await?);
+        present.extend(self.outside.fetch(query::import_records()).await?);
         for (name, (entry, origin)) in &self.log.identities {
             let old = present.remove(name);
             let is_given_up = matches!(self.source, SettingsSource::None);
@@ -55,7 +56,9 @@ impl Survey<'_> {
                 | Name::Policy(_)
                 | Name::Tokens
                 | Name::Target(_)
-                | Name::Progress(_) => {}
+                | Name::Progress(_)
+                | Name::ImportedBucket(_)
+                | Name::ImportedUsers => {}
             }
             plan.logged.extend((!is_missing).then(|| entry.change.clone()));
             plan.requests.extend((old != new).then(|| IdentityRequest::swap(name.clone(), old, new)));

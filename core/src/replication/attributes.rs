@@ -1,10 +1,12 @@
 //! Carries over what can change after a version is written: its tags and its lock.
 
+use super::features::CANNOT_LOCK;
+use super::transfer::ENCRYPTION;
 use super::{Kind, Mirror, at};
 use crate::base::time::WallTime;
 use crate::catalog::lock::LockMode;
 use crate::object::origin::Way;
-use crate::s3::client::{Attributes, Error, Listed, Remote};
+use crate::s3::client::{Attributes, Error, Headers, Listed, Remote};
 
 impl Mirror {
     /// What a copy should have that has `copy` now.
@@ -25,8 +27,22 @@ impl Mirror {
         }
     }
 
+    /// What a new replica gets. A retention in the request replaces the target's default, so it must be at least as strict.
+    pub(super) fn initial_attributes(&self, original: &Attributes) -> Attributes {
+        let mut attributes = self.wanted(original, &Attributes::default());
+        if let (Some((mode, until)), Some(default)) = (&mut attributes.retention, self.target.default_retention) {
+            let default_end = self.target.store().transport().time_of_day() + default.period.duration();
+            *mode = default.mode.max(*mode);
+            *until = WallTime::from_millis(default_end.as_millis().div_ceil(1000).saturating_mul(1000)).max(*until);
+        }
+        attributes
+    }
+
     /// Why the lock of the copy stays wrong, if it does.
     pub(super) fn obstacle(&self, original: &Attributes, copy: &Attributes) -> Option<Kind> {
+        if self.lacks_required_lock(original) {
+            return Some(Kind::Impossible(CANNOT_LOCK));
+        }
         let reached = self.wanted(original, copy);
         let [asked, got] = [original, &reached].map(|side| self.retention(side));
         let (is_wrong, why) = match self.rules.way {
@@ -44,7 +60,7 @@ impl Mirror {
     }
 
     /// `None` if it has ended.
-    fn retention(&self, of: &Attributes) -> Option<(LockMode, WallTime)> {
+    pub(super) fn retention(&self, of: &Attributes) -> Option<(LockMode, WallTime)> {
         of.retention.filter(|(_, until)| *until > self.target.store().transport().time_of_day())
     }
 
@@ -55,14 +71,36 @@ impl Mirror {
         copy: &Listed,
         mends: bool,
     ) -> Result<(bool, Option<Kind>), Error> {
+        // Tags and locks that the access key may not read look like none.
+        if self.source.is_limited() {
+            return Ok((false, None));
+        }
         // The listing of the source may be old by now.
-        let new = read(&self.source, original).await?;
-        let old = match &copy.attributes {
-            Some(old) => old.clone(),
-            None => read(&self.target, copy).await?,
+        let source_head = head(&self.source, original).await?;
+        let mut new = self.source.attributes(at(&self.source, original), &source_head).await?;
+        let (old, is_copy_encrypted) = match &copy.attributes {
+            Some(old) => (old.clone(), copy.is_encrypted),
+            None => {
+                let head = head(&self.target, copy).await?;
+                (self.target.attributes(at(&self.target, copy), &head).await?, head.get(ENCRYPTION).is_some())
+            }
         };
-        let obstacle = self.obstacle(&new, &old);
+        // A comparison also reports what the target does not support.
+        self.omits_redirect(&source_head).await?;
+        if old.tags.is_empty() {
+            self.omit_unsupported_tags(&mut new).await?;
+        }
+        let mut obstacle = self.obstacle(&new, &old);
+        let is_exposed = self.rules.way == Way::Replica && source_head.get(ENCRYPTION).is_some() && !is_copy_encrypted;
+        if is_exposed && self.omit_encryption().is_err() {
+            obstacle = Some(Kind::Unencrypted);
+        }
         let (new, at) = (self.wanted(&new, &old), at(&self.target, copy));
+        if new != old
+            && let Some(conflict) = self.changed_keys().await?.conflict(&copy.key)
+        {
+            return Ok((false, Some(conflict)));
+        }
         if mends && new.tags != old.tags {
             self.target.set_tags(at, &new.tags).await?;
         }
@@ -76,7 +114,9 @@ impl Mirror {
     }
 }
 
-async fn read(bucket: &Remote, version: &Listed) -> Result<Attributes, Error> {
-    let at = at(bucket, version);
-    bucket.attributes(at, &bucket.head(at, None).await?).await
+async fn head(bucket: &Remote, version: &Listed) -> Result<Headers, Error> {
+    match &version.head {
+        Some(head) => Ok(head.clone()),
+        None => bucket.head(at(bucket, version), None).await,
+    }
 }

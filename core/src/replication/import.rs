@@ -1,18 +1,24 @@
 //! Moves buckets in: the plan, the order of the steps, the rounds, and the verdict.
 //!
-//! An import keeps no state. Each round finds its work by comparing, so it can be killed at any moment.
+//! Each round finds its work by comparing, so an import can be killed at any moment. It records only what it needs to recognize
+//! local changes.
+
+mod checks;
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::cross_check::MAX_KEYS;
 use super::key::may_pass;
+use super::local_changes::{LocalChanges, Tracking, old_release};
 use super::settings::{self, Note, Run, State};
 use super::transfer::is_mismatch;
-use super::users::{self, Unzip};
-use super::{Difference, Kind, Mirror, Mode, Pass, Rules, Tally, measure};
+use super::users::{self, Scope, Unzip};
+use super::{Difference, ImportRules, Kind, Mirror, Mode, Pass, Rules, Tally, measure};
 use crate::object::Bucket;
 use crate::object::origin::Site;
 use crate::s3::client::{Credentials, Error, Remote, Store};
@@ -36,8 +42,10 @@ pub struct Import {
     pub options: Options,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct Options {
+    /// The folder that takes the place of each source bucket. Empty for the whole bucket.
+    pub source_prefix: String,
     pub checks_etags: bool,
     pub at_a_time: usize,
     /// Takes the place of [`Rules::part_bytes`].
@@ -48,6 +56,9 @@ pub struct Options {
     pub removes_any: bool,
     /// Whether the target has an encryption key.
     pub can_encrypt: bool,
+    /// Whether the source wins over deletions and other changes in this store. Objects that clients wrote here always stay.
+    pub overwrites_local_changes: bool,
+    pub rules: ImportRules,
 }
 
 /// Learns what happens, and answers for the operator. Buckets have the names that they have here.
@@ -94,6 +105,12 @@ pub struct Outcome {
     pub is_held: bool,
     /// Whether a key has failed for a reason that may pass.
     had_bad_luck: bool,
+    /// Notes about the objects. They join the others last, because the finish replaces those.
+    caveats: Vec<Note>,
+    /// The first keys in which a comparison has found differences.
+    reported: BTreeSet<String>,
+    /// Whether the source may have objects that no listing shows.
+    may_hide_keys: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -160,38 +177,76 @@ impl Import {
             names.extend(self.source.buckets().await?.into_iter().map(|name| (name.clone(), name)));
         }
         if let Some((key, unzip)) = &self.users {
-            let changes = matches!(step, Step::Copy { .. });
-            let carried = Box::pin(users::carry(&self.source, key.as_ref(), &self.target, *unzip, changes)).await;
+            let scope = match step {
+                Step::Plan | Step::Compare => Scope::Nothing,
+                Step::Copy { .. } if self.options.overwrites_local_changes => Scope::Everything,
+                Step::Copy { .. } => Scope::Unchanged,
+            };
+            let carried = Box::pin(users::carry(&self.source, key.as_ref(), &self.target, *unzip, scope)).await;
             report.notes =
                 carried.unwrap_or_else(|error| [note("the users", State::Differs, &error.to_string())].into());
         }
         for (source, target) in names {
             let mut outcome = Outcome { source, target, ..Outcome::default() };
             outcome.error = Box::pin(self.bucket(step, &mut outcome, watcher)).await.err();
-            if outcome.tally.encrypted > 0 && !self.options.can_encrypt {
-                let subject = format!("{} encrypted versions in {}", outcome.tally.encrypted, outcome.source);
-                let remedy = "they cannot be imported until this server is started with --encryption-key";
-                outcome.notes.push(note(&subject, State::Remark, remedy));
-            }
-            let default = format!("the encryption setting of {}", outcome.target);
-            let is_due = |note: &&mut Note| note.state == State::Pending && note.subject == default;
-            if let Some(due) = outcome.notes.iter_mut().find(is_due).filter(|_| !self.options.can_encrypt) {
-                let remedy = "it cannot be imported until this server is started with --encryption-key";
-                *due = note(&default, State::Differs, remedy);
-            }
+            outcome.notes.append(&mut outcome.caveats);
+            self.advise(&mut outcome);
             report.buckets.push(outcome);
+        }
+        if step == Step::Plan && self.options.overwrites_local_changes {
+            report.announce_reverts();
+        }
+        if report.buckets.iter().any(|bucket| bucket.may_hide_keys) {
+            report.notes.push(note("objects that MinIO hides", State::Unchecked, checks::HIDDEN_KEYS));
         }
         Ok(report)
     }
 
     async fn bucket(&self, step: Step, outcome: &mut Outcome, watcher: &mut dyn Watcher) -> Result<(), Error> {
         let name = &outcome.target.clone();
-        let source = self.source.open(&outcome.source).await?;
+        let source = self.source.open_source(&outcome.source, self.options.rules.is_current_only).await?;
+        let source = source.below(&self.options.source_prefix);
+        let rules = self.rules_for(&source);
         let mut target = self.open_target(&source, name).await?;
-        let carry =
-            |changes, finishes| Box::pin(settings::carry(&source, &self.target, name, Run { changes, finishes }));
         let changes = matches!(step, Step::Copy { .. });
-        outcome.notes = carry(changes, step == Step::Plan && self.options.finishes).await?;
+        let mut local = LocalChanges::read(&self.target, name, rules.site).await?;
+        if local.tracking == Tracking::New {
+            checks::require_objects_in_folder(&source).await?;
+        }
+        if self.options.overwrites_local_changes {
+            // The plan still lists the local changes, so that the operator sees what will be lost.
+            if changes {
+                local.discard();
+            }
+        } else if local.tracking == Tracking::Deleted {
+            let message =
+                "it was deleted in this store after an import. To import it again, add --overwrite-local-changes";
+            return Err(Error::refused(409, "BucketDeletedHere", message));
+        } else if let Some(target) = &target {
+            local.notice_earlier_import(target).await?;
+        }
+        let lifecycle = match &target {
+            Some(target) => local.lifecycle(target).await?,
+            None => None,
+        };
+        let run = Run {
+            changes,
+            finishes: step == Step::Plan && self.options.finishes,
+            can_encrypt: self.options.can_encrypt,
+            rules: self.options.rules,
+        };
+        outcome.notes = Box::pin(settings::carry(&source, &self.target, name, &mut local, run)).await?;
+        if source.is_limited() {
+            let subject = format!("the tags and locks in {}", source.name);
+            outcome.caveats.push(note(
+                &subject,
+                State::Unchecked,
+                "those that the access key may not read are left out",
+            ));
+        }
+        if step == Step::Plan {
+            Box::pin(self.inspect_sample(&source, outcome)).await?;
+        }
         if changes {
             target = self.open_target(&source, name).await?;
         }
@@ -201,25 +256,29 @@ impl Import {
             }
             watcher.begins(name, Mode::Plan);
             let mut tell = |tally: &Tally, found: &[Difference]| tell(watcher, name, tally, found);
-            outcome.tally = measure(&source, &mut tell).await?;
+            outcome.tally = measure(&source, &rules, &mut tell).await?;
             return Ok(());
         };
-        let Options { checks_etags, at_a_time, part_bytes, removes_any: weakens_locks, .. } = self.options;
-        let usual = Rules::import(&source);
-        let rules = Rules {
-            checks_etags,
-            at_a_time,
-            weakens_locks,
-            part_bytes: part_bytes.unwrap_or(usual.part_bytes),
-            ..usual
+        let mut mirror = Mirror::new(source.clone(), target, rules);
+        mirror.lifecycle = lifecycle;
+        mirror.will_overwrite = step == Step::Plan && self.options.overwrites_local_changes;
+        mirror.is_untracked = local.tracking == Tracking::Off;
+        let mut is_settled = match step {
+            Step::Plan => outcome.pass(&mirror, Pass::new(Mode::Plan), watcher).await?,
+            Step::Copy { is_thorough } => {
+                outcome.pass(&mirror, Pass { is_thorough, ..Pass::new(Mode::Copy) }, watcher).await?
+            }
+            Step::Compare => Box::pin(outcome.compare(&mirror, watcher)).await?,
         };
-        let mirror = Mirror::new(source.clone(), target, rules);
-        let (mode, is_thorough) = match step {
-            Step::Plan => (Mode::Plan, false),
-            Step::Copy { is_thorough } => (Mode::Copy, is_thorough),
-            Step::Compare => (Mode::Compare, true),
-        };
-        let is_settled = outcome.pass(&mirror, Pass { is_thorough, removals: 0, ..Pass::new(mode) }, watcher).await?;
+        if mirror.is_untracked && outcome.differences() > 0 {
+            is_settled = false;
+            outcome.notes.push(note(&format!("local changes in {name}"), State::Remark, checks::UNTRACKED));
+        } else if mirror.is_untracked && step == Step::Compare {
+            // Both sides are equal, so there is no local change to protect.
+            local.start_tracking().await?;
+            Box::pin(settings::carry(&source, &self.target, name, &mut local, run)).await?;
+            local.save().await?;
+        }
         let (removals, asks) = (outcome.tally.removals, outcome.tally.removes_too_much() && !self.options.removes_any);
         match step {
             Step::Plan => outcome.is_held = asks,
@@ -229,7 +288,10 @@ impl Import {
                 outcome.pass(&mirror, Pass { removals, ..Pass::new(Mode::Copy) }, watcher).await?;
             }
             // Lifecycle rules come last: they would expire versions under the comparison, or in half a history.
-            Step::Compare if self.options.finishes && is_settled => outcome.notes = carry(true, true).await?,
+            Step::Compare if self.options.finishes && is_settled => {
+                let run = Run { changes: true, finishes: true, ..run };
+                outcome.notes = Box::pin(settings::carry(&source, &self.target, name, &mut local, run)).await?;
+            }
             Step::Compare if self.options.finishes => {
                 let remedy = "it is not finished: repeat --finish when the differences are fixed";
                 outcome.notes.push(note(&format!("the import of {name}"), State::Remark, remedy));
@@ -237,6 +299,18 @@ impl Import {
             Step::Copy { .. } | Step::Compare => {}
         }
         Ok(())
+    }
+
+    fn rules_for(&self, source: &Remote) -> Rules {
+        let usual = Rules::import(source);
+        Rules {
+            checks_etags: self.options.checks_etags,
+            at_a_time: self.options.at_a_time,
+            weakens_locks: self.options.removes_any,
+            part_bytes: self.options.part_bytes.unwrap_or(usual.part_bytes),
+            import: self.options.rules,
+            ..usual
+        }
     }
 
     /// `None` if the bucket is not here yet. Fails if it cannot take this source.
@@ -247,9 +321,7 @@ impl Import {
         }
         match self.target.open(name).await {
             Err(error) if error.status == 404 => Ok(None),
-            Ok(target) if target.site.is_none() => {
-                Err(Error::refused(400, "OldRelease", "this server runs an earlier release: upgrade it first"))
-            }
+            Ok(target) if target.site.is_none() => Err(old_release()),
             // The bucket `objects` was never created, so it has the same site in every store.
             Ok(target) if target.site == source.site && target.site != Some(Site::own(name, None)) => {
                 Err(Error::refused(
@@ -285,6 +357,13 @@ impl Report {
     #[must_use]
     pub fn differences(&self) -> u64 {
         self.buckets.iter().map(Outcome::differences).sum::<u64>() + differences_in(&self.notes)
+    }
+
+    /// How many things may differ without the import knowing.
+    #[must_use]
+    pub fn unchecked(&self) -> usize {
+        let notes = self.buckets.iter().flat_map(|bucket| &bucket.notes).chain(&self.notes);
+        notes.filter(|note| note.state == State::Unchecked).count()
     }
 
     #[must_use]
@@ -335,7 +414,10 @@ impl Outcome {
         watcher.begins(&self.target, pass.mode);
         let mut each = |tally: &Tally, found: &[Difference]| {
             so_far = *tally;
-            for Difference { kind, .. } in found {
+            for Difference { key, kind, .. } in found {
+                if pass.mode == Mode::Compare && self.reported.len() < MAX_KEYS {
+                    self.reported.insert(key.clone());
+                }
                 is_settled &= !kind.is_pending();
                 self.had_bad_luck |= matches!(kind, Kind::Failed(error) if may_pass(error) && !is_mismatch(error));
             }
@@ -351,12 +433,15 @@ impl Outcome {
 impl Default for Options {
     fn default() -> Self {
         Self {
+            source_prefix: String::new(),
             checks_etags: true,
             at_a_time: 16,
             part_bytes: None,
             finishes: false,
             removes_any: false,
             can_encrypt: true,
+            overwrites_local_changes: false,
+            rules: ImportRules::COMPLETE,
         }
     }
 }
@@ -376,8 +461,8 @@ fn explain(notes: &mut [Note], tried: &[Note]) {
 }
 
 /// The counts that add up over passes.
-fn work_in(&Tally { copied, copied_bytes, changed, removed, unverified, .. }: &Tally) -> Tally {
-    Tally { copied, copied_bytes, changed, removed, unverified, ..Tally::default() }
+fn work_in(&Tally { copied, copied_bytes, changed, removed, unverified, altered, .. }: &Tally) -> Tally {
+    Tally { copied, copied_bytes, changed, removed, unverified, altered, ..Tally::default() }
 }
 
 fn differences_in(notes: &[Note]) -> u64 {

@@ -13,9 +13,10 @@ use futures_util::future::BoxFuture;
 
 use super::listing::history;
 use super::plan::{Plan, Planner, Removal};
-use super::transfer::{self, Transfer};
-use super::{Difference, Kind, Mirror, Mode, News, ORIGIN_METADATA, Pass, Tally, at};
-use crate::object::origin::{Origin, Way};
+use super::transfer::{self, Sent, Transfer};
+use super::{Difference, KeyRecord, Kind, Mirror, Mode, News, ORIGIN_METADATA, Pass, Tally, at};
+use crate::object::Version;
+use crate::object::origin::{Origin, OriginId, Way};
 use crate::s3::client::{At, Error, Headers, Listed};
 
 /// How often a key is tried without any progress.
@@ -30,6 +31,8 @@ pub(super) struct Sides {
     pub(super) target: Vec<Listed>,
     /// One listing has brought the key out of order, so the other one has passed it.
     pub(super) is_late: bool,
+    /// Set if an import would revert a local change by adding or removing versions.
+    pub(super) conflict: Option<Kind>,
 }
 
 pub(super) struct Visit<'a> {
@@ -40,9 +43,13 @@ pub(super) struct Visit<'a> {
     removals: &'a AtomicU64,
     /// The id of the version that is being worked on.
     id: String,
+    /// The key had queued changes before its histories were read.
+    was_queued: bool,
     pub(super) key: String,
     pub(super) tally: Tally,
     pub(super) differences: Vec<Difference>,
+    /// Unlike the differences, these outlast a new attempt.
+    alterations: Vec<Difference>,
     /// The source has the key, although the listing of its bucket lacked it.
     pub(super) was_unlisted: bool,
     /// The target had versions of the key. An attempt that failed may have written them.
@@ -75,6 +82,8 @@ impl<'a> Visit<'a> {
             key,
             tally,
             differences,
+            was_queued: false,
+            alterations: Vec::new(),
             was_unlisted: false,
             has_found_copies: false,
         }
@@ -91,7 +100,8 @@ impl<'a> Visit<'a> {
                 self.tally = Tally { target_versions, ..Tally::of_source(source) };
             }
             loop {
-                self.tally = Tally { missing: 0, missing_bytes: 0, encrypted: 0, removals: 0, ..self.tally };
+                self.tally =
+                    Tally { missing: 0, missing_bytes: 0, encrypted: 0, removals: 0, unconfirmed: 0, ..self.tally };
                 (self.id, self.differences) = Default::default();
                 let copied = self.tally.copied;
                 let outcome = match Box::pin(self.sides(listed.take(), is_in_pass, is_first)).await {
@@ -111,6 +121,8 @@ impl<'a> Visit<'a> {
                 }
             }
             self.tally.differences = self.differences.len() as u64;
+            self.tally.altered = self.alterations.len() as u64;
+            self.differences.append(&mut self.alterations);
             Ok(self)
         })
     }
@@ -129,6 +141,12 @@ impl<'a> Visit<'a> {
 
     async fn sides(&mut self, listed: Option<Sides>, is_in_pass: bool, is_first: bool) -> Result<Sides, Error> {
         let Some(mut sides) = listed else {
+            if is_first && self.planner.news.is_absent_at_target {
+                let has_history = self.planner.copies_history();
+                let is_enough = |version: &Listed| !has_history && !version.is_marker;
+                let source = history(&self.mirror.source, &self.key, false, &is_enough).await?;
+                return Ok(Sides { source, target: Vec::new(), is_late: false, conflict: None });
+            }
             let News { changed, removed, .. } = self.planner.news;
             if !is_in_pass && is_first && (removed.is_empty() || !self.mirror.rules.removes_versions) {
                 let recent = self.read(false, true).await?;
@@ -140,13 +158,18 @@ impl<'a> Visit<'a> {
         };
         self.find_origins(&mut sides.target).await?;
         let plan = self.planner.plan(&sides.source, &sides.target);
-        // A Lode checks each write against what was listed. All else needs a fresh look.
+        // A Lode checks each write against what was listed. A plan only names a missing key. All else needs a fresh look.
+        let is_only_named = self.pass.mode == Mode::Plan && sides.target.is_empty();
         let is_doubtful = sides.is_late
-            || !self.planner.keeps_origins
+            || !(self.planner.keeps_origins || is_only_named)
             || !plan.removals.is_empty()
             || (!sides.target.is_empty() && (self.pass.mode == Mode::Compare || !plan.differences.is_empty()));
         if plan.is_idle() || !is_doubtful {
             return Ok(sides);
+        }
+        if let Some(ledger) = self.mirror.ledger.as_ref().filter(|_| !self.pass.counts_queued) {
+            // A change that is delivered during the next read would otherwise look like a removal without an event.
+            self.was_queued = ledger.read(&self.key).await?.is_queued;
         }
         let fresh = self.read(true, false).await?;
         self.was_unlisted = sides.source.is_empty() && !fresh.source.is_empty();
@@ -168,7 +191,8 @@ impl<'a> Visit<'a> {
             copies = history(target, key, with_attributes, &|_| false).await?;
             self.find_origins(&mut copies).await?;
         }
-        Ok(Sides { source: originals, target: copies, is_late: false })
+        let conflict = Box::pin(self.mirror.changed_keys()).await?.conflict(key);
+        Ok(Sides { source: originals, target: copies, conflict, is_late: false })
     }
 
     /// The listing of a foreign target does not tell them.
@@ -180,8 +204,8 @@ impl<'a> Visit<'a> {
             }
             copy.origin = match target.head(at(target, copy), None).await {
                 Ok(head) => {
-                    copy.is_encrypted = transfer::is_kms(&head);
-                    head.get(ORIGIN_METADATA).and_then(Origin::read)
+                    copy.is_encrypted = head.get(transfer::ENCRYPTION).is_some();
+                    copy.head.insert(head).get(ORIGIN_METADATA).and_then(Origin::read)
                 }
                 // It needs the key of a client, so it is none of our copies.
                 Err(error) if error.status == 400 && !error.is_general() && !error.is_transient() => None,
@@ -193,60 +217,176 @@ impl<'a> Visit<'a> {
 
     /// Returns whether versions were removed, which can change the plan.
     async fn work(&mut self, sides: &Sides) -> Result<bool, Error> {
-        if self.mirror.target.confuses(&self.key) {
+        if sides.source.is_empty() && sides.target.is_empty() {
+            return Ok(false);
+        }
+        // Even a listed copy may be that of another key, as at SeaweedFS.
+        if self.mirror.confuses(&self.key).await? {
             self.differences
                 .extend(sides.source.last().filter(|last| !last.is_marker).map(|last| Kind::CONFUSED.of(last)));
             return Ok(false);
         }
         let Plan { appends, pairs, removals, differences } = self.planner.plan(&sides.source, &sides.target);
-        let (mirror, copies) = (self.mirror, self.pass.mode == Mode::Copy);
         self.differences = differences;
         self.has_found_copies |= !sides.target.is_empty();
-        let mut after = sides.target.last().and_then(|last| last.number);
-        for (version, id) in appends {
-            if !copies {
+        if let Some((version, _)) = appends.last().filter(|_| sides.target.is_empty() && self.pass.mode != Mode::Plan)
+            && Box::pin(self.mirror.has_other_spelling(&self.key)).await?
+        {
+            self.differences.push(Kind::OTHER_SPELLING.of(version));
+            return Ok(false);
+        }
+        let conflict = sides.conflict.clone().or_else(|| self.mirror.expiry_conflict(&appends));
+        if let Some(kind) = conflict.filter(|_| !appends.is_empty() || !removals.is_empty()) {
+            self.differences.push(Difference { key: self.key.clone(), id: String::new(), kind });
+            if self.mirror.will_overwrite {
+                appends.iter().for_each(|(version, _)| self.tally.miss(version));
+                self.tally.removals += removals.len() as u64;
+            }
+            return Ok(false);
+        }
+        if self.pass.mode == Mode::Copy {
+            Box::pin(self.append(&appends, sides.target.last())).await?;
+        } else {
+            for (version, _) in appends {
                 self.tally.miss(version);
                 let is_hidden = self.pass.mode == Mode::Compare
                     && sides.target.is_empty()
-                    && !mirror.keeps_origins()
-                    && mirror.target.head(At { key: &self.key, id: None }, None).await.is_ok();
+                    && !self.mirror.keeps_origins()
+                    && self.mirror.target.head(At { key: &self.key, id: None }, None).await.is_ok();
                 self.differences.push(if is_hidden { Kind::HIDDEN } else { Kind::Missing }.of(version));
-                continue;
-            }
-            self.id.clone_from(&version.id);
-            match Box::pin(Transfer::new(mirror, version, id, after).run()).await {
-                Ok(sent) => {
-                    let (copied_bytes, unverified) = (version.size_bytes, (!sent.is_verified).into());
-                    self.tally += Tally { copied: 1, copied_bytes, unverified, ..Tally::default() };
-                    after = sent.number;
-                }
-                Err(error) => {
-                    let kind = transfer::impossibility(&error).filter(|_| mirror.rules.way == Way::Replica);
-                    self.differences.push(kind.ok_or(error)?.of(version));
-                }
             }
         }
         for (original, copy) in pairs {
-            self.id.clone_from(&original.id);
-            let is_different = match original.attributes.as_ref().zip(copy.attributes.as_ref()) {
-                Some((one, other)) => mirror.wanted(one, other) != *other || mirror.obstacle(one, other).is_some(),
-                None => self.pass.is_thorough || self.planner.news.changed.contains(&original.id),
-            };
-            if is_different {
-                let (differ, left) = Box::pin(mirror.align_attributes(original, copy, copies)).await?;
-                self.tally.changed += u64::from(differ && copies);
-                let kind = (differ && !copies).then_some(Kind::Attributes).or(left);
-                self.differences.extend(kind.map(|kind| kind.of(original)));
+            self.align(original, copy).await?;
+        }
+        self.apply_removals(&removals, &sides.source).await
+    }
+
+    /// `last` is the target's latest version.
+    async fn append(&mut self, appends: &[(&Listed, Option<OriginId>)], last: Option<&Listed>) -> Result<(), Error> {
+        let mut after = last.and_then(|last| last.number);
+        let mut is_deleted = last.is_none_or(|last| last.is_marker);
+        for (index, (version, id)) in appends.iter().enumerate() {
+            // The object before this marker was skipped, and stores differ in whether a DELETE of nothing leaves a marker.
+            if version.is_marker && is_deleted && !self.planner.keeps_origins {
+                continue;
+            }
+            self.id.clone_from(&version.id);
+            match self.send(version, id.as_ref(), after, is_deleted).await? {
+                Ok(sent) => {
+                    let unverified = (!sent.is_verified).into();
+                    self.tally += Tally { copied: 1, copied_bytes: version.size_bytes, unverified, ..Tally::default() };
+                    after = sent.number;
+                    self.alterations.extend(sent.alteration.map(|how| Kind::Altered(how).of(version)));
+                    is_deleted = version.is_marker;
+                }
+                Err(kind) => {
+                    if let (Kind::Refused(reason), Some(ledger)) = (&kind, &self.mirror.ledger)
+                        && index + 1 < appends.len()
+                    {
+                        // A target that refuses each write in this way has an outage. It may still accept a later delete marker.
+                        if let Err(error) = self.mirror.target.probe_write(&self.key).await
+                            && (error.code == reason.code || !error.is_refusal())
+                        {
+                            return Err(error);
+                        }
+                        ledger.record_skip(version, reason).await?;
+                    }
+                    self.differences.push(kind.of(version));
+                }
             }
         }
+        Ok(())
+    }
+
+    /// The inner error says why a replica goes on without this version.
+    async fn send(
+        &self,
+        version: &Listed,
+        id: Option<&OriginId>,
+        after: Option<Version>,
+        is_absent: bool,
+    ) -> Result<Result<Sent, Kind>, Error> {
+        let mirror = self.mirror;
+        let transfer = || {
+            let mut transfer = Transfer::new(mirror, version, id.cloned(), after);
+            transfer.must_be_new = is_absent && mirror.target.may_normalize(&self.key);
+            Box::pin(transfer.run())
+        };
+        let mut outcome = transfer().await;
+        if outcome.as_ref().is_err_and(|error| error.status == 403 && mirror.is_refused_by_target(error)) {
+            // A skipped version cannot be added later. So first rule out that the access key may not write at all, and then that
+            // its permissions have just been fixed.
+            if mirror.target.probe_demands_encryption(&self.key).await? {
+                mirror.features.demands_encryption.store(true, Ordering::Relaxed);
+            }
+            outcome = transfer().await;
+        }
+        match outcome {
+            Ok(sent) => Ok(Ok(sent)),
+            Err(error) if mirror.is_refused_by_target(&error) => Ok(Err(Kind::Refused(error))),
+            Err(error) => {
+                transfer::impossibility(&error).filter(|_| mirror.rules.way == Way::Replica).map(Err).ok_or(error)
+            }
+        }
+    }
+
+    /// Compares a version with its copy. A pass that copies also carries over the tags and the lock.
+    async fn align(&mut self, original: &Listed, copy: &Listed) -> Result<(), Error> {
+        let mirror = self.mirror;
+        let copies = self.pass.mode == Mode::Copy;
+        self.id.clone_from(&original.id);
+        if self.pass.compares_content {
+            let kind = Box::pin(mirror.compare_content(original, copy)).await?;
+            self.differences.extend(kind.map(|kind| kind.of(original)));
+        }
+        let is_exposed = mirror.rules.way == Way::Replica && original.is_encrypted && !copy.is_encrypted;
+        let is_different = match original.attributes.as_ref().zip(copy.attributes.as_ref()) {
+            Some((one, other)) => mirror.wanted(one, other) != *other || mirror.obstacle(one, other).is_some(),
+            None => self.pass.is_thorough || self.planner.may_have_changed(original),
+        };
+        if !is_different && !is_exposed {
+            return Ok(());
+        }
+        let (differ, left) = match Box::pin(mirror.align_attributes(original, copy, copies)).await {
+            // A refused tag must not hold up the key's other versions.
+            Err(error) if copies && error.status != 403 && mirror.is_refused_by_target(&error) => {
+                (false, Some(Kind::Refused(error)))
+            }
+            outcome => outcome?,
+        };
+        self.tally.changed += u64::from(differ && copies);
+        let is_pending = differ && !copies && left != Some(Kind::Unencrypted);
+        self.differences.extend(is_pending.then_some(Kind::Attributes).or(left).map(|kind| kind.of(original)));
+        Ok(())
+    }
+
+    /// Carries out the removals that are allowed, and counts the others. Returns whether versions were removed.
+    async fn apply_removals(&mut self, removals: &[Removal<'_>], source: &[Listed]) -> Result<bool, Error> {
+        // Replacing a newer copy removes it, too.
+        let replaces_newer =
+            self.planner.loses_replaced_copies() && self.differences.iter().any(|found| found.kind == Kind::RolledBack);
+        let record = match &self.mirror.ledger {
+            Some(ledger) if replaces_newer || !removals.is_empty() => ledger.read(&self.key).await?,
+            Some(_) | None => KeyRecord::default(),
+        };
+        let is_counted = self.pass.counts_queued || !(self.was_queued || record.is_queued);
+        if replaces_newer && is_counted {
+            self.tally += Tally { removals: 1, unconfirmed: 1, ..Tally::default() };
+        }
         let mut has_removed = false;
-        for removal in &removals {
+        for removal in removals {
             self.id.clone_from(&removal.copy().id);
-            if !copies
-                || self.removals.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_err()
-            {
-                self.tally.removals += 1;
-                self.differences.push(Kind::Surplus.of(removal.copy()));
+            let is_known = self.mirror.ledger.is_none()
+                || self.planner.news.is_confirmed
+                || self.planner.is_known_removal(removal, source, &record);
+            let is_allowed = is_known
+                && self.pass.mode == Mode::Copy
+                && self.removals.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
+            if !is_allowed {
+                self.tally.removals += u64::from(is_counted);
+                self.tally.unconfirmed += u64::from(is_counted && !is_known);
+                self.differences.push(if is_known { Kind::Surplus } else { Kind::Unconfirmed }.of(removal.copy()));
             } else if let Err(error) = Box::pin(self.remove(removal)).await {
                 self.removals.fetch_add(1, Ordering::Relaxed);
                 return Err(error);

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use crate::s3::client::{Cursor, Error, Listed, Remote};
 
-const PAGE: usize = 1000;
+pub(super) const PAGE: usize = 1000;
 
 /// The first page for one key is short, because longer keys with that beginning fill the rest.
 const FIRST_PAGE: usize = 4;
@@ -67,8 +67,12 @@ impl<'a> Pages<'a> {
 
 impl<'a> Histories<'a> {
     pub(super) fn new(bucket: &'a Remote, prefix: &'a str, after: Option<&str>) -> Self {
-        let pages = Pages { next: after.map(Cursor::after_key), ..Pages::new(bucket, prefix, true, PAGE) };
+        let pages = Pages { next: after.map(|key| bucket.cursor_after(key)), ..Pages::new(bucket, prefix, true, PAGE) };
         Self { pages, greatest: after.unwrap_or_default().into(), is_unordered: false }
+    }
+
+    pub(super) const fn pages_read(&self) -> u64 {
+        self.pages.count
     }
 
     /// The next key.

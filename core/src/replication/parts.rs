@@ -47,8 +47,8 @@ impl Drop for Lane<'_> {
 }
 
 impl Transfer<'_> {
-    pub(super) async fn in_parts(&self) -> Result<Sent, Error> {
-        let (source, target, key) = (&self.mirror.source, &self.mirror.target, &self.version.key);
+    pub(super) async fn in_parts(&mut self) -> Result<Sent, Error> {
+        let source = &self.mirror.source;
         let head = match source.head(at(source, self.version), None).await {
             // Only the answer to a GET names the cause.
             Err(error) if !error.is_transient() => return Err(self.get(0..1).await.err().unwrap_or(error)),
@@ -57,26 +57,50 @@ impl Transfer<'_> {
         self.check_version(&head).await?;
         let count = if let Ok(S3ETag::Parts { count, .. }) = self.version.etag.parse() { count } else { 0 };
         let known = Box::pin(self.original_sizes(count)).await?;
+        if known.as_deref().is_none_or(are_equal) || self.mirror.keeps_origins() {
+            return self.upload(&head, known, count).await;
+        }
+        // R2 takes only parts of one size, and says so only at the end. Other stores keep the entity tag with the original parts.
+        let needs_equal_parts = &self.mirror.features.needs_equal_parts;
+        if !needs_equal_parts.load(Ordering::Relaxed) {
+            match self.upload(&head, known, count).await {
+                Err(error) if error.code == "InvalidPart" => needs_equal_parts.store(true, Ordering::Relaxed),
+                outcome => return outcome,
+            }
+        }
+        self.has_new_parts = true;
+        self.upload(&head, None, count).await
+    }
+
+    /// `known` has the sizes of the original's `count` parts.
+    async fn upload(&self, head: &Headers, known: Option<Vec<u64>>, count: u16) -> Result<Sent, Error> {
+        let target = &self.mirror.target;
+        let key = &self.version.key;
         let is_known = known.is_some();
         let sizes = known.unwrap_or_else(|| likely_sizes(self.version.size_bytes, count, self.mirror.rules.part_bytes));
-        let mut headers = self.description(&head).await?;
-        let checksum = self.checksum(&head).filter(|(_, value)| is_known || !value.contains('-'));
+        let mut headers = self.description(head).await?;
+        let checksum = self.checksum(head).filter(|(_, value)| is_known || !value.contains('-'));
         if let Some((name, value)) = &checksum {
             headers.push("x-amz-checksum-algorithm", name.trim_start_matches(CHECKSUM).to_ascii_uppercase());
             headers.push("x-amz-checksum-type", if value.contains('-') { "COMPOSITE" } else { "FULL_OBJECT" });
         }
+        let wants_encryption = headers.get(ENCRYPTION).is_some();
         self.abort_earlier_uploads().await;
         let upload = target.create_upload(key, headers).await?;
         let outcome = Box::pin(async {
             let (etags, are_md5s) = self.send_parts(&upload, &sizes).await?;
             let computed = S3ETag::of_parts(etags.iter().filter_map(|etag| hex::read(etag.trim_matches('"'))));
-            let fits = self.etag_to_check(&head).map(|etag| etag == computed);
+            let fits = self.etag_to_check(head).map(|etag| etag == computed);
             if fits == Some(false) && is_known && are_md5s {
                 return Err(self.mismatch());
             }
             let is_verified = fits == Some(true) || checksum.is_some() || self.hashes_first();
             let headers = Headers(self.condition().0.into_iter().chain(checksum).collect());
-            Ok(Sent::new(&target.complete(key, &upload, &etags, headers).await?, is_verified))
+            let answer = target.complete(key, &upload, &etags, headers).await?;
+            if wants_encryption {
+                self.mirror.confirm_encryption(key, &answer).await?;
+            }
+            Ok(Sent { alteration: self.alteration(head), ..Sent::new(&answer, is_verified) })
         });
         let outcome = outcome.await;
         if outcome.is_err() {
@@ -174,6 +198,11 @@ impl Transfer<'_> {
         }
         self.mirror.target.put_part(&self.version.key, upload, number, headers, body).await
     }
+}
+
+/// The last part may be smaller.
+fn are_equal(sizes: &[u64]) -> bool {
+    sizes.split_last().is_none_or(|(last, others)| others.iter().all(|size| *size == sizes[0] && size >= last))
 }
 
 /// Nothing, if the store does not answer such a question.

@@ -9,6 +9,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::key::{Sides, Visit};
 use super::listing::Histories;
+use super::local_changes::ChangedKeys;
 use super::plan::Planner;
 use super::{Difference, Kind, Mirror, News, Rules, Tally};
 use crate::object::origin::Way;
@@ -28,11 +29,17 @@ pub struct Pass {
     pub mode: Mode,
     /// Whether it asks for the tags and the lock of each version where a listing does not tell them.
     pub is_thorough: bool,
+    /// Whether it reads each version and its copy.
+    pub compares_content: bool,
+    /// Whether it also counts the removals in keys that have queued changes.
+    pub counts_queued: bool,
     /// How many removals it may carry over. It only counts the others.
     pub removals: u64,
     /// Only keys after this one.
     pub after: Option<String>,
     pub max_keys: Option<u64>,
+    /// It ends like `max_keys`, after the key with which the source's versions reach this size.
+    pub max_bytes: Option<u64>,
 }
 
 /// It is called after each key, with the total so far and with what still differs in that key.
@@ -40,17 +47,31 @@ pub type Observer<'a> = dyn FnMut(&Tally, &[Difference]) + Send + 'a;
 
 /// The keys of both buckets.
 struct Keys<'a> {
+    mirror: &'a Mirror,
     source: Histories<'a>,
     target: Histories<'a>,
     left: u64,
+    bytes_left: Option<u64>,
     /// The greatest key so far.
     last: String,
+    changed: ChangedKeys,
+    /// How many pages of the target's listing `changed` covers.
+    covered_pages: u64,
 }
 
 impl Pass {
     #[must_use]
     pub const fn new(mode: Mode) -> Self {
-        Self { mode, is_thorough: false, removals: 0, after: None, max_keys: None }
+        Self {
+            mode,
+            is_thorough: false,
+            compares_content: false,
+            counts_queued: true,
+            removals: 0,
+            after: None,
+            max_keys: None,
+            max_bytes: None,
+        }
     }
 }
 
@@ -62,7 +83,17 @@ impl Keys<'_> {
         if !is_late {
             (self.last, self.left) = (key.clone(), self.left - 1);
         }
-        let sides = Sides { source: self.source.take(&key).await?, target: self.target.take(&key).await?, is_late };
+        let source = self.source.take(&key).await?;
+        let target = self.target.take(&key).await?;
+        if self.covered_pages < self.target.pages_read() {
+            self.changed = Box::pin(self.mirror.changed_keys()).await?;
+            self.covered_pages = self.target.pages_read();
+        }
+        let sides = Sides { source, target, is_late, conflict: self.changed.conflict(&key) };
+        self.bytes_left = self.bytes_left.map(|bytes| bytes.saturating_sub(Tally::of_source(&sides.source).bytes));
+        if self.bytes_left == Some(0) && !is_late {
+            self.left = 0;
+        }
         Ok(Some((key, sides)))
     }
 }
@@ -73,10 +104,23 @@ impl Mirror {
     /// # Errors
     /// If a listing fails, or if a store is down or would refuse every key.
     pub async fn pass(&self, pass: &Pass, observe: &mut Observer<'_>) -> Result<(Tally, Option<String>), Error> {
-        let [source, target] =
+        let [source, mut target] =
             [&self.source, &self.target].map(|side| Histories::new(side, &self.rules.prefix, pass.after.as_deref()));
+        if let Some(after) = &pass.after {
+            // Ceph lists the key of the marker again.
+            target.take(after).await?;
+        }
         let (left, last) = (pass.max_keys.unwrap_or(u64::MAX), pass.after.clone().unwrap_or_default());
-        let mut keys = Keys { source, target, left, last };
+        let mut keys = Keys {
+            mirror: self,
+            changed: ChangedKeys::default(),
+            covered_pages: 0,
+            source,
+            target,
+            left,
+            bytes_left: pass.max_bytes,
+            last,
+        };
         let (news, removals) = (&News::default(), &AtomicU64::new(pass.removals));
         let visits = stream::try_unfold(&mut keys, |keys| async move {
             let Some((key, sides)) = keys.next().await? else { return Ok(None) };
@@ -111,7 +155,8 @@ impl Mirror {
     /// If a store is down or would refuse every key.
     pub async fn key(&self, key: &str, news: &News) -> Result<(Tally, Vec<Difference>), Error> {
         let is_told = news.is_deleted || !news.removed.is_empty();
-        let (pass, removals) = (Pass::new(Mode::Copy), AtomicU64::new(if is_told { u64::MAX } else { 0 }));
+        let pass = Pass { counts_queued: false, ..Pass::new(Mode::Copy) };
+        let removals = AtomicU64::new(if is_told { u64::MAX } else { 0 });
         let visit = Visit::new(self, key.into(), &pass, news, &removals).run(None).await?;
         Ok((visit.tally, visit.differences))
     }
@@ -121,9 +166,9 @@ impl Mirror {
 ///
 /// # Errors
 /// If the listing fails.
-pub async fn measure(source: &Remote, observe: &mut Observer<'_>) -> Result<Tally, Error> {
+pub async fn measure(source: &Remote, rules: &Rules, observe: &mut Observer<'_>) -> Result<Tally, Error> {
     let planner = Planner {
-        rules: &Rules::import(source),
+        rules,
         news: &News::default(),
         source_has_versions: source.versioning.is_some(),
         target_versioning: source.versioning,

@@ -5,6 +5,7 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::transfer::is_kms;
 use super::{Difference, Kind, News, Rules};
 use crate::base::time::WallTime;
 use crate::catalog::Versioning;
@@ -69,6 +70,17 @@ impl Planner<'_> {
         self.source_has_versions && self.target_versioning.is_some_and(appends)
     }
 
+    /// Whether this version's tags or lock may differ from those of its copy.
+    pub(super) fn may_have_changed(&self, original: &Listed) -> bool {
+        // A target without versions misses the changes to an old version, which a removal can make current again.
+        let may_be_uncovered = !self.copies_history() && !self.news.removed.is_empty();
+        self.news.changed.contains(&original.id) || self.news.may_lack_changes || may_be_uncovered
+    }
+
+    pub(super) fn loses_replaced_copies(&self) -> bool {
+        self.target_versioning != Some(Versioning::Enabled) && !self.copies_history()
+    }
+
     pub(super) fn plan<'a>(&self, source: &'a [Listed], target: &'a [Listed]) -> Plan<'a> {
         let mut plan = Plan::default();
         // A marker `null` may have taken the last object with it. If deletions stay here, an older one must not replace its copy.
@@ -94,7 +106,11 @@ impl Planner<'_> {
         for copy in target {
             let named = [copy.id.as_str(), origin_id(copy), source_id(copy)].map(|id| places.get(id).copied());
             let found = named.into_iter().flatten().find(|at| self.is_copy(copy, source[*at]));
-            let found = found.or_else(|| source.get(next).filter(|one| self.looks_like(copy, one)).map(|_| next));
+            // A marker without an origin is known only by its place, and refused versions before it were skipped.
+            let is_skipped =
+                |at: &usize| copy.is_marker && !source[*at].is_marker && self.news.refused.contains(&source[*at].id);
+            let expected = (next..source.len()).find(|at| !is_skipped(at));
+            let found = found.or_else(|| expected.filter(|at| self.looks_like(copy, source[*at])));
             if self.is_import() && found.is_none() && !self.is_ours(copy) {
                 *plan = Plan { differences: alloc::vec![stranger(copy)], ..Plan::default() };
                 return;
@@ -114,7 +130,16 @@ impl Planner<'_> {
                 plan.removals.extend(id.map(|id| Removal::Version { copy, id }));
             }
         }
-        let (earlier, later) = source.split_at(next);
+        let (mut earlier, mut later) = source.split_at(next);
+        if self.rules.import.is_current_only {
+            let has_object = target.last().is_some_and(|last| !last.is_marker);
+            earlier = &[];
+            later = later
+                .last()
+                .filter(|last| !last.is_marker || has_object)
+                .map(core::slice::from_ref)
+                .unwrap_or_default();
+        }
         for (at, version) in earlier.iter().enumerate() {
             if !copied.contains(&at) && (self.keeps_origins || !version.is_marker) {
                 plan.differences.push(if version.needs_client_key { Kind::CLIENT_KEY } else { Kind::Gap }.of(version));
@@ -161,7 +186,8 @@ impl Planner<'_> {
             (Some(object), _) => plan.appends.push((object, id_for(&object.id))),
             (None, Some(copy)) if !copy.is_marker && self.rules.deletes => {
                 let is_told = self.news.is_deleted || !self.news.removed.is_empty();
-                if self.is_ours(copy) || (is_told && Some(time_of(copy)) <= self.news.time) {
+                let was_here = self.is_ours(copy) || self.rules.target.was_import_source;
+                if was_here || (is_told && Some(time_of(copy)) <= self.news.time) {
                     plan.removals.push(Removal::Object { copy, marker: id_for(DELETED) });
                 } else {
                     plan.differences.push(stranger(copy));
@@ -177,10 +203,13 @@ impl Planner<'_> {
         if self.is_import() {
             return is_newer || !self.is_ours(last);
         }
-        let would_be_lost = self.target_versioning != Some(Versioning::Enabled) && !self.copies_history();
+        let would_be_lost = self.loses_replaced_copies();
         let is_at_risk = if self.is_ours(last) {
             // This store may have been restored from a snapshot.
-            self.news.time.is_none()
+            let number = last.origin.as_ref().and_then(|origin| origin.number);
+            let is_rewritten = self.news.is_written && self.news.time >= Some(time_of(last));
+            let is_explained = is_rewritten || object.number > number || self.news.has_removed(number);
+            !self.news.is_confirmed && (self.news.time.is_none() || (would_be_lost && !is_explained))
         } else {
             // Clients, or another first site, may have written there while this one was down.
             (would_be_lost || last.origin.is_some()) && Some(time_of(last)) > self.news.time
@@ -197,7 +226,7 @@ impl Planner<'_> {
             } else if version.is_archived {
                 Kind::ARCHIVED
             } else if has_stopped {
-                Kind::Impossible("an older version of this object cannot be copied; remove that one at the source")
+                Kind::Impossible("an older version of this object cannot be copied; skip it with --current-only")
             } else if id.is_none() && self.is_import() && self.copies_history() {
                 Kind::Impossible("its id has more than 200 characters, or some that Lode cannot keep")
             } else {
@@ -230,15 +259,19 @@ impl Planner<'_> {
         } else {
             origin.time == original.time
         };
-        let has_id = origin.id.is_none() || [origin_id(copy), source_id(copy)].contains(&original.id.as_str());
+        // An access key that may not list versions sees no IDs.
+        let is_id_unknown = self.rules.import.is_current_only && !self.source_has_versions;
+        let has_id =
+            is_id_unknown || origin.id.is_none() || [origin_id(copy), source_id(copy)].contains(&original.id.as_str());
         is_same_write && has_id && origin.etag == original.etag.parse().ok()
     }
 
     /// For what has no origin at a foreign target: markers, copies of other programs, and objects with too much metadata.
     fn looks_like(&self, copy: &Listed, original: &Listed) -> bool {
         // With a key server, the entity tag tells nothing.
+        let has_key_server = copy.head.as_ref().is_some_and(is_kms);
         let has_etag =
-            copy.etag == original.etag || (copy.is_encrypted && copy.time + Duration::from_secs(1) > original.time);
+            copy.etag == original.etag || (has_key_server && copy.time + Duration::from_secs(1) > original.time);
         let looks = |version: &Listed| (version.is_marker, version.size_bytes);
         !self.keeps_origins && copy.origin.is_none() && looks(copy) == looks(original) && has_etag
     }
@@ -268,7 +301,7 @@ impl Planner<'_> {
         OriginId::read(&ids.find(|id| !taken.contains(id.as_str()))?)
     }
 
-    fn is_ours(&self, copy: &Listed) -> bool {
+    pub(super) fn is_ours(&self, copy: &Listed) -> bool {
         copy.origin.as_ref().is_some_and(|origin| origin.site == self.rules.site)
     }
 
@@ -278,7 +311,7 @@ impl Planner<'_> {
 }
 
 /// A foreign target lists the time at which a copy has arrived.
-fn time_of(copy: &Listed) -> WallTime {
+pub(super) fn time_of(copy: &Listed) -> WallTime {
     copy.origin.as_ref().map_or(copy.time, |origin| origin.time)
 }
 

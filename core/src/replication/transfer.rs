@@ -10,12 +10,16 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use md5::{Digest as _, Md5};
 
+use super::headers::{
+    PLAIN_METADATA, REENCODED, TRIMMED, WITHHELD, is_too_large, metadata_bytes, needs_encryption, trim_metadata,
+};
 use super::{Kind, Mirror, ORIGIN_METADATA, at};
 use crate::object::etag::s3::S3ETag;
 use crate::object::origin::{Origin, OriginId, Way};
 use crate::object::s3_properties::STORAGE_CLASSES;
 use crate::object::{MAX_METADATA_BYTES, Properties, Version};
-use crate::s3::client::{At, Attributes, Body, Error, Headers, Listed, Response};
+use crate::s3::client::{At, Body, Error, Headers, Listed, Response};
+use crate::s3::header_text;
 use crate::s3::origin::{AFTER, NUMBER, ORIGIN};
 
 /// The most that Amazon takes in one request.
@@ -34,17 +38,25 @@ pub(super) struct Transfer<'a> {
     after: Option<Version>,
     /// The entity tag has turned out to be no MD5.
     pub(super) has_false_etag: bool,
+    /// The metadata has turned out to be too large.
+    is_trimmed: bool,
+    /// The copy gets other parts than the original has, so the entity tag cannot verify them.
+    pub(super) has_new_parts: bool,
+    /// The write must not replace an object, because that may be the copy of another key.
+    pub(super) must_be_new: bool,
 }
 
 pub(super) struct Sent {
     /// The number that a Lode has given it.
     pub(super) number: Option<Version>,
     pub(super) is_verified: bool,
+    /// How its headers differ from the original's.
+    pub(super) alteration: Option<&'static str>,
 }
 
 impl Sent {
     pub(super) fn new(answer: &Headers, is_verified: bool) -> Self {
-        Self { number: answer.get(NUMBER).and_then(|number| number.parse().ok()), is_verified }
+        Self { number: answer.get(NUMBER).and_then(|number| number.parse().ok()), is_verified, alteration: None }
     }
 }
 
@@ -55,7 +67,16 @@ impl<'a> Transfer<'a> {
         id: Option<OriginId>,
         after: Option<Version>,
     ) -> Self {
-        Self { mirror, version, id, after, has_false_etag: false }
+        Self {
+            mirror,
+            version,
+            id,
+            after,
+            has_false_etag: false,
+            is_trimmed: false,
+            has_new_parts: false,
+            must_be_new: false,
+        }
     }
 
     pub(super) async fn run(mut self) -> Result<Sent, Error> {
@@ -72,6 +93,9 @@ impl<'a> Transfer<'a> {
                     self.has_false_etag = true;
                 }
                 Err(error) if is_mismatch(&error) => return Err(self.mismatch()),
+                Err(error) if is_too_large(&error) && self.mirror.rules.import.trims_metadata && !self.is_trimmed => {
+                    self.is_trimmed = true;
+                }
                 outcome => return outcome,
             }
         }
@@ -105,7 +129,12 @@ impl<'a> Transfer<'a> {
             .0
             .extend(self.condition().0.into_iter().chain(checksum).chain(md5.map(|md5| ("content-md5".into(), md5))));
         let body = Body::Stream { content: response.content, length_bytes };
-        Ok(Sent::new(&self.mirror.target.put(&self.version.key, headers, body).await?, is_verified))
+        let wants_encryption = headers.get(ENCRYPTION).is_some();
+        let answer = self.mirror.target.put(&self.version.key, headers, body).await?;
+        if wants_encryption {
+            self.mirror.confirm_encryption(&self.version.key, &answer).await?;
+        }
+        Ok(Sent { alteration: self.alteration(&response.headers), ..Sent::new(&answer, is_verified) })
     }
 
     /// Begins to read these bytes of the very version that was listed.
@@ -132,7 +161,7 @@ impl<'a> Transfer<'a> {
     pub(super) async fn check_version(&self, head: &Headers) -> Result<(), Error> {
         // It would take the place of the version `null`.
         if self.mirror.source.versioning.is_none() && head.get("x-amz-version-id").is_some_and(|id| id != "null") {
-            self.mirror.check_source().await?;
+            self.mirror.source.check_versioning().await?;
         }
         let (listed, sent) = (&self.version.etag, head.get("etag").unwrap_or_default());
         if listed.is_empty() || sent.trim_start_matches("W/").trim_matches('"').eq_ignore_ascii_case(listed) {
@@ -147,7 +176,9 @@ impl<'a> Transfer<'a> {
         let is_foreign_folder = !mirror.keeps_origins() && self.version.key.ends_with('/');
         for (name, value) in &head.0 {
             match name.as_str() {
-                ORIGIN_METADATA => {}
+                ORIGIN_METADATA | PLAIN_METADATA => {}
+                ENCRYPTION if mirror.rules.import.allows_unencrypted => {}
+                ENCRYPTION if mirror.source.is_amazon() && !needs_encryption(head) => {}
                 ENCRYPTION => headers.push(name, "AES256"),
                 // SeaweedFS leaves a folder with a type out of its listing of versions, and this type says nothing.
                 "content-type" if is_foreign_folder && value.ends_with("octet-stream") => {}
@@ -160,9 +191,16 @@ impl<'a> Transfer<'a> {
                     let codings: Vec<_> = value.split(',').map(str::trim).filter(|one| *one != "aws-chunked").collect();
                     headers.0.extend((!codings.is_empty()).then(|| (name.clone(), codings.join(","))));
                 }
+                // Amazon would read UTF-8 as Latin-1.
+                name if name.starts_with(METADATA) && mirror.target.is_amazon() => {
+                    headers.push(name, header_text::of_metadata(value.clone()));
+                }
                 name if name.starts_with(METADATA) || Properties::HEADERS.contains(&name) => headers.push(name, value),
                 _ => {}
             }
+        }
+        if self.is_trimmed {
+            trim_metadata(&mut headers);
         }
         let origin = self.origin(is_kms(head)).to_string();
         let metadata = headers.0.iter().filter(|(name, _)| name.starts_with(METADATA));
@@ -172,12 +210,26 @@ impl<'a> Transfer<'a> {
         } else if bytes + ORIGIN_METADATA.len() + origin.len() <= MAX_METADATA_BYTES {
             headers.push(ORIGIN_METADATA, origin);
         }
+        let has_room = metadata_bytes(&headers) + PLAIN_METADATA.len() < MAX_METADATA_BYTES;
+        if mirror.target.is_amazon() && head.get(ENCRYPTION).is_none() && has_room {
+            headers.push(PLAIN_METADATA, "1");
+        }
         let attributes = mirror.source.attributes(at(&mirror.source, self.version), head).await?;
         match mirror.rules.way {
             Way::Import => attributes.add_to(&mut headers),
-            Way::Replica => mirror.wanted(&attributes, &Attributes::default()).add_to(&mut headers),
+            Way::Replica => Box::pin(mirror.fit_to_target(&mut headers, attributes)).await?,
         }
         Ok(headers)
+    }
+
+    pub(super) fn alteration(&self, head: &Headers) -> Option<&'static str> {
+        if self.is_trimmed {
+            Some(TRIMMED)
+        } else if head.get("x-amz-missing-meta").is_some_and(|count| count != "0") {
+            Some(WITHHELD)
+        } else {
+            head.get(Headers::HAD_LATIN1).map(|_| REENCODED)
+        }
     }
 
     fn origin(&self, was_kms: bool) -> Origin {
@@ -186,8 +238,11 @@ impl<'a> Transfer<'a> {
         Origin { way: rules.way, site: rules.site, number, time, etag, was_kms, id }
     }
 
-    /// The header with which a Lode commits only if nobody has written the key since it was listed.
+    /// The header with which the target commits only if nobody has written the key since it was listed.
     pub(super) fn condition(&self) -> Headers {
+        if self.must_be_new {
+            return Headers(vec![("if-none-match".into(), "*".into())]);
+        }
         let after = self.after.map_or_else(|| "none".into(), |number| number.to_string());
         Headers(if self.mirror.keeps_origins() { vec![(AFTER.into(), after)] } else { Vec::new() })
     }
@@ -198,6 +253,7 @@ impl<'a> Transfer<'a> {
             .etag
             .parse()
             .ok()
+            .filter(|etag| matches!(etag, S3ETag::Content(_)) || self.mirror.source.has_md5_of_parts(self.version.time))
             .filter(|_| self.mirror.rules.checks_etags && !self.has_false_etag && !is_kms(head))
     }
 
@@ -209,7 +265,7 @@ impl<'a> Transfer<'a> {
 
     /// Whether a body without a known MD5 is read twice. Amazon demands one for each write into a bucket with locks.
     pub(super) const fn hashes_first(&self) -> bool {
-        self.has_false_etag || (self.mirror.target.has_locks && !self.mirror.keeps_origins())
+        self.has_false_etag || self.has_new_parts || (self.mirror.target.has_locks && !self.mirror.keeps_origins())
     }
 
     pub(super) fn mismatch(&self) -> Error {

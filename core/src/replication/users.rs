@@ -1,9 +1,10 @@
 //! Carries the policies, groups, users and service accounts of a MinIO over, with the call behind `lode apply`.
 //!
-//! The source decides about each name that it has. Nothing is deleted: an import keeps no state, so it cannot tell a key that
-//! was revoked there from one that was made here. It names both.
+//! The source decides about each name that it has, unless that was changed or deleted here since it was imported. Nothing is
+//! deleted: an access key that works only here is reported.
 
 pub mod export;
+mod record;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -13,6 +14,8 @@ use alloc::vec::Vec;
 use serde_json::{Value, json};
 
 use self::export::{Export, Item, LISTS, members, subject};
+use self::record::Record;
+use super::report::CHANGED_HERE;
 use super::settings::policies::{items, sorted};
 use super::settings::{Note, Notes, State, ask, is_minio, unusable};
 use crate::base::name::escape::{escape_except, is_unreserved};
@@ -25,7 +28,17 @@ pub type Unzip = fn(&[u8]) -> Result<BTreeMap<String, Vec<u8>>, String>;
 
 const ALL: &str = "the list of users";
 
-/// Makes the users here like those of the source, and tells all that was not equal. Without `changes`, it only compares.
+/// What a call of [`carry`] may change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    /// It only compares.
+    Nothing,
+    /// All but local changes.
+    Unchanged,
+    Everything,
+}
+
+/// Makes the users here like those of the source, and tells all that was not equal.
 ///
 /// # Errors
 /// If a store does not work.
@@ -34,7 +47,7 @@ pub async fn carry(
     source_key: Option<&Credentials>,
     here: &Store,
     unzip: Unzip,
-    changes: bool,
+    scope: Scope,
 ) -> Result<Vec<Note>, Error> {
     let mut notes = Notes::default();
     if !is_minio(source).await? {
@@ -52,7 +65,7 @@ pub async fn carry(
         let export = export.map_err(|why| unusable(format!("the export of the source cannot be read: {why}")))?;
         let root = source_key
             .filter(|key| key.token.is_none() && !export.has("users", &key.id) && !export.has("svcaccts", &key.id));
-        align(&export, root, here, changes, &mut notes)
+        align(&export, root, here, scope, &mut notes)
             .await
             .map_err(|error| advised(error, "the access key for this store may not add users"))
     };
@@ -69,20 +82,37 @@ async fn align(
     export: &Export,
     root: Option<&Credentials>,
     here: &Store,
-    changes: bool,
+    scope: Scope,
     notes: &mut Notes,
 ) -> Result<(), Error> {
+    let changes = scope != Scope::Nothing;
     let present = Present::read(here).await?;
     let mut plan = Plan { items: export.items(root.map(|key| &*key.id), notes), refused: BTreeSet::new() };
+    let mut record = Record::read(here).await?;
+    let subjects = plan.items.iter().map(|item| subject(item.kind, &item.name));
+    let (changed_here, followed): (BTreeSet<_>, BTreeSet<_>) =
+        subjects.partition(|subject| scope != Scope::Everything && record.is_changed(subject));
     plan.items.retain(|item| {
         item.kind != "policy" || sorted(present.policies[&item.name].clone()) != item.declared["document"]
     });
     let mut steps = plan.settle(here, &present, notes).await?;
+    let conflicts: BTreeSet<_> = subjects_of(&steps).intersection(&changed_here).cloned().collect();
+    if !conflicts.is_empty() {
+        for conflict in &conflicts {
+            notes.about(conflict).add(State::Differs, CHANGED_HERE);
+        }
+        plan.items.retain(|item| !conflicts.contains(&subject(item.kind, &item.name)));
+        steps = plan.settle(here, &present, notes).await?;
+    }
+    if changes {
+        record.forget(&subjects_of(&steps)).await?;
+    }
     for (kind, name) in present.working_keys() {
         let notes = notes.about(subject(kind, name));
-        if plan.refused.contains(&notes.subject) {
+        if plan.refused.contains(&notes.subject) && followed.contains(&notes.subject) {
             // Its old secret or rights may have been revoked.
             if changes {
+                record.forget(&BTreeSet::from([notes.subject.clone()])).await?;
                 disable(here, kind, name).await?;
             }
             notes.add(State::Remark, "the import disables the existing one in this store until it can be imported");
@@ -97,6 +127,12 @@ async fn align(
     }
     if changes && !steps.is_empty() {
         steps = plan.apply(here, false).await?;
+    }
+    if changes {
+        if scope == Scope::Everything {
+            record.forget(&followed).await?;
+        }
+        Record::read(here).await?.remember(&followed).await?;
     }
     for (verb, subject) in steps.iter().filter_map(|step| step.split_once(' ')) {
         notes.about(subject).add(
@@ -121,6 +157,11 @@ async fn align(
         .about(ALL)
         .add(State::Remark, "temporary access keys (STS) and the settings for OpenID and LDAP are not imported");
     Ok(())
+}
+
+/// Each step is a verb and a subject.
+fn subjects_of(steps: &[String]) -> BTreeSet<String> {
+    steps.iter().filter_map(|step| step.split_once(' ')).map(|(_, subject)| subject.into()).collect()
 }
 
 async fn disable(here: &Store, kind: &str, name: &str) -> Result<Value, Error> {

@@ -90,6 +90,8 @@ impl S3Call {
                 let version = parameters.take("versionId").map(|text| VersionId::read(&text)).transpose()?;
                 let call = ObjectCall::read(head, &mut parameters)?;
                 if version.is_some() && !call.takes_version() {
+                    // MinIO's replication names a version in its writes, and its refusal says what to do instead.
+                    members::check_head(&Self::Object { path, version, call }.operation(), head)?;
                     let message = "This operation does not accept a version-id.";
                     return Err(S3Error::argument("versionId", "", message));
                 }

@@ -28,7 +28,7 @@ pub fn of_bytes(bytes: Vec<u8>) -> String {
 }
 
 /// The value to store for a header `x-amz-meta-*`.
-pub(super) fn of_metadata(value: String) -> String {
+pub(crate) fn of_metadata(value: String) -> String {
     if value.bytes().all(is_plain) { value } else { [WORD_START, &STANDARD.encode(value), WORD_END].concat() }
 }
 

@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-pub use self::record::{message, write_record};
+pub use self::record::{Publisher, message, write_record};
 use super::error::{ErrorCode, S3Error};
 use super::members::not_implemented;
 use super::xml::read::{Received, document, malformed};

@@ -12,7 +12,7 @@ use super::request::RequestHead;
 use super::upload::{META, UploadHeaders};
 use super::{header_text, kept};
 use crate::object::origin::Origin;
-use crate::object::{Metadata, Properties, Version};
+use crate::object::{MAX_METADATA_BYTES, Metadata, Properties, Version};
 
 /// The [`Origin`] of a new object, upload or delete marker.
 pub const ORIGIN: &str = "x-lode-origin";
@@ -28,13 +28,15 @@ pub const SITE: &str = "x-lode-site";
 pub(crate) const FLUSH: &str = "x-lode-flush";
 /// The sites that a bucket is replicated to, separated by commas.
 pub const REPLICATES_TO: &str = "x-lode-replicates-to";
+/// The sites that lead to a bucket, separated by commas. With it, [`REPLICATES_TO`] also names the targets of the targets.
+pub(crate) const VIA: &str = "x-lode-via";
 /// The entity tag that was computed here, if the origin has another one.
 pub const CONTENT_ETAG: &str = "x-lode-content-etag";
 /// Whether a version is a replica, or has one.
 pub const REPLICATION_STATUS: &str = "x-amz-replication-status";
 
 /// With a name behind it, the property for metadata that is sent in UTF-8, as its first store sent it. It is empty, unless the
-/// [`Metadata`] has no room for the encoded value.
+/// [`Metadata`] has no room for the value. That can also happen to ASCII, because other stores allow more than S3 does.
 pub(super) const IN_UTF8: &str = "s3-utf8-";
 
 /// What a copier adds to a write.
@@ -82,8 +84,19 @@ impl UploadHeaders {
     /// Like [`read`](Self::read), for a version that may have an origin.
     pub(crate) fn read_from(head: &RequestHead<'_>, origin: Option<&Origin>) -> Result<Self, S3Error> {
         let Some(origin) = origin else { return Self::read(head) };
+        let mut room_bytes = MAX_METADATA_BYTES;
         let (in_utf8, headers): (Vec<_>, Vec<_>) = head.headers.iter().copied().partition(|(name, value)| {
-            name.len() > META.len() && name.to_ascii_lowercase().starts_with(META) && !value.is_ascii()
+            if name.len() <= META.len() || !name.to_ascii_lowercase().starts_with(META) {
+                return false;
+            }
+            let bytes = name.len() - META.len() + value.len();
+            // The property would not give back an empty value or an encoded word as it was.
+            let can_move = !value.is_empty() && !value.starts_with(b"=?");
+            let moves = !value.is_ascii() || (bytes > room_bytes && can_move);
+            if !moves {
+                room_bytes = room_bytes.saturating_sub(bytes);
+            }
+            moves
         });
         let mut upload = Self::read(&RequestHead { headers: &headers, ..*head })?;
         let mut properties = Properties::default();

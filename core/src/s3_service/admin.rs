@@ -11,11 +11,13 @@ mod apply;
 mod check;
 mod groups;
 pub(super) mod history;
+mod imports;
 mod keys;
 mod policies;
 mod replicas;
 mod store;
 mod table;
+mod target_failures;
 mod targets;
 mod undo;
 mod undo_into;
@@ -195,6 +197,7 @@ impl Admin<'_> {
                 self.service.check_right_on(self.request, self.client(), &bucket, action)?;
             }
             Right::OwnOr(action) if self.own_name().is_none() && !call.is_read() => self.require(action)?,
+            Right::Importer => self.require_importer().await?,
             Right::Everything => self.require_everything("this")?,
             Right::OwnOr(_) | Right::PerBucket(_) | Right::Login => {}
         }

@@ -152,17 +152,26 @@ impl Service {
 
     /// Gives a response its id. That of an error has it already, and repeats it in its body.
     pub(super) fn identified(&self, head: Head) -> Head {
+        self.identified_as(None, head)
+    }
+
+    /// Uses the request's ID, if it has one.
+    fn identified_as(&self, id: Option<u64>, head: Head) -> Head {
         if head.error.is_some() {
             return head;
         }
-        head.header_of(REQUEST_ID, format_args!("{:016X}", self.host.random()))
+        head.header_of(REQUEST_ID, format_args!("{:016X}", id.unwrap_or_else(|| self.host.random())))
     }
 
     /// Like [`identified`](Self::identified), for whatever is left to send.
-    pub(super) fn with_id(&self, response: Response) -> Response {
+    pub(super) fn with_id(&self, id: Option<u64>, response: Response) -> Response {
         match response {
-            Response::Reply(Reply { head, body }) => Response::Reply(Reply { head: self.identified(head), body }),
-            Response::Head { head, length_bytes } => Response::Head { head: self.identified(head), length_bytes },
+            Response::Reply(Reply { head, body }) => {
+                Response::Reply(Reply { head: self.identified_as(id, head), body })
+            }
+            Response::Head { head, length_bytes } => {
+                Response::Head { head: self.identified_as(id, head), length_bytes }
+            }
             Response::Located(_) | Response::Sent => response,
         }
     }
@@ -178,7 +187,7 @@ impl Service {
         if let Some(outcome) = self.host.within(SILENCE_MAX, &mut work).await {
             return outcome.map(|document| Response::Reply(document.into_reply()));
         }
-        cx.exchange.begin(self.identified(Head::new(200).header("content-type", "application/xml")));
+        cx.exchange.begin(self.identified_as(cx.request.id, Head::new(200).header("content-type", "application/xml")));
         let mut filler = DECLARATION;
         let outcome = loop {
             if !cx.exchange.write(filler.as_bytes()).await {
@@ -206,7 +215,8 @@ impl Service {
     pub(super) fn refusal(&self, request: &Request<'_>, error: S3Error) -> Reply {
         let subject = ErrorSubject::of(&request.head, &self.domains_of(request));
         let error = subject.complete(error);
-        let mut head = self.identified(Head::new(error.status())).header("content-type", "application/xml");
+        let mut head =
+            self.identified_as(request.id, Head::new(error.status())).header("content-type", "application/xml");
         head.is_quiet = error.status() < 500 && !request.is_at_s3_address() && request.header(QUIET_HEADER).is_some();
         head = with_advice(head, &error);
         let is_marker = error.detail("DeleteMarker") == Some("true");

@@ -222,7 +222,7 @@ impl Service {
             Box::pin(self.flush_versions(bucket)).await?;
         }
         let reply = answer::empty(200).header(REGION_HEADER, &self.config.region);
-        if origin::are_wanted(&request.head) { self.with_sites(reply, bucket).await } else { Ok(reply) }
+        if origin::are_wanted(&request.head) { self.with_sites(request, reply, bucket).await } else { Ok(reply) }
     }
 
     /// Adds the region to the refusal of a request, if that is a HEAD of a bucket. The SDK for Go asks so, without a key. All

@@ -11,16 +11,23 @@ use crate::http::conditions::Conditions;
 use crate::object::event::{Cause, Source};
 use crate::s3::call::{ObjectCall, S3Call};
 
+/// Each queued event stores the user agent.
+const MAX_USER_AGENT_BYTES: usize = 512;
+
 /// The cause of what this request changes.
 pub(super) fn cause_of(request: &Request<'_>, login: Option<&Login>, source: Source) -> Arc<Cause> {
     // The id of the root key and the name from a provider may have any characters, but PostgreSQL stores no NUL.
     let storable = |text: &str| text.replace('\0', "?");
     let key = login.map(|login| &login.key);
+    let user_agent = request.head.values("user-agent").next().unwrap_or_default();
+    let user_agent = user_agent.get(..MAX_USER_AGENT_BYTES).unwrap_or(user_agent);
     Arc::new(Cause {
         source,
         user: key.and_then(|key| key.holder.as_ref()).map_or_else(String::new, |holder| storable(&holder.logged_name)),
         key: key.map_or_else(String::new, |key| storable(key.id.as_str())),
         address: request.address.to_canonical().to_string(),
+        user_agent: storable(&String::from_utf8_lossy(user_agent)),
+        request_id: request.id,
     })
 }
 
@@ -71,7 +78,7 @@ impl Service {
         }
     }
 
-    /// Wraps a change of a version in its cause, if the settings of its bucket show that the catalog knows such requests.
+    /// Wraps a change of a version in its cause, if listeners or its bucket's settings show that the catalog knows such requests.
     pub(super) fn attributed(&self, request: CatalogRequest) -> CatalogRequest {
         let (CatalogRequest::RemoveVersion { path, .. }
         | CatalogRequest::ChangeProperty { path, .. }
@@ -83,7 +90,8 @@ impl Service {
             settings.record.bucket == path.bucket
                 && [history::SETTING, outbox::SETTING].iter().any(|name| settings.get(name).is_some())
         });
-        match self.cause.as_ref().filter(|_| is_recorded) {
+        let has_listeners = || self.host.state(|state| state.targets.has_listeners || !state.listeners.is_empty());
+        match self.cause.as_ref().filter(|_| is_recorded || (!path.bucket.is_hidden() && has_listeners())) {
             Some(cause) => HistoryRequest::By { cause: Arc::clone(cause), request }.into(),
             None => request,
         }

@@ -21,7 +21,7 @@ use crate::api_server::messages::versions::{NewVersion, VersionHead, VersionOper
 use crate::auth::access_key::{AccessKey, SecretKey};
 use crate::auth::openid::{IdToken, PublicKey, WebUrl};
 use crate::auth::replica::Replica;
-use crate::auth::target::Target;
+use crate::auth::target::{SendError, SendErrorKind, Target};
 use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
 use crate::base::time::{Instant, WallTime};
@@ -120,8 +120,8 @@ pub trait Host: Send + Sync {
 
     /// Sends one message, and waits until the target has acknowledged it. It follows no redirect. The error has no secret.
     #[doc(hidden)]
-    fn send_event<'a>(&'a self, _target: &'a Target, _body: String) -> BoxFuture<'a, Result<(), String>> {
-        Box::pin(ready(Err("this server cannot send requests to other servers".into())))
+    fn send_event<'a>(&'a self, _target: &'a Target, _body: String) -> BoxFuture<'a, Result<(), SendError>> {
+        Box::pin(ready(Err(SendErrorKind::Unavailable.because("this server cannot send requests to other servers"))))
     }
 
     /// The way to the store of a replica, with its CA and its rate. The error has no secret.

@@ -51,6 +51,10 @@ struct Position {
 }
 
 impl Listeners {
+    pub(super) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
     fn add(&mut self, notices: Vec<(Arc<Notice>, usize)>) {
         let mut needed = 0;
         for unread in self.all.values_mut().filter_map(|position| position.unread.as_mut()) {

@@ -7,7 +7,6 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use serde_json::json;
@@ -22,7 +21,7 @@ use crate::object::Bucket;
 use crate::s3::access::{LISTENING, Need, denied};
 use crate::s3::call::{BucketCall, Listen, S3Call};
 use crate::s3::error::{ErrorCode, S3Error};
-use crate::s3::notification::write_record;
+use crate::s3::notification::{Publisher, write_record};
 use crate::s3::signature::Claim;
 use crate::s3::time::XmlTime;
 
@@ -43,6 +42,7 @@ struct Listener<'a> {
     claim: Claim<'a>,
     login: Login,
     call: Listen,
+    publisher: Publisher,
     /// If it asks for events about buckets: those that exist, each with whether it may see them.
     buckets: BTreeMap<Bucket, bool>,
 }
@@ -80,7 +80,8 @@ impl Service {
             return Err(denied("A presigned URL for listening to events needs Signature Version 4."));
         }
         let call = Listen::read(&request.head, &self.domains())?;
-        let mut listener = Listener { service: self, request, claim, login, call, buckets: BTreeMap::new() };
+        let publisher = self.publisher().await?;
+        let mut listener = Listener { service: self, request, claim, login, call, publisher, buckets: BTreeMap::new() };
         listener.check_rights().await?;
         Ok(listener)
     }
@@ -177,8 +178,7 @@ impl Listener<'_> {
             };
             if is_shown {
                 lines.push_str("{\"Records\":[");
-                let shown = self.shown(notice).await?;
-                write_record(&mut lines, &shown, name, &self.service.config.region);
+                self.write_visible_fields(&mut lines, notice, name).await?;
                 lines.push_str("]}\n");
             }
         }
@@ -186,13 +186,35 @@ impl Listener<'_> {
     }
 
     /// Who may not read the object gets no more than a listing tells.
-    async fn shown<'n>(&self, notice: &'n Notice) -> Result<Cow<'n, Notice>, S3Error> {
+    async fn write_visible_fields(&self, lines: &mut String, notice: &Notice, name: &str) -> Result<(), S3Error> {
         let version = notice.version_id.as_ref().and_then(|id| id.parse().ok());
         if self.service.may_read(self.request, self.client(), get_of(&notice.path), version).await? {
-            return Ok(Cow::Borrowed(notice));
+            let mut shown = Cow::Borrowed(notice);
+            // Reading a lock takes permissions of its own.
+            let has_lock =
+                notice.content.as_ref().is_some_and(|all| all.retention.is_some() || all.legal_hold.is_some());
+            if has_lock
+                && !self.login.is_root
+                && let Some(content) = &mut shown.to_mut().content
+            {
+                content.retention = None;
+                content.legal_hold = None;
+            }
+            write_record(lines, &shown, name, &self.publisher);
+            return Ok(());
         }
-        let content = notice.content.clone().map(|all| Content { content_type: None, metadata: Vec::new(), ..all });
-        Ok(Cow::Owned(Notice { principal: String::new(), address: String::new(), content, ..notice.clone() }))
+        let listed =
+            |all: &Content| Content { size_bytes: all.size_bytes, etag: all.etag.clone(), ..Content::default() };
+        let shown = Notice {
+            principal: String::new(),
+            address: String::new(),
+            user_agent: String::new(),
+            request_id: None,
+            content: notice.content.as_ref().map(listed),
+            ..notice.clone()
+        };
+        write_record(lines, &shown, name, &Publisher::new(&self.service.config.region, "", ""));
+        Ok(())
     }
 
     /// `mc mirror --watch` of a whole store creates a bucket only when it is told to. The catalog has no events about buckets, so

@@ -106,6 +106,10 @@ impl Service {
         let call = S3Call::Object { path: path.clone(), version: version.clone(), call };
         self.authorize(cx.request, cx.client.0, Action::of(&call, Details::Lock(change.new_lock()))).await?;
         let bypasses = self.bypasses(cx.request, cx.client, &call).await?;
+        // A stronger lock needs no note, because an import weakens none without consent.
+        if bypasses || change == LockChange::LegalHold(false) {
+            self.note_client_change(cx.request, &[&path.key]).await?;
+        }
         self.change_lock(&path, version.as_ref(), change, bypasses).await
     }
 

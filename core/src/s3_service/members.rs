@@ -127,7 +127,9 @@ impl Service {
                 | Identity::Target(_)
                 | Identity::Progress(_)
                 | Identity::Replica(_)
-                | Identity::Standing(_),
+                | Identity::Standing(_)
+                | Identity::ImportedBucket(_)
+                | Identity::ImportedUsers(_),
             )
             | None => None,
         };

@@ -29,6 +29,9 @@ pub struct Request<'a> {
     /// What a trusted proxy says about the client.
     pub forwarded: Option<&'a Forwarded>,
     pub entrance: Entrance<'a>,
+    /// The ID that its events share with its response.
+    #[doc(hidden)]
+    pub id: Option<u64>,
 }
 
 /// How a request has reached the server.
@@ -53,7 +56,7 @@ impl<'a> Request<'a> {
     /// A request at the address for S3, without TLS and without a proxy.
     #[must_use]
     pub const fn new(head: RequestHead<'a>, body_bytes: Option<u64>, address: IpAddr) -> Self {
-        Self { head, body_bytes, address, tls: None, forwarded: None, entrance: Entrance::S3 }
+        Self { head, body_bytes, address, tls: None, forwarded: None, entrance: Entrance::S3, id: None }
     }
 
     /// The first value of a header, if it is ASCII. `name` must be in lower case.

@@ -236,6 +236,9 @@ impl Service {
         let conditions = (conditions(&cx.request.head)?, DeleteConditions::read(&cx.request.head)?);
         let call = S3Call::Object { path: path.clone(), version: version.clone(), call: ObjectCall::Delete };
         let bypasses = self.bypasses(cx.request, cx.client, &call).await?;
+        if version.is_some() || !self.only_marks_deleted() {
+            self.note_client_change(cx.request, &[&path.key]).await?;
+        }
         Ok(self.delete(&path, version.as_ref(), conditions, bypasses).await?.into_reply())
     }
 
@@ -262,6 +265,9 @@ impl Service {
                     let call = ObjectCall::Setting { setting: ObjectSetting::Tagging, action };
                     let call = S3Call::Object { path: path.clone(), version: version.clone(), call };
                     permit = self.authorize(request, client.0, Action::of(&call, Details::Tags(tags))).await?;
+                }
+                if action != SettingAction::Get {
+                    self.note_client_change(request, &[&path.key]).await?;
                 }
                 self.tagging(&path, version.as_ref(), permit, action, &tags.unwrap_or_default()).await
             }

@@ -1,5 +1,6 @@
 //! Writes of copiers: who may give a version an [origin](crate::s3::origin), and what they are told.
 
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::ToString as _;
 use alloc::sync::Arc;
@@ -16,7 +17,7 @@ use crate::object::{Bucket, ObjectPath, Version};
 use crate::s3::access::{Need, denied};
 use crate::s3::call::{ObjectCall, S3Call, VersionId};
 use crate::s3::error::{ErrorCode, S3Error};
-use crate::s3::origin::{After, REPLICATES_TO, SITE, Terms};
+use crate::s3::origin::{After, REPLICATES_TO, SITE, Terms, VIA};
 
 impl Service {
     /// Gives a service [for one write](Self::for_write) the terms of its request, if the client may set them.
@@ -128,10 +129,23 @@ impl Service {
     }
 
     /// Adds to the answer of HeadBucket what a copier needs to avoid circles.
-    pub(super) async fn with_sites(&self, reply: Reply, bucket: &Bucket) -> Result<Reply, S3Error> {
+    pub(super) async fn with_sites(
+        &self,
+        request: &Request<'_>,
+        reply: Reply,
+        bucket: &Bucket,
+    ) -> Result<Reply, S3Error> {
         let settings = self.current_settings(bucket).await?;
-        let targets: Vec<_> = Feed::all_of(&settings).iter().filter_map(|feed| Some(feed.site?.to_string())).collect();
-        let reply = reply.header(SITE, &Site::own(bucket.as_str(), settings.record.created).to_string());
+        let own = Site::own(bucket.as_str(), settings.record.created);
+        let mut sites: Vec<_> = Feed::all_of(&settings).iter().filter_map(|feed| feed.site).collect();
+        // Unauthenticated clients must not cause requests to other stores.
+        if let Some(via) = request.head.header(VIA)?
+            && request.head.header("authorization")?.is_some()
+        {
+            sites.extend(Box::pin(self.sites_behind_targets(own, via)).await?);
+        }
+        let targets: Vec<_> = sites.iter().map(Site::to_string).collect();
+        let reply = reply.header(SITE, &own.to_string());
         Ok(if targets.is_empty() { reply } else { reply.header(REPLICATES_TO, &targets.join(",")) })
     }
 }

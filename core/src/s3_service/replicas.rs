@@ -3,10 +3,15 @@
 //! Each change for a target waits in one of its [queues](Lane), or a due or running [scan] will find it. So code that drops entries
 //! asks for a scan first. A [courier] empties the queues.
 
+mod circles;
 mod courier;
+mod failures;
+mod job;
+mod ledger;
 mod own_bucket;
 mod scan;
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
@@ -14,7 +19,10 @@ use alloc::vec::Vec;
 
 use serde_json::{Value, json};
 
+pub(super) use self::circles::{SAME_BUCKET, find_circle, unique_site};
 pub(super) use self::courier::run;
+pub(super) use self::failures::Resolution;
+use self::ledger::CatalogLedger;
 use super::{Service, State};
 use crate::auth::access_key::SecretKey;
 use crate::auth::identity::{Identity, Name};
@@ -32,8 +40,6 @@ use crate::s3::timestamp::Timestamp;
 
 /// How often a record is changed while others change it. Each round has a winner.
 const ATTEMPTS: usize = 20;
-
-pub(super) const SAME_BUCKET: &str = "the target is the same bucket as the source, so name another one";
 
 /// The value of `x-amz-replication-status` for one version.
 pub(super) struct Status(Option<Version>, &'static str);
@@ -191,12 +197,15 @@ impl Service {
 
     /// The engine for a rule, and whether the catalog is whole.
     pub(super) async fn mirror(&self, id: &TargetId, rule: &Replica, target: Remote) -> Result<(Mirror, bool), Error> {
-        refuse_loop(rule.site, &target).map_err(Error::broken)?;
+        circles::refuse_loop(rule.site, &target).map_err(Error::broken)?;
         let (source, is_whole) = own_bucket::open(self, id, rule).await?;
         let mut rules = Rules::replica(rule.site);
         (rules.prefix, rules.part_bytes) = (rule.prefix.clone(), rule.part_bytes.unwrap_or(rules.part_bytes));
         (rules.deletes, rules.removes_versions) = (rule.deletes, rule.removes_versions);
-        Ok((Mirror::new(source, target, rules), is_whole))
+        rules.target = rule.target.clone();
+        let mut mirror = Mirror::new(source, target.below(&rule.target.prefix), rules);
+        mirror.ledger = Some(Box::new(CatalogLedger::open(self, id, &rule.bucket).await?));
+        Ok((mirror, is_whole))
     }
 
     /// The worst status of a version at its replicas, if it has any. It is pending while anything of its key is.
@@ -219,6 +228,8 @@ impl Service {
             let is_sure = standing.covers(key) && standing.catalog == sight.catalog && !sight.is_stale;
             match sight.entries {
                 [.., Some(_)] => return Some(Status(version, "FAILED")),
+                // This key may be one of those whose failures were dropped.
+                [None, None, None] if is_sure && standing.dropped > 0 => return None,
                 // Nothing is known about an old version there.
                 [None, None, None] if is_sure && version != current && !standing.keeps_versions => {}
                 [None, None, None] if is_sure => worst = worst.or(Some("COMPLETED")),
@@ -234,22 +245,6 @@ fn rules_in(records: &[(Name, Identity)]) -> impl Iterator<Item = (&TargetId, &A
         (Name::Target(id), Identity::Replica(rule)) => Some((id, rule)),
         (_, _) => None,
     })
-}
-
-/// `objects` and the buckets of early releases have no time of creation, so their sites are the same in all stores.
-pub(super) fn unique_site(target: &Remote) -> Option<Site> {
-    target.site.filter(|site| *site != Site::own(&target.name, None))
-}
-
-/// Refuses a target from which objects would come back.
-pub(super) fn refuse_loop(own: Site, target: &Remote) -> Result<(), &'static str> {
-    if unique_site(target) == Some(own) {
-        Err(SAME_BUCKET)
-    } else if target.replicates_to.contains(&own) {
-        Err("the target replicates to this bucket, and only one direction works: run `lode replicate remove` there")
-    } else {
-        Ok(())
-    }
 }
 
 impl ReplicaReport {
@@ -273,6 +268,9 @@ impl ReplicaReport {
             "backlog": self.waiting(), "oldest": self.oldest().map(time), "lag_seconds": self.lag_seconds(),
             "scan": self.standing.open_since().map(|since| json!({ "since": time(since), "keys": keys, "bytes": bytes })),
             "failed": self.failed(), "failures": [], "held_removals": self.held_removals(), "error": self.error,
+            "target_prefix": rule.map_or("", |rule| &rule.target.prefix),
+            "storage_class": rule.and_then(|rule| rule.target.storage_class.as_ref()),
+            "omitted": self.standing.omitted, "dropped": self.standing.dropped,
         })
     }
 }

@@ -3,11 +3,12 @@
 //!
 //! | the survey finds | and so |
 //! |---|---|
-//! | more events than a target's limit | it notes a gap, and then drops the oldest |
+//! | more new or more held events than a target's limit | it notes a gap, and then drops the oldest |
 //! | that the catalog has another id than a target's [`Progress`] | it notes a gap from there on: the catalog was recovered |
 //! | that events were delivered | it advances the progress, about once a minute |
 
 mod courier;
+mod sending;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -22,7 +23,8 @@ use futures_util::future::{poll_fn, select};
 use futures_util::stream::FuturesUnordered;
 use serde_json::{Value, json};
 
-pub(super) use self::courier::{BACKOFF, Courier, POLL, SEND_TIMEOUT, TURN, no_answer};
+pub(super) use self::courier::{BACKOFF, Courier, POLL, TURN};
+pub(super) use self::sending::{SEND_TIMEOUT, no_answer};
 use super::{Reply, Service, State, answer, replicas};
 use crate::auth::identity::{Identity, Name};
 use crate::auth::target::{DEFAULT_QUEUE_LIMIT, Progress, TargetId};
@@ -32,7 +34,7 @@ use crate::catalog::outbox::{Backlogs, Queue, ReplicaReport, Rule, SETTING, Targ
 use crate::catalog::query::{self, outbox};
 use crate::object::Bucket;
 use crate::s3::error::{ErrorCode, S3Error};
-use crate::s3::notification;
+use crate::s3::notification::{self, Publisher};
 use crate::s3::timestamp::Timestamp;
 
 const SURVEY_PERIOD: Duration = Duration::from_secs(2);
@@ -44,6 +46,8 @@ const MARGIN: Duration = Duration::from_secs(60);
 #[derive(Default)]
 pub(super) struct Targets {
     reports: Vec<TargetReport>,
+    /// Whether any server had listeners at the last survey.
+    pub(super) has_listeners: bool,
     /// The time of the last event that it has delivered to each. Beyond that the progress rests, so an idle store writes nothing.
     latest: BTreeMap<TargetId, WallTime>,
 }
@@ -93,12 +97,13 @@ impl Service {
         let is_used = self.host.state(|state| !state.targets.reports.is_empty());
         let catalog = if is_used { self.current_catalog().await.ok() } else { None };
         let (reports, queues @ Backlogs { now, .. }) = self.read_targets().await?;
+        self.host.state(|state| state.targets.has_listeners = queues.has_listeners);
         self.bound_replicas(&queues).await?;
         for id in queues.expired {
             self.query_directly(outbox::listen(id, BTreeSet::new())).await?;
         }
         let Some(catalog) = catalog else { return Ok(()) };
-        for TargetReport { id, target, backlog, progress, .. } in &reports {
+        for report @ TargetReport { id, backlog, progress, .. } in &reports {
             let latest = self.host.state(|state| state.targets.latest.get(id).copied());
             if progress.is_none() && backlog.is_none() && latest.is_none() {
                 continue;
@@ -115,15 +120,31 @@ impl Service {
             if *progress != Some(new) && self.current_catalog().await? == catalog {
                 self.swap_progress(id, *progress, new).await?;
             }
-            let limit = target.as_ref().map_or(DEFAULT_QUEUE_LIMIT, |target| target.queue_limit);
-            let mut excess = backlog.map_or(0, |backlog| backlog.events.saturating_sub(limit));
+            self.drop_excess(report, now).await?;
+        }
+        Ok(())
+    }
+
+    /// Each of a target's queues has the whole limit, so that refused events never push others out.
+    async fn drop_excess(&self, report: &TargetReport, now: WallTime) -> Result<(), S3Error> {
+        let id = &report.id;
+        let limit = report.target.as_ref().map_or(DEFAULT_QUEUE_LIMIT, |target| target.queue_limit);
+        let new = report.waiting().saturating_sub(report.held);
+        for (queue, events) in [(Queue::Target(id.clone()), new), (Queue::Held(id.clone()), report.held)] {
+            let mut excess = events.saturating_sub(limit);
             while excess > 0 {
-                let oldest = self.query_directly(outbox::excess(Queue::Target(id.clone()), limit)).await?;
+                let oldest = self.query_directly(outbox::excess(queue.clone(), limit)).await?;
                 excess = if oldest.is_empty() { 0 } else { excess.saturating_sub(oldest.len() as u64) };
                 self.give_up(id, oldest, now).await?;
             }
         }
         Ok(())
+    }
+
+    /// What events say about this server.
+    pub(super) async fn publisher(&self) -> Result<Publisher, S3Error> {
+        let catalog = self.query_directly(query::catalog_status()).await?;
+        Ok(Publisher::new(&self.config.region, &self.config.own_url, &catalog.id.to_string()))
     }
 
     /// The id of the catalog, if that is current.
@@ -140,7 +161,7 @@ impl Service {
         entries.iter().for_each(|(_, time)| new.miss(*time, now));
         if self.swap_progress(id, Some(old), new).await? {
             let sequences = entries.into_iter().map(|(sequence, _)| sequence).collect();
-            self.query_directly(outbox::remove(Queue::Target(id.clone()), sequences)).await?;
+            self.query_directly(outbox::settle_events(id, sequences, Vec::new())).await?;
         }
         Ok(())
     }
@@ -169,6 +190,8 @@ impl Service {
                 is_stored: false,
                 backlog: None,
                 error: None,
+                held: 0,
+                refusal: None,
                 progress: None,
             };
             all.entry(id.clone()).or_insert(new)
@@ -193,6 +216,12 @@ impl Service {
         for (id, backlog) in &backlogs.targets {
             let (report, error) = (entry(&mut all, id), errors.iter().find(|(failed, _)| failed == id));
             (report.backlog, report.error) = (Some(*backlog), error.map(|(_, error)| error.clone()));
+        }
+        for (id, held) in &backlogs.held {
+            let oldest = self.query_directly(outbox::held_events(id, None, 0, 1)).await?.pop();
+            let report = entry(&mut all, id);
+            report.held = *held;
+            report.refusal = oldest.and_then(|event| event.hold.error);
         }
         let reports: Vec<_> = all.into_values().collect();
         self.host.state(|state| state.targets.reports.clone_from(&reports));
@@ -251,7 +280,8 @@ impl TargetReport {
             "address": self.target.as_ref().map(|target| &target.address),
             "backlog": self.waiting(),
             "oldest": self.backlog.map(|backlog| time(backlog.oldest)),
-            "error": self.error,
+            "held": self.held,
+            "error": self.error.as_ref().or(self.refusal.as_ref()),
             "gap": self.gap().map(|gap| json!({ "since": time(gap.since), "until": time(gap.until) })),
             "resending": self.is_resending(),
         })

@@ -59,6 +59,12 @@ impl Service {
         keys: &mut [KeyUndo],
         cause: &Arc<Cause>,
     ) -> Result<(), S3Error> {
+        // Only the catalog's answer tells the keys, so here the note for later imports follows the change.
+        let is_changed = |key: &&KeyUndo| matches!(key.action, Action::Amend | Action::Restore(_) | Action::Delete);
+        let changed: Vec<_> = keys.iter().filter(is_changed).map(|key| &key.key).collect();
+        if !changed.is_empty() {
+            self.for_write(&id.bucket).await?.note_local_change(&changed).await?;
+        }
         let needs_blob = |key: &&mut KeyUndo| matches!(key.action, Action::Copy { .. } | Action::Mark { .. });
         let mut left: Vec<_> = keys.iter_mut().filter(needs_blob).collect();
         if left.is_empty() {

@@ -41,7 +41,7 @@ impl Service {
     /// Handles a request to the address for websites. Its host names the bucket. Errors are pages of HTML.
     pub async fn serve_website(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Response {
         match self.visit(request, exchange).await {
-            Ok(response) => self.with_id(response),
+            Ok(response) => self.with_id(None, response),
             Err(error) => {
                 let mut head =
                     self.identified(Head::new(error.status())).header("content-type", "text/html; charset=utf-8");

@@ -3,8 +3,9 @@
 import { admin } from "../lib/admin.js";
 import { h, name, patch } from "../lib/dom.js";
 import { counted, exactly, moment, sentence } from "../lib/format.js";
+import { ask } from "../lib/forms.js";
 import { isOperator, repeat } from "../lib/http.js";
-import { badge, button, card, empty, facts, heading, messageOf, notice, toast, withCode } from "../lib/widgets.js";
+import { badge, button, card, empty, facts, heading, messageOf, notice, table, toast, withCode } from "../lib/widgets.js";
 
 /**
  * @typedef {object} Target
@@ -13,11 +14,16 @@ import { badge, button, card, empty, facts, heading, messageOf, notice, toast, w
  * @property {string | null} address
  * @property {"stored" | "variables" | "missing"} source
  * @property {number} backlog
+ * @property {number} held
  * @property {string | null} oldest
  * @property {string | null} error
  * @property {{ since: string, until: string } | null} gap
  * @property {boolean} resending
  */
+
+/** @typedef {{ bucket: string, key: string, event: string, error: string | null }} Failure */
+
+const SHOWN_FAILURES = 20;
 
 /** @param {import("../app.js").Page} page */
 export async function open({ session, signal, show }) {
@@ -26,7 +32,9 @@ export async function open({ session, signal, show }) {
   const draw = async () => {
     /** @type {{ targets: Target[] }} */
     const { targets } = await admin("GET", "targets", {}, { signal });
-    const cards = targets.map((target) => targetCard(target, isOperator(session), draw));
+    const mayAct = isOperator(session);
+    const held = await Promise.all(targets.map((target) => mayAct && target.held > 0 && heldEvents(target, signal, draw)));
+    const cards = targets.map((target, index) => targetCard(target, held[index], mayAct, draw));
     patch(shown, cards.length ? cards : h("div", { class: "card" }, empty("bell", "No targets yet", withCode(advice))));
   };
   await draw();
@@ -34,8 +42,40 @@ export async function open({ session, signal, show }) {
   show("Events", heading("Events"), shown);
 }
 
-/** @param {Target} target @param {boolean} mayAct @param {() => Promise<void>} changed */
-function targetCard({ id, arn, address, source, backlog, oldest, error, gap, resending }, mayAct, changed) {
+/** The oldest events that a target has refused. @param {Target} target @param {AbortSignal} signal @param {() => Promise<void>} changed */
+async function heldEvents({ id, held }, signal, changed) {
+  /** @type {{ failures: Failure[] }} */
+  const { failures } = await admin("GET", "target-failures", { name: id, limit: String(SHOWN_FAILURES) }, { signal });
+  const retry = () => admin("POST", "retry-target-failures", { name: id }).then(() => toast("Retrying the refused events."));
+  const drop = (/** @type {Record<string, string>} */ which) => {
+    const action = () => admin("POST", "drop-target-failures", { name: id, ...which }).then(changed);
+    const title = which.key ? ["Drop the refused event of ", name(which.key), "?"] : "Drop all refused events?";
+    const effect = "The target never gets a dropped event. Later events of the same object are still sent.";
+    ask({ title, submit: "Drop", action, isDangerous: true }, h("p", {}, effect));
+  };
+  const rows = failures.map(({ bucket, key, event, error }) => {
+    const path = `${bucket}/${key}`;
+    const options = { kind: "small", key: `${id} ${path}`, about: `the event of ${path}` };
+    const dropButton = error && button("Drop", () => drop({ key: path }), options);
+    return [name(path), event, error ? name(sentence(error)) : "Waits for an earlier event.", dropButton];
+  });
+  const tool = { kind: "small", key: id, about: `refused events of ${id}` };
+  return h(
+    "div",
+    { class: "stack" },
+    h(
+      "p",
+      { class: "actions" },
+      `${counted(held, "event")} held back${held > SHOWN_FAILURES ? `; these are the oldest ${SHOWN_FAILURES}` : ""}.`,
+      button("Retry all", retry, tool),
+      button("Drop all", () => drop({ all: "true" }), tool),
+    ),
+    table([["Object"], ["Event", "wide"], ["Last error", "wide"], ["", "tools"]], rows),
+  );
+}
+
+/** @param {Target} target @param {import("../lib/dom.js").Content} held @param {boolean} mayAct @param {() => Promise<void>} changed */
+function targetCard({ id, arn, address, source, backlog, oldest, error, gap, resending }, held, mayAct, changed) {
   const test = () => admin("POST", "test-target", { name: id }).then(() => toast([name(id), " accepted the test event."]));
   const clear = () => admin("POST", "clear-target-gap", { name: id }).then(changed);
   const [isMissing, tool] = [source === "missing", { kind: "small", key: id }];
@@ -70,5 +110,6 @@ function targetCard({ id, arn, address, source, backlog, oldest, error, gap, res
     isMissing &&
       notice("bad", "This target is not configured on this server. Add it again, or remove the notification rules that use it."),
     missed && notice("warning", missed),
+    held,
   );
 }

@@ -13,6 +13,10 @@ import { badge, button, card, empty, facts, heading, messageOf, notice, withCode
  * @property {string} bucket
  * @property {string} url
  * @property {string} prefix
+ * @property {string} target_prefix
+ * @property {string | null} storage_class
+ * @property {string[]} omitted What the copies lack, because the target does not support it.
+ * @property {number} dropped
  * @property {boolean} deletes
  * @property {boolean} removes_versions
  * @property {number | null} rate In bytes a second.
@@ -25,6 +29,9 @@ import { badge, button, card, empty, facts, heading, messageOf, notice, withCode
  * @property {number} held_removals
  * @property {string | null} error
  */
+
+/** How many held deletions the dialog names. */
+const MOST_SHOWN = 200;
 
 const STATES = {
   current: () => badge("Up to date", "good"),
@@ -57,40 +64,64 @@ export async function open({ session, signal, show }) {
 function replicaCard(replica, mayAct, changed) {
   const { id, bucket, url, prefix, rate, state, scan, failed, error, held_removals } = replica;
   const tool = { kind: "small", key: id, about: `${bucket} to ${url}` };
-  /** @param {"true"} [removals] */
-  const resync = (removals) => admin("POST", "resync-replica", { bucket, target: id, removals }).then(changed);
-  const allow = () =>
+  /** @param {string} call @param {Record<string, string>} [more] */
+  const act = (call, more) => admin("POST", call, { bucket, target: id, ...more }).then(changed);
+  const allow = async () => {
+    const { keys, count, unconfirmed } = await heldDeletions(replica);
+    const action = () => act("resync-replica", { removals: "true", limit: String(unconfirmed) });
     ask(
-      { title: "Replicate these deletions?", submit: "Remove", isDangerous: true, action: () => resync("true") },
-      h(
-        "p",
-        {},
-        "Objects that no longer exist in ",
-        name(bucket),
-        " will be deleted from ",
-        name(url),
-        ". These may be their last copies.",
-      ),
+      { title: "Replicate these deletions?", submit: "Remove", isDangerous: true, action },
+      h("p", {}, "These objects will be deleted or overwritten in ", name(url), ". It may have their last copies."),
+      h("ul", {}, ...keys.map((key) => h("li", {}, objectName(key)))),
+      count > keys.length && h("p", {}, withCode(`There are ${count - keys.length} more. \`lode replicate verify\` lists all.`)),
     );
-  const held = `Lode is holding back ${counted(held_removals, "deletion")}, because more than 10% of the target's objects no longer exist in this bucket.`;
+  };
+  const retry = () => act("retry-replica-failures");
+  const drop = () =>
+    ask(
+      { title: "Drop all failures?", submit: "Drop", isDangerous: true, action: () => act("drop-replica-failures", { all: "true" }) },
+      h("p", {}, "Lode stops reporting and retrying these objects. The target will lack what could not be copied."),
+    );
+  const held = `Lode is holding back ${counted(held_removals, "deletion")}, because the target may have the only copies.`;
+  const remedies = mayAct && h("p", { class: "actions" }, button("Retry", retry, tool), button("Drop failures", drop, tool));
   const failures = replica.failures.map(({ key, error }) => h("p", {}, objectName(key), ": ", name(error)));
   return card(
     bucket,
     {
       about: ["to ", name(url)],
-      actions: [STATES[state](), mayAct && state !== "stopped" && button("Resync", () => resync(), tool)],
+      actions: [STATES[state](), mayAct && state !== "stopped" && button("Resync", () => act("resync-replica"), tool)],
     },
     facts([
       ["Behind by", duration(replica.lag_seconds * 1000)],
       ["Backlog", counted(replica.backlog, "change")],
       ["Compared so far", scan && `${counted(scan.keys, "object")}, ${size(scan.bytes)}`],
       ["Prefix", prefix ? objectName(prefix) : null],
+      ["Folder at the target", replica.target_prefix ? objectName(replica.target_prefix) : null],
+      ["Storage class", replica.storage_class],
+      ["Missing in the copies", replica.omitted.join(", ") || null],
+      ["Dropped", replica.dropped ? counted(replica.dropped, "failure") : null],
       ["Deletes on the target", replica.removes_versions ? "Objects and versions" : replica.deletes ? "Objects only" : "Nothing"],
       ["Rate limit", rate ? `${size(rate)}/s` : null],
       ["Last error", error && withCode(error)],
     ]),
-    failed > 0 && notice("bad", h("strong", {}, `${counted(failed, "object")} could not be copied.`), failures),
+    failed > 0 && notice("bad", h("strong", {}, `${counted(failed, "object")} could not be copied.`), failures, remedies),
     held_removals > 0 &&
       notice("warning", h("p", { class: "actions" }, held, mayAct && button("Replicate deletions", allow, tool))),
   );
+}
+
+/** Compares both sides, and returns the first objects that the target would lose. @param {Replica} replica */
+async function heldDeletions({ id, bucket }) {
+  const found = { keys: /** @type {string[]} */ ([]), count: 0, unconfirmed: 0 };
+  /** @type {string | undefined} */
+  let after;
+  do {
+    /** @type {{ differences: { key: string }[], removals: number, unconfirmed: number, next: string | null }} */
+    const page = await admin("POST", "verify-replica", { bucket, target: id, removals: "true", after });
+    found.keys.push(...page.differences.slice(0, MOST_SHOWN - found.keys.length).map(({ key }) => key));
+    found.count += page.removals;
+    found.unconfirmed += page.unconfirmed;
+    after = page.next ?? undefined;
+  } while (after);
+  return found;
 }

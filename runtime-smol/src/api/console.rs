@@ -48,7 +48,7 @@ const MAX_QUESTIONS: usize = 32;
 pub struct ConsoleEndpoint {
     pub(super) listen: SocketAddr,
     pub(super) tls: Option<ServerTls>,
-    s3_url: Option<S3Url>,
+    pub(super) s3_url: Option<S3Url>,
 }
 
 impl ConsoleEndpoint {

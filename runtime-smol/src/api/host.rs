@@ -10,7 +10,7 @@ use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::auth::access_key::{AccessKey, SecretKey};
 use lode_core::auth::openid::{IdToken, PublicKey};
 use lode_core::auth::replica::Replica;
-use lode_core::auth::target::Target;
+use lode_core::auth::target::{SendError, Target};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::{Instant, WallTime};
@@ -56,6 +56,7 @@ pub(super) fn service(engine: &Arc<Engine<Node>>, mut settings: Settings) -> Ser
     let day = engine.driver.look(|machine, _| machine.config().upkeep.as_ref().map(|upkeep| upkeep.lifecycle_day));
     settings.calendar = day.map(Calendar::new).unwrap_or_default();
     settings.default_undo = engine.own.default_undo;
+    settings.own_url.clone_from(&engine.own.own_url);
     settings.has_catalog = engine.own.catalog.is_some();
     settings.operator_keys.clone_from(&engine.own.encryption);
     if settings.has_catalog {
@@ -160,14 +161,18 @@ impl Host for Server {
         Box::pin(providers::fetch(request, self.0.own.external_cas.clone()))
     }
 
-    fn send_event<'a>(&'a self, target: &'a Target, body: String) -> BoxFuture<'a, Result<(), String>> {
+    fn send_event<'a>(&'a self, target: &'a Target, body: String) -> BoxFuture<'a, Result<(), SendError>> {
         Box::pin(self.0.own.links.send(target, body, &self.0.own.external_cas))
     }
 
     fn transport_to(&self, replica: &Replica) -> Result<Arc<dyn Transport>, String> {
-        let trust = replica.text("ca").map(|pem| Trust::of_store(pem.as_bytes())).transpose();
-        let transport = trust.and_then(|trust| S3Transport::new(replica.url.starts_with("https:"), trust));
-        let transport = transport.map_err(|error| error.to_string())?;
+        let is_https = replica.url.starts_with("https:");
+        let trust = match replica.text("ca") {
+            Some(pem) => Some(Trust::of_store(pem.as_bytes())),
+            None => is_https.then(|| Trust::of_store_cas(&self.0.own.external_cas)),
+        };
+        let transport = trust.transpose().and_then(|trust| S3Transport::new(is_https, trust));
+        let transport = transport.map_err(|error| error.to_string())?.through_proxies();
         Ok(Arc::new(if let Some(rate) = replica.rate { transport.with_rate(rate) } else { transport }))
     }
 

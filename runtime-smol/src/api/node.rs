@@ -63,6 +63,8 @@ pub(crate) struct Node {
     /// Encrypts access keys and users for the change log.
     pub(super) sealer: Option<crate::catalog::settings::KeySealer>,
     pub(super) external_cas: ExternalCas,
+    /// The URL by which events name this server. Empty without an S3 address.
+    pub(super) own_url: String,
     pub(super) providers: Vec<Provider>,
     /// The targets of events from the variables, and the connections to all targets.
     pub(super) targets: Vec<Target>,

@@ -38,7 +38,7 @@ pub(super) async fn fetch(request: Fetch, cas: ExternalCas) -> Result<Fetched, S
         stall: RESPONSE_TIMEOUT,
         ..ClientLimits::default()
     };
-    let mut client = HttpClient::new(limits);
+    let mut client = HttpClient::new(limits).through_proxies();
     if url.is_secure {
         client = client.tls(smol::unblock(move || trust(ca_file.as_deref(), &cas)).await?);
     }

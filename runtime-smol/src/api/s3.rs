@@ -34,6 +34,15 @@ pub struct S3Endpoint {
     pub(super) console: Option<ConsolePlace>,
 }
 
+fn host_name() -> String {
+    cfg_select! {
+        target_os = "linux" => {
+            std::fs::read_to_string("/proc/sys/kernel/hostname").as_deref().map_or("localhost", str::trim).to_owned()
+        }
+        _ => rustix::system::uname().nodename().to_string_lossy().into_owned(),
+    }
+}
+
 impl S3Endpoint {
     /// Creates an endpoint at this address for clients with this key.
     #[must_use]
@@ -54,6 +63,16 @@ impl S3Endpoint {
     #[must_use]
     pub const fn address(&self) -> SocketAddr {
         self.listen
+    }
+
+    /// It has the machine's name if the endpoint listens on all addresses.
+    pub(super) fn url(&self) -> String {
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        if self.listen.ip().is_unspecified() {
+            format!("{scheme}://{}:{}", host_name(), self.listen.port())
+        } else {
+            format!("{scheme}://{}", self.listen)
+        }
     }
 
     pub(crate) const fn root(&self) -> &RootKey {

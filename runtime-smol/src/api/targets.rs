@@ -7,12 +7,12 @@ use std::time::Duration;
 use async_io::Timer;
 use http_types::Method;
 use lode_core::auth::openid::WebUrl;
-use lode_core::auth::target::{Endpoint, Exchange, Target, TargetId};
+use lode_core::auth::target::{Endpoint, Exchange, SendError, SendErrorKind, Target, TargetId};
 use lode_core::base::address::ServerAddress;
 use smol::lock::OnceCell;
 
 use crate::bus::EventPublisher;
-use crate::http::client::{ClientLimits, HttpClient, Request};
+use crate::http::client::{ClientError, ClientLimits, HttpClient, Request};
 use crate::tls::Trust;
 use crate::tls::external::ExternalCas;
 
@@ -37,7 +37,7 @@ struct Link {
 }
 
 impl Links {
-    pub(super) async fn send(&self, target: &Target, body: String, cas: &ExternalCas) -> Result<(), String> {
+    pub(super) async fn send(&self, target: &Target, body: String, cas: &ExternalCas) -> Result<(), SendError> {
         let link = self.link_to(target, cas);
         match &target.endpoint {
             Endpoint::Webhook { url, authorization } => link.post(url, authorization.as_deref(), &body).await,
@@ -79,34 +79,32 @@ impl Links {
 }
 
 impl Link {
-    async fn post(&self, url: &WebUrl, authorization: Option<&str>, body: &str) -> Result<(), String> {
-        let (client, address) = self.web.get_or_init(|| client_for(url, self.cas.clone())).await.as_ref()?;
+    async fn post(&self, url: &WebUrl, authorization: Option<&str>, body: &str) -> Result<(), SendError> {
+        let prepared = self.web.get_or_init(|| client_for(url, self.cas.clone())).await;
+        let (client, address) = prepared.as_ref().map_err(|error| SendErrorKind::Unavailable.because(error))?;
         let request = Request::new(Method::Post, &url.target).host(&url.authority).body(body.as_bytes()).repeatable();
         let mut request = request.header("content-type", "application/json").header("user-agent", "lode");
         if let Some(authorization) = authorization {
             request = request.header("authorization", authorization);
         }
-        let response = client.send(address, &request).await.map_err(|error| error.to_string())?;
+        let response = client.send(address, &request).await.map_err(|error| send_error(&error))?;
         let status = response.status();
         _ = response.stall_limit(Duration::from_secs(1)).read_whole(ANSWER_BYTES).await;
-        match status {
-            200..=299 => Ok(()),
-            300..=399 => {
-                Err(format!("it answers with the redirect {status}, which is not followed: use the final URL"))
-            }
-            401 | 403 => Err(format!("it answers with the status {status}: check the token")),
-            _ => Err(format!("it answers with the status {status}")),
-        }
+        SendError::check_status(status)
     }
 
-    async fn publish(&self, exchange: &Exchange, body: &str) -> Result<(), String> {
-        self.amqp
-            .get_or_init(|| EventPublisher::open(exchange, &self.cas))
-            .await
-            .as_ref()?
-            .publish(exchange, body)
-            .await
+    async fn publish(&self, exchange: &Exchange, body: &str) -> Result<(), SendError> {
+        let opened = self.amqp.get_or_init(|| EventPublisher::open(exchange, &self.cas)).await;
+        let publisher = opened.as_ref().map_err(|error| SendErrorKind::Unavailable.because(error))?;
+        publisher.publish(exchange, body).await
     }
+}
+
+fn send_error(error: &ClientError) -> SendError {
+    // A receiver that got the event may have crashed on it.
+    let is_unreachable = matches!(error, ClientError::Resolve { .. } | ClientError::Connect { .. });
+    let kind = if is_unreachable { SendErrorKind::Unavailable } else { SendErrorKind::Unclear };
+    kind.because(error.to_string())
 }
 
 async fn client_for(url: &WebUrl, cas: ExternalCas) -> Result<(HttpClient, ServerAddress), String> {
@@ -117,5 +115,5 @@ async fn client_for(url: &WebUrl, cas: ExternalCas) -> Result<(HttpClient, Serve
         let trust = smol::unblock(move || Trust::of_external(cas.read(), CA_PLACE)).await;
         client = client.tls(trust.map_err(|error| error.to_string())?);
     }
-    Ok((client, address))
+    Ok((client.through_proxies(), address))
 }

@@ -110,6 +110,11 @@ pub(super) async fn serve(
             return request::respond(exchange, Reply::refusal(&refusal)).await;
         }
     }
+    if let (Some(writer), ApiOperation::Version(operation)) = (&admitted.writer, &*operation)
+        && let Err(refusal) = writer.note_plain_change(operation).await
+    {
+        return request::respond(exchange, Reply::refusal(&refusal)).await;
+    }
     let mut waiting = Some(Box::new(exchange));
     let is_removal = matches!(*operation, ApiOperation::Version(VersionOperation::Remove { .. }));
     if let (Some(writer), ApiOperation::Version(operation)) = (&admitted.writer, &mut *operation) {

@@ -116,6 +116,7 @@ impl Both<'_> {
         self.agree("access keys", CatalogRequest::AccessKeys(KeyRequest::Read { only: None })).await?;
         self.agree("users and policies", query::identities(None).split().0).await?;
         self.agree("targets", query::outbox::targets().split().0).await?;
+        self.agree("records of imports", query::import_records().split().0).await?;
         self.compare_histories().await?;
         self.agree("registered API servers", CatalogRequest::Uploaders).await?;
         self.agree("former ids", CatalogRequest::FormerIds).await?;

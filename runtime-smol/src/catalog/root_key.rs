@@ -16,7 +16,7 @@ pub struct RootKey(Arc<AccessKey>);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RootKeyError {
     /// The ID is invalid.
-    #[error("an access key ID must have 3 to 128 letters, digits and the characters . - _ @ +")]
+    #[error("an access key ID must have 3 to 128 letters, digits, single inner spaces and the characters . - _ @ +")]
     AccessKey,
     /// The secret is invalid.
     #[error("a secret key must have 8 to 1024 bytes, no control characters, and no space at its start or end")]
@@ -96,7 +96,7 @@ mod tests {
         {
             assert_eq!(key(id, secret), None, "{id}");
         }
-        for id in ["", "ab", "a/bc", "a b", "é12"] {
+        for id in ["", "ab", "a/bc", "a  b", " ab", "ab ", "a\u{202e}b"] {
             assert_eq!(key(id, "lode-secret"), Some(RootKeyError::AccessKey), "{id}");
         }
         for secret in ["", "1234567", "lode-secret ", "two\nlines"] {

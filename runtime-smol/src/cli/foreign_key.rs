@@ -1,6 +1,9 @@
-//! The key for another store.
+//! The access key for another store.
 
-use std::path::Path;
+mod formats;
+
+use std::env;
+use std::path::{Path, PathBuf};
 
 use lode_core::s3::client::Credentials;
 
@@ -8,12 +11,42 @@ use crate::startup::failure::Failure;
 use crate::startup::output::remark;
 use crate::startup::{root_key, secret_file};
 
+/// Reads the access key that the options name, if any. It never uses a profile that was not asked for.
+///
 /// # Errors
-/// If there is no valid key in the file.
-pub(super) fn read(file: &Path) -> Result<Credentials, Failure> {
-    let (key, token) = root_key::of_foreign_file(file)?;
+/// If there is no valid access key in that place.
+pub(super) fn find(file: Option<&Path>, profile: Option<&str>) -> Result<Option<Credentials>, Failure> {
+    match (file, profile) {
+        (Some(file), _) => read(file, profile).map(Some),
+        (None, Some(profile)) => read_aws_profile(profile).map(Some),
+        (None, None) => Ok(None),
+    }
+}
+
+/// Looks in the same files as the AWS CLI.
+fn read_aws_profile(profile: &str) -> Result<Credentials, Failure> {
+    let read_from = |variable: &str, name: &str| {
+        let usual = || env::home_dir().unwrap_or_else(|| "/".into()).join(".aws").join(name);
+        read(&env::var_os(variable).map_or_else(usual, PathBuf::from), Some(profile))
+    };
+    read_from("AWS_SHARED_CREDENTIALS_FILE", "credentials").or_else(|first| {
+        read_from("AWS_CONFIG_FILE", "config").map_err(|second| Failure::Usage(format!("{first}; {second}")))
+    })
+}
+
+fn read(file: &Path, profile: Option<&str>) -> Result<Credentials, Failure> {
+    let unreadable = |error| Failure::Local { action: "read the access key in", path: file.to_owned(), error };
+    let text = secret_file::read(file).map_err(unreadable)?;
+    let place = file.display().to_string();
+    let credentials = match formats::parse(&text, profile) {
+        Some(parsed) => parsed.map_err(|reason| Failure::Usage(format!("{place} {reason}")))?,
+        None => {
+            let (key, token) = root_key::of_foreign_text(&text, &place)?;
+            Credentials { id: key.access_key().to_owned(), secret: key.secret().clone(), token }
+        }
+    };
     if let Some(warning) = secret_file::exposed(file, "access key") {
         remark(&format!("warning: {warning}"));
     }
-    Ok(Credentials { id: key.access_key().to_owned(), secret: key.secret().clone(), token })
+    Ok(credentials)
 }

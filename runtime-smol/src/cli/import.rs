@@ -4,8 +4,10 @@ mod report;
 mod watch;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use http_types::Method;
+use lode_core::replication::ImportRules;
 use lode_core::replication::import::{Import, Options, Report};
 use lode_core::routes::s3_passage::PREFIX;
 use lode_core::s3::client::{Addressing, Credentials, Endpoint, Error, Store};
@@ -32,8 +34,8 @@ pub(super) async fn run(args: &ImportStoreArgs, output: Output) -> Result<(), Fa
     endpoint.region = args.source_region.clone().or(endpoint.region);
     endpoint.addressing = args.source_addressing;
     let buckets = chosen(bucket, &args.buckets).map_err(Failure::Usage)?;
-    let key = args.source_key_file.as_deref().map(foreign_key::read).transpose()?;
-    let mut reading = transport(&endpoint, args.source_ca.clone())?;
+    let key = foreign_key::find(args.source_key_file.as_deref(), args.source_profile.as_deref())?;
+    let mut reading = transport(&endpoint, args.source_ca.clone(), *args.common.cluster.timeout)?.through_proxies();
     if let Some(rate) = args.rate.filter(|rate| rate.as_u64() > 0) {
         reading = reading.with_rate(rate.as_u64());
     }
@@ -44,12 +46,19 @@ pub(super) async fn run(args: &ImportStoreArgs, output: Output) -> Result<(), Fa
         users: (args.users || (buckets.is_empty() && !args.no_users)).then_some((key, unzip::files)),
         buckets,
         options: Options {
+            source_prefix: args.source_prefix.clone().unwrap_or_default(),
             checks_etags: !args.no_etag_check,
             at_a_time: args.concurrency.into(),
             part_bytes: None,
             finishes: args.finish,
             removes_any: args.allow_removals,
             can_encrypt: view["api"]["can_encrypt"] != false,
+            overwrites_local_changes: args.overwrite_local_changes,
+            rules: ImportRules {
+                is_current_only: args.current_only,
+                allows_unencrypted: args.allow_unencrypted,
+                trims_metadata: args.trim_metadata,
+            },
         },
     };
     if !output.is_json() {
@@ -88,7 +97,7 @@ async fn carry_out(
         return verdict(&import.follow(*args.interval, &mut watch).await.map_err(failed)?);
     }
     let done = import.run(&mut watch).await.map_err(failed)?;
-    watch.print(&report::last(&done), !done.is_equal())?;
+    watch.print(&report::last(&done, args.current_only), !done.is_equal() || done.unchecked() > 0)?;
     verdict(&done)
 }
 
@@ -149,17 +158,17 @@ async fn own_store(args: &ClusterArgs) -> Result<(Store, Value), Failure> {
     let key = client_key::find(args)?.ok_or_else(|| Failure::Usage(client_key::missing()))?;
     let key = Credentials { id: key.access_key().to_owned(), secret: key.secret().clone(), token: None };
     let endpoint = Endpoint { is_https: trust.is_some(), host, region: None, addressing: Addressing::Path };
-    let store = Store::new(Arc::new(transport(&endpoint, trust)?), endpoint, Some(key));
+    let store = Store::new(Arc::new(transport(&endpoint, trust, *args.timeout)?), endpoint, Some(key));
     Ok((store.under(PREFIX.trim_end_matches('/')), view))
 }
 
-fn transport(endpoint: &Endpoint, trust: Option<Trust>) -> Result<S3Transport, Failure> {
-    S3Transport::new(endpoint.is_https, trust).map_err(|error| Failure::Usage(error.to_string()))
+fn transport(endpoint: &Endpoint, trust: Option<Trust>, timeout: Duration) -> Result<S3Transport, Failure> {
+    S3Transport::with_timeout(endpoint.is_https, trust, timeout).map_err(|error| Failure::Usage(error.to_string()))
 }
 
 fn failure(error: &Error, args: &ImportStoreArgs) -> Failure {
     let message = match (error.status, &args.source_key_file) {
-        (403, None) => {
+        (403, None) if args.source_profile.is_none() => {
             format!("access was denied. Give the source's access key with --source-key-file. Details: {error}")
         }
         _ => error.to_string(),

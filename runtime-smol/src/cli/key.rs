@@ -74,7 +74,8 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
         return print_new(&key, args, if args.backup { "backup" } else { "same as user" }, output);
     }
     let permissions = if args.metrics { "rights=metrics".to_owned() } else { access.to_string() };
-    let target = format!("/keys/{}?name={}&{permissions}", key.access_key(), escape_for_query(args.name.as_ref()));
+    let id = escape_for_query(key.access_key().as_ref());
+    let target = format!("/keys/{id}?name={}&{permissions}", escape_for_query(args.name.as_ref()));
     let secret = key.secret().expose();
     // Servers of earlier releases know only the first of these headers.
     let escaped = escape_for_query(secret.as_ref());
@@ -105,7 +106,7 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
 fn print_new(key: &RootKey, args: &CreateKeyArgs, rights: &str, output: Output) -> Result<(), Failure> {
     let ([id_line, secret_line], id, secret) = (AWS_LINES, key.access_key(), key.secret().expose());
     output.answer(
-        &format!("{id_line}={id}\n{secret_line}={}\n", quote(secret)),
+        &format!("{id_line}={}\n{secret_line}={}\n", quote(id), quote(secret)),
         &json!({
             "id": id,
             "secret": secret,
@@ -162,7 +163,7 @@ async fn change(
     done: &'static str,
     output: Output,
 ) -> Result<(), Failure> {
-    let target = format!("/keys/{}{query}", args.id);
+    let target = format!("/keys/{}{query}", escape_for_query(args.id.as_str().as_ref()));
     let response = ApiServers::new(&args.cluster).send(&Request::new(method, &target)).await?;
     match small_body(response).await.map_err(without_keys) {
         Err(first @ Failure::Refused { status: 403 | 404, .. }) => {

@@ -16,6 +16,7 @@ mod handshake;
 mod headers;
 mod limits;
 mod pool;
+mod proxy;
 mod request;
 mod response;
 mod security;
@@ -29,6 +30,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use lode_core::base::address::{DiskId, ServerAddress};
+use lode_core::http::proxy::Proxy;
 
 pub use self::answer::{AnswerFrame, AnswerHead};
 pub use self::directory::Directory;
@@ -56,6 +58,7 @@ pub struct HttpClient {
     credentials: Option<Credentials>,
     security: Security,
     directory: Directory,
+    uses_proxies: bool,
 }
 
 /// The status of a server that accepts only TLS.
@@ -70,7 +73,14 @@ impl HttpClient {
             credentials: None,
             security: Security::Plain,
             directory: Directory::default(),
+            uses_proxies: false,
         }
+    }
+
+    /// Follows `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. This is only for servers outside the cluster.
+    pub(crate) const fn through_proxies(mut self) -> Self {
+        self.uses_proxies = true;
+        self
     }
 
     /// Looks up in this directory where disks are. A request for the id of a disk connects to its endpoint, whose host is
@@ -151,7 +161,7 @@ impl HttpClient {
     }
 
     async fn send_once(&self, server: &ServerAddress, request: &Request<'_>) -> Result<Response, ClientError> {
-        let head = request.encode_head(server, request.body_in_memory())?;
+        let head = request.encode_head_via(self.forwarding_proxy(server)?, server, request.body_in_memory())?;
         if let Some(connection) = self.take(server) {
             match self.send_over(connection, server, request, &head).await {
                 // The server may have closed the idle connection long ago. We only notice when we write to it.
@@ -179,7 +189,11 @@ impl HttpClient {
         if request.body.is_some() {
             return Err(RequestError::TwoBodies.into());
         }
-        let head = request.encode_head(server, bytes.map_or(BodyLength::Unknown, BodyLength::Known))?;
+        let head = request.encode_head_via(
+            self.forwarding_proxy(server)?,
+            server,
+            bytes.map_or(BodyLength::Unknown, BodyLength::Known),
+        )?;
         let (connection, head) = match self.take(server) {
             Some(connection) => (connection, head),
             None => Box::pin(self.connect(server, head)).await?,
@@ -216,7 +230,18 @@ impl HttpClient {
 
     /// Opens a connection on which nothing is proven yet.
     async fn open(&self, server: &ServerAddress) -> Result<Box<Connection>, ClientError> {
-        self.pool.connect(&self.directory.endpoint(server)?, self.security.trust(server)?).await
+        let trust = self.security.trust(server)?;
+        let proxy = if self.uses_proxies { proxy::choose(server, trust.is_some())? } else { None };
+        self.pool.connect(&self.directory.endpoint(server)?, trust, proxy).await
+    }
+
+    /// The proxy that reads the requests to this server. One that carries a tunnel does not.
+    fn forwarding_proxy(&self, server: &ServerAddress) -> Result<Option<&'static Proxy>, ClientError> {
+        if self.uses_proxies && self.security.trust(server)?.is_none() {
+            proxy::choose(server, false)
+        } else {
+            Ok(None)
+        }
     }
 
     async fn send_over(

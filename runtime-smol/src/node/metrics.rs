@@ -283,7 +283,7 @@ type TargetFigure = (&'static str, &'static str, fn(&TargetReport) -> u64);
 const TARGET_FIGURES: [TargetFigure; 3] = [
     ("lode_target_backlog", "Events queued for the target.", TargetReport::waiting),
     ("lode_target_failing", "Whether delivery of queued events to the target is failing.", |report| {
-        (report.error.is_some() || (report.target.is_none() && report.backlog.is_some())).into()
+        (report.error.is_some() || report.held > 0 || (report.target.is_none() && report.backlog.is_some())).into()
     }),
     ("lode_target_gap", "Whether the target may have missed events.", |report| report.gap().is_some().into()),
 ];

@@ -60,7 +60,7 @@ pub(crate) use self::rebuild::{EarlierBuckets, RebuildArgs, SettingsArgs, WhichS
 pub(crate) use self::redundancy::{RedundancyAction, RedundancyArgs};
 pub(crate) use self::replicate::{NewReplica, OneReplica, ReplicateAction};
 pub(crate) use self::server::{ApiArgs, DataArgs, LogArgs, S3Args, UpkeepArgs};
-pub(crate) use self::target::{NewTarget, TargetAction};
+pub(crate) use self::target::{NewTarget, TargetAction, TargetFailures};
 pub(crate) use self::team::{
     AccessAction, ApplyArgs, Attachment, GroupAction, Named, OneUser, PolicyAction, UserAction, WithSecret,
 };

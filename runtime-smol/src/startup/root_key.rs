@@ -109,16 +109,14 @@ pub(crate) fn of_file(file: &Path, usual: [&str; 2]) -> Result<RootKey, Failure>
 }
 
 /// Reads the key for another store as [`of_file`] does, and its session token. MinIO's file of variables has a key, too.
-pub(crate) fn of_foreign_file(file: &Path) -> Result<(RootKey, Option<String>), Failure> {
+pub(crate) fn of_foreign_text(text: &str, place: &str) -> Result<(RootKey, Option<String>), Failure> {
     const MINIO_LINES: [&str; 2] = ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"];
     const TOKEN: &str = "AWS_SESSION_TOKEN";
-    let (text, place) =
-        (secret_file::read(file).map_err(local("read the access key in", file))?, file.display().to_string());
     let has = |name: &str| text.lines().flat_map(assignments).any(|found| found.name == name);
     let usual = if has(MINIO_LINES[0]) { MINIO_LINES } else { AWS_LINES };
-    let (key, warnings) = of_text(&text, &place, usual).map_err(Failure::Usage)?;
+    let (key, warnings) = of_text(text, place, usual).map_err(Failure::Usage)?;
     warnings.iter().for_each(|warning| remark(&format!("warning: {warning}")));
-    let token = has(TOKEN).then(|| value_in(&text, &place, TOKEN)).transpose().map_err(Failure::Usage)?;
+    let token = has(TOKEN).then(|| value_in(text, place, TOKEN)).transpose().map_err(Failure::Usage)?;
     Ok((key, token.map(|(_, token)| token.text).filter(|token| !token.is_empty())))
 }
 

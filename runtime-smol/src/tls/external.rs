@@ -1,4 +1,4 @@
-//! The CAs for identity providers and event targets. They never count between Lode's own servers.
+//! The CAs for identity providers, event targets and other stores. They never count between Lode's own servers.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};

@@ -9,11 +9,14 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, Connection, RootCertStore};
 
+use super::external::ExternalCas;
 use super::loopback::OnlyLoopback;
 use super::pem;
 use super::reread::Reread;
 use super::session::Session;
 use super::verifier::Verifier;
+
+const STORE_CA_PLACE: &str = "the file for --source-ca (import) or --target-ca (replicate)";
 
 /// The CAs (certificate authorities) that a client trusts. It accepts a server whose certificate one of them has signed
 /// for the address that the client calls, be it a name or an IP address. Cheap to clone.
@@ -57,20 +60,19 @@ impl Trust {
     /// If the text has no certificate.
     #[doc(hidden)]
     pub fn of_store(pem: &[u8]) -> Result<Self, TrustError> {
-        let read = || {
-            let found: Vec<_> = CertificateDer::pem_slice_iter(pem).map_while(Result::ok).collect();
-            if found.is_empty() {
-                return Err(TrustError::NoCertificate { file: "the file of the CA".into() });
-            }
-            let mut config = trusting(RootCertStore::empty())?;
-            let verifier = Verifier::new(found, true, config.crypto_provider().signature_verification_algorithms);
-            config.dangerous().set_certificate_verifier(Arc::new(verifier));
-            Ok(Arc::new(config))
-        };
-        Ok(Self { ca_place: None, file: None, config: Arc::new(Reread::new(Vec::new(), read)?) })
+        let found: Vec<_> = CertificateDer::pem_slice_iter(pem).map_while(Result::ok).collect();
+        if found.is_empty() {
+            return Err(TrustError::NoCertificate { file: "the file of the CA".into() });
+        }
+        Self::of_external(found, STORE_CA_PLACE)
     }
 
-    /// Trusts these certificates for an identity provider or a webhook. One may be the server's own self-signed certificate.
+    /// Trusts these CAs for another store. Blocks.
+    pub(crate) fn of_store_cas(cas: &ExternalCas) -> Result<Self, TrustError> {
+        Self::of_external(cas.read(), STORE_CA_PLACE)
+    }
+
+    /// Trusts these certificates for a server outside the cluster. One may be the server's own self-signed certificate.
     pub(crate) fn of_external(
         trusted: Vec<CertificateDer<'static>>,
         ca_place: &'static str,

@@ -3,7 +3,7 @@
 use super::s3::{MOST_OPERATIONS, Theme, draw_action, small};
 use super::{Source, recoveries, undo};
 use crate::plan::kind::Kind;
-use crate::plan::{CopyAction, FarWrite, Plan, S3Action, Trouble};
+use crate::plan::{CopyAction, FarWrite, Plan, Quirk, S3Action, Trouble};
 
 /// The first key is the beginning of the second.
 const KEYS: [u16; 3] = [1, 10, 2];
@@ -47,6 +47,17 @@ pub(super) fn add_to(plan: &mut Plan, source: &mut impl Source) {
     if !plan.faults.is_empty() {
         recoveries::kill_a_writer(plan, source);
     }
+}
+
+/// Two of three far stores behave like one of the real providers.
+pub(super) fn add_quirks(plan: &mut Plan, source: &mut impl Source) {
+    let providers = Quirk::of_providers(source.chance(500));
+    let mut quirks = providers.into_iter().nth(small(source.below(9)).into()).unwrap_or_default();
+    if plan.replica().is_some() && source.chance(250) {
+        quirks.push(Quirk::RefusesVersions);
+    }
+    let actions = quirks.into_iter().map(|quirk| (0, CopyAction::Quirk(quirk).into()));
+    undo::add_clients(plan, source, &KEYS[..1], actions.collect());
 }
 
 fn draw_write(source: &mut impl Source, has_versions: bool) -> FarWrite {

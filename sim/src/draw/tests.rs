@@ -307,6 +307,13 @@ fn some_seeds_always_have_a_far_store() {
 }
 
 #[test]
+fn only_those_seeds_have_quirks() {
+    let has_quirks = |seed| from_seed(seed).quirks().next().is_some();
+    assert!(COPY_SEEDS.take(10).any(has_quirks));
+    assert!(!(0..1400).step_by(14).any(has_quirks));
+}
+
+#[test]
 fn some_seeds_always_have_permanent_faults() {
     for seed in super::LASTING_SEEDS.take(50) {
         assert!(super::from_seed(seed).faults.iter().any(crate::plan::Fault::is_lasting), "{seed}");

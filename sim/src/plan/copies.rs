@@ -20,6 +20,64 @@ pub enum CopyAction {
     Import { killed_after: Option<u16> },
     /// Adds the replica; only the first of these in a plan counts. Without `has_bucket`, the server creates the bucket there.
     Replicate { has_bucket: bool, deletes: bool, removes_versions: bool, queue_limit: u16 },
+    /// The far store behaves like this during the whole run, whatever the time of this action.
+    Quirk(Quirk),
+}
+
+/// A lasting difference between a real S3 store and the plain one. `tests/team/mock_stores.py` has the sources.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Quirk {
+    /// The imported keys contain a percent sign. Listings encode the keys, but not the marker of the next page.
+    RawMarkers,
+    /// A listing of versions begins at its key marker, instead of after it.
+    RepeatsKeyMarker,
+    /// Each page lists its delete markers first.
+    MarkersFirst,
+    /// Buckets keep generations, which are listed oldest first. Delete markers are never shown.
+    Generations,
+    /// There is no versioning, but writes return a version ID.
+    NoVersions,
+    /// A request for a part or for the attributes gets the whole object.
+    IgnoresPartNumbers,
+    /// All parts but the last must have the same size. Our clients then upload parts that do not.
+    EqualParts,
+    /// The imported objects are gzip-encoded, and are decompressed unless the request accepts gzip.
+    Decompresses,
+    EncryptsEverything,
+    /// The header for SSE-S3 is refused or ignored. The operator may have allowed plain copies.
+    NoEncryption {
+        refuses: bool,
+        is_allowed: bool,
+    },
+    /// The header for tags is refused or ignored. Tags cannot be set or read later.
+    NoTags {
+        refuses: bool,
+    },
+    /// A setting that is not set is a 404 without a body.
+    EmptyNotFound,
+    DeniesHeadBucket,
+    /// A quarter of the versions is always refused, and another quarter once.
+    RefusesVersions,
+}
+
+impl Quirk {
+    /// Amazon S3, Ceph RGW, Garage, Cloudflare R2, Backblaze B2 and Google Cloud Storage.
+    pub(crate) fn of_providers(allows_unencrypted: bool) -> [Vec<Self>; 6] {
+        let ignores_encryption = Self::NoEncryption { refuses: false, is_allowed: allows_unencrypted };
+        let refuses_encryption = Self::NoEncryption { refuses: true, is_allowed: allows_unencrypted };
+        let ignores_tags = Self::NoTags { refuses: false };
+        let refuses_tags = Self::NoTags { refuses: true };
+        [
+            vec![Self::EncryptsEverything],
+            vec![Self::RawMarkers, Self::RepeatsKeyMarker, Self::IgnoresPartNumbers, ignores_encryption],
+            vec![Self::NoVersions, Self::EmptyNotFound, ignores_tags, ignores_encryption],
+            vec![Self::NoVersions, Self::EqualParts, Self::Decompresses, refuses_tags, refuses_encryption],
+            vec![Self::MarkersFirst, Self::DeniesHeadBucket, refuses_tags],
+            vec![Self::Generations, Self::Decompresses, ignores_tags, ignores_encryption],
+        ]
+    }
 }
 
 /// What a client of the far store does with an object.
@@ -92,6 +150,10 @@ impl Plan {
         self.copy_actions().find(|action| matches!(action, CopyAction::Replicate { .. }))
     }
 
+    pub(crate) fn quirks(&self) -> impl Iterator<Item = Quirk> {
+        self.copy_actions().filter_map(|action| if let CopyAction::Quirk(quirk) = action { Some(quirk) } else { None })
+    }
+
     pub(crate) fn copy_actions(&self) -> impl Iterator<Item = CopyAction> {
         self.operations.iter().filter_map(|operation| {
             let Action::S3(S3Action::Configure(BucketChange::Copies(action))) = operation.action else { return None };
@@ -107,6 +169,7 @@ impl std::fmt::Display for CopyAction {
             Self::WriteThere(_) => f.write_str("changes, in the far store,"),
             Self::WriteHere => f.write_str("stores, beside the import,"),
             Self::Trouble { seconds, .. } => write!(f, "breaks the far store for {seconds} s, which has"),
+            Self::Quirk(quirk) => write!(f, "meets the quirk {quirk:?} in the far store, which has"),
             Self::Import { .. } => f.write_str("imports the bucket of"),
             Self::Replicate { .. } => f.write_str("replicates the bucket of"),
         }

@@ -4,7 +4,7 @@ use super::{Scenario, Seen, Story};
 use crate::base::coverage::{InnerPoint, Point};
 use crate::base::node::Node::{Api, Catalog};
 use crate::plan::FarWrite::{Delete, KeepVersions, Put, SuspendVersions, Tag, Upload};
-use crate::plan::{CatalogSetup, CopyAction, FaultKind, S3Action, Trouble};
+use crate::plan::{CatalogSetup, CopyAction, FaultKind, Quirk, S3Action, Trouble};
 
 const IMPORT: CopyAction = CopyAction::Import { killed_after: None };
 
@@ -107,4 +107,24 @@ pub(super) const RECOVERED: Scenario = Scenario {
         Seen::of(run).reached(InnerPoint::CheckedGoingOn)?;
         Seen::of(run).reached(InnerPoint::ReplicaEqual)
     },
+};
+
+pub(super) const QUIRKY_SOURCE: Scenario = Scenario {
+    name: "an-import-copes-with-a-quirky-source",
+    story: "The source encodes its listings wrongly, ignores part numbers and decompresses objects. All versions arrive.",
+    plan: || {
+        let quirks = [Quirk::RawMarkers, Quirk::RepeatsKeyMarker, Quirk::IgnoresPartNumbers, Quirk::Decompresses];
+        then(then(source(), 10, quirks.map(CopyAction::Quirk)), 15, [IMPORT]).plan()
+    },
+    expect: |run| Seen::of(run).reached(InnerPoint::ImportEqual),
+};
+
+pub(super) const QUIRKY_TARGET: Scenario = Scenario {
+    name: "a-refused-version-does-not-block-its-key",
+    story: "The target refuses all tags and some versions. The other versions arrive in order, and the status says what is missing.",
+    plan: || {
+        let quirks = [Quirk::NoTags { refuses: true }, Quirk::RefusesVersions];
+        then(outage(1000), 25, quirks.map(CopyAction::Quirk)).plan()
+    },
+    expect: |run| Seen::of(run).reached(InnerPoint::ReplicaEqual),
 };

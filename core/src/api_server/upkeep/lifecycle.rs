@@ -401,7 +401,11 @@ impl Pass {
     fn add_if_due(&mut self, candidate: Candidate, context: &UpkeepContext<'_>) {
         let Place::Bucket(visit) = &self.place else { return };
         let rules = visit.rules();
-        if candidate.expires(rules, None, calendar(context)).is_some_and(|at| at <= self.now(context)) {
+        let now = self.now(context);
+        if candidate
+            .expires(rules, None, calendar(context))
+            .is_some_and(|at| at <= now || candidate.is_dated_after(now))
+        {
             self.waiting.push_back(match candidate.backdated {
                 Some(successor) => Job::ReadSuccessor(candidate, successor),
                 None if candidate.status == Status::Current && candidate.lifecycle_start.is_none() => {

@@ -28,8 +28,10 @@ impl Judge<'_> {
                 find(Cause::ReplicaFailing, Severity::Warning, &format!("fails ({error}), and {waiting}"), remedy);
             } else if report.failed() > 0 {
                 let what = format!("fails for {}", counted(report.failed(), "object", "objects"));
-                let remedy =
-                    format!("Lode keeps trying. `lode replicate list {bucket}` shows the objects and their errors.");
+                let remedy = format!(
+                    "`lode replicate failures {bucket} {url}` shows the objects and their errors. Fix the cause, and run \
+                     `lode replicate retry {bucket} {url}`."
+                );
                 find(Cause::ReplicaFailing, Severity::Warning, &what, &remedy);
             } else if lag >= BEHIND_SECONDS {
                 // The first copy of a large bucket takes long.
@@ -39,7 +41,7 @@ impl Judge<'_> {
             }
             if report.held_removals() > 0 && !report.is_stopped {
                 let what = format!(
-                    "holds back {}: more than a tenth of the target",
+                    "holds back {}: the target may have the only copies",
                     counted(report.held_removals(), "removal", "removals")
                 );
                 let remedy = format!(
@@ -61,6 +63,12 @@ impl Judge<'_> {
             } else if let Some(error) = &report.error {
                 let summary = format!("{waiting} for the target {id} ({error}).");
                 let remedy = format!("Lode keeps trying. Fix the target, and check it with `lode target test {id}`.");
+                self.find(Cause::TargetDown, Severity::Warning, &summary, &remedy);
+            } else if report.held > 0 {
+                let held = counted(report.held, "event is held", "events are held");
+                let reason = report.refusal.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
+                let summary = format!("The target {id} refuses the events of some objects{reason}, and {held}.");
+                let remedy = format!("Lode keeps trying, and delivers other events. See `lode target failures {id}`.");
                 self.find(Cause::TargetDown, Severity::Warning, &summary, &remedy);
             }
             if let Some(gap) = report.gap() {

@@ -186,17 +186,17 @@ async fn apply<T: Tables>(
             moves::keep(tables, &Kept { id: readers.id.clone(), row: row.clone(), gone: time }).await?;
             // As with a write, clients do not hear of a version `null` that another one replaces.
             if !(has_null && row.is_null(rules)) {
-                readers.tell(tables, row.event(rules, EventKind::Removed, time, cause), &row.held.record.state).await?;
+                readers.tell(tables, row.event(rules, EventKind::Removed, time, cause), &row.held.record).await?;
             }
         }
     }
     for kept in &plan.returned {
         moves::bring_back(tables, kept).await?;
         let event = Event { gone: Some(kept.gone), ..kept.row.event(rules, EventKind::Returned, time, cause) };
-        readers.tell(tables, event, &kept.row.held.record.state).await?;
+        readers.tell(tables, event, &kept.row.held.record).await?;
     }
     if let Some(row) = &plan.uncovered {
-        readers.announce(tables, row.event(rules, EventKind::Returned, time, cause), &row.held.record.state).await?;
+        readers.announce(tables, row.event(rules, EventKind::Returned, time, cause), &row.held.record).await?;
     }
     for (row, name, value) in &plan.amended {
         let (path, record) = (&row.held.path, &row.held.record);
@@ -208,7 +208,7 @@ async fn apply<T: Tables>(
             tables.mark(Subject::of_version(path.clone(), record.version, VersionField::of_property(name))).await?;
             let event =
                 Event { old_value: record.property(name).map(String::from), ..row.event(rules, kind, time, cause) };
-            readers.tell(tables, event, &record.state).await?;
+            readers.tell(tables, event, record).await?;
         }
     }
     Ok(())

@@ -62,13 +62,13 @@ impl Readers {
         &self,
         tables: &mut T,
         mut event: Event,
-        state: &State,
+        record: &VersionRecord,
     ) -> Result<(), T::Error> {
         event.sequence = tables.next_sequence().await?;
         if self.window.is_some() {
             tables.add_event(&self.id, &event).await?;
         }
-        self.audience.tell(tables, &event, state).await
+        self.audience.tell(tables, &event, record).await
     }
 
     /// Like [`tell`](Self::tell), for what is no change of a version and so does not belong in the history.
@@ -76,10 +76,10 @@ impl Readers {
         &self,
         tables: &mut T,
         mut event: Event,
-        state: &State,
+        record: &VersionRecord,
     ) -> Result<(), T::Error> {
         event.sequence = tables.next_sequence().await?;
-        self.audience.tell(tables, &event, state).await
+        self.audience.tell(tables, &event, record).await
     }
 }
 
@@ -256,14 +256,17 @@ impl<'a> Watch<'a> {
                 let (kind, origin) = (EventKind::of_write(&record, rules), commit.origin());
                 let has_id = !rules.is_null(rules.for_origin(origin.as_ref()).mark(), *written);
                 let event = Event::about(&commit.path, (&record, has_id), kind, *written, &self.cause);
-                readers.tell(tables, Event { origin, ..event }, &commit.state).await?;
+                readers.tell(tables, Event { origin, ..event }, &record).await?;
                 (gone, displaced) = (*written, &mut garbage[..]);
             }
-            (Change::Version(_, _, kind), done @ (CatalogAnswer::Done | CatalogAnswer::Removed(Some(_)))) => {
+            (Change::Version(path, version, kind), done @ (CatalogAnswer::Done | CatalogAnswer::Removed(Some(_)))) => {
                 if let Some(row) = self.rows.first().filter(|row| row.matters(rules)) {
                     let old_value = kind.property().and_then(|name| row.held.record.property(name)).map(String::from);
                     let event = Event { old_value, ..row.event(rules, kind, self.time, &self.cause) };
-                    readers.tell(tables, event, &row.held.record.state).await?;
+                    // Receivers are told the new lock.
+                    let is_lock = matches!(kind, EventKind::Retention | EventKind::LegalHold);
+                    let changed = if is_lock { tables.live(path, Some(version)).await?.pop() } else { None };
+                    readers.tell(tables, event, &changed.as_ref().unwrap_or(row).held.record).await?;
                 }
                 if let CatalogAnswer::Removed(garbage) = done {
                     displaced = garbage.as_mut_slice();

@@ -7,12 +7,13 @@ use core::convert::Infallible;
 
 use super::At;
 use crate::base::time::WallTime;
-use crate::catalog::outbox::{Backlog, Entry, Listener, Sight, Tables};
+use crate::catalog::outbox::{Backlog, Entry, HeldEvent, HeldQuery, Hold, Listener, Sight, Tables};
 use crate::object::Bucket;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Outbox {
     queues: BTreeMap<String, BTreeMap<u64, Entry>>,
+    holds: BTreeMap<String, BTreeMap<u64, Hold>>,
     listeners: Vec<Listener>,
 }
 
@@ -51,6 +52,47 @@ impl Tables for At<'_> {
     async fn dequeue(&mut self, queue: &str, ranges: &[(u64, u64)]) -> Result<(), Infallible> {
         if let Some(entries) = self.catalog.outbox.queues.get_mut(queue) {
             entries.retain(|sequence, _| !ranges.iter().any(|(first, last)| (first..=last).contains(&sequence)));
+            if let Some(holds) = self.catalog.outbox.holds.get_mut(queue) {
+                holds.retain(|sequence, _| entries.contains_key(sequence));
+            }
+        }
+        Ok(())
+    }
+
+    async fn held(&mut self, queue: &str, query: HeldQuery<'_>) -> Result<Vec<HeldEvent>, Infallible> {
+        let outbox = &self.catalog.outbox;
+        let Some(holds) = outbox.holds.get(queue) else { return Ok(Vec::new()) };
+        let starting_at = |from: u64| holds.range(from..).map(|(_, hold)| hold);
+        let found: Vec<_> = match query {
+            HeldQuery::Page { from, limit } => starting_at(from).take(limit).collect(),
+            HeldQuery::PageOfKey { key_digest, from, limit } => {
+                starting_at(from).filter(|hold| hold.key_digest == key_digest).take(limit).collect()
+            }
+            HeldQuery::NextRetries { limit } => {
+                let mut retries: Vec<_> = holds.values().filter(|hold| hold.retry_at.is_some()).collect();
+                retries.sort_by_key(|hold| hold.retry_at);
+                retries.truncate(limit);
+                retries
+            }
+            HeldQuery::Sequences(sequences) => sequences.iter().filter_map(|sequence| holds.get(sequence)).collect(),
+            HeldQuery::FirstOfKeys(digests) => {
+                digests.iter().filter_map(|digest| holds.values().find(|hold| hold.key_digest == *digest)).collect()
+            }
+        };
+        let event = |hold: &Hold| {
+            let entry = outbox.queues.get(queue)?.get(&hold.sequence)?;
+            Some(HeldEvent { entry: entry.clone(), hold: hold.clone() })
+        };
+        Ok(found.into_iter().filter_map(event).collect())
+    }
+
+    async fn set_holds(&mut self, new: &str, held: &str, holds: &[Hold]) -> Result<(), Infallible> {
+        let outbox = &mut self.catalog.outbox;
+        for hold in holds {
+            let entry = [new, held].into_iter().find_map(|queue| outbox.queues.get_mut(queue)?.remove(&hold.sequence));
+            let Some(entry) = entry else { continue };
+            outbox.queues.entry(held.into()).or_default().insert(hold.sequence, entry);
+            outbox.holds.entry(held.into()).or_default().insert(hold.sequence, hold.clone());
         }
         Ok(())
     }

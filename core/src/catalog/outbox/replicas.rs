@@ -1,13 +1,15 @@
 //! The queues of [replicas](crate::auth::replica).
 //!
 //! The text of an entry is a digest of its key in 16 hexadecimal digits, and then its [`Change`] as a JSON array. Catalogs have an
-//! index of these digests.
+//! index of these digests. The array may end with an object, which schema 15 has added.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+
+use serde_json::{Value, json};
 
 use super::{Backlog, Entry, OutboxAnswer, Tables, notice, ranges_of};
 use crate::auth::identity::Name;
@@ -61,6 +63,15 @@ pub struct Change {
     pub needs_scan: bool,
     /// Why the key has failed.
     pub error: Option<String>,
+    /// The ids of the versions that the target has refused, with its reasons.
+    pub refused: BTreeMap<String, String>,
+    /// How many attempts in a row have ended in a refusal, and when the last one did.
+    pub refusals: u64,
+    pub refused_at: Option<WallTime>,
+    /// Whether the operator has agreed that the target loses what this store lacks of the key.
+    pub is_confirmed: bool,
+    /// Whether this entry checks on a removal that an earlier one has left to later events.
+    pub is_recheck: bool,
 }
 
 /// What one snapshot of the catalog says about a replica and one of its keys.
@@ -171,18 +182,13 @@ impl Change {
     /// `None` if the entry is damaged.
     #[must_use]
     pub fn of(entry: &Entry) -> Option<Self> {
+        let mut fields: Vec<Value> = serde_json::from_str(entry.notice.get(16..)?).ok()?;
+        let mut more = fields.pop_if(|last| last.is_object()).unwrap_or_default();
         let (key, latest, is_written, is_deleted, changed, removed, was_imported, bytes, needs_scan, error) =
-            serde_json::from_str(entry.notice.get(16..)?).ok()?;
-        let latest = Option::map(latest, WallTime::from_millis);
-        Some(Self { key, latest, is_written, is_deleted, changed, removed, was_imported, bytes, needs_scan, error })
-    }
-
-    fn entry(&self, sequence: u64, time: WallTime) -> Entry {
-        let latest = self.latest.map(WallTime::as_millis);
-        let Self { key, is_written, is_deleted, changed, removed, was_imported, bytes, needs_scan, error, .. } = self;
-        let fields = serde_json::to_string(&(
+            serde_json::from_value(fields.into()).ok()?;
+        Some(Self {
             key,
-            latest,
+            latest: Option::map(latest, WallTime::from_millis),
             is_written,
             is_deleted,
             changed,
@@ -191,17 +197,40 @@ impl Change {
             bytes,
             needs_scan,
             error,
-        ));
-        Entry { sequence, time, notice: digest(key) + &fields.unwrap_or_default() }
+            refused: serde_json::from_value(more["refused"].take()).unwrap_or_default(),
+            refusals: more["refusals"].as_u64().unwrap_or(0),
+            refused_at: more["refused_at"].as_u64().map(WallTime::from_millis),
+            is_confirmed: more["confirmed"] == true,
+            is_recheck: more["recheck"] == true,
+        })
     }
 
-    /// Adds another change of the same key, without its error.
+    fn entry(&self, sequence: u64, time: WallTime) -> Entry {
+        let latest = self.latest.map(WallTime::as_millis);
+        let Self { key, is_written, is_deleted, changed, removed, was_imported, bytes, needs_scan, error, .. } = self;
+        let mut fields =
+            json!([key, latest, is_written, is_deleted, changed, removed, was_imported, bytes, needs_scan, error]);
+        // After a downgrade, an entry with this object causes a scan. So ordinary entries have none.
+        let has_more = !self.refused.is_empty() || self.refusals > 0 || self.is_confirmed || self.is_recheck;
+        if let Some(fields) = fields.as_array_mut().filter(|_| has_more) {
+            fields.push(json!({
+                "refused": self.refused, "refusals": self.refusals, "refused_at": self.refused_at.map(WallTime::as_millis),
+                "confirmed": self.is_confirmed, "recheck": self.is_recheck,
+            }));
+        }
+        Entry { sequence, time, notice: format!("{}{fields}", digest(key)) }
+    }
+
+    /// Adds another change of the same key, without its error and its count of refusals.
     pub(crate) fn merge(&mut self, other: Self) {
         self.latest = self.latest.max(other.latest);
         self.was_imported |= other.was_imported;
         self.is_written |= other.is_written;
         self.is_deleted |= other.is_deleted;
         self.needs_scan |= other.needs_scan;
+        self.is_confirmed |= other.is_confirmed;
+        self.is_recheck |= other.is_recheck;
+        self.refused.extend(other.refused);
         self.changed.extend(other.changed);
         self.removed.extend(other.removed);
         (self.key, self.bytes) = (other.key, self.bytes.max(other.bytes));
@@ -318,6 +347,8 @@ mod tests {
         #[test]
         fn any_change_can_be_stored_and_found(key in "(?s).{1,9}\\x00?", id in ".{1,5}", is_written: bool, bytes: u64) {
             let change = Change { key, is_written, removed: [id.clone()].into(), bytes, error: Some(id), ..Change::default() };
+            let refused = change.removed.iter().filter(|_| is_written).map(|id| (id.clone(), change.key.clone())).collect();
+            let change = Change { refused, refusals: bytes % 2, is_confirmed: bytes % 3 == 1, is_recheck: bytes % 5 == 1, ..change };
             let entry = change.entry(1, WallTime::EPOCH);
             prop_assert!(!entry.notice.contains('\0') && entry.notice[..16] == digest(&change.key));
             prop_assert_eq!(Change::of(&entry), Some(change));

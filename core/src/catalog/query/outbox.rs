@@ -9,12 +9,13 @@ use crate::auth::identity::{Identity, Name};
 use crate::auth::target::TargetId;
 use crate::base::time::WallTime;
 use crate::catalog::outbox::{
-    Backlogs, Change, Entry, Lane, OutboxAnswer, OutboxRequest, Queue, ReplicaRequest, Sight,
+    Backlogs, Batch, Change, Entry, HeldEvent, HeldRequest, Hold, Lane, OutboxAnswer, OutboxRequest, Queue,
+    ReplicaRequest, Sight,
 };
 use crate::catalog::records::{CourierRequest, CourierStep, IdentityRequest};
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{CatalogAnswer, CatalogFailure};
-use crate::object::{Bucket, Key};
+use crate::object::{Bucket, Key, ObjectPath};
 
 macro_rules! of_outbox {
     ($request:expr, $answer:pat => $content:expr) => {
@@ -32,6 +33,22 @@ pub fn remove(queue: Queue, sequences: Vec<u64>) -> Query<()> {
 
 pub fn excess(queue: Queue, keep: u64) -> Query<Vec<(u64, WallTime)>> {
     of_outbox!(OutboxRequest::Excess { queue, keep }, OutboxAnswer::Excess(all) => all)
+}
+
+pub fn next_batch(id: &TargetId, limit: usize) -> Query<Batch> {
+    of_outbox!(OutboxRequest::Held(id.clone(), HeldRequest::NextBatch { limit }), OutboxAnswer::Batch(batch) => batch)
+}
+
+pub fn settle_events(id: &TargetId, removed: Vec<u64>, holds: Vec<Hold>) -> Query<()> {
+    of_outbox!(OutboxRequest::Held(id.clone(), HeldRequest::Settle { removed, holds }), OutboxAnswer::Done => ())
+}
+
+pub fn held_events(id: &TargetId, path: Option<ObjectPath>, from: u64, limit: usize) -> Query<Vec<HeldEvent>> {
+    of_outbox!(OutboxRequest::Held(id.clone(), HeldRequest::List { path, from, limit }), OutboxAnswer::Held(all) => all)
+}
+
+pub fn retry_events(id: &TargetId, sequences: Vec<u64>) -> Query<()> {
+    of_outbox!(OutboxRequest::Held(id.clone(), HeldRequest::Retry { sequences }), OutboxAnswer::Done => ())
 }
 
 pub fn backlogs() -> Query<Backlogs> {

@@ -33,10 +33,17 @@ impl IdentityRequest {
     /// Reads the records about targets. They have a kind of their own, because servers read them often.
     pub const TARGETS: Self = Self { kind: "target", key: None, owner: None, swap: None };
 
-    /// Reads one record, or all that are not about targets. Answered by [`UpkeepAnswer::Identities`].
+    /// Reads the records about imports.
+    pub const IMPORTS: Self = Self { kind: "import", key: None, owner: None, swap: None };
+
+    /// Reads one record, or all that are not about targets or imports. Answered by [`UpkeepAnswer::Identities`].
     #[must_use]
     pub fn read(only: Option<&Name>) -> Self {
-        let kind = if only.and_then(Name::as_target).is_some() { Self::TARGETS.kind } else { KIND };
+        let kind = match only {
+            Some(Name::Target(_) | Name::Progress(_)) => Self::TARGETS.kind,
+            Some(Name::ImportedBucket(_) | Name::ImportedUsers) => Self::IMPORTS.kind,
+            Some(Name::Key(_) | Name::Group(_) | Name::Policy(_) | Name::Tokens) | None => KIND,
+        };
         Self { kind, key: only.map(Name::to_string), owner: None, swap: None }
     }
 

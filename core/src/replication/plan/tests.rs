@@ -20,6 +20,7 @@ fn version(number: usize, id: &str, is_marker: bool) -> Listed {
         needs_client_key: false,
         is_encrypted: false,
         is_archived: false,
+        head: None,
     }
 }
 

@@ -23,6 +23,9 @@ const LACKING: [&str; 5] = [
     "ExpiredObjectAllVersions",
 ];
 
+/// The root element of the public access block in Ceph 16.
+const CEPH_BLOCK: &str = "BlockPublicAccessBlockConfiguration";
+
 const ENABLED: &str = "<Status>Enabled</Status>";
 
 /// No setting has nearly as many levels of elements.
@@ -75,6 +78,13 @@ pub fn plain(setting: BucketSetting, text: &str, notes: &mut Notes) -> Result<Op
         return Ok(None);
     }
     let mut text = String::from(text);
+    if setting == BucketSetting::PublicAccessBlock && parse(&text, CEPH_BLOCK).is_ok() {
+        // Ceph sends this document even if the bucket has no such setting.
+        if !text.contains("true") {
+            return Ok(None);
+        }
+        text = text.replace(CEPH_BLOCK, "PublicAccessBlockConfiguration");
+    }
     if texts(&text, "SSEAlgorithm").iter().any(|algorithm| algorithm.starts_with("aws:kms")) {
         notes.add(State::Lacking, "there is no KMS, so the bucket encrypts with this store's encryption key (AES256)");
         let document = parse(&text, "ServerSideEncryptionConfiguration")?;

@@ -30,6 +30,8 @@ pub enum State {
     Waiting,
     /// It is worth knowing.
     Remark,
+    /// It may differ: the source does not tell.
+    Unchecked,
     /// Lode has no such feature.
     Lacking,
     /// It is refused, cannot be read, or exists only here. The operator must act.
@@ -59,6 +61,7 @@ impl State {
             Self::Changed => ("changed", " was imported"),
             Self::Waiting => ("waiting", " waits for --finish"),
             Self::Remark => ("remark", ""),
+            Self::Unchecked => ("unchecked", " could not be checked"),
             Self::Lacking => ("lacking", " needs a feature that Lode lacks"),
             Self::Differs => ("differs", " differs"),
         }

@@ -59,7 +59,9 @@ impl Endpoint {
             endpoint.host = host;
         }
         if !bucket.is_empty() && !is_bucket(&bucket) {
-            return Err("the URL may name a bucket after the host, but not a prefix or a query".into());
+            return Err("the URL may name a bucket after the host, but not a prefix or a query; for a folder, use \
+                --source-prefix (import) or --target-prefix (replicate)"
+                .into());
         }
         Ok((endpoint, Some(bucket).filter(|bucket| !bucket.is_empty())))
     }

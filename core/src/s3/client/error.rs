@@ -11,10 +11,10 @@ const MAX_MESSAGE_CHARACTERS: usize = 500;
 const NO_STORE: &str = "a console, a proxy or a web server answers there, not an S3 store: check the host and the port";
 
 const TRANSIENT: &str =
-    "SlowDown RequestTimeout InternalError OperationAborted ConditionalRequestConflict IncompleteBody";
+    "SlowDown RequestTimeout InternalError OperationAborted ConditionalRequestConflict IncompleteBody ClientDisconnect";
 const GENERAL: &str = "NoSuchBucket InvalidBucketName InvalidAccessKeyId SignatureDoesNotMatch ExpiredToken InvalidToken \
     InvalidTokenId RequestTimeTooSkewed AuthorizationHeaderMalformed InvalidRegion PermanentRedirect AccountProblem \
-    AllAccessDisabled QuotaExceeded XMinioAdminBucketQuotaExceeded XMinioStorageFull";
+    AllAccessDisabled QuotaExceeded XMinioAdminBucketQuotaExceeded XMinioStorageFull NotEntitled ExpiredRequest";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Error {
@@ -58,7 +58,23 @@ impl Error {
     /// Whether the requests for other keys would fail, too.
     #[must_use]
     pub fn is_general(&self) -> bool {
-        self.status == 507 || self.is_among(GENERAL)
+        // B2 reports an account's spending limits as `AccessDenied`.
+        let is_capped = self.status == 403 && self.message.contains("cap exceeded");
+        self.status == 507 || is_capped || self.is_among(GENERAL)
+    }
+
+    /// Whether the store objects to this very request, so that sending it again would not help.
+    pub(crate) fn is_refusal(&self) -> bool {
+        let has_status = matches!(self.status, 400 | 403 | 413..=415 | 422 | 431) || self.is_unsupported();
+        has_status && !self.is_transient() && !self.is_general()
+    }
+
+    /// Whether the access key is valid, but lacks a permission.
+    pub(crate) fn is_denied(&self) -> bool {
+        self.status == 403
+            && matches!(self.code.as_str(), "" | "AccessDenied")
+            && self.message != NO_STORE
+            && !self.is_general()
     }
 
     fn is_among(&self, codes: &str) -> bool {

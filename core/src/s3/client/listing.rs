@@ -33,6 +33,8 @@ pub struct Listed {
     pub is_encrypted: bool,
     /// Whether it must be restored before it can be read.
     pub is_archived: bool,
+    /// The response to a HEAD, if the caller has needed one.
+    pub head: Option<Headers>,
 }
 
 /// Where a listing goes on.
@@ -48,6 +50,8 @@ pub struct Page {
     /// Sorted by key, and each key's newest first. The last key may go on in the next page.
     pub versions: Vec<Listed>,
     pub next: Option<Cursor>,
+    /// The place of the first version whose order is a guess.
+    pub(super) first_guess: Option<usize>,
 }
 
 impl Cursor {
@@ -60,32 +64,61 @@ impl Cursor {
 impl Page {
     pub(super) fn read(root: Node<'_, '_>, has_versions: bool, after: Option<&Cursor>) -> Result<Self, Error> {
         let is_escaped = is_escaped(root);
-        let next = match (value(root, "IsTruncated")?, has_versions) {
-            (false, _) => None,
-            (true, false) => Some(Cursor { key: None, mark: Some(key(root, "NextContinuationToken", false)?) }),
-            (true, true) => {
-                let key = key(root, "NextKeyMarker", is_escaped)?;
-                Some(Cursor { key: Some(key), mark: text(root, "NextVersionIdMarker") })
-            }
-        };
-        if next.is_some() && next.as_ref() == after {
-            return Err(Error::broken("its listing does not advance"));
-        }
         let mut entries = Vec::new();
         for node in
             root.children().filter(|node| ["Version", "DeleteMarker", "Contents"].contains(&node.tag_name().name()))
         {
             entries.push((Listed::read(node, is_escaped)?, text(node, "IsLatest").is_some_and(|is| is == "true")));
         }
-        Ok(Self { versions: in_order(entries), next })
+        let is_apart = second_run(&entries).is_some();
+        let entries = in_order(entries);
+        let first_guess = first_tie(&entries).filter(|_| is_apart);
+        let versions: Vec<_> = entries.into_iter().map(|(listed, _)| listed).collect();
+        let next = match (value(root, "IsTruncated")?, has_versions) {
+            (false, _) => None,
+            (true, false) => Some(Cursor { key: None, mark: Some(key(root, "NextContinuationToken", false)?) }),
+            (true, true) => {
+                let key = next_key(root, "NextKeyMarker", versions.last())?;
+                Some(Cursor { key: Some(key), mark: text(root, "NextVersionIdMarker") })
+            }
+        };
+        if next.is_some() && next.as_ref() == after {
+            return Err(Error::broken("its listing does not advance"));
+        }
+        Ok(Self { versions, next, first_guess })
     }
 }
 
-/// Some stores send all markers apart from the versions. Only then do times decide, since they are coarse and can go back.
-fn in_order(mut entries: Vec<(Listed, bool)>) -> Vec<Listed> {
+/// The key after which a listing continues. Ceph 16 escapes all keys but this one, and unescaping it would skip keys.
+pub(super) fn next_key(root: Node<'_, '_>, name: &'static str, last: Option<&Listed>) -> Result<String, Error> {
+    let raw = key(root, name, false)?;
+    if last.is_some_and(|last| last.key == raw) { Ok(raw) } else { key(root, name, is_escaped(root)) }
+}
+
+/// Some stores send all markers apart from the versions. If this page may be like that, returns where the second kind begins.
+fn second_run(entries: &[(Listed, bool)]) -> Option<usize> {
     let runs: Vec<_> = entries.chunk_by(|one, other| one.0.is_marker == other.0.is_marker).map(<[_]>::len).collect();
-    let is_apart = runs.len() == 2 && entries[0].0.number.is_none();
-    let second = if is_apart { entries.split_off(runs[0]) } else { Vec::new() };
+    (runs.len() == 2 && entries[0].0.number.is_none()).then(|| runs[0])
+}
+
+/// The place of the first old versions and markers that have the same key and time.
+fn first_tie(entries: &[(Listed, bool)]) -> Option<usize> {
+    let mut place = 0;
+    for group in
+        entries.chunk_by(|(one, is_latest), (other, _)| !is_latest && one.key == other.key && one.time == other.time)
+    {
+        let markers = group.iter().filter(|(listed, _)| listed.is_marker).count();
+        if 0 < markers && markers < group.len() {
+            return Some(place);
+        }
+        place += group.len();
+    }
+    None
+}
+
+/// Times decide only if the markers are apart from the versions, since they are coarse and can go back.
+fn in_order(mut entries: Vec<(Listed, bool)>) -> Vec<(Listed, bool)> {
+    let second = second_run(&entries).map(|start| entries.split_off(start)).unwrap_or_default();
     let [first, mut second] = [entries, second].map(|mut run| {
         run.sort_by(|one, other| one.0.key.cmp(&other.0.key));
         run.into_iter().peekable()
@@ -94,15 +127,15 @@ fn in_order(mut entries: Vec<(Listed, bool)>) -> Vec<Listed> {
     for (listed, is_latest) in first {
         let is_before =
             |(other, leads): &(Listed, bool)| (&other.key, is_latest, listed.time) < (&listed.key, *leads, other.time);
-        merged.extend(core::iter::from_fn(|| second.next_if(is_before)).map(|entry| entry.0));
-        merged.push(listed);
+        merged.extend(core::iter::from_fn(|| second.next_if(is_before)));
+        merged.push((listed, is_latest));
     }
-    merged.extend(second.map(|entry| entry.0));
+    merged.extend(second);
     merged
 }
 
 impl Listed {
-    fn read(node: Node<'_, '_>, is_escaped: bool) -> Result<Self, Error> {
+    pub(super) fn read(node: Node<'_, '_>, is_escaped: bool) -> Result<Self, Error> {
         let is_marker = node.tag_name().name() == "DeleteMarker";
         let mut etag = String::from(text(node, "ETag").unwrap_or_default().trim().trim_matches('"'));
         if etag.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-') {
@@ -131,6 +164,7 @@ impl Listed {
             needs_client_key: headers.get("x-amz-server-side-encryption-customer-algorithm").is_some(),
             is_encrypted: headers.get("x-amz-server-side-encryption").is_some(),
             is_archived: is_cold && !is_restored,
+            head: None,
         })
     }
 }

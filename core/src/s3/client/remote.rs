@@ -1,5 +1,11 @@
 //! The calls on one bucket.
 
+mod generations;
+mod google;
+mod source;
+mod target;
+
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
@@ -12,7 +18,7 @@ use super::{Attributes, Body, Cursor, Error, Headers, Page, Response, Store, lis
 use crate::base::name::escape::{escape_except, is_unreserved};
 use crate::base::time::WallTime;
 use crate::catalog::Versioning;
-use crate::catalog::lock::LockMode;
+use crate::catalog::lock::{DefaultRetention, LockMode};
 use crate::object::origin::{Origin, Site};
 use crate::s3::origin::{ORIGINS, REPLICATES_TO, SITE};
 use crate::s3::tags::Tags;
@@ -20,6 +26,9 @@ use crate::s3::time::XmlTime;
 use crate::s3::xml::{Element, NAMESPACE};
 
 const MAX_PARTS: usize = 10_000;
+/// A page of 1,000 parts is shorter than this, and an object with two parts is longer.
+const MAX_PART_LIST_BYTES: usize = 2 << 20;
+const LOCK_RIGHT: &str = "s3:GetBucketObjectLockConfiguration, which B2 calls readBucketRetentions";
 const TAG_RIGHTS: &str = "s3:GetObjectTagging and s3:GetObjectVersionTagging";
 
 /// A bucket of a [`Store`], as it was when it was opened.
@@ -30,11 +39,19 @@ pub struct Remote {
     pub name: String,
     pub versioning: Option<Versioning>,
     pub has_locks: bool,
+    pub(crate) default_retention: Option<DefaultRetention>,
+    /// Why it is unknown whether the bucket has locks. It then counts as having none.
+    pub(crate) lock_denial: Option<Error>,
     /// Only a Lode that keeps origins has one.
     pub site: Option<Site>,
     pub replicates_to: Vec<Site>,
+    /// Requests put this before each object key, and listings remove it.
+    key_prefix: String,
     store: Store,
     make: Make,
+    role: Role,
+    /// Whether Cloudflare answers, which usually means R2.
+    is_at_cloudflare: bool,
     /// Whether the key has shown that it may read tags and locks.
     sees_attributes: Arc<AtomicBool>,
 }
@@ -46,7 +63,18 @@ enum Make {
     Minio,
     Amazon,
     Seaweed,
+    Google,
     Other,
+}
+
+/// What a bucket was opened for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    General,
+    /// The source of an import.
+    Source,
+    /// The same, with an access key that may only list and read current objects. Versioning and locks are unknown.
+    LimitedSource,
 }
 
 /// A version, or without an id the current one.
@@ -60,54 +88,97 @@ impl Store {
     /// Finds out the region of a bucket, and what it keeps. A key that may not ask this is refused: a guess could lose
     /// versions or locks.
     pub async fn open(&self, bucket: &str) -> Result<Remote, Error> {
-        let (mut store, call) = (self.clone(), |method| Call { method, bucket, ..Call::default() });
+        let mut store = self.clone();
         // This comes first, because the answer to a HEAD cannot say what is wrong.
-        let versioning = if_set(store.find(&call("GET").about("versioning")).await);
-        let versioning = versioning.map_err(|error| error.needing("s3:GetBucketVersioning"))?.map(|body| {
-            self.read(&body, "VersioningConfiguration", |root| match text(root, "Status").as_deref().map(str::trim) {
-                Some("Enabled") => Ok(Some(Versioning::Enabled)),
-                Some("Suspended") => Ok(Some(Versioning::Suspended)),
-                None | Some("Disabled" | "Off") => Ok(None),
-                Some(_) => Err(invalid("Status")),
-            })
-        });
-        let versioning = versioning.transpose()?.flatten();
-        let head = store.find(&call("HEAD").header(ORIGINS, Some("1"))).await.map_err(of_bucket)?.response.headers;
-        let mut has_locks = false;
-        if versioning.is_some() {
-            let locks = if_set(store.find(&call("GET").about("object-lock")).await);
-            if let Some(body) = locks.map_err(|error| error.needing("s3:GetBucketObjectLockConfiguration"))? {
+        let versioning = store.versioning_of(bucket).await?;
+        let head = store.bucket_headers(bucket).await?;
+        let mut remote = Remote { versioning, ..Remote::new(store, bucket, &head) };
+        // Google has its own headers for retention, and no legal holds.
+        if versioning.is_none() || remote.make == Make::Google {
+            return Ok(remote);
+        }
+        let locks = if_set(remote.ask(remote.bucket("GET").about("object-lock")).await);
+        match locks.map_err(|error| error.needing(LOCK_RIGHT)) {
+            Ok(None) => {}
+            Ok(Some(body)) => {
                 let status = self.read(&body, "ObjectLockConfiguration", |root| Ok(text(root, "ObjectLockEnabled")))?;
-                has_locks = status.is_some_and(|status| status.trim() == "Enabled");
+                remote.has_locks = status.is_some_and(|status| status.trim() == "Enabled");
+                remote.default_retention = self.read(&body, "ObjectLockConfiguration", target::default_retention)?;
+            }
+            // B2's usual application key for a bucket without locks may not ask.
+            Err(error) if error.is_denied() && remote.make == Make::Other => remote.lock_denial = Some(error),
+            Err(error) => return Err(error),
+        }
+        Ok(remote)
+    }
+
+    async fn versioning_of(&mut self, bucket: &str) -> Result<Option<Versioning>, Error> {
+        let get = Call { method: "GET", bucket, ..Call::default() };
+        let answer = if_set(self.find(&get.clone().about("versioning")).await);
+        // R2's tokens for one bucket may not read its settings. A denial proves nothing, but a store that does not even
+        // implement the listing of versions has none.
+        if answer.as_ref().is_err_and(Error::is_denied) {
+            let versions = self.find(&get.about("versions").query("max-keys", Some("1"))).await;
+            let is_r2 = self.endpoint().host.ends_with(".r2.cloudflarestorage.com");
+            if versions.is_err_and(|error| error.status == 501 || (is_r2 && error.is_denied())) {
+                return Ok(None);
             }
         }
+        let Some(body) = answer.map_err(|error| error.needing("s3:GetBucketVersioning"))? else { return Ok(None) };
+        self.read(&body, "VersioningConfiguration", |root| match text(root, "Status").as_deref().map(str::trim) {
+            Some("Enabled") => Ok(Some(Versioning::Enabled)),
+            Some("Suspended") => Ok(Some(Versioning::Suspended)),
+            None | Some("Disabled" | "Off") => Ok(None),
+            Some(_) => Err(invalid("Status")),
+        })
+    }
+
+    /// The answer to HeadBucket. B2's keys for one bucket may be denied that, so a short listing can take its place.
+    async fn bucket_headers(&mut self, bucket: &str) -> Result<Headers, Error> {
+        let call = |method| Call { method, bucket, ..Call::default() };
+        let mut answer = self.find(&call("HEAD").header(ORIGINS, Some("1"))).await;
+        if answer.as_ref().is_err_and(Error::is_denied) {
+            answer = self.find(&call("GET").query("list-type", Some("2")).query("max-keys", Some("1"))).await;
+        }
+        Ok(answer.map_err(of_bucket)?.response.headers)
+    }
+}
+
+impl Remote {
+    /// A bucket without versions or locks. `head` is the answer to HeadBucket.
+    fn new(store: Store, bucket: &str, head: &Headers) -> Self {
         let [site, targets, server, node] =
             [SITE, REPLICATES_TO, "server", "x-amz-id-2"].map(|name| head.get(name).unwrap_or_default());
         let site = Site::read(site);
         let make = match server {
             _ if site.is_some() => Make::Lode,
             "AmazonS3" => Make::Amazon,
+            "UploadServer" => Make::Google,
             _ if server.starts_with("SeaweedFS") => Make::Seaweed,
             // A proxy replaces the name, but not the hash by which MinIO names its node.
             _ if server.starts_with("MinIO") || crate::base::hex::read::<32>(node).is_some() => Make::Minio,
             _ => Make::Other,
         };
-        let replicates_to = targets.split(',').filter_map(|site| Site::read(site.trim())).collect();
-        let (name, sees_attributes) = (bucket.into(), Arc::default());
-        Ok(Remote { name, versioning, has_locks, site, replicates_to, store, make, sees_attributes })
+        Self {
+            name: bucket.into(),
+            versioning: None,
+            has_locks: false,
+            default_retention: None,
+            lock_denial: None,
+            site,
+            key_prefix: String::new(),
+            replicates_to: targets.split(',').filter_map(|site| Site::read(site.trim())).collect(),
+            store,
+            make,
+            role: Role::General,
+            is_at_cloudflare: make == Make::Other && server == "cloudflare",
+            sees_attributes: Arc::default(),
+        }
     }
-}
 
-impl Remote {
     #[must_use]
     pub const fn store(&self) -> &Store {
         &self.store
-    }
-
-    /// Whether the store would take this key for another one, as a file system takes `a//b` for `a/b`.
-    #[must_use]
-    pub fn confuses(&self, key: &str) -> bool {
-        self.make == Make::Seaweed && (key.starts_with('/') || key.contains("//"))
     }
 
     /// Has a Lode make durable all versions that it has listed, also those whose writes it did not acknowledge.
@@ -117,7 +188,7 @@ impl Remote {
 
     /// Fails with `NoSuchBucket` if it is gone.
     pub async fn exists(&self) -> Result<(), Error> {
-        self.ask(self.bucket("HEAD")).await.map(drop).map_err(of_bucket)
+        Box::pin(self.store.clone().bucket_headers(&self.name)).await.map(drop)
     }
 
     /// At most `limit` versions, and at most 1,000. Only a page without `next` is the last one: others may be empty.
@@ -128,6 +199,11 @@ impl Remote {
         limit: usize,
         with_attributes: bool,
     ) -> Result<Page, Error> {
+        if self.make == Make::Google && self.has_versions() {
+            let mut page = Box::pin(self.list_generations(prefix, after, limit)).await?;
+            page.versions.retain_mut(|listed| self.strip_prefix(&mut listed.key));
+            return Ok(page);
+        }
         let (call, key, mark, root, right) = if self.has_versions() {
             let call = self.bucket("GET").about("versions");
             (call, "key-marker", "version-id-marker", "ListVersionsResult", "s3:ListBucketVersions")
@@ -137,22 +213,30 @@ impl Remote {
         };
         let plain = self
             .listing(call, prefix)
-            .query("max-keys", Some(&limit.clamp(1, 1000).to_string()))
             .query(key, after.and_then(|after| after.key.as_deref()))
             .query(mark, after.and_then(|after| after.mark.as_deref()))
             .header("x-amz-optional-object-attributes", (self.make == Make::Amazon).then_some("RestoreStatus"));
         let is_own_kind = matches!(self.make, Make::Lode | Make::Minio);
-        let mut metadata = (with_attributes && is_own_kind).then_some("true");
+        let mut metadata = (with_attributes && is_own_kind && !self.is_limited()).then_some("true");
+        let mut limit = limit.clamp(1, 1000);
         let mut page = loop {
-            let answer =
-                self.ask(plain.clone().query("metadata", metadata)).await.map_err(|error| error.needing(right))?;
+            let call = plain.clone().query("max-keys", Some(&limit.to_string())).query("metadata", metadata);
+            let answer = self.ask(call).await.map_err(|error| error.needing(right))?;
             match self.store.read(&answer.body, root, |root| Page::read(root, self.has_versions(), after)) {
                 // MinIO makes elements of the names of metadata, also of those that XML forbids.
                 Err(_) if metadata.is_some() => metadata = None,
+                // B2's times have only seconds. A page that ends with the first of the tied entries shows which one that is.
+                Ok(Page { first_guess: Some(place), .. }) if self.make == Make::Other && place + 1 < limit => {
+                    limit = place + 1
+                }
                 page => break page?,
             }
         };
-        page.versions.retain(|listed| listed.key.starts_with(prefix));
+        // If the bucket has got versions meanwhile, the page may lack older ones, which cannot be put in later.
+        if self.role == Role::Source {
+            self.check_versioning().await?;
+        }
+        page.versions.retain_mut(|listed| self.strip_prefix(&mut listed.key) && listed.key.starts_with(prefix));
         let is_told_all = match page.versions.iter().find(|listed| listed.attributes.is_some()) {
             Some(listed) => self.check_rights(At { key: &listed.key, id: Some(&listed.id) }).await.is_ok(),
             None => true,
@@ -168,12 +252,40 @@ impl Remote {
     /// The headers of a version or of one of its parts, with checksums.
     pub async fn head(&self, at: At<'_>, part: Option<u16>) -> Result<Headers, Error> {
         let call = self.reading("HEAD", at, Headers::default());
-        Ok(self.ask(call.query("partNumber", part.map(|part| part.to_string()).as_deref())).await?.response.headers)
+        Ok(self.as_stored(call.query("partNumber", part.map(|part| part.to_string()).as_deref())).await?.headers)
     }
 
     /// The bytes as they are stored, with checksums.
     pub async fn get(&self, at: At<'_>, headers: Headers) -> Result<Response, Error> {
-        Ok(self.ask(Call { is_download: true, ..self.reading("GET", at, headers) }).await?.response)
+        if self.is_made_up_marker(at) {
+            return Err(Error::refused(404, "NoSuchVersion", "Google stores no delete markers"));
+        }
+        self.as_stored(Call { is_download: true, ..self.reading("GET", at, headers) }).await
+    }
+
+    /// Reads a version with the bytes and headers that its writer has sent.
+    async fn as_stored(&self, call: Call<'_>) -> Result<Response, Error> {
+        let mut response = self.undecoded(call).await?;
+        if self.make == Make::Google {
+            google::translate_headers(&mut response.headers);
+        }
+        Ok(response)
+    }
+
+    /// Google and R2 decompress an object with `Content-Encoding: gzip` unless the client accepts gzip. Accepting it always
+    /// would make proxies compress other objects.
+    async fn undecoded(&self, call: Call<'_>) -> Result<Response, Error> {
+        let accepting = |encoding| call.clone().header("accept-encoding", Some(encoding));
+        let response = self.ask(accepting("identity")).await?.response;
+        let header = |name| response.headers.get(name);
+        let is_transformed = header("x-goog-stored-content-encoding") == Some("gzip")
+            || (self.is_at_cloudflare && header("content-length").is_none());
+        if !is_transformed || header("content-encoding").is_some() {
+            return Ok(response);
+        }
+        let compressed = self.ask(accepting("gzip")).await?.response;
+        // Only what is compressed on the fly has no length.
+        Ok(if compressed.headers.get("content-length").is_some() { compressed } else { response })
     }
 
     /// Empty if the store does not tell them. MinIO tells the sizes after compression and encryption.
@@ -186,7 +298,18 @@ impl Remote {
                 .about("attributes")
                 .header("x-amz-object-attributes", Some("ObjectParts"))
                 .header("x-amz-part-number-marker", (last > 0).then(|| last.to_string()).as_deref());
-            let is_truncated = self.store.read(&self.ask(call).await?.body, "GetObjectAttributes", |root| {
+            let mut response = self.ask(Call { is_download: true, ..call }).await?.response;
+            // Ceph 16 ignores the parameter, and sends the object.
+            let length_bytes = response.headers.get("content-length").and_then(|length| length.parse::<u64>().ok());
+            let has_etag = response.headers.get("etag").is_some();
+            if length_bytes.map_or(has_etag, |bytes| bytes > MAX_PART_LIST_BYTES as u64) {
+                return Ok(Vec::new());
+            }
+            let body = response.whole(MAX_PART_LIST_BYTES).await.map_err(|error| self.store.blame(error))?;
+            if has_etag && document::read(&body, "GetObjectAttributes", |_| Ok(())).is_err() {
+                return Ok(Vec::new());
+            }
+            let is_truncated = self.store.read(&body, "GetObjectAttributes", |root| {
                 for part in all(root, "ObjectParts").flat_map(|parts| all(parts, "Part")) {
                     let number = value(part, "PartNumber")?;
                     if number > last {
@@ -216,6 +339,7 @@ impl Remote {
         {
             match self.ask(self.object("GET", at, Headers::default()).about("tagging")).await {
                 Err(error) if error.is_unsupported() || error.code == "NoSuchTagSet" => {}
+                Err(error) if error.is_denied() && self.is_limited() => {}
                 answer => {
                     self.store.read(&answer.map_err(|error| error.needing(TAG_RIGHTS))?.body, "Tagging", |root| {
                         for tag in all(child(root, "TagSet")?, "Tag") {
@@ -231,7 +355,7 @@ impl Remote {
 
     /// Stores silently leave out the tags and locks that a key may not read. So this asks for them outright, once.
     async fn check_rights(&self, at: At<'_>) -> Result<(), Error> {
-        if self.sees_attributes.load(Ordering::Relaxed) {
+        if self.is_limited() || self.sees_attributes.load(Ordering::Relaxed) {
             return Ok(());
         }
         let rights =
@@ -261,9 +385,7 @@ impl Remote {
 
     /// Returns the id of the upload.
     pub async fn create_upload(&self, key: &str, headers: Headers) -> Result<String, Error> {
-        let call = self.object("POST", At { key, id: None }, headers).about("uploads");
-        let answer = self.store.send(&call, Body::Bytes(Vec::new())).await?;
-        self.store.read(&answer.body, "InitiateMultipartUpload", |root| value(root, "UploadId"))
+        Ok(self.begin_upload(key, headers).await?.id)
     }
 
     pub async fn put_part(
@@ -317,7 +439,9 @@ impl Remote {
             let is_escaped = document::is_escaped(root);
             let read =
                 |node| Ok((document::key(node, "Key", is_escaped)?, value(node, "UploadId")?, listing::origin(node)?));
-            all(root, "Upload").map(read).collect()
+            let mut uploads = all(root, "Upload").map(read).collect::<Result<Vec<_>, Error>>()?;
+            uploads.retain_mut(|(key, ..)| self.strip_prefix(key));
+            Ok(uploads)
         })
     }
 
@@ -352,7 +476,11 @@ impl Remote {
 
     /// The document of a setting such as `lifecycle`. `None` if it is not set, or if the store has no such setting.
     pub async fn setting(&self, name: &str) -> Result<Option<Vec<u8>>, Error> {
-        if_set(self.ask(self.bucket("GET").about(name)).await)
+        match if_set(self.ask(self.bucket("GET").about(name)).await) {
+            // Garage does not say whether the setting or the bucket is missing.
+            Err(error) if error.status == 404 && error.code.is_empty() => self.exists().await.map(|()| None),
+            outcome => outcome,
+        }
     }
 
     /// `None` removes the setting.
@@ -375,7 +503,7 @@ impl Remote {
 
     /// Whether calls may speak of versions. Stores without versioning refuse that, and it takes more rights.
     const fn has_versions(&self) -> bool {
-        self.versioning.is_some() || self.site.is_some()
+        self.versioning.is_some() || (self.site.is_some() && !self.is_limited())
     }
 
     fn bucket(&self, method: &'static str) -> Call<'_> {
@@ -384,18 +512,20 @@ impl Remote {
 
     fn listing<'a>(&self, call: Call<'a>, prefix: &str) -> Call<'a> {
         let call = call.query("encoding-type", Some("url")).header(ORIGINS, self.site.and(Some("1")));
-        call.query("prefix", Some(prefix).filter(|prefix| !prefix.is_empty()))
+        call.query("prefix", Some(self.full_key(prefix).as_str()).filter(|prefix| !prefix.is_empty()))
     }
 
     fn object(&self, method: &'static str, at: At<'_>, headers: Headers) -> Call<'_> {
-        let target = format!("/{}", escape_except(at.key.as_bytes(), |byte| is_unreserved(byte) || byte == b'/'));
+        let key = self.full_key(at.key);
+        let target = format!("/{}", escape_except(key.as_bytes(), |byte| is_unreserved(byte) || byte == b'/'));
         let call = Call { target, headers, ..self.bucket(method) }.header(ORIGINS, self.site.and(Some("1")));
-        call.query("versionId", at.id.filter(|id| self.has_versions() || *id != "null"))
+        let parameter = if self.make == Make::Google { "generation" } else { "versionId" };
+        call.query(parameter, at.id.filter(|id| self.has_versions() || *id != "null"))
     }
 
     fn reading(&self, method: &'static str, at: At<'_>, headers: Headers) -> Call<'_> {
         let call = self.object(method, at, headers);
-        call.header("x-amz-checksum-mode", Some("ENABLED")).header("accept-encoding", Some("identity"))
+        call.header("x-amz-checksum-mode", Some("ENABLED"))
     }
 
     fn upload(&self, method: &'static str, key: &str, upload: &str, headers: Headers) -> Call<'_> {

@@ -51,6 +51,9 @@ pub struct Response {
 }
 
 impl Headers {
+    /// A transport adds this to a response if it has converted a value from Latin-1. No real header can have this name.
+    pub const HAD_LATIN1: &str = ":latin1";
+
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(given, _)| given == name).map(|(_, value)| value.as_str())

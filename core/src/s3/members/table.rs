@@ -441,7 +441,7 @@ pub const EXTENSIONS: &[Operations] = &[
         &[&[refused(
             "x-minio-source-mtime x-minio-source-etag x-minio-source-deletemarker x-minio-source-replication-request",
             AllBut("false"),
-            "Lode cannot be a target of MinIO's replication: use lode import.",
+            "Lode cannot be a target of MinIO's replication: use `lode import --follow`.",
         )]],
     ),
     of("DeleteObject", &[&[refused("x-minio-force-delete", AllBut("false"), "Use mc rm --recursive --versions.")]]),

@@ -8,12 +8,32 @@ use serde_json::Value;
 
 use crate::base::name::escape::escape_except;
 use crate::catalog::outbox::{Content, Notice};
+use crate::object::origin::Site;
 use crate::s3::timestamp::Timestamp;
 use crate::s3::upload::DEFAULT_CONTENT_TYPE;
 
+/// What all records say about the server that sends them.
+#[derive(Debug)]
+pub struct Publisher {
+    region: String,
+    /// The members of `responseElements` but the request ID, as JSON.
+    response_elements: String,
+}
+
+impl Publisher {
+    pub(crate) fn new(region: &str, url: &str, deployment_id: &str) -> Self {
+        let host_id = Site::of(deployment_id, url);
+        let url = quoted(url);
+        let response_elements = alloc::format!(
+            r#""x-amz-id-2":"{host_id}","x-minio-deployment-id":"{deployment_id}","x-minio-origin-endpoint":"{url}""#
+        );
+        Self { region: region.into(), response_elements }
+    }
+}
+
 /// The body of a message to a target. Its record has the key as a form would escape it.
 #[must_use]
-pub fn message(notice: &Notice, region: &str) -> String {
+pub fn message(notice: &Notice, publisher: &Publisher) -> String {
     let (name, key, mut text) = (&notice.name, notice.path.key.as_str(), String::with_capacity(1024));
     text.extend([
         r#"{"EventName":""#,
@@ -25,18 +45,19 @@ pub fn message(notice: &Notice, region: &str) -> String {
         r#"","Records":["#,
     ]);
     let key = escape_except(key.as_bytes(), |byte| byte.is_ascii_alphanumeric() || b"-_.~ ".contains(&byte));
-    write_with_key(&mut text, notice, name, region, &key.replace(' ', "+"));
+    write_with_key(&mut text, notice, name, publisher, &key.replace(' ', "+"));
     text + "]}"
 }
 
 /// Appends the record for a listener, which has the key as it is.
-pub fn write_record(into: &mut String, notice: &Notice, name: &str, region: &str) {
-    write_with_key(into, notice, name, region, &quoted(notice.path.key.as_str()));
+pub fn write_record(into: &mut String, notice: &Notice, name: &str, publisher: &Publisher) {
+    write_with_key(into, notice, name, publisher, &quoted(notice.path.key.as_str()));
 }
 
-fn write_with_key(into: &mut String, notice: &Notice, name: &str, region: &str, key: &str) {
+fn write_with_key(into: &mut String, notice: &Notice, name: &str, publisher: &Publisher, key: &str) {
     let rule = if notice.rule.is_empty() { "Config" } else { &notice.rule };
-    let [region, rule, who, address] = &[region, rule, &notice.principal, &notice.address].map(quoted);
+    let [region, rule, who, address] =
+        &[publisher.region.as_str(), rule, &notice.principal, &notice.address].map(quoted);
     let bucket = notice.path.bucket.as_str();
     into.extend([r#"{"eventVersion":"2.0","eventSource":"minio:s3","awsRegion":""#, region]);
     // Writing to a string does not fail.
@@ -44,7 +65,11 @@ fn write_with_key(into: &mut String, notice: &Notice, name: &str, region: &str, 
     into.extend([r#"","eventName":""#, name, r#"","userIdentity":{"principalId":""#, who]);
     into.extend([r#""},"requestParameters":{"principalId":""#, who, r#"","region":""#, region]);
     into.extend([r#"","sourceIPAddress":""#, address]);
-    into.push_str(r#""},"responseElements":{"x-amz-id-2":"","x-amz-request-id":""},"#);
+    into.extend([r#""},"responseElements":{"#, &publisher.response_elements, r#","x-amz-request-id":""#]);
+    if let Some(id) = notice.request_id {
+        _ = write!(into, "{id:016X}");
+    }
+    into.push_str("\"},");
     into.extend([r#""s3":{"s3SchemaVersion":"1.0","configurationId":""#, rule, r#"","bucket":{"name":""#, bucket]);
     into.extend([r#"","ownerIdentity":{"principalId":""#, who, r#""},"arn":"arn:aws:s3:::"#, bucket]);
     into.extend([r#""},"object":{"key":""#, key, "\","]);
@@ -54,11 +79,14 @@ fn write_with_key(into: &mut String, notice: &Notice, name: &str, region: &str, 
     if let Some(id) = &notice.version_id {
         into.extend([r#""versionId":""#, &quoted(id), "\","]);
     }
-    _ = write!(into, r#""sequencer":"{:016X}"#, notice.sequence);
-    into.extend([r#""}},"source":{"host":""#, address, r#"","port":"","userAgent":""}}"#]);
+    // Sequences follow the clock in microseconds. MinIO sends nanoseconds, and receivers keep its values across a migration.
+    _ = write!(into, r#""sequencer":"{:016X}"#, notice.sequence.saturating_mul(1000));
+    into.extend([r#""}},"source":{"host":""#, address, r#"","port":"","userAgent":""#]);
+    into.extend([&*quoted(&notice.user_agent), "\"}}"]);
 }
 
-fn write_content(into: &mut String, Content { size_bytes, etag, content_type, metadata }: &Content) {
+fn write_content(into: &mut String, content: &Content) {
+    let Content { size_bytes, etag, content_type, metadata, headers, retention, legal_hold } = content;
     let content_type = &quoted(content_type.as_deref().unwrap_or(DEFAULT_CONTENT_TYPE));
     _ = write!(into, r#""size":{size_bytes},"eTag":"{etag}","contentType":"{content_type}","userMetadata":{{"#);
     for (name, value) in metadata {
@@ -68,6 +96,16 @@ fn write_content(into: &mut String, Content { size_bytes, etag, content_type, me
             into.push(if into.ends_with('-') { letter.to_ascii_uppercase() } else { letter });
         }
         into.extend(["\":\"", &quoted(value), "\","]);
+    }
+    for (name, value) in headers {
+        _ = write!(into, r#""{name}":"{}","#, quoted(value));
+    }
+    if let Some((mode, until)) = retention {
+        _ = write!(into, r#""x-amz-object-lock-mode":"{mode}","#);
+        _ = write!(into, r#""x-amz-object-lock-retain-until-date":"{}","#, Timestamp(*until));
+    }
+    if let Some(is_on) = legal_hold {
+        _ = write!(into, r#""x-amz-object-lock-legal-hold":"{}","#, if *is_on { "ON" } else { "OFF" });
     }
     into.extend([r#""content-type":""#, content_type, "\"},"]);
 }

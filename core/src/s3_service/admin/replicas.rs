@@ -1,5 +1,8 @@
 //! The calls about replicas. They name one by its bucket, and by its URL, host or id if that has several.
 
+mod probe;
+
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
@@ -9,24 +12,20 @@ use core::time::Duration;
 
 use serde_json::{Value, json};
 
+use self::probe::Probed;
 use super::targets::MAX_TARGETS;
 use super::{Admin, Failure, member};
 use crate::auth::identity::{Identity, Name};
 use crate::auth::replica::{Replica, Standing};
 use crate::auth::target::TargetId;
-use crate::catalog::listing::ListQuery;
-use crate::catalog::outbox::{Change, Lane, ReplicaReport};
-use crate::catalog::query::{self, outbox};
+use crate::catalog::outbox::{Change, Entry, Lane, ReplicaReport};
+use crate::catalog::query::outbox;
 use crate::catalog::records::CourierStep;
-use crate::catalog::{BucketRecord, Versioning};
 use crate::object::Bucket;
-use crate::object::origin::{Origin, Way};
-use crate::replication::{Difference, Mode, Pass, Tally};
-use crate::s3::answer::versioning;
-use crate::s3::call::UploadId;
-use crate::s3::client::{At, Endpoint, Error, Headers, Remote, Store};
-use crate::s3::origin::{AFTER, ORIGIN};
-use crate::s3_service::replicas::{SAME_BUCKET, refuse_loop, site_of, unique_site};
+use crate::replication::{Difference, Kind, Mode, Pass, Tally};
+use crate::s3::client::Endpoint;
+use crate::s3::timestamp::Timestamp;
+use crate::s3_service::replicas::{Resolution, site_of, unique_site};
 
 /// The client of the call waits meanwhile.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -34,6 +33,17 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How many failed keys a list names for each replica, and how many differences a page of a comparison names.
 const MOST_FAILURES: usize = 10;
 const MOST_DIFFERENCES: usize = 1000;
+
+const FAILURES_PER_PAGE: usize = 1000;
+
+/// A page of a comparison ends after so much content.
+const CONTENT_BYTES_PER_PAGE: u64 = 256 << 20;
+
+const OTHER_FOLDER: &str = "The rule had another --target-prefix. All objects are copied again, and the earlier copies \
+    stay where they are.";
+
+const NOT_EMPTY: &str = "The target already has objects. If they come from another store or client, writes and deletions \
+    here replace those with the same keys. To keep them apart, use --target-prefix.";
 
 impl Admin<'_> {
     pub(super) async fn list_replicas(&self) -> Result<Value, Failure> {
@@ -68,9 +78,19 @@ impl Admin<'_> {
             )));
         }
         let (store, name) = service.far_store(&rule).map_err(invalid)?;
-        let probed = service.host.within(PROBE_TIMEOUT, self.probe(&store, &name, &rule, &record)).await;
+        let probed = service.host.within(PROBE_TIMEOUT, Box::pin(self.probe(&store, &name, &rule, &record))).await;
         let late = || failed(&rule, "does not answer", "check its address, and any firewalls in between");
-        let (target, is_created, warnings) = probed.ok_or_else(late)??;
+        let Probed { target, is_created, has_objects, mut warnings } = probed.ok_or_else(late)??;
+        let old = others.iter().find(|other| other.id == id);
+        let old_rule = old.filter(|old| !old.is_stopped).and_then(|old| old.rule.as_ref());
+        let same_folder = old_rule.filter(|old| old.target.prefix == rule.target.prefix);
+        let was_import_source = same_folder.is_some_and(|old| old.target.was_import_source)
+            || self.has_imports_from(&target, &rule).await?;
+        if same_folder.is_none() {
+            warnings.extend(old_rule.and(Some(OTHER_FOLDER)));
+            warnings.extend((has_objects && !was_import_source).then_some(NOT_EMPTY));
+        }
+        settings["was_import_source"] = was_import_source.into();
         settings["far_site"] = target.site.map(|site| site.to_string()).into();
         let rule = Arc::new(Replica::new(&settings).map_err(invalid)?);
         let rivals =
@@ -78,15 +98,15 @@ impl Admin<'_> {
         for other in
             rivals.filter(|other| other.url == url || (unique_site(&target).is_some() && other.far_site == target.site))
         {
-            if other.prefix.starts_with(&rule.prefix) || rule.prefix.starts_with(&other.prefix) {
+            let [ours, theirs] = [&rule, other].map(|rule| format!("{}{}", rule.target.prefix, rule.prefix));
+            if theirs.starts_with(&ours) || ours.starts_with(&theirs) {
                 let why = format!(
-                    "{} is replicated to {} already, so remove that rule or name another bucket",
+                    "{} is replicated to {} already, so remove that rule, or use another bucket or --target-prefix",
                     other.bucket, other.url
                 );
                 return Err(invalid(why));
             }
         }
-        let old = others.iter().find(|other| other.id == id);
         if old.is_some_and(|old| old.is_stopped) {
             // What waits may be about an earlier bucket of this name.
             self.forget_replica(&id, &bucket).await?;
@@ -100,98 +120,14 @@ impl Admin<'_> {
         service.align_feeds(&bucket).await?;
         service.change_standing(&id, &|standing| _ = standing.due.get_or_insert(self.now())).await?;
         service.query_directly(outbox::courier(&id, 0, CourierStep::Release(None))).await?;
-        self.replicas().await?;
+        // The new access key or options may fix failures. This server's courier must know them first.
+        if let Some(report) = self.replicas().await?.iter().find(|report| report.id == id) {
+            service.resolve_failures(report, None, Resolution::Retry).await?;
+        }
         Ok(json!({
             "id": id.to_string(), "bucket": bucket.as_str(), "url": url, "created": is_created, "replaced": old.is_some(),
             "is_lode": target.site.is_some(), "warnings": warnings,
         }))
-    }
-
-    /// Opens or creates the bucket there, and tries the key without leaving an object. Also tells whether it has created the bucket,
-    /// and what will not work.
-    async fn probe(
-        &self,
-        store: &Store,
-        name: &str,
-        rule: &Replica,
-        record: &BucketRecord,
-    ) -> Result<(Remote, bool, Vec<&'static str>), Failure> {
-        let (has_versions, has_locks) = (record.rules().mode().is_some(), record.lock.is_some());
-        let cannot = |what| move |error: Error| failed(rule, what, error);
-        let mut opened = store.open(name).await;
-        let is_created = opened.as_ref().is_err_and(|error| error.status == 404);
-        if is_created {
-            store.create_bucket(name, has_locks).await.map_err(cannot("does not exist, and cannot be created"))?;
-            if let (Ok(new), true) = (store.open(name).await, has_versions) {
-                // A store that cannot do this gets a warning below.
-                _ = new.set_setting("versioning", Some(versioning(Some(Versioning::Enabled)).into())).await;
-            }
-            opened = store.open(name).await;
-        }
-        let target = opened.map_err(cannot("cannot be opened"))?;
-        refuse_loop(rule.site, &target).map_err(invalid)?;
-        target.list(&rule.prefix, None, 1, false).await.map_err(cannot("cannot be listed"))?;
-        let key = format!("{}lode-probe-{:016x}", rule.prefix, self.service.host.random());
-        let (at, mut headers) = (At { key: &key, id: None }, Headers::default());
-        let is_denied = |answer: Result<Headers, Error>| answer.is_err_and(|error| error.status == 403);
-        if target.site.is_some() {
-            let (site, time) = (rule.site, self.now());
-            headers.push(
-                ORIGIN,
-                Origin { way: Way::Replica, site, number: None, time, etag: None, was_kms: false, id: None },
-            );
-        }
-        let needs = "does not accept objects from this access key, which needs s3:PutObject, and also \
-             s3:ReplicateObject if the target is Lode";
-        let upload = target.create_upload(&key, headers.clone()).await.map_err(cannot(needs))?;
-        // Where the sites do not tell two buckets apart, the upload does.
-        if target.site == Some(rule.site)
-            && let Some(id) = UploadId::new(&upload)
-            && self.service.query(query::upload(id)).await?.is_some()
-        {
-            _ = target.abort(&key, &upload).await;
-            return Err(invalid(SAME_BUCKET));
-        }
-        // No version has this number, so a Lode writes no delete marker.
-        headers.push(AFTER, 1);
-        let tries_delete = rule.deletes && (target.site.is_some() || target.versioning.is_none());
-        let keeps_versions = target.versioning == Some(Versioning::Enabled);
-        let (bucket, prefix) = (rule.bucket.clone(), rule.prefix.clone());
-        let first = self.service.list(ListQuery { bucket, prefix, delimiter: None, after: None, limit: 1 }).await?;
-        let warnings = [
-            (
-                !rule.prefix.is_empty() && first.is_none_or(|first| first.page.objects.is_empty()),
-                "No object here begins with this prefix, so nothing is copied now. Check its spelling.",
-            ),
-            (
-                has_versions && !keeps_versions,
-                "The target keeps no versions, so it gets only the current ones. Enable versioning there.",
-            ),
-            (
-                !has_versions && !keeps_versions,
-                "The target keeps no versions, so what is overwritten here is lost there, too. Enable versioning there.",
-            ),
-            (
-                has_locks && !target.has_locks,
-                "The target has no Object Lock, so its copies are not locked. Use a bucket with Object Lock.",
-            ),
-            (
-                target.abort(&key, &upload).await.is_err(),
-                "The access key cannot abort uploads, so failed uploads take space at the target. Allow \
-                 s3:AbortMultipartUpload.",
-            ),
-            (
-                is_denied(target.head(at, None).await),
-                "The access key cannot read from the target, so copies cannot be compared. Allow s3:GetObject \
-                 and s3:GetObjectVersion.",
-            ),
-            (
-                tries_delete && is_denied(target.delete(at, headers).await),
-                "The access key cannot delete, so deletions will fail. Allow s3:DeleteObject, and also \
-                 s3:ReplicateDelete if the target is Lode.",
-            ),
-        ];
-        Ok((target, is_created, warnings.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| text).collect()))
     }
 
     /// Its backlog goes with it. The target keeps what it has.
@@ -213,34 +149,84 @@ impl Admin<'_> {
 
     pub(super) async fn resync_replica(&self) -> Result<Value, Failure> {
         let ((id, _), is_agreed) = (self.running_replica().await?, self.optional("removals")? == Some(true));
+        let agreed_limit = self.optional("limit")?;
         let start_over = |standing: &mut Standing| {
             standing.start_over(self.now());
             standing.is_agreed = is_agreed;
+            standing.agreed_limit = agreed_limit;
             standing.lacks_events |= is_agreed;
         };
         self.service.change_standing(&id, &start_over).await?;
+        self.service.resolve_failures(&self.named_replica().await?, None, Resolution::Retry).await?;
         self.replicas().await.map(|_| json!({ "id": id.to_string() }))
+    }
+
+    /// Lists one page of failed keys.
+    pub(super) async fn replica_failures(&self) -> Result<Value, Failure> {
+        let id = self.named_replica().await?.id;
+        let from = self.optional::<i64>("from")?.map_or(0, |from| from.max(0).unsigned_abs());
+        let entries = self.service.query_directly(outbox::read(&id, Lane::Failed, from, FAILURES_PER_PAGE)).await?;
+        let next = entries.get(FAILURES_PER_PAGE - 1).map(|last| (last.sequence + 1).to_string());
+        let show = |entry: &Entry| {
+            let change = Change::of(entry)?;
+            let next_attempt = change.next_attempt().map(|time| Timestamp(time.max(self.now())).to_string());
+            Some(json!({
+                "key": change.key, "error": change.error, "refused_versions": change.refused,
+                "since": Timestamp(entry.time).to_string(), "retry_at": next_attempt,
+            }))
+        };
+        Ok(json!({ "failures": entries.iter().filter_map(show).collect::<Value>(), "next": next }))
+    }
+
+    pub(super) async fn retry_replica_failures(&self) -> Result<Value, Failure> {
+        Ok(json!({ "retried": self.resolve_replica_failures(Resolution::Retry).await? }))
+    }
+
+    pub(super) async fn drop_replica_failures(&self) -> Result<Value, Failure> {
+        if self.optional::<String>("key")?.is_none() && self.optional("all")? != Some(true) {
+            return Err(Failure::invalid("Name an object key, or drop all failures."));
+        }
+        Ok(json!({ "dropped": self.resolve_replica_failures(Resolution::Drop).await? }))
+    }
+
+    async fn resolve_replica_failures(&self, resolution: Resolution) -> Result<u64, Failure> {
+        let key = self.optional::<String>("key")?;
+        let count = self.service.resolve_failures(&self.named_replica().await?, key.as_deref(), resolution).await?;
+        if count == 0 && key.is_some() {
+            return Err(Failure::named(
+                "NoSuchFailure",
+                404,
+                "This object has not failed. See `lode replicate failures`.",
+            ));
+        }
+        self.replicas().await.map(|_| count)
     }
 
     /// Compares one page of keys, and changes nothing.
     pub(super) async fn verify_replica(&self) -> Result<Value, Failure> {
         let ((id, rule), mut pass) = (self.running_replica().await?, Pass::new(Mode::Compare));
         (pass.after, pass.is_thorough) = (self.optional("after")?, self.optional("thorough")? == Some(true));
+        pass.compares_content = self.optional("content")? == Some(true);
+        pass.max_bytes = pass.compares_content.then_some(CONTENT_BYTES_PER_PAGE);
+        let only_removals = self.optional("removals")? == Some(true);
         pass.max_keys = Some(if pass.is_thorough { 100 } else { 1000 });
         let ((store, name), mut named) = (self.service.far_store(&rule).map_err(invalid)?, Vec::new());
         let cannot = |error| failed(&rule, "cannot be compared", error);
         let (mirror, _) =
             self.service.mirror(&id, &rule, store.open(&name).await.map_err(cannot)?).await.map_err(cannot)?;
         let mut note = |_: &Tally, found: &[Difference]| {
-            named.extend(found.iter().take(MOST_DIFFERENCES - named.len()).map(|Difference { key, id, kind }| {
+            let is_removal = |kind: &Kind| matches!(kind, Kind::Surplus | Kind::Unconfirmed | Kind::RolledBack);
+            let wanted = found.iter().filter(|found| !only_removals || is_removal(&found.kind));
+            named.extend(wanted.take(MOST_DIFFERENCES - named.len()).map(|Difference { key, id, kind }| {
                 json!({ "key": key, "id": id, "kind": kind.name(), "message": kind.to_string(), "pending": kind.is_pending() })
             }));
         };
-        let (Tally { keys, versions, bytes, differences, .. }, next) =
+        let (Tally { keys, versions, bytes, differences, removals, unconfirmed, .. }, next) =
             mirror.pass(&pass, &mut note).await.map_err(cannot)?;
-        Ok(
-            json!({ "keys": keys, "versions": versions, "bytes": bytes, "different": differences, "differences": named, "next": next }),
-        )
+        Ok(json!({
+            "keys": keys, "versions": versions, "bytes": bytes, "different": differences, "differences": named, "next": next,
+            "removals": removals, "unconfirmed": unconfirmed, "omitted": mirror.features.omitted().collect::<Value>(),
+        }))
     }
 
     async fn replicas(&self) -> Result<Vec<ReplicaReport>, Failure> {

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use serde_json::{Value, json};
 
-use self::Right::{Action, Everything, Login, OnBucket, OwnOr, PerBucket};
+use self::Right::{Action, Everything, Importer, Login, OnBucket, OwnOr, PerBucket};
 use self::Sealed::{Answer, Both, Nothing, Request};
 use super::{Admin, Failure};
 use crate::s3::declared::MAX_DECLARED_BYTES;
@@ -23,6 +23,8 @@ pub(super) enum Right {
     OnBucket(&'static str),
     /// This action on at least one bucket. The call checks that itself, and lists only those buckets.
     PerBucket(&'static str),
+    /// `s3:ReplicateObject` on all objects of the bucket that the call names.
+    Importer,
     /// All rights, because the call can hand out any, or decides where events and objects go.
     Everything,
 }
@@ -95,6 +97,10 @@ pub(super) static CALLS: &[Call] = calls! {
     "GET" "check-access" OwnOr("admin:GetUser"), Nothing => check_access;
     "POST" "apply" Everything, Nothing => apply;
     "GET" "unreadable" Everything, Nothing => list_unreadable;
+    "GET" "imported-bucket" Importer, Nothing => describe_imported_bucket;
+    "PUT" "imported-bucket" Importer, Nothing => set_imported_bucket;
+    "GET" "imported-users" Everything, Nothing => describe_imported_users;
+    "PUT" "imported-users" Everything, Nothing => set_imported_users;
 
     "GET" "undo-windows" PerBucket("admin:GetUndoWindow"), Nothing => list_windows;
     "PUT" "set-undo-window" OnBucket("admin:SetUndoWindow"), Nothing => set_window;
@@ -110,11 +116,17 @@ pub(super) static CALLS: &[Call] = calls! {
     "DELETE" "remove-target" Everything, Nothing => remove_target;
     "POST" "test-target" Everything, Nothing => test_target;
     "POST" "clear-target-gap" Everything, Nothing => clear_target_gap;
+    "GET" "target-failures" Everything, Nothing => list_target_failures;
+    "POST" "retry-target-failures" Everything, Nothing => retry_target_failures;
+    "POST" "drop-target-failures" Everything, Nothing => drop_target_failures;
     "GET" "replicas" Action("admin:ServerInfo"), Nothing => list_replicas;
     "PUT" "add-replica" Everything, Nothing => add_replica;
     "DELETE" "remove-replica" Everything, Nothing => remove_replica;
     "POST" "resync-replica" Everything, Nothing => resync_replica;
     "POST" "verify-replica" Everything, Nothing => verify_replica;
+    "GET" "replica-failures" Everything, Nothing => replica_failures;
+    "POST" "retry-replica-failures" Everything, Nothing => retry_replica_failures;
+    "POST" "drop-replica-failures" Everything, Nothing => drop_replica_failures;
 };
 
 impl Call {
@@ -132,7 +144,7 @@ impl Call {
 
     /// The longest body. That of `apply` has a file as a text of JSON, and its secrets.
     pub(super) fn most_bytes(&self) -> usize {
-        if self.name == "apply" { 3 * MAX_DECLARED_BYTES } else { 256 * 1024 }
+        if matches!(self.name, "apply" | "imported-users") { 3 * MAX_DECLARED_BYTES } else { 256 * 1024 }
     }
 
     /// MinIO's clients insist on the status.
@@ -148,6 +160,7 @@ impl Admin<'_> {
                 Login => ("login", false),
                 OwnOr(action) => (action, true),
                 Action(action) | OnBucket(action) | PerBucket(action) => (action, false),
+                Importer => ("s3:ReplicateObject", false),
                 Everything => ("everything", false),
             };
             json!({ "method": call.method, "name": call.name, "needs": needs, "or_own": own })

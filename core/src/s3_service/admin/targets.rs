@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{Admin, Failure, time};
 use crate::auth::identity::{Identity, Name};
-use crate::auth::target::{Progress, Target, TargetId};
+use crate::auth::target::{Progress, SendErrorKind, Target, TargetId};
 use crate::catalog::outbox::{Queue, TargetReport};
 use crate::catalog::query::outbox;
 use crate::catalog::records::CourierStep;
@@ -46,10 +46,11 @@ impl Admin<'_> {
                 format!("The bucket {bucket} sends events to {id}. Remove its rule first, as with `mc event rm`.");
             return Err(Failure::named("TargetInUse", 409, message));
         }
-        let queue = Queue::Target(id.clone());
-        while let entries @ [_, ..] = &*service.query_directly(outbox::excess(queue.clone(), 0)).await? {
-            let sequences = entries.iter().map(|(sequence, _)| *sequence).collect();
-            service.query_directly(outbox::remove(queue.clone(), sequences)).await?;
+        for queue in [Queue::Target(id.clone()), Queue::Held(id.clone())] {
+            while let entries @ [_, ..] = &*service.query_directly(outbox::excess(queue.clone(), 0)).await? {
+                let sequences = entries.iter().map(|(sequence, _)| *sequence).collect();
+                service.query_directly(outbox::settle_events(&id, sequences, Vec::new())).await?;
+            }
         }
         service.query_directly(outbox::courier(&id, 0, CourierStep::Release(None))).await?;
         for name in [Name::Target(id.clone()), Name::Progress(id)] {
@@ -66,11 +67,11 @@ impl Admin<'_> {
         let body = json!({ "EventName": NAME, "Key": "", "Records": [], "Service": "Lode", "Event": NAME, "Time": time(self.now()) });
         let sent = match &target {
             Some(target) => host.within(SEND_TIMEOUT, host.send_event(target, body.to_string())).await,
-            None => Some(Err("this server does not have its address".into())),
+            None => Some(Err(SendErrorKind::Unavailable.because("this server does not have its address"))),
         };
         let failed =
             |why| Failure::named("TargetFailed", 400, format!("The target {id} did not accept the event: {why}"));
-        sent.unwrap_or_else(|| Err(no_answer())).map(|()| Value::Null).map_err(failed)
+        sent.unwrap_or_else(|| Err(SendErrorKind::Unclear.because(no_answer()))).map(|()| Value::Null).map_err(failed)
     }
 
     pub(super) async fn clear_target_gap(&self) -> Result<Value, Failure> {
@@ -83,7 +84,7 @@ impl Admin<'_> {
         Ok(Value::Null)
     }
 
-    async fn named_target(&self) -> Result<TargetReport, Failure> {
+    pub(super) async fn named_target(&self) -> Result<TargetReport, Failure> {
         let name: String = self.parameter("name")?;
         let (id, (mut found, _)) =
             (TargetId::of_arn(&name).or_else(|| TargetId::read(&name)), self.service.read_targets().await?);

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::history::{Meant, exact};
 use super::{Admin, Failure};
+use crate::auth::import_record::TRACKING;
 use crate::base::time::WallTime;
 use crate::catalog::State;
 use crate::catalog::changes::{Change, Subject};
@@ -186,7 +187,7 @@ impl Admin<'_> {
             let Subject::BucketField { bucket, field } = subject else { return None };
             let name = field.to_string().replace("setting ", "").replace("retention", "old-versions");
             let time = WallTime::from_millis(revision);
-            (bucket == *of && time > since && name != SETTING).then(|| (name, exact(time)))
+            (bucket == *of && time > since && name != SETTING && name != TRACKING).then(|| (name, exact(time)))
         });
         Ok(changed.collect())
     }

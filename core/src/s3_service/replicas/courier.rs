@@ -17,18 +17,20 @@ use futures_util::StreamExt as _;
 use futures_util::future::{Either, poll_fn, select};
 use futures_util::stream::FuturesUnordered;
 
+use super::failures::Queued;
+use super::job::{Job, Link};
 use super::own_bucket::CHANGED;
-use super::scan;
+use super::{find_circle, scan};
 use crate::auth::identity::{Identity, Name};
-use crate::auth::replica::{Replica, Scan, Standing};
+use crate::auth::replica::{Replica, Standing};
 use crate::auth::target::TargetId;
-use crate::base::time::{Instant, WallTime};
+use crate::base::time::Instant;
 use crate::catalog::Versioning;
-use crate::catalog::outbox::{Change, Lane, ReplicaReport};
+use crate::catalog::outbox::{Lane, ReplicaReport};
 use crate::catalog::query::outbox;
 use crate::catalog::records::CourierStep;
-use crate::replication::{Kind, Mirror, News};
-use crate::s3::client::{At, Error, Remote, Store};
+use crate::replication::Features;
+use crate::s3::client::{Error, Remote, Store};
 use crate::s3_service::targets::{BACKOFF, Courier, POLL, TURN};
 use crate::s3_service::{BoxFuture, Service};
 
@@ -40,8 +42,9 @@ const WIDTHS: [usize; 4] = [16, 16, 4, 4];
 const LARGE: usize = 3;
 const LARGE_BYTES: u64 = 16 << 20;
 
-/// A failed key remembers so many ids. A scan finds the others again.
-const MOST_IDS: usize = 1000;
+/// How long jobs rely on a listing of the target. One without versions would lose what a client writes there meanwhile.
+const LISTING_LIFETIME: Duration = Duration::from_secs(60);
+const VERSIONED_LISTING_LIFETIME: Duration = Duration::from_secs(900);
 
 /// How often both buckets are opened to see their settings: at work, and without any.
 const REOPEN: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(300));
@@ -53,22 +56,6 @@ const MAX_RETRY: Duration = Duration::from_secs(60);
 const BUSY_POLL: Duration = Duration::from_millis(40);
 
 const PARTIAL: &str = "the last catalog recovery ran without some disks, so only new objects are copied";
-
-struct Job {
-    lane: Lane,
-    sequences: Vec<u64>,
-    /// That of its first entry.
-    time: WallTime,
-    change: Change,
-}
-
-/// Both buckets, as they were a moment ago.
-struct Link {
-    mirror: Mirror,
-    /// Otherwise the catalog may lack objects.
-    is_whole: bool,
-    opened: Instant,
-}
 
 /// A job, or a step of the scan, with what has stopped the whole replica.
 type Ended = (Option<Job>, Result<(), Error>);
@@ -89,8 +76,10 @@ struct Dispatcher<'a> {
     /// After an error: when to go on, and how long the pause was. The same for failed keys.
     rest: (Instant, Duration),
     retry: (Instant, Duration),
-    /// How many deletions have come by events since the last scan began.
-    deletions: u64,
+    /// What is known about the target since the last scan began.
+    features: Arc<Features>,
+    /// When to follow the chain of targets again. A store may have been down when a rule closed a circle.
+    next_circle_check: Instant,
     turn: Turn,
 }
 
@@ -111,7 +100,15 @@ pub(in crate::s3_service) fn run(service: &Service, id: TargetId) -> BoxFuture<'
     Box::pin(async move {
         let (host, courier) = (&service.host, &Courier { service, id, number: service.host.random() });
         let (mut look, rest) = (host.now(), (host.now(), Duration::ZERO));
-        let mut dispatcher = Dispatcher { courier, far: None, rest, retry: rest, deletions: 0, turn: Turn::default() };
+        let mut dispatcher = Dispatcher {
+            courier,
+            far: None,
+            rest,
+            retry: rest,
+            features: Arc::default(),
+            next_circle_check: look,
+            turn: Turn::default(),
+        };
         while let Some(report) = dispatcher.report() {
             let (now, first) = (host.now(), outbox::read(&courier.id, Lane::Changes, 0, 1));
             let has_work = now >= look
@@ -173,7 +170,11 @@ impl<'a> Dispatcher<'a> {
             };
             // A scan begins in the round after the buckets were opened, however long that took.
             let is_just_opened = link.is_none();
-            if !self.turn.busy.is_empty() || ((self.turn.is_scanning || is_just_opened) && self.turn.link.is_some()) {
+            // Whole pages of failed keys may not be due yet.
+            let is_paging = self.turn.cursors[Lane::Failed as usize] > 0;
+            if !self.turn.busy.is_empty()
+                || ((self.turn.is_scanning || is_just_opened || is_paging) && self.turn.link.is_some())
+            {
                 active = host.now();
             } else if self.turn.link.is_none() || (host.now() >= active + TURN && self.turn.scan_error.is_none()) {
                 return error;
@@ -205,13 +206,13 @@ impl<'a> Dispatcher<'a> {
         }
         let mut standing = service.change_standing(id, &|_| ()).await?;
         let may_scan = !self.turn.is_scanning && self.turn.scan_error.as_ref().is_none_or(|(until, _)| now >= *until);
-        // The scan may have counted removals whose events were still waiting.
-        let is_due = standing.due.is_some() || (1..=self.deletions * 2).contains(&standing.held);
-        if may_scan && is_due && standing.scan.is_none() && self.turn.link.as_ref().is_some_and(|link| link.is_whole) {
-            let since = standing.due.unwrap_or(service.host.time_of_day());
-            service.change_standing(id, &|new| (new.due, new.scan) = (None, Some(Scan::new(since, 0)))).await?;
+        let is_due = standing.due.is_some() && standing.scan.is_none();
+        if may_scan && is_due && self.turn.link.as_ref().is_some_and(|link| link.is_whole) {
+            service.change_standing(id, &Standing::begin_scan).await?;
             // It must see the rule and the feed that it is meant for.
-            (self.turn.link, self.deletions, self.retry.0) = (None, 0, now);
+            self.turn.link = None;
+            self.features = Arc::default();
+            self.retry.0 = now;
         }
         let link = if let Some(link) = self.turn.link.take().filter(|link| now < link.opened + REOPEN.0) {
             link
@@ -221,7 +222,8 @@ impl<'a> Dispatcher<'a> {
             Arc::new(opened.0)
         };
         self.turn.link = Some(Arc::clone(&link));
-        let jobs = self.read().await?;
+        let mut jobs = self.read().await?;
+        Box::pin(find_absent(&link, &mut jobs)).await;
         let step = standing.scan.filter(|_| may_scan).map(|scan| -> BoxFuture<'a, _> {
             Box::pin(async move { (None, scan::step(service, id, &link.mirror, scan).await) })
         });
@@ -241,11 +243,26 @@ impl<'a> Dispatcher<'a> {
             Some(_) | None => service.far_store(&rule).map_err(Error::broken)?,
         };
         let (rule, store, name) = self.far.insert((rule, store, name));
-        let (mirror, is_whole) = service.mirror(id, rule, store.open(name).await?).await?;
+        let target = store.open(name).await?;
+        if service.host.now() >= self.next_circle_check {
+            if let Some(reason) = find_circle(rule.site, &target).await? {
+                return Err(Error::broken(reason));
+            }
+            self.next_circle_check = service.host.now() + REOPEN.1;
+        }
+        let (mut mirror, is_whole) = service.mirror(id, rule, target).await?;
+        mirror.features = Arc::clone(&self.features);
         let (Remote { site, versioning, has_locks, .. }, own) = (&mirror.target, mirror.source.versioning.is_some());
         let keeps_versions = versioning.is_some_and(|mode| mode == Versioning::Enabled || site.is_some());
         let site = site.map(|site| site.to_string()).unwrap_or_default();
-        let terms = format!("{own} {keeps_versions} {has_locks} {} {} {site}", rule.deletes, rule.removes_versions);
+        let terms = format!(
+            "{own} {keeps_versions} {has_locks} {} {} {site} {} {} {}",
+            rule.deletes,
+            rule.removes_versions,
+            rule.target.allows_unencrypted,
+            rule.target.allows_unlocked,
+            rule.target.prefix
+        );
         let note = |standing: &mut Standing| {
             if standing.terms != terms || !is_whole {
                 let is_agreed = standing.is_agreed && is_whole;
@@ -254,7 +271,9 @@ impl<'a> Dispatcher<'a> {
                     (terms.clone(), keeps_versions, is_agreed);
             }
         };
-        Ok((Link { mirror, is_whole, opened: service.host.now() }, service.change_standing(id, &note).await?))
+        let link =
+            Link { service: Service::clone(service), id: id.clone(), mirror, is_whole, opened: service.host.now() };
+        Ok((link, service.change_standing(id, &note).await?))
     }
 
     /// Makes jobs of the next entries of each queue whose workers have room.
@@ -274,16 +293,15 @@ impl<'a> Dispatcher<'a> {
                 self.retry = self.later(self.retry.1, MAX_RETRY);
             }
             let mut keys = BTreeMap::new();
-            for entry in entries {
-                let change = Change::of(&entry).unwrap_or(Change { needs_scan: true, ..Change::default() });
-                let new = Job { lane, sequences: Vec::new(), time: entry.time, change: Change::default() };
-                let job = keys.entry(change.key.clone()).or_insert(new);
-                job.sequences.push(entry.sequence);
-                job.change.merge(change);
+            let now = service.host.time_of_day();
+            for queued in entries.iter().map(Queued::of) {
+                if queued.change.next_attempt().is_some_and(|time| time <= now) {
+                    keys.entry(queued.change.key.clone()).or_insert_with(|| Job::new(lane, &queued)).add(lane, queued);
+                }
             }
             let mut found: Vec<_> =
                 keys.into_values().filter(|job| !self.turn.busy.contains_key(&job.change.key)).collect();
-            found.sort_by_key(|job| job.sequences[0]);
+            found.sort_by_key(|job| job.entries[0]);
             for job in found {
                 if (job.workers() != LARGE || loads[LARGE] < BATCH) && taken.insert(job.change.key.clone()) {
                     loads[job.workers()] += 1;
@@ -298,9 +316,10 @@ impl<'a> Dispatcher<'a> {
     /// Removes the entries of jobs that have ended, and keeps those that have failed in their own queue.
     async fn settle(&mut self, ended: Vec<Ended>) -> Result<(), Error> {
         let Courier { service, id, .. } = self.courier;
-        let (mut done, mut failed, mut stop, mut since) = (Vec::new(), Vec::new(), Ok(()), None);
+        let (mut done, mut new, mut stop, mut since) = (Vec::new(), Vec::new(), Ok(()), None);
+        let mut held_since = None;
         for (job, outcome) in ended {
-            let Some(Job { lane, sequences, time, change }) = job else {
+            let Some(Job { lane, entries, time, change, recheck, has_held_removal, .. }) = job else {
                 // A page that cannot be listed must not stop the changes.
                 self.turn.link.take_if(|_| outcome.is_err());
                 let error = outcome.err().filter(|error| error.code != CHANGED);
@@ -313,25 +332,52 @@ impl<'a> Dispatcher<'a> {
                 stop = outcome;
                 continue;
             }
-            done.extend(sequences.iter().map(|sequence| (lane, *sequence)));
+            let (_, first_sequence) = entries[0];
+            done.extend(entries);
+            new.extend(recheck.map(|recheck| (0, time, recheck)));
+            held_since = held_since.or(has_held_removal.then_some(time));
             if change.error.is_none() {
                 since = since.or(change.needs_scan.then_some(time));
-                self.deletions += u64::from(change.is_deleted) + change.removed.len() as u64;
                 self.rest.1 = Duration::ZERO;
                 continue;
             }
             if lane != Lane::Failed && self.retry.1 > BACKOFF.0 {
                 self.retry = (self.retry.0.min(service.host.now() + BACKOFF.0), BACKOFF.0);
             }
-            failed.push((sequences[0], time, change));
+            new.push((first_sequence, time, change));
         }
-        if let Some(since) = since {
-            service.change_standing(id, &|standing| standing.miss(since)).await?;
+        if done.is_empty() {
+            return stop;
         }
-        if !done.is_empty() {
-            service.query_directly(outbox::settle(id, done, failed)).await?;
+        let omitted: Vec<_> = self.features.omitted().collect();
+        let note = |standing: &mut Standing| {
+            standing.omitted.extend(omitted.iter().cloned());
+            if let Some(since) = since {
+                standing.miss(since);
+            }
+            // If the operator is being asked already, the answer starts a scan.
+            if standing.held == 0 || standing.scan.is_some() {
+                standing.due = standing.due.or(held_since);
+            }
+        };
+        if since.is_some() || held_since.is_some() || !omitted.is_empty() {
+            service.change_standing(id, &note).await?;
         }
+        service.query_directly(outbox::settle(id, done, new)).await?;
         stop
+    }
+}
+
+/// Saves the jobs of a first copy from listing the target one by one. Their keys are busy, so no other job copies them.
+async fn find_absent(link: &Link, jobs: &mut [Job]) {
+    let keeps_versions = link.mirror.target.versioning == Some(Versioning::Enabled);
+    let until = link.service.host.now() + if keeps_versions { VERSIONED_LISTING_LIFETIME } else { LISTING_LIFETIME };
+    let is_missing = |job: &&Job| job.lane == Lane::Found && job.change.changed.is_empty();
+    let keys = jobs.iter().filter(is_missing).map(|job| job.change.key.clone()).collect();
+    // After an error, each job looks for itself.
+    let absent = link.mirror.absent_at_target(keys).await.unwrap_or_default();
+    for job in jobs.iter_mut().filter(|job| absent.contains(&job.change.key)) {
+        job.absent_until = Some(until);
     }
 }
 
@@ -346,7 +392,7 @@ impl Workers<'_> {
                     {
                         let link = Arc::clone(link);
                         running.push(Box::pin(async move {
-                            let outcome = link.copy(&mut job.change).await;
+                            let outcome = job.run(&link).await;
                             (Some(job), outcome)
                         }));
                     }
@@ -366,49 +412,5 @@ impl Workers<'_> {
 impl Job {
     fn workers(&self) -> usize {
         if self.change.bytes >= LARGE_BYTES && self.lane != Lane::Failed { LARGE } else { self.lane as usize }
-    }
-}
-
-impl Link {
-    /// If only this key fails, the change gets the error.
-    async fn copy(&self, change: &mut Change) -> Result<(), Error> {
-        let (Change { key, latest: time, is_written, is_deleted, changed, removed, was_imported, .. }, mirror) =
-            (change.clone(), &self.mirror);
-        let news = match (self.is_whole, is_written) {
-            // The entry was damaged.
-            _ if key.is_empty() => return Ok(()),
-            (true, _) => News { time, is_written, is_deleted, changed, removed, was_imported },
-            // The target may have the only copy of the current version. The scan that is due does the rest.
-            (false, true) => News { time, is_written, ..News::default() },
-            (false, false) => return Ok(()),
-        };
-        let mut differences = match mirror.key(&key, &news).await {
-            Ok((_, differences)) => differences,
-            Err(error) => {
-                // A full target may still take smaller objects, and deletions.
-                mirror.source.exists().await?;
-                if error.is_transient() || mirror.target.exists().await.is_err() {
-                    return Err(error);
-                }
-                change.error = Some(error.to_string());
-                Vec::new()
-            }
-        };
-        // Such a removal has an event of its own, or is held back.
-        differences.retain(|difference| difference.kind != Kind::Surplus);
-        // The target may let old versions expire. One that an undo has just brought back was to be copied, though.
-        differences.retain(|found| found.kind != Kind::Gap || (is_written && news.changed.contains(&found.id)));
-        if let Some(last) = differences.pop() {
-            let is_foreign = differences.is_empty()
-                && matches!(last.kind, Kind::WrittenAtTarget | Kind::OtherSource)
-                && mirror.source.head(At { key: &key, id: None }, None).await.is_err_and(|error| error.status == 404);
-            change.error = (!is_foreign).then(|| last.kind.to_string());
-            // With this, the next attempt looks at the whole history.
-            change.changed.insert(last.id);
-        }
-        if change.error.is_some() && change.changed.len() + change.removed.len() > MOST_IDS {
-            (change.changed, change.removed, change.needs_scan) = (BTreeSet::new(), BTreeSet::new(), true);
-        }
-        Ok(())
     }
 }

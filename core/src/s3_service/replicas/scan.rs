@@ -18,33 +18,54 @@ const PAGE: u64 = 990;
 /// The scan waits while more of its keys do.
 const MOST_FOUND: u64 = 4000;
 
+const LOST_REASON: &str = "the target has probably refused it, but the reason was lost with the queue";
+
 /// Compares the next page of this scan.
 pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan: Scan) -> Result<(), Error> {
     while !service.query_directly(outbox::excess(Queue::Replica(id.clone(), Lane::Found), MOST_FOUND)).await?.is_empty()
     {
         service.host.sleep(BACKOFF.0).await;
     }
-    let pass = Pass { is_thorough: true, after: scan.after.clone(), max_keys: Some(PAGE), ..Pass::new(Mode::Plan) };
+    let standing = service.change_standing(id, &|_| ()).await?;
+    let pass = Pass {
+        is_thorough: true,
+        counts_queued: standing.is_agreed || scan.is_confirmed,
+        after: scan.after.clone(),
+        max_keys: Some(PAGE),
+        ..Pass::new(Mode::Plan)
+    };
     let (mut next, mut found, mut before) = (scan.clone(), Vec::new(), Tally::default());
     let mut has_gaps = false;
     // A lost event may be of any age, so it outweighs nothing that others have written there.
-    let latest = service.change_standing(id, &|_| ()).await?.lacks_events.then_some(WallTime::EPOCH);
+    let latest = standing.lacks_events.then_some(WallTime::EPOCH);
+    let may_have_lost_refusals = standing.has_skipped && standing.lacks_events;
     let mut note = |total: &Tally, differences: &[Difference]| {
         let removals = total.removals - before.removals;
-        let is_deleted = (1..=next.allowed).contains(&removals);
-        if is_deleted {
-            next.allowed -= removals
-        } else {
-            next.removals += removals
-        }
-        let mut change =
-            Change { latest, is_deleted, bytes: total.missing_bytes - before.missing_bytes, ..Change::default() };
+        let unconfirmed = if scan.is_confirmed { 0 } else { total.unconfirmed - before.unconfirmed };
+        let known = removals - unconfirmed;
+        let is_deleted = (1..=next.allowed).contains(&known);
+        let queued = if is_deleted { known } else { 0 };
+        next.allowed -= queued;
+        next.removals += removals - queued;
+        next.unconfirmed += unconfirmed;
+        let mut change = Change {
+            latest,
+            is_deleted,
+            is_confirmed: is_deleted && scan.is_confirmed,
+            bytes: total.missing_bytes - before.missing_bytes,
+            ..Change::default()
+        };
         for Difference { key, id, kind } in differences {
             // What only the target has, and not from here, is none of our business.
             let is_foreign = total.keys == before.keys && matches!(kind, Kind::WrittenAtTarget | Kind::OtherSource);
             // The target may let old versions expire, and they cannot be put in again.
             has_gaps |= *kind == Kind::Gap;
-            if !is_foreign && *kind != Kind::Gap && (is_deleted || *kind != Kind::Surplus) {
+            if *kind == Kind::Gap && may_have_lost_refusals {
+                change.key.clone_from(key);
+                change.refused.insert(id.clone(), LOST_REASON.into());
+            }
+            let is_held = !is_deleted && matches!(kind, Kind::Surplus | Kind::Unconfirmed);
+            if !is_foreign && *kind != Kind::Gap && !is_held {
                 change.key.clone_from(key);
                 change.changed.extend((*kind != Kind::Missing).then(|| id.clone()));
                 change.needs_scan |= matches!(kind, Kind::Failed(_));
@@ -62,6 +83,7 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
     service
         .change_standing(id, &|standing| {
             standing.keeps_versions &= !has_gaps;
+            standing.omitted.extend(mirror.features.omitted());
             // Somebody may have started over meanwhile.
             if standing.scan.as_ref() == Some(&scan) {
                 advance(standing, &next);
@@ -72,13 +94,17 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
 }
 
 fn advance(standing: &mut Standing, scan: &Scan) {
-    let Scan { removals, target_versions, .. } = *scan;
-    let is_too_much = Tally { removals, target_versions, ..Tally::default() }.removes_too_much();
+    let Scan { removals, unconfirmed, target_versions, .. } = *scan;
+    let is_confirmed = standing.is_agreed && standing.agreed_limit.is_none_or(|limit| unconfirmed <= limit);
+    let allowed = if is_confirmed { removals } else { removals.saturating_sub(unconfirmed) };
+    let is_too_much = Tally { removals: allowed, target_versions, ..Tally::default() }.removes_too_much();
     if scan.after.is_some() {
         standing.scan = Some(scan.clone());
-    } else if removals > 0 && (standing.is_agreed || !is_too_much) {
+    } else if allowed > 0 && (is_confirmed || !is_too_much) {
         // This round is also the scan that may be due.
-        (standing.scan, standing.due, standing.held) = (Some(Scan::new(scan.since, removals)), None, 0);
+        standing.scan = Some(Scan { is_confirmed, ..Scan::new(scan.since, allowed) });
+        standing.due = None;
+        standing.held = 0;
         standing.is_agreed = false;
     } else {
         (standing.scan, standing.held, standing.is_agreed) = (None, removals, false);

@@ -1,29 +1,26 @@
 //! Delivers the events of one target.
 //!
-//! A courier holds the lease of its target only while events flow. After a failure it gives the lease back, because another
+//! A courier holds the lease of its target only while events flow. In an outage it gives the lease back, because another
 //! server may reach the target. An event is sent once the one before it of the same key is acknowledged.
+//! An event that the target refuses is held, and so are the later ones of its key.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::sync::atomic::{AtomicUsize, Ordering};
 use core::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::future::{Either, select};
-use futures_util::stream::FuturesUnordered;
 
-use crate::auth::target::{Endpoint, Gap, Progress, Target, TargetId};
+use super::sending::Sender;
+use crate::auth::target::{Gap, Progress, TargetId};
 use crate::base::time::Instant;
-use crate::catalog::outbox::{Entry, Notice, Queue, TargetReport};
+use crate::catalog::outbox::{Batch, Entry, Hold, Notice, TargetReport};
 use crate::catalog::query::{self, outbox};
 use crate::catalog::records::{COURIER_LEASE, CourierStep};
 use crate::catalog::version_listing::{VersionMarker, VersionQuery};
 use crate::object::Bucket;
 use crate::s3::error::S3Error;
-use crate::s3::notification::message;
 use crate::s3_service::{BoxFuture, Service};
 
 /// How many entries are read, and then removed, at a time.
@@ -38,11 +35,8 @@ pub(in crate::s3_service) const POLL: Duration = Duration::from_millis(200);
 /// The shortest and the longest pause after a failure.
 pub(in crate::s3_service) const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(8));
 
-/// How often the lease is renewed, how long it is kept without work, and for how long a batch begins new messages.
+/// How often the lease is renewed, and how long it is kept without work.
 pub(in crate::s3_service) const TURN: Duration = Duration::from_secs(3);
-
-/// How long a target has for a message, at least.
-pub(in crate::s3_service) const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(in crate::s3_service) struct Courier<'a> {
     pub(in crate::s3_service) service: &'a Service,
@@ -62,16 +56,18 @@ struct Cursor {
 #[derive(Default)]
 struct Memory {
     cursor: Option<Cursor>,
-    /// How many keys were tried since all went well. The next batch begins behind them, so refused keys do not block the rest.
-    tried: usize,
+    /// How many attempts have failed in the current outage.
+    failures: usize,
     pause: Duration,
 }
 
-/// What became of some messages.
-#[derive(Default, Clone)]
-struct Outcome {
-    delivered: Vec<u64>,
-    error: Option<String>,
+/// What became of a batch.
+struct Round {
+    /// Whether any event was delivered, or newly held.
+    has_advanced: bool,
+    /// Whether more events are probably ready.
+    has_more: bool,
+    outage: Option<String>,
 }
 
 /// Returns when the target is gone.
@@ -92,8 +88,8 @@ impl Courier<'_> {
         self.service.host.state(|state| state.targets.reports.iter().find(is_own).cloned())
     }
 
-    async fn peek(&self, limit: usize) -> Result<Vec<Entry>, S3Error> {
-        self.service.query_directly(outbox::peek(Queue::Target(self.id.clone()), limit)).await
+    async fn next_batch(&self, limit: usize) -> Result<Batch, S3Error> {
+        self.service.query_directly(outbox::next_batch(&self.id, limit)).await
     }
 
     pub(in crate::s3_service) async fn lease(&self, step: CourierStep) -> Result<bool, S3Error> {
@@ -102,7 +98,7 @@ impl Courier<'_> {
 
     /// Delivers what there is, unless another courier does. Returns how long to wait then.
     async fn take_turn(&self, is_resending: bool, memory: &mut Memory) -> Result<Duration, S3Error> {
-        if !is_resending && self.peek(1).await?.is_empty() {
+        if !is_resending && self.next_batch(1).await?.is_empty() {
             return Ok(POLL);
         }
         let asked = self.service.host.now();
@@ -137,23 +133,29 @@ impl Courier<'_> {
     /// Delivers until nothing more comes, or until the target takes nothing. It then returns why.
     async fn work(&self, memory: &mut Memory) -> Result<Option<String>, S3Error> {
         let host = &self.service.host;
-        let (mut busy, mut noted) = (host.now(), None);
+        let publisher = self.service.publisher().await?;
+        let mut busy = host.now();
+        let mut noted = None;
         while let Some(report @ TargetReport { target: Some(target), .. }) = &self.report() {
-            let entries = self.peek(BATCH).await?;
+            let batch = self.next_batch(BATCH).await?;
             let mut has_more = false;
-            if !entries.is_empty() {
-                let Outcome { delivered, error } = self.send(target, &entries, &mut memory.tried).await?;
-                if delivered.is_empty() {
-                    return Ok(error);
+            if !batch.is_empty() {
+                let sender = Sender { service: self.service, target, publisher: &publisher };
+                let round = self.deliver(&sender, batch, &mut memory.failures).await?;
+                if round.outage.is_some() && !round.has_advanced {
+                    return Ok(round.outage);
                 }
-                has_more = delivered.len() < entries.len() || entries.len() == BATCH;
-                self.service.query_directly(outbox::remove(Queue::Target(self.id.clone()), delivered)).await?;
-                if noted.as_ref() != Some(&error) {
-                    self.lease(CourierStep::Note(error.clone())).await?;
+                if noted.as_ref() != Some(&round.outage) {
+                    self.lease(CourierStep::Note(round.outage.clone())).await?;
                 }
-                (busy, noted, memory.pause) = (host.now(), Some(error), POLL);
+                has_more = round.has_more;
+                noted = Some(round.outage);
+                busy = host.now();
+                memory.pause = POLL;
             }
-            if has_more || (report.is_resending() && self.announce(target, &mut memory.cursor).await?) {
+            // The target may refuse the announcements, too. Without room to hold them, each gap would cause the next.
+            let room = target.queue_limit.saturating_sub(report.held);
+            if has_more || (report.is_resending() && room > 0 && self.announce(room, &mut memory.cursor).await?) {
                 host.yield_now().await;
             } else if host.now() < busy + TURN {
                 host.sleep(POLL).await;
@@ -164,56 +166,57 @@ impl Courier<'_> {
         Ok(None)
     }
 
-    /// Sends the events of several keys at a time.
-    async fn send(&self, target: &Target, entries: &[Entry], tried: &mut usize) -> Result<Outcome, S3Error> {
-        let host = &self.service.host;
-        let (mut notices, mut damaged) = (Vec::with_capacity(entries.len()), Vec::new());
-        for entry in entries {
-            Notice::of(entry).map_or_else(|| damaged.push((entry.sequence, entry.time)), |notice| notices.push(notice));
+    /// Sends the new events and then the retries, and records what became of them.
+    async fn deliver(&self, sender: &Sender<'_>, batch: Batch, failures: &mut usize) -> Result<Round, S3Error> {
+        let Batch { ready, blocked, due } = batch;
+        let read = ready.len() + blocked.len();
+        let mut new = sender.send_new(&self.notices_in(&ready).await?, failures).await;
+        new.refused.extend(blocked);
+        let settled = new.delivered.len() + new.refused.len();
+        self.settle(new.delivered, new.refused).await?;
+
+        let retried = sender.retry(&self.notices_in(&due).await?).await;
+        let has_recovered = !retried.delivered.is_empty();
+        self.settle(retried.delivered, retried.refused).await?;
+
+        if let Some(time) = ready.iter().chain(&due).map(|entry| entry.time).max() {
+            self.service.host.state(|state| {
+                let latest = state.targets.latest.entry(self.id.clone()).or_insert(time);
+                *latest = time.max(*latest);
+            });
         }
-        if !damaged.is_empty() {
-            self.service.give_up(&self.id, damaged, host.time_of_day()).await?;
-        }
-        let mut keys = by_key(&notices);
-        let first = tried.checked_rem(keys.len()).unwrap_or_default();
-        keys.rotate_left(first);
-        let width = match target.endpoint {
-            Endpoint::Webhook { .. } => 8,
-            Endpoint::Amqp(_) => 32,
-        };
-        let (mut outcomes, next) = (alloc::vec![Outcome::default(); keys.len().min(width)], AtomicUsize::new(0));
-        let lanes = FuturesUnordered::new();
-        for outcome in &mut outcomes {
-            lanes.push(self.send_in_order(target, &keys, &next, outcome));
-        }
-        let is_late = host.within(TURN + SEND_TIMEOUT, lanes.count()).await.is_none();
-        let error = outcomes.iter_mut().find_map(|outcome| outcome.error.take()).or_else(|| is_late.then(no_answer));
-        *tried = if error.is_some() { first + next.into_inner() } else { 0 };
-        let latest = entries.iter().map(|entry| entry.time).max();
-        host.state(|state| state.targets.latest.extend(latest.map(|time| (self.id.clone(), time))));
-        Ok(Outcome { delivered: outcomes.into_iter().flat_map(|outcome| outcome.delivered).collect(), error })
+        Ok(Round {
+            has_advanced: has_recovered || settled > 0,
+            has_more: has_recovered || (settled > 0 && (settled < read || read == BATCH)),
+            outage: new.outage,
+        })
     }
 
-    /// Takes one key after the other, until a message fails or the time is over.
-    async fn send_in_order(&self, target: &Target, keys: &[Vec<&Notice>], next: &AtomicUsize, outcome: &mut Outcome) {
-        let (host, region) = (&self.service.host, &self.service.config.region);
-        let end = host.now() + TURN;
-        while let Some(notices) = keys.get(next.fetch_add(1, Ordering::Relaxed)) {
-            for notice in notices {
-                if let Err(error) = host.send_event(target, message(notice, region)).await {
-                    outcome.error = Some(error.chars().filter(|letter| !letter.is_control()).take(300).collect());
-                    return;
-                }
-                outcome.delivered.push(notice.sequence);
-                if host.now() >= end {
-                    return;
-                }
+    async fn settle(&self, delivered: Vec<u64>, holds: Vec<Hold>) -> Result<(), S3Error> {
+        if delivered.is_empty() && holds.is_empty() {
+            return Ok(());
+        }
+        self.service.query_directly(outbox::settle_events(&self.id, delivered, holds)).await
+    }
+
+    /// Damaged entries become a gap.
+    async fn notices_in(&self, entries: &[Entry]) -> Result<Vec<Notice>, S3Error> {
+        let mut notices = Vec::with_capacity(entries.len());
+        let mut damaged = Vec::new();
+        for entry in entries {
+            match Notice::of(entry) {
+                Some(notice) => notices.push(notice),
+                None => damaged.push((entry.sequence, entry.time)),
             }
         }
+        if !damaged.is_empty() {
+            self.service.give_up(&self.id, damaged, self.service.host.time_of_day()).await?;
+        }
+        Ok(notices)
     }
 
     /// Puts the next versions of a gap into the queue, and tells whether to go on.
-    async fn announce(&self, target: &Target, cursor: &mut Option<Cursor>) -> Result<bool, S3Error> {
+    async fn announce(&self, room: u64, cursor: &mut Option<Cursor>) -> Result<bool, S3Error> {
         let service = self.service;
         let Some(progress @ Progress { resend: Some(gap), .. }) = service.progress(&self.id).await? else {
             return Ok(false);
@@ -228,7 +231,7 @@ impl Courier<'_> {
             }
             return Ok(false);
         };
-        let limit = PAGE.min(usize::try_from(target.queue_limit).unwrap_or(PAGE));
+        let limit = PAGE.min(usize::try_from(room).unwrap_or(PAGE));
         let list = VersionQuery {
             bucket: bucket.clone(),
             prefix: String::new(),
@@ -254,19 +257,4 @@ impl Courier<'_> {
         }
         Ok(true)
     }
-}
-
-/// The events of each key. The key with the oldest event comes first.
-fn by_key(notices: &[Notice]) -> Vec<Vec<&Notice>> {
-    let (mut places, mut keys) = (BTreeMap::new(), Vec::new());
-    for notice in notices {
-        let place = *places.entry((notice.path.key.as_str(), notice.path.bucket.as_str())).or_insert(keys.len());
-        keys.resize_with(places.len(), Vec::new);
-        keys[place].push(notice);
-    }
-    keys
-}
-
-pub(in crate::s3_service) fn no_answer() -> String {
-    format!("it has not answered within {} s", SEND_TIMEOUT.as_secs())
 }

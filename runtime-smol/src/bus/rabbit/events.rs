@@ -3,7 +3,7 @@
 use lapin::options::{BasicPublishOptions, ConfirmSelectOptions, ExchangeDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Confirmation, Connection, ExchangeKind};
-use lode_core::auth::target::Exchange;
+use lode_core::auth::target::{Exchange, SendError, SendErrorKind};
 use serde::Deserialize;
 use smol::lock::Mutex;
 
@@ -12,6 +12,9 @@ use super::url::BusUrl;
 use crate::tls::external::ExternalCas;
 
 const PERSISTENT: u8 = 2;
+
+const REJECTED: &str = "a queue rejects it and may be full, and each retry also reaches the other queues: make room, or add \
+    the target again with --skip-full-queues";
 
 /// A connection for one target. Dropping it hangs up.
 pub(crate) struct EventPublisher {
@@ -52,7 +55,7 @@ impl EventPublisher {
         self.connection.status().connected()
     }
 
-    pub(crate) async fn publish(&self, exchange: &Exchange, body: &str) -> Result<(), String> {
+    pub(crate) async fn publish(&self, exchange: &Exchange, body: &str) -> Result<(), SendError> {
         let (Subject { event_name, key }, mut headers) =
             (serde_json::from_str(body).unwrap_or_default(), FieldTable::default());
         for (name, value) in
@@ -71,12 +74,14 @@ impl EventPublisher {
             self.idle.lock().await.push(channel);
             Ok::<_, lapin::Error>(confirmation)
         };
-        match confirmed.await.map_err(|error| error.to_string())? {
+        match confirmed.await.map_err(|error| SendErrorKind::Unavailable.because(error.to_string()))? {
             Confirmation::Ack(None) => Ok(()),
-            Confirmation::Ack(Some(_)) => Err("no queue is bound to the exchange with this routing key".into()),
-            Confirmation::Nack(_) | Confirmation::NotRequested => {
-                Err("the broker refuses it; its queue may be full".into())
+            Confirmation::Ack(Some(_)) => {
+                Err(SendErrorKind::Unavailable.because("no queue is bound to the exchange with this routing key"))
             }
+            Confirmation::Nack(_) if exchange.skips_full_queues => Ok(()),
+            // The broker does not tell whether other queues have the event. They must get the next ones meanwhile.
+            Confirmation::Nack(_) | Confirmation::NotRequested => Err(SendErrorKind::Refused.because(REJECTED)),
         }
     }
 }

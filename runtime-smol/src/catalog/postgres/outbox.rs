@@ -2,7 +2,9 @@
 
 use lode_core::base::time::WallTime;
 use lode_core::catalog::CatalogAnswer;
-use lode_core::catalog::outbox::{self, Backlog, Entry, Listener, OutboxRequest, Sight, Tables};
+use lode_core::catalog::outbox::{
+    self, Backlog, Entry, HeldEvent, HeldQuery, Hold, Listener, OutboxRequest, Sight, Tables,
+};
 use lode_core::catalog::profile::Effect;
 use lode_core::object::Bucket;
 use sqlx::query;
@@ -32,6 +34,28 @@ const DEQUEUE: &str = "
     DELETE FROM lode.outbox WHERE ctid = ANY (ARRAY(
         SELECT o.place FROM unnest($2::bigint[], $3::bigint[]) AS r (low, high),
         LATERAL (SELECT ctid AS place FROM lode.outbox WHERE queue = $1 AND sequence BETWEEN r.low AND r.high OFFSET 0) o))";
+const HELD_PAGE: &str = "SELECT * FROM lode.outbox WHERE queue = $1 AND sequence >= $2 ORDER BY sequence LIMIT $3";
+const HELD_OF_KEYS: &str = "
+    SELECT o.* FROM unnest($2::text[]) AS k (digest),
+    LATERAL (SELECT * FROM lode.outbox WHERE queue = $1 AND key_digest = k.digest AND sequence >= $3 ORDER BY sequence LIMIT $4) o
+    ORDER BY o.sequence";
+const HELD_RETRIES: &str =
+    "SELECT * FROM lode.outbox WHERE queue = $1 AND retry_at IS NOT NULL ORDER BY retry_at, sequence LIMIT $2";
+const HELD_SEQUENCES: &str = "
+    SELECT o.* FROM unnest($2::bigint[]) AS s (wanted),
+    LATERAL (SELECT * FROM lode.outbox WHERE queue = $1 AND sequence = s.wanted OFFSET 0) o";
+/// An UPDATE with a join would scan the whole queue, in a plan that was made while the table was empty.
+const SET_HOLDS: &str = "
+    WITH found AS (
+        SELECT h.*, o.*
+        FROM unnest($3::bigint[], $4::text[], $5::bigint[], $6::bigint[], $7::text[]) AS h (sequence, key_digest, retry_at, attempts, error),
+        unnest(ARRAY[$1::text, $2::text]) AS q (name),
+        LATERAL (SELECT ctid AS place, queue, time, notice FROM lode.outbox WHERE queue = q.name AND sequence = h.sequence OFFSET 0) o),
+    moved AS (DELETE FROM lode.outbox WHERE ctid = ANY (ARRAY(SELECT place FROM found WHERE queue = $1)))
+    INSERT INTO lode.outbox (queue, sequence, time, notice, key_digest, retry_at, attempts, error)
+    SELECT $2, sequence, time, notice, key_digest, retry_at, attempts, error FROM found
+    ON CONFLICT (queue, sequence) DO UPDATE SET retry_at = excluded.retry_at, attempts = excluded.attempts, error = excluded.error";
+const LOCK_QUEUE: &str = "SELECT pg_advisory_xact_lock(1819239532, hashtext($1))";
 const BACKLOGS: &str = "SELECT queue, count(*) AS events, min(time) AS oldest FROM lode.outbox GROUP BY queue";
 const LISTENERS: &str = "SELECT queue, bucket, until FROM lode.listeners WHERE $1::text IS NULL OR bucket IN ('', $1)";
 const LEAVE: &str = "DELETE FROM lode.listeners WHERE queue = $1 RETURNING bucket";
@@ -52,6 +76,22 @@ fn number_in(row: &Reading<'_>, column: &str) -> Result<u64, DbError> {
     row.get(column).map(i64::cast_unsigned)
 }
 
+fn entry_in(row: &Reading<'_>) -> Result<Entry, DbError> {
+    Ok(Entry { sequence: number_in(row, "sequence")?, time: row.time("time")?, notice: row.get("notice")? })
+}
+
+fn held_event_in(row: &Reading<'_>) -> Result<HeldEvent, DbError> {
+    let entry = entry_in(row)?;
+    let hold = Hold {
+        sequence: entry.sequence,
+        key_digest: row.get("key_digest")?,
+        retry_at: row.optional_time("retry_at")?,
+        attempts: u32::try_from(number_in(row, "attempts")?).unwrap_or(u32::MAX),
+        error: row.get("error")?,
+    };
+    Ok(HeldEvent { entry, hold })
+}
+
 impl Tables for At<'_> {
     type Error = DbError;
 
@@ -62,9 +102,7 @@ impl Tables for At<'_> {
 
     async fn queued(&mut self, queue: &str, from: u64, limit: usize) -> Result<Vec<Entry>, DbError> {
         let rows = self.session.rows(query(QUEUED).bind(queue).bind(bind::limit(limit)).bind(number(from))).await?;
-        each(&rows, |row| {
-            Ok(Entry { sequence: number_in(row, "sequence")?, time: row.time("time")?, notice: row.get("notice")? })
-        })
+        each(&rows, entry_in)
     }
 
     async fn sight(&mut self, record: &str, queues: &[String; 3], digest: &str) -> Result<Sight, DbError> {
@@ -90,6 +128,38 @@ impl Tables for At<'_> {
     async fn dequeue(&mut self, queue: &str, ranges: &[(u64, u64)]) -> Result<(), DbError> {
         let (low, high): (Vec<_>, Vec<_>) = ranges.iter().map(|(low, high)| (number(*low), number(*high))).unzip();
         self.session.write(query(DEQUEUE).bind(queue).bind(low).bind(high)).await.map(drop)
+    }
+
+    async fn held(&mut self, queue: &str, wanted: HeldQuery<'_>) -> Result<Vec<HeldEvent>, DbError> {
+        let select = match wanted {
+            HeldQuery::Page { from, limit } => query(HELD_PAGE).bind(queue).bind(number(from)).bind(bind::limit(limit)),
+            HeldQuery::PageOfKey { key_digest, from, limit } => {
+                query(HELD_OF_KEYS).bind(queue).bind(vec![key_digest]).bind(number(from)).bind(bind::limit(limit))
+            }
+            HeldQuery::NextRetries { limit } => query(HELD_RETRIES).bind(queue).bind(bind::limit(limit)),
+            HeldQuery::Sequences(sequences) => {
+                query(HELD_SEQUENCES).bind(queue).bind(Vec::from_iter(sequences.iter().copied().map(number)))
+            }
+            HeldQuery::FirstOfKeys(digests) => {
+                query(HELD_OF_KEYS).bind(queue).bind(digests).bind(number(0)).bind(bind::limit(1))
+            }
+        };
+        each(&self.session.rows(select).await?, held_event_in)
+    }
+
+    async fn set_holds(&mut self, new: &str, held: &str, holds: &[Hold]) -> Result<(), DbError> {
+        let sequences: Vec<_> = holds.iter().map(|hold| number(hold.sequence)).collect();
+        let digests: Vec<_> = holds.iter().map(|hold| hold.key_digest.as_str()).collect();
+        let times: Vec<_> = holds.iter().map(|hold| hold.retry_at.map(|time| number(time.as_millis()))).collect();
+        let attempts: Vec<_> = holds.iter().map(|hold| i64::from(hold.attempts)).collect();
+        let errors: Vec<_> = holds.iter().map(|hold| hold.error.as_deref()).collect();
+        let update =
+            query(SET_HOLDS).bind(new).bind(held).bind(sequences).bind(digests).bind(times).bind(attempts).bind(errors);
+        self.session.write(update).await.map(drop)
+    }
+
+    async fn lock_queue(&mut self, queue: &str) -> Result<(), DbError> {
+        self.session.rows(query(LOCK_QUEUE).bind(queue)).await.map(drop)
     }
 
     async fn backlogs(&mut self) -> Result<Vec<(String, Backlog)>, DbError> {

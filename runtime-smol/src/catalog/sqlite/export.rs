@@ -122,7 +122,12 @@ const TABLES: &[(&str, &str, &str)] = &[
          'has_id', has_id, 'size_bytes', size, 's3_tag', s3_tag, 'source', source, 'user_name', user, 'access_key', access_key,
          'address', address, 'old_value', old_value, 'gone', gone, 'ran', ran, 'origin', origin", "events JOIN histories ON id = history"),
     ("deleted_buckets", "'bucket', bucket, 'created', created, 'settings', settings", "deleted_buckets"),
-    ("outbox", "'queue', queue, 'sequence', sequence, 'time', time, 'notice', notice", "outbox WHERE queue NOT GLOB 'listener *'"),
+    (
+        "outbox",
+        "'queue', queue, 'sequence', sequence, 'time', time, 'notice', notice,
+         'key_digest', key_digest, 'retry_at', retry_at, 'attempts', attempts, 'error', error",
+        "outbox WHERE queue NOT GLOB 'listener *'",
+    ),
     ("locks", concat!("'blob', ", id!("blob"), ", 'until', until"), "locks"),
     // Before the uploads, whose trigger would add their subjects.
     ("changes", "'subject', subject, 'revision', revision, 'is_marked', is_marked", "changes"),

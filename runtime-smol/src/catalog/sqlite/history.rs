@@ -466,8 +466,13 @@ fn kept(row: &rusqlite::Row<'_>) -> Result<Kept> {
 }
 
 fn event(id: &BucketId, row: &rusqlite::Row<'_>) -> Result<Event> {
-    let cause =
-        Cause { source: named(row, 8, Source::read)?, user: row.get(9)?, key: row.get(10)?, address: row.get(11)? };
+    let cause = Cause {
+        source: named(row, 8, Source::read)?,
+        user: row.get(9)?,
+        key: row.get(10)?,
+        address: row.get(11)?,
+        ..Cause::default()
+    };
     Ok(Event {
         path: id.path(value(row, 0)?),
         time: value(row, 1)?,

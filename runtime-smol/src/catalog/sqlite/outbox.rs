@@ -1,7 +1,7 @@
 //! The tables of the [outbox](lode_core::catalog::outbox).
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::outbox::{Backlog, Entry, Listener, Sight, Tables};
+use lode_core::catalog::outbox::{Backlog, Entry, HeldEvent, HeldQuery, Hold, Listener, Sight, Tables};
 use lode_core::object::Bucket;
 use rusqlite::{Connection, Params, Result, Row, params};
 
@@ -22,6 +22,14 @@ const EXCESS: &str = "
     WHERE queue = ?1 AND sequence <= (SELECT sequence FROM outbox WHERE queue = ?1 ORDER BY sequence DESC LIMIT 1 OFFSET ?2)
     ORDER BY sequence LIMIT ?3";
 const DEQUEUE: &str = "DELETE FROM outbox WHERE queue = ?1 AND sequence BETWEEN ?2 AND ?3";
+const HELD: &str = "SELECT sequence, time, notice, key_digest, retry_at, attempts, error FROM outbox";
+const HELD_PAGE: &str = "WHERE queue = ?1 AND sequence >= ?2 ORDER BY sequence LIMIT ?3 + 0";
+const HELD_OF_KEY: &str = "INDEXED BY outbox_held_by_key WHERE queue = ?1 AND key_digest = ?2 AND sequence >= ?3 ORDER BY sequence LIMIT ?4 + 0";
+const HELD_RETRIES: &str = "INDEXED BY outbox_held_by_retry WHERE queue = ?1 AND retry_at IS NOT NULL ORDER BY retry_at, sequence LIMIT ?2 + 0";
+const HELD_ONE: &str = "WHERE queue = ?1 AND sequence = ?2";
+const SET_HOLD: &str = "
+    UPDATE outbox SET queue = ?2, key_digest = ?4, retry_at = ?5, attempts = ?6, error = ?7
+    WHERE queue IN (?1, ?2) AND sequence = ?3";
 const BACKLOGS: &str = "SELECT count(*), min(time), queue FROM outbox GROUP BY queue";
 const LISTENERS: &str = "SELECT queue, until, bucket FROM listeners WHERE ?1 IS NULL OR bucket = '' OR bucket = ?1";
 
@@ -34,18 +42,34 @@ fn number_in(row: &Row<'_>) -> Result<u64> {
     row.get(0).map(i64::cast_unsigned)
 }
 
+fn entry_in(row: &Row<'_>) -> Result<Entry> {
+    Ok(Entry { sequence: number_in(row)?, time: row::value(row, 1)?, notice: row.get(2)? })
+}
+
+fn select_held(connection: &Connection, condition: &str, values: impl Params) -> Result<Vec<HeldEvent>> {
+    all(connection, &format!("{HELD} {condition}"), values, |row| {
+        let entry = entry_in(row)?;
+        let hold = Hold {
+            sequence: entry.sequence,
+            key_digest: row.get(3)?,
+            retry_at: row::optional(row, 4)?,
+            attempts: row.get(5)?,
+            error: row.get(6)?,
+        };
+        Ok(HeldEvent { entry, hold })
+    })
+}
+
 impl Tables for At<'_> {
     type Error = rusqlite::Error;
 
     async fn enqueue(&mut self, queue: &str, entry: Entry) -> Result<()> {
         let values = params![queue, number(entry.sequence)?, time(entry.time)?, entry.notice];
-        self.execute("INSERT INTO outbox VALUES (?1, ?2, ?3, ?4)", values).map(drop)
+        self.execute("INSERT INTO outbox (queue, sequence, time, notice) VALUES (?1, ?2, ?3, ?4)", values).map(drop)
     }
 
     async fn queued(&mut self, queue: &str, from: u64, limit: usize) -> Result<Vec<Entry>> {
-        all(self.connection, QUEUED, (queue, row::limit(limit), number(from)?), |row| {
-            Ok(Entry { sequence: number_in(row)?, time: row::value(row, 1)?, notice: row.get(2)? })
-        })
+        all(self.connection, QUEUED, (queue, row::limit(limit), number(from)?), entry_in)
     }
 
     async fn sight(&mut self, record: &str, queues: &[String; 3], digest: &str) -> Result<Sight> {
@@ -66,6 +90,41 @@ impl Tables for At<'_> {
     async fn dequeue(&mut self, queue: &str, ranges: &[(u64, u64)]) -> Result<()> {
         let mut delete = self.connection.prepare_cached(DEQUEUE)?;
         ranges.iter().try_for_each(|(first, last)| delete.execute((queue, number(*first)?, number(*last)?)).map(drop))
+    }
+
+    async fn held(&mut self, queue: &str, query: HeldQuery<'_>) -> Result<Vec<HeldEvent>> {
+        let connection = self.connection;
+        match query {
+            HeldQuery::Page { from, limit } => {
+                select_held(connection, HELD_PAGE, (queue, number(from)?, row::limit(limit)))
+            }
+            HeldQuery::PageOfKey { key_digest, from, limit } => {
+                select_held(connection, HELD_OF_KEY, (queue, key_digest, number(from)?, row::limit(limit)))
+            }
+            HeldQuery::NextRetries { limit } => select_held(connection, HELD_RETRIES, (queue, row::limit(limit))),
+            HeldQuery::Sequences(sequences) => {
+                let mut found = Vec::new();
+                for sequence in sequences {
+                    found.extend(select_held(connection, HELD_ONE, (queue, number(*sequence)?))?);
+                }
+                Ok(found)
+            }
+            HeldQuery::FirstOfKeys(digests) => {
+                let mut found = Vec::new();
+                for digest in digests {
+                    found.extend(select_held(connection, HELD_OF_KEY, (queue, digest, 0, 1))?);
+                }
+                Ok(found)
+            }
+        }
+    }
+
+    async fn set_holds(&mut self, new: &str, held: &str, holds: &[Hold]) -> Result<()> {
+        for Hold { sequence, key_digest, retry_at, attempts, error } in holds {
+            let retry_at = retry_at.map(time).transpose()?;
+            self.execute(SET_HOLD, (new, held, number(*sequence)?, key_digest, retry_at, attempts, error))?;
+        }
+        Ok(())
     }
 
     async fn backlogs(&mut self) -> Result<Vec<(String, Backlog)>> {

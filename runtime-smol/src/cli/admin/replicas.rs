@@ -1,5 +1,7 @@
 //! `lode replicate`.
 
+use std::collections::BTreeSet;
+use std::io::{IsTerminal as _, stdin};
 use std::time::Duration;
 
 use async_io::Timer;
@@ -8,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::Admin;
 use super::history::{items, text};
+use crate::cli::confirm::confirm;
 use crate::cli::foreign_key;
 use crate::cli::table::{Cell, Table};
 use crate::startup::args::{NewReplica, OneReplica, ReplicateAction};
@@ -32,9 +35,32 @@ pub(in crate::cli) async fn run(action: &ReplicateAction, output: Output) -> Res
             let replicas = list(&admin, bucket.as_deref()).await?;
             output.answer(&table(&replicas), &json!({ "replicas": replicas }))
         }
-        ReplicateAction::Verify { replica, quick } => verify(&admin, replica, *quick, output).await,
-        ReplicateAction::Resync { replica, allow_removals, wait: waits } => {
-            let query = query(replica, allow_removals.then_some(("removals", "true")));
+        ReplicateAction::Verify { replica, quick, content } => {
+            let mut query = query(replica, (!quick).then_some(("thorough", "true")));
+            query.extend(content.then_some(("content", "true")));
+            verify(&admin, &query, output).await
+        }
+        ReplicateAction::Failures(replica) => failures(&admin, replica, output).await,
+        ReplicateAction::Retry { replica, key } => {
+            let query = query(replica, key.as_deref().map(|key| ("key", key)));
+            let answer = admin.call(Method::Post, "retry-replica-failures", &query, "").await?;
+            let message =
+                format!("objects to retry: {}. `lode replicate list --wait` shows the result\n", answer["retried"]);
+            output.done(&message, &answer)
+        }
+        ReplicateAction::Drop { replica, key, all } => {
+            let mut query = query(replica, key.as_deref().map(|key| ("key", key)));
+            query.extend(all.then_some(("all", "true")));
+            let answer = admin.call(Method::Post, "drop-replica-failures", &query, "").await?;
+            output.done(&format!("failures dropped: {}\n", answer["dropped"]), &answer)
+        }
+        ReplicateAction::Resync { replica, allow_removals, yes, wait: waits } => {
+            let limit;
+            let mut query = query(replica, allow_removals.then_some(("removals", "true")));
+            if *allow_removals {
+                limit = review_removals(&admin, &query, *yes, output).await?.to_string();
+                query.push(("limit", &limit));
+            }
             let begun = admin.call(Method::Post, "resync-replica", &query, "").await?;
             if *waits {
                 return wait(&admin, Some(&replica.bucket), begun["id"].as_str(), output).await;
@@ -52,13 +78,16 @@ pub(in crate::cli) async fn run(action: &ReplicateAction, output: Output) -> Res
 }
 
 async fn add(admin: &Admin, new: &NewReplica, output: Output) -> Result<Value, Failure> {
-    let key = foreign_key::read(&new.target_key_file)?;
+    let key = foreign_key::find(new.target_key_file.as_deref(), new.target_profile.as_deref())?;
+    let key = key.ok_or_else(|| Failure::Usage("use --target-key-file or --target-profile".into()))?;
     let body = json!({
         "url": new.url, "access_key": key.id, "secret_key": key.secret.expose(), "token": key.token,
         "region": new.target_region, "addressing": new.target_addressing.as_str(),
         "ca": new.target_ca.as_deref().map(text_of).transpose()?,
         "prefix": new.prefix, "deletes": !new.no_deletes, "removes_versions": new.remove_versions,
         "rate": new.rate.map(|rate| rate.as_u64()), "queue_limit": new.queue_limit,
+        "target_prefix": new.target_prefix, "storage_class": new.storage_class,
+        "allows_unencrypted": new.allow_unencrypted, "allows_unlocked": new.allow_unlocked,
     });
     let added = admin.call(Method::Put, "add-replica", &[("bucket", &new.bucket)], &body.to_string()).await?;
     for warning in items(&added["warnings"]).filter(|_| !output.is_json()) {
@@ -104,35 +133,120 @@ async fn wait(admin: &Admin, bucket: Option<&str>, id: Option<&str>, output: Out
     if replicas.iter().all(|one| one["state"] == "current") { Ok(()) } else { Err(Failure::ReplicaDiffers) }
 }
 
-async fn verify(admin: &Admin, replica: &OneReplica, is_quick: bool, output: Output) -> Result<(), Failure> {
-    let (bar, mut after) = (Counting::without_end(output, "comparing", "keys"), None::<String>);
-    let (mut sums, mut can_be_mended) = ([0; 4], false);
+/// The totals of a comparison.
+#[derive(Default)]
+struct Comparison {
+    keys: u64,
+    versions: u64,
+    bytes: u64,
+    different: u64,
+    removals: u64,
+    unconfirmed: u64,
+    omitted: BTreeSet<String>,
+    has_listed: bool,
+    needs_resync: bool,
+}
+
+/// Compares both sides page by page. `show` gets each difference as a line and as JSON.
+async fn compare(
+    admin: &Admin,
+    query: &[(&str, &str)],
+    output: Output,
+    show: impl Fn(&str, &Value) -> Result<(), Failure>,
+) -> Result<Comparison, Failure> {
+    let bar = Counting::without_end(output, "comparing", "keys");
+    let mut total = Comparison::default();
+    let mut after = None::<String>;
     loop {
-        let mut query = query(replica, (!is_quick).then_some(("thorough", "true")));
+        let mut query = query.to_vec();
         query.extend(after.as_deref().map(|key| ("after", key)));
         let page = admin.call(Method::Post, "verify-replica", &query, "").await?;
         for difference in items(&page["differences"]) {
             let [key, id, message] = ["key", "id", "message"].map(|name| text(&difference[name]));
             let version = if id.is_empty() || id == "null" { String::new() } else { format!(", version {id}") };
-            bar.above(|| output.answer(&format!("{key}{version}: {message}\n"), difference))?;
-            can_be_mended |= difference["pending"] == true;
+            bar.above(|| show(&format!("{key}{version}: {message}"), difference))?;
+            total.has_listed = true;
+            total.needs_resync |= difference["pending"] == true;
         }
-        for (sum, name) in sums.iter_mut().zip(["keys", "versions", "bytes", "different"]) {
-            *sum += number(&page[name]);
-        }
-        bar.done(sums[0]);
-        let Some(next) = page["next"].as_str() else { break };
+        total.keys += number(&page["keys"]);
+        total.versions += number(&page["versions"]);
+        total.bytes += number(&page["bytes"]);
+        total.different += number(&page["different"]);
+        total.removals += number(&page["removals"]);
+        total.unconfirmed += number(&page["unconfirmed"]);
+        total.omitted.extend(items(&page["omitted"]).map(text));
+        bar.done(total.keys);
+        let Some(next) = page["next"].as_str() else { return Ok(total) };
         after = Some(next.to_owned());
     }
-    drop(bar);
-    let [keys, versions, bytes, different] = sums;
-    let mut told = format!("objects: {keys}, versions: {versions} ({}), differences: {different}\n", size(bytes));
-    told.extend(can_be_mended.then_some(
-        "If `lode replicate list` shows no waiting changes, run `lode replicate resync`. If this store was \
-             restored from a backup, first import the target into another bucket.\n",
-    ));
-    output.done(&told, &json!({ "keys": keys, "versions": versions, "bytes": bytes, "different": different }))?;
+}
+
+async fn verify(admin: &Admin, query: &[(&str, &str)], output: Output) -> Result<(), Failure> {
+    let total = compare(admin, query, output, |line, json| output.answer(&format!("{line}\n"), json)).await?;
+    let Comparison { keys, versions, bytes, different, .. } = total;
+    let mut message = format!("objects: {keys}, versions: {versions} ({}), differences: {different}\n", size(bytes));
+    let mut summary = json!({ "keys": keys, "versions": versions, "bytes": bytes, "different": different });
+    let omitted = json!(total.omitted);
+    if let Some(note) = omissions(&omitted) {
+        message += &format!("{note}\n");
+        summary["omitted"] = omitted;
+    }
+    if total.needs_resync {
+        message += "If `lode replicate list` shows no waiting changes or failures, run `lode replicate resync`.\n";
+    }
+    if total.unconfirmed > 0 {
+        message += "The target may have the only copies of some objects. To keep them, import the target into another \
+            bucket. To delete them, run `lode replicate resync` with --allow-removals.\n";
+    }
+    output.done(&message, &summary)?;
     if different == 0 { Ok(()) } else { Err(Failure::ReplicaDiffers) }
+}
+
+/// Lists what the target would lose, and returns how many of these removals need a confirmation.
+async fn review_removals(
+    admin: &Admin,
+    query: &[(&str, &str)],
+    is_confirmed: bool,
+    output: Output,
+) -> Result<u64, Failure> {
+    // In a script, --allow-removals itself is the confirmation.
+    let asks = !is_confirmed && stdin().is_terminal() && !output.is_json();
+    let show = |line: &str, _: &Value| {
+        if !output.is_json() {
+            remark(line);
+        }
+        Ok(())
+    };
+    let total = compare(admin, query, output, show).await?;
+    if asks && total.has_listed {
+        confirm(&format!("Delete or overwrite these at the target (removals: {})?", total.removals))?;
+    }
+    Ok(total.unconfirmed)
+}
+
+async fn failures(admin: &Admin, replica: &OneReplica, output: Output) -> Result<(), Failure> {
+    let mut failures = Vec::new();
+    let mut from = Some("0".to_owned());
+    while let Some(sequence) = from {
+        let page = admin.get("replica-failures", &query(replica, Some(("from", &sequence)))).await?;
+        failures.extend(items(&page["failures"]).cloned());
+        from = page["next"].as_str().map(str::to_owned);
+    }
+    let mut table = Table::new(&["OBJECT", "NEXT ATTEMPT", "ERROR"]);
+    for failure in &failures {
+        let next_attempt = failure["retry_at"].as_str().unwrap_or("none");
+        table.row(vec![
+            Cell::left(text(&failure["key"])),
+            Cell::left(next_attempt),
+            Cell::left(text(&failure["error"])),
+        ]);
+    }
+    output.answer(&table.render(false), &json!({ "failures": failures }))
+}
+
+fn omissions(omitted: &Value) -> Option<String> {
+    let names: Vec<_> = items(omitted).map(text).collect();
+    (!names.is_empty()).then(|| format!("not supported by the target, and missing in its copies: {}", names.join(", ")))
 }
 
 /// The replicas as a server lists them, for people.
@@ -141,10 +255,11 @@ pub(in crate::cli) fn table(replicas: &[Value]) -> String {
     let mut notes = String::new();
     for one in replicas {
         let [bucket, prefix, url, state] = ["bucket", "prefix", "url", "state"].map(|name| text(&one[name]));
+        let folder = text(&one["target_prefix"]);
         let deletes = if one["deletes"] == true { "objects" } else { "nothing" };
         table.row(vec![
             Cell::left(if prefix.is_empty() { bucket.clone() } else { format!("{bucket}/{prefix}") }),
-            Cell::left(&url),
+            Cell::left(if folder.is_empty() { url.clone() } else { format!("{url} (in {folder})") }),
             Cell::left(if one["removes_versions"] == true { "versions" } else { deletes }),
             Cell::left(state),
             Cell::right(humantime::format_duration(Duration::from_secs(number(&one["lag_seconds"]))).to_string()),
@@ -154,13 +269,16 @@ pub(in crate::cli) fn table(replicas: &[Value]) -> String {
         let held = number(&one["held_removals"]);
         let held = (held > 0).then(|| {
             format!(
-                "removals held back: {held}. To allow them, run `lode replicate resync {bucket} {url} \
-                 --allow-removals`"
+                "removals held back: {held}. To review them, run `lode replicate verify {bucket} {url}`. To allow \
+                 them, run `lode replicate resync {bucket} {url} --allow-removals`"
             )
         });
         let error = one["error"].is_string().then(|| text(&one["error"]));
         let failures = items(&one["failures"]).map(|one| format!("{}: {}", text(&one["key"]), text(&one["error"])));
-        for note in [scan(one), held, error].into_iter().flatten().chain(failures) {
+        let dropped = number(&one["dropped"]);
+        let dropped = (dropped > 0).then(|| format!("failures dropped since the last resync: {dropped}"));
+        for note in [scan(one), held, omissions(&one["omitted"]), dropped, error].into_iter().flatten().chain(failures)
+        {
             notes += &format!("{bucket} to {url}: {note}\n");
         }
     }

@@ -38,25 +38,35 @@ pub(super) fn plan(plan: &Report, (space, fits): (&Value, bool), names_all: bool
     (text, json)
 }
 
-pub(super) fn last(report: &Report) -> Told {
+pub(super) fn last(report: &Report, is_current_only: bool) -> Told {
     let mut text = table(report, ["COPIED", "DIFFERENCES"], |one| {
         [amount(one.tally.copied, one.tally.copied_bytes), one.differences().to_string()]
     });
     text += &remarks(report, Some(State::Changed)).concat();
-    let verdict = if report.is_equal() {
-        "Both sides are equal".to_owned()
-    } else {
+    let verdict = if !report.is_equal() {
         format!("Differences: {}", report.differences())
+    } else if report.unchecked() > 0 {
+        "No differences found, but see above for what could not be checked".to_owned()
+    } else if report.total().altered > 0 {
+        "No differences, apart from the altered metadata".to_owned()
+    } else if is_current_only {
+        "The current objects are equal".to_owned()
+    } else {
+        "Both sides are equal".to_owned()
     };
     (format!("\n{text}{} {verdict}.\n", work(&report.total())), to_json("report", report))
 }
 
-pub(super) fn work(&Tally { copied, copied_bytes, changed, removed, unverified, .. }: &Tally) -> String {
+pub(super) fn work(&Tally { copied, copied_bytes, changed, removed, unverified, altered, .. }: &Tally) -> String {
     let unverified = match unverified {
         0 => String::new(),
         count => format!(", {count} unverified (only their length could be checked)"),
     };
-    format!("Versions: {} copied, {changed} changed, {removed} removed{unverified}.", amount(copied, copied_bytes))
+    let altered = if altered == 0 { String::new() } else { format!(", {altered} with altered metadata") };
+    format!(
+        "Versions: {} copied, {changed} changed, {removed} removed{unverified}{altered}.",
+        amount(copied, copied_bytes)
+    )
 }
 
 /// A line for each note and error. Of the notes without a text in the state `routine`, only the first get one.
@@ -89,13 +99,14 @@ pub(super) fn to_json(kind: &str, report: &Report) -> Value {
                 "error": error, "removals_held": one.is_held })
     };
     json!({ "type": kind, "buckets": report.buckets.iter().map(bucket).collect::<Value>(), "notes": notes(&report.notes),
-            "counts": counts(&report.total()), "differences": report.differences() })
+            "counts": counts(&report.total()), "differences": report.differences(), "unchecked": report.unchecked() })
 }
 
 fn counts(tally: &Tally) -> Value {
     json!({ "keys": tally.keys, "versions": tally.versions, "bytes": tally.bytes, "to_copy": tally.missing,
             "to_copy_bytes": tally.missing_bytes, "to_remove": tally.removals, "copied": tally.copied,
-            "copied_bytes": tally.copied_bytes, "changed": tally.changed, "removed": tally.removed, "unverified": tally.unverified })
+            "copied_bytes": tally.copied_bytes, "changed": tally.changed, "removed": tally.removed, "unverified": tally.unverified,
+            "altered": tally.altered })
 }
 
 fn table(report: &Report, [third, fourth]: [&'static str; 2], cells: fn(&Outcome) -> [String; 2]) -> String {

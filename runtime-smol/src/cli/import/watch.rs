@@ -131,14 +131,23 @@ impl Watcher for &Watch<'_> {
         let mut state = self.state();
         let stage = match state.pass.as_ref().map(|(_, mode)| *mode) {
             Some(Mode::Plan) if !kind.is_pending() || (self.args.dry_run && matches!(kind, Kind::Surplus)) => "plan",
-            Some(Mode::Copy) if matches!(kind, Kind::Failed(_)) || (self.args.follow && !kind.is_pending()) => "copy",
+            Some(Mode::Copy)
+                if matches!(kind, Kind::Failed(_) | Kind::Altered(_)) || (self.args.follow && !kind.is_pending()) =>
+            {
+                "copy"
+            }
             Some(Mode::Compare) => "report",
             Some(Mode::Plan | Mode::Copy) | None => return,
         };
         let version = if id.is_empty() || id == "null" { String::new() } else { format!(" (version {id})") };
-        let advice =
-            if matches!(kind, Kind::Failed(error) if error.code == "BadDigest") { "; see --no-etag-check" } else { "" };
+        let advice = if let Kind::Failed(error) = kind { advice_for(error) } else { "" };
         let mut line = for_people(&format!("{bucket}/{key}{version}: {kind}{advice}"));
+        if stage == "plan"
+            && self.args.overwrite_local_changes
+            && matches!(kind, Kind::ChangedHere | Kind::MaybeChangedHere)
+        {
+            line = for_people(&format!("{bucket}/{key}{version}: its local changes WILL BE REVERTED"));
+        }
         if stage == "plan" && !self.args.dry_run && !self.output.is_json() {
             state.named_in_plan += 1;
             match state.named_in_plan.saturating_sub(EXAMPLES) {
@@ -180,5 +189,16 @@ impl Watcher for &Watch<'_> {
         lines.push(summary);
         *state = State { said: std::mem::take(&mut state.said), last_round: lines, ..State::default() };
         self.print(&(text, json), !round.as_ref().is_ok_and(Report::is_equal)).is_ok()
+    }
+}
+
+/// Names the option that gets around this failure.
+fn advice_for(error: &Error) -> &'static str {
+    match error.code.as_str() {
+        "BadDigest" => "; see --no-etag-check",
+        "MetadataTooLarge" | "RequestHeaderSectionTooLarge" => "; see --trim-metadata",
+        _ if error.status == 431 => "; see --trim-metadata",
+        _ if error.message.contains("--encryption-key") => "; or see --allow-unencrypted",
+        _ => "",
     }
 }

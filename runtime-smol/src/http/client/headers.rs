@@ -44,6 +44,11 @@ impl AnswerHeaders {
             .map(|(name, value)| (self.text(name).into(), header_text::of_bytes(self.bytes(value).into())))
     }
 
+    /// Whether [`texts`](Self::texts) converts a value that is not UTF-8.
+    pub(crate) fn has_latin1(&self) -> bool {
+        self.places.iter().any(|(_, value)| str::from_utf8(self.bytes(value)).is_err())
+    }
+
     fn text(&self, place: &Range<usize>) -> &str {
         str::from_utf8(self.bytes(place)).unwrap_or_default()
     }

@@ -7,11 +7,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use lode_core::base::address::ServerAddress;
+use lode_core::http::proxy::Proxy;
 
 use super::connect::{connect, encrypt};
 use super::connection::{Connection, Slot};
 use super::error::ClientError;
 use super::limits::ClientLimits;
+use super::proxy;
 use crate::http::stream::Stream;
 use crate::tls::Trust;
 
@@ -56,10 +58,17 @@ impl Pool {
         &self,
         endpoint: &ServerAddress,
         trust: Option<Trust>,
+        proxy: Option<&Proxy>,
     ) -> Result<Box<Connection>, ClientError> {
         let slot = self.reserve()?;
         let (limit, began) = (self.limits.connect, Instant::now());
-        let socket = connect(endpoint, limit).await?;
+        let mut socket = match proxy {
+            Some(proxy) => proxy::connect(proxy, endpoint, limit).await?,
+            None => connect(endpoint, limit).await?,
+        };
+        if let Some(proxy) = proxy.filter(|_| trust.is_some()) {
+            proxy::open_tunnel(&mut socket, proxy, endpoint, limit.saturating_sub(began.elapsed())).await?;
+        }
         let stream = match trust {
             None => Stream::Plain(socket),
             Some(trust) => encrypt(endpoint, socket, &trust, limit.saturating_sub(began.elapsed())).await?,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use http_types::Method;
 use lode_core::base::address::ServerAddress;
+use lode_core::http::proxy::Proxy;
 
 use super::error::RequestError;
 use crate::http::characters::{is_text_value, is_token, is_value};
@@ -102,15 +103,27 @@ impl<'a> Request<'a> {
 
     /// Encodes the head, or returns what is wrong with the request.
     pub(super) fn encode_head(&self, server: &ServerAddress, length: BodyLength) -> Result<Vec<u8>, RequestError> {
+        self.encode_head_via(None, server, length)
+    }
+
+    /// Encodes the head for a proxy that forwards the request, if there is one.
+    pub(super) fn encode_head_via(
+        &self,
+        proxy: Option<&Proxy>,
+        server: &ServerAddress,
+        length: BodyLength,
+    ) -> Result<Vec<u8>, RequestError> {
         if !is_target(self.target) {
             return Err(RequestError::Target { target: self.target.to_owned() });
         }
         let host = self.host.filter(|host| is_value(host.as_bytes())).unwrap_or(server.as_str());
         let mut head = Vec::with_capacity(512);
-        for part in [self.method.as_ref(), " ", self.target, " HTTP/1.1\r\nhost: ", host, "\r\n"] {
+        let [scheme, authority] = if proxy.is_some() { ["http://", host] } else { ["", ""] };
+        for part in [self.method.as_ref(), " ", scheme, authority, self.target, " HTTP/1.1\r\nhost: ", host, "\r\n"] {
             head.extend_from_slice(part.as_bytes());
         }
-        for &(name, value) in &self.headers {
+        let login = proxy.and_then(|proxy| proxy.authorization.as_deref()).map(|value| ("proxy-authorization", value));
+        for (name, value) in self.headers.iter().copied().chain(login) {
             if !is_token(name.as_bytes()) || OWN_HEADERS.iter().any(|own| own.eq_ignore_ascii_case(name)) {
                 return Err(RequestError::HeaderName { name: name.to_owned() });
             }

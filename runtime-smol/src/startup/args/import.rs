@@ -14,7 +14,8 @@ use crate::startup::declared_file::text_of;
 /// Import buckets, versions, settings and users from MinIO or another S3 store
 ///
 /// The command shows its plan and asks for confirmation. It only reads the source, which can stay in use. You can interrupt it:
-/// each run copies what has changed, including deletions. It never overwrites an object that a client wrote to Lode.
+/// each run copies what has changed, including deletions. It never overwrites an object that a client wrote to Lode, and
+/// reverts no other change made in Lode unless you allow it.
 ///
 /// At the end it compares both stores, and exits with status 0 if they match. With --json, it prints one line each for the
 /// plan, every difference and every report.
@@ -27,9 +28,17 @@ pub(crate) struct ImportStoreArgs {
     /// File with the source's access key; without one, requests are not signed
     ///
     /// It has two lines, as `lode key create` prints them. The names may also be MINIO_ROOT_USER and MINIO_ROOT_PASSWORD. For
-    /// temporary credentials, add AWS_SESSION_TOKEN.
+    /// temporary credentials, add AWS_SESSION_TOKEN. AWS credentials files, Amazon's CSV file and MinIO's JSON file work too.
     #[arg(long, value_name = "FILE")]
     pub(crate) source_key_file: Option<PathBuf>,
+
+    /// AWS profile with the source's access key, from ~/.aws or --source-key-file; or an alias, if that file is mc's config.json
+    #[arg(long, value_name = "NAME")]
+    pub(crate) source_profile: Option<String>,
+
+    /// Import only this folder, and remove it from the object keys. This reverses `lode replicate add --target-prefix`
+    #[arg(long, value_name = "FOLDER")]
+    pub(crate) source_prefix: Option<String>,
 
     /// Region of the source [default: detected]
     #[arg(long, value_name = "REGION")]
@@ -66,6 +75,27 @@ pub(crate) struct ImportStoreArgs {
     /// Do not check content against its ETag, for a store whose ETags only look like MD5s
     #[arg(long)]
     pub(crate) no_etag_check: bool,
+
+    /// Copy only the current version of each object
+    ///
+    /// Older versions cannot be added later. This also works with an access key that may only list and read, and with public
+    /// buckets. Settings, tags and locks that the access key may not read are then left out.
+    #[arg(long)]
+    pub(crate) current_only: bool,
+
+    /// Store objects as plain text even if the source encrypts them, as Amazon always does
+    #[arg(long)]
+    pub(crate) allow_unencrypted: bool,
+
+    /// If an object has too much metadata, copy it without its largest entries
+    #[arg(long)]
+    pub(crate) trim_metadata: bool,
+
+    /// Revert deletions, and changes of tags, locks, settings and users, that were made in Lode since the last import
+    ///
+    /// Versions and delete markers that clients have added in Lode always stay.
+    #[arg(long, conflicts_with = "follow")]
+    pub(crate) overwrite_local_changes: bool,
 
     /// Only show the plan, including what would be skipped or deleted
     #[arg(long)]

@@ -15,8 +15,7 @@ use super::values::bytes;
 /// The server copies existing objects and then each change, in the background. To restore a bucket from the target, use `lode
 /// import`.
 ///
-/// Replication is tested with Lode, MinIO and SeaweedFS as targets, and recovery with Lode and MinIO. With other S3 stores,
-/// rehearse a recovery first: see "Tested stores" in the manual.
+/// The manual lists the providers that were tested. With any other S3 store, rehearse a recovery first.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\
 Examples:
@@ -42,8 +41,7 @@ pub(crate) enum ReplicateAction {
     },
     /// Compare a bucket with its target; exit with status 0 if they match
     ///
-    /// It compares versions, sizes, ETags, tags and locks, and reads no content. With --json, each difference and the summary
-    /// are one line.
+    /// It compares versions, sizes, ETags, tags, locks and encryption. With --json, each difference and the summary are one line.
     Verify {
         #[command(flatten)]
         replica: OneReplica,
@@ -51,19 +49,51 @@ pub(crate) enum ReplicateAction {
         /// Skip tags and locks that need one request per version
         #[arg(long)]
         quick: bool,
+
+        /// Also read every version on both sides and compare the bytes. The target's provider may charge for the download
+        #[arg(long)]
+        content: bool,
     },
     /// Compare a bucket with its target, and send what is missing
     Resync {
         #[command(flatten)]
         replica: OneReplica,
 
-        /// Apply deletions even if they affect more than 10% of the bucket, and overwrite newer copies at the target
+        /// Apply the deletions that are held back, and overwrite newer copies at the target. Lists them first, and asks on a terminal
         #[arg(long)]
         allow_removals: bool,
+
+        /// Do not ask for confirmation
+        #[arg(long, requires = "allow_removals")]
+        yes: bool,
 
         /// Show progress until everything is copied
         #[arg(long)]
         wait: bool,
+    },
+    /// List the objects that could not be copied, with their errors
+    Failures(OneReplica),
+    /// Try failed objects again now
+    Retry {
+        #[command(flatten)]
+        replica: OneReplica,
+
+        /// Only the object with this key
+        #[arg(long, value_name = "KEY")]
+        key: Option<String>,
+    },
+    /// Stop reporting and retrying failed objects; `verify` still lists what the target lacks
+    Drop {
+        #[command(flatten)]
+        replica: OneReplica,
+
+        /// The object with this key
+        #[arg(long, value_name = "KEY", required_unless_present = "all")]
+        key: Option<String>,
+
+        /// All failed objects
+        #[arg(long, conflicts_with = "key")]
+        all: bool,
     },
     /// Stop replicating and discard the target's access key; objects at the target remain
     #[command(alias = "delete")]
@@ -92,10 +122,14 @@ pub(crate) struct NewReplica {
     /// The target, as the server reaches it: http(s)://HOST:PORT/BUCKET. A missing bucket is created
     pub(crate) url: String,
 
-    /// File with the target's access key, as printed by `lode key create`. It is sent to the server, so use HTTPS or run this
-    /// on the server
-    #[arg(long, value_name = "FILE")]
-    pub(crate) target_key_file: PathBuf,
+    /// File with the target's access key, from `lode key create`, Amazon (CSV) or MinIO (JSON). It is sent to the server, so
+    /// use HTTPS or run this on the server
+    #[arg(long, value_name = "FILE", required_unless_present = "target_profile")]
+    pub(crate) target_key_file: Option<PathBuf>,
+
+    /// AWS profile with the target's access key, from ~/.aws or --target-key-file; or an alias, if that file is mc's config.json
+    #[arg(long, value_name = "NAME")]
+    pub(crate) target_profile: Option<String>,
 
     /// Region of the target [default: detected]
     #[arg(long, value_name = "REGION")]
@@ -112,6 +146,22 @@ pub(crate) struct NewReplica {
     /// Replicate only object keys with this prefix
     #[arg(long, value_name = "TEXT")]
     pub(crate) prefix: Option<String>,
+
+    /// Store the copies in this folder of the target bucket
+    #[arg(long, value_name = "FOLDER")]
+    pub(crate) target_prefix: Option<String>,
+
+    /// Storage class of new copies, such as STANDARD_IA
+    #[arg(long, value_name = "CLASS")]
+    pub(crate) storage_class: Option<String>,
+
+    /// Copy encrypted objects even if the target does not confirm that it encrypts them
+    #[arg(long)]
+    pub(crate) allow_unencrypted: bool,
+
+    /// Copy locked objects even if the target bucket has no Object Lock
+    #[arg(long)]
+    pub(crate) allow_unlocked: bool,
 
     /// Leave objects at the target when they are deleted here
     #[arg(long)]
@@ -142,7 +192,12 @@ impl ReplicateAction {
         match self {
             Self::Add(new) => &new.common,
             Self::List { common, .. } => common,
-            Self::Verify { replica, .. } | Self::Resync { replica, .. } | Self::Remove(replica) => &replica.common,
+            Self::Verify { replica, .. }
+            | Self::Resync { replica, .. }
+            | Self::Failures(replica)
+            | Self::Retry { replica, .. }
+            | Self::Drop { replica, .. }
+            | Self::Remove(replica) => &replica.common,
         }
     }
 }

@@ -22,6 +22,19 @@ pub(crate) enum TargetAction {
     List(Common),
     /// Send a test event, and wait until the target accepts it
     Test(OneTarget),
+    /// List the events that a target has refused, and the later events of their objects
+    Failures(TargetFailures),
+    /// Retry refused events now
+    Retry(TargetFailures),
+    /// Give up refused events, so that the later events of their objects are sent
+    Drop {
+        #[command(flatten)]
+        failures: TargetFailures,
+
+        /// Drop the refused events of all objects
+        #[arg(long, required_unless_present = "object", conflicts_with = "object")]
+        all: bool,
+    },
     /// Stop reporting that a target may have missed events
     ClearGap(OneTarget),
     /// Remove a target that no bucket uses, and drop its queued events
@@ -36,6 +49,16 @@ pub(crate) struct OneTarget {
 
     #[command(flatten)]
     pub(crate) common: Common,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct TargetFailures {
+    #[command(flatten)]
+    pub(crate) target: OneTarget,
+
+    /// Only the events of this object
+    #[arg(long = "key", value_name = "BUCKET/KEY")]
+    pub(crate) object: Option<String>,
 }
 
 #[derive(Debug, Args)]
@@ -62,6 +85,10 @@ pub(crate) struct NewTarget {
     #[arg(long, value_name = "KEY")]
     pub(crate) routing_key: Option<String>,
 
+    /// Do not retry an event that a full AMQP queue rejects: that queue misses it, and the others get no duplicates
+    #[arg(long, requires = "exchange")]
+    pub(crate) skip_full_queues: bool,
+
     /// Maximum number of queued events; beyond that the oldest are dropped [default: 100000]
     #[arg(long, value_name = "NUMBER")]
     pub(crate) queue_limit: Option<std::num::NonZeroU64>,
@@ -72,6 +99,9 @@ impl TargetAction {
         match self {
             Self::List(common) => common,
             Self::Add(NewTarget { target, .. })
+            | Self::Failures(TargetFailures { target, .. })
+            | Self::Retry(TargetFailures { target, .. })
+            | Self::Drop { failures: TargetFailures { target, .. }, .. }
             | Self::Test(target)
             | Self::ClearGap(target)
             | Self::Remove(target) => &target.common,

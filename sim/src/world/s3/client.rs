@@ -19,8 +19,9 @@ use lode_core::object::Bucket;
 
 use super::copies::Copies;
 use super::encryption::Protection;
+use super::far::Quirks;
 use super::http::{Received, Sent};
-use super::tasks::{Desk, Order, Outcome};
+use super::tasks::{Desk, Order, Outcome, locked};
 use super::undo::past::Past;
 use super::{requests, responses};
 use crate::base::coverage::InnerPoint;
@@ -204,6 +205,10 @@ impl Client {
     fn unique(&self) -> u64 {
         self.records.counter.set(self.records.counter.get() + 1);
         self.records.counter.get()
+    }
+
+    fn far_quirks(&self) -> Quirks {
+        locked(&self.records.copies.borrow().far).quirks.clone()
     }
 
     fn marks(&self) -> Marks {

@@ -7,6 +7,7 @@
 //! | `copies_are_in_order` | no version comes after a newer one, or twice |
 //! | `copies_are_true` | each copy has the bytes of its original; an imported one also its id, time and entity tag |
 //! | `replica_loses_nothing` | a replica gets only deletions and removals that a client has made, and that its rule allows |
+//! | `replica_keeps_encryption` | the copy of an encrypted object is encrypted, unless the operator has allowed plain copies |
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -20,14 +21,15 @@ use lode_core::catalog::{CatalogRequest, query};
 use lode_core::object::origin::Origin;
 
 use super::client::Client;
-use super::far::{Far, FarBucket, FarVersion, Line, News, SOURCE};
+use super::encryption::Protection;
+use super::far::{ENCRYPTION, Far, FarBucket, FarVersion, Line, News, Quirks, SOURCE};
 use super::{locked, parsed};
 use crate::base::coverage::InnerPoint;
 use crate::base::node::Node;
 use crate::base::trace::MarkKind;
-use crate::history::s3_log::{Asked, BUCKETS, Call, NULL, name_of};
+use crate::history::s3_log::{Asked, BUCKETS, Call, NULL};
 use crate::plan::kind::Kind;
-use crate::plan::{CopyAction, Operation};
+use crate::plan::{CopyAction, Operation, Quirk};
 use crate::world::World;
 use crate::world::catalog::wall_time;
 
@@ -66,7 +68,12 @@ impl World<'_> {
     pub(super) fn far_store_acts(&mut self, operation: &Operation, action: CopyAction) -> Option<CopyAction> {
         let records = std::rc::Rc::clone(&self.s3.records);
         let copies = &mut *records.copies.borrow_mut();
-        let (far, key) = (&mut *locked(&copies.far), name_of(operation.name));
+        let far = &mut *locked(&copies.far);
+        far.quirks = Quirks(self.plan.quirks().collect());
+        if far.quirks.has(Quirk::Generations) {
+            far.source.keeps_versions = Some(true);
+        }
+        let key = far.quirks.source_key(operation.name);
         (copies.is_on, far.seed) = (true, self.plan.seed);
         match action {
             CopyAction::WriteThere(write) => {
@@ -82,11 +89,13 @@ impl World<'_> {
             }
             CopyAction::Replicate { has_bucket, .. } => {
                 if has_bucket && far.replica.is_none() {
-                    far.replica.insert(FarBucket::default()).keeps_versions = Some(true);
+                    far.replica.insert(FarBucket::default()).keeps_versions =
+                        (!far.quirks.has(Quirk::NoVersions)).then_some(true);
                 }
                 return self.plan.replica();
             }
             CopyAction::WriteHere | CopyAction::Import { .. } => return Some(action),
+            CopyAction::Quirk(_) => {}
         }
         None
     }
@@ -155,7 +164,11 @@ impl World<'_> {
     /// The checker that objects to this change of the replica.
     fn judge_courier(&mut self, copy: &FarVersion, is_removed: bool) -> Option<&'static str> {
         let Some(CopyAction::Replicate { deletes, removes_versions, .. }) = self.plan.replica() else { return None };
-        let key = copy.line.key.strip_prefix('k')?.parse().ok()?;
+        let Some(key) = copy.line.key.strip_prefix('k').and_then(|number| number.parse().ok()) else {
+            // A probe may leave nothing there. Without versioning, a DELETE leaves no marker.
+            let has_markers = locked(&self.s3.records.copies.borrow().far).replica.as_ref()?.keeps_versions.is_some();
+            return (has_markers || !copy.line.is_marker()).then_some("copies_are_true");
+        };
         let ours = self.live_versions(key);
         let (copies, log) = (self.s3.records.copies.borrow(), self.s3.records.log.borrow());
         let mut calls = log.calls.iter().filter(|call| call.key == key);
@@ -181,6 +194,11 @@ impl World<'_> {
             Origin::read(version.metadata.get("x-amz-meta-lode-origin")?).map(|origin| (origin.time, origin.number))
         };
         let far = locked(&copies.far);
+        let needs_encryption =
+            Protection::of(self.plan.seed, key) == Protection::Operator && !far.quirks.allows_unencrypted();
+        if needs_encryption && !copy.metadata.contains_key(ENCRYPTION) {
+            return Some("replica_keeps_encryption");
+        }
         let past = far.replica.as_ref()?.past.iter().filter(|other| other.line.key == copy.line.key);
         if !may_repeat && past.filter(|other| place(other) >= place(copy)).count() > 1 {
             return Some("copies_are_in_order");

@@ -1,9 +1,12 @@
 //! The far store: a small S3 store that shares no code with ours. It checks no signatures, and has no locks and no settings.
 
 mod calls;
+mod listing;
+mod quirks;
+mod request;
 pub(super) mod wire;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
 use lode_core::base::time::{Instant, WallTime};
@@ -11,13 +14,14 @@ use md5::{Digest as _, Md5};
 
 use crate::base::coverage::InnerPoint;
 use crate::base::node::Node;
-use crate::history::s3_log::{Bytes, NULL};
-use crate::plan::{FarWrite, Trouble};
+use crate::history::s3_log::{Bytes, NULL, name_of};
+use crate::plan::{FarWrite, Quirk, Trouble};
 
 /// The name of the bucket that is imported, on both sides.
 pub(in crate::world) const SOURCE: &str = "attic";
 
 pub(super) const STAMP: &str = "x-amz-meta-stamp";
+pub(super) const ENCRYPTION: &str = "x-amz-server-side-encryption";
 
 /// What a listing shows of a version. No two versions of the source have the same.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -33,6 +37,7 @@ pub(super) struct Line {
 pub(super) struct FarVersion {
     pub(super) line: Line,
     parts: BTreeMap<usize, Bytes>,
+    /// The headers that each read returns.
     pub(super) metadata: BTreeMap<String, String>,
     pub(super) tags: BTreeMap<String, String>,
 }
@@ -56,8 +61,14 @@ pub(super) enum News {
     Removed(FarVersion),
 }
 
+#[derive(Clone, Default)]
+pub(super) struct Quirks(pub(super) Vec<Quirk>);
+
 #[derive(Default)]
 pub(super) struct Far {
+    pub(super) quirks: Quirks,
+    /// The stamps of the versions that the replica has refused, by their keys.
+    pub(super) refused: BTreeMap<String, BTreeSet<u64>>,
     pub(super) seed: u64,
     draws: u64,
     pub(super) source: FarBucket,
@@ -67,6 +78,46 @@ pub(super) struct Far {
     /// How many listings were wrongly empty.
     pub(super) lies: u64,
     pub(super) news: Vec<News>,
+}
+
+impl Quirks {
+    pub(super) fn has(&self, quirk: Quirk) -> bool {
+        self.0.contains(&quirk)
+    }
+
+    pub(super) fn lacks_tags(&self) -> bool {
+        self.0.iter().any(|quirk| matches!(quirk, Quirk::NoTags { .. }))
+    }
+
+    pub(super) fn lacks_encryption(&self) -> bool {
+        self.0.iter().any(|quirk| matches!(quirk, Quirk::NoEncryption { .. }))
+    }
+
+    pub(super) fn allows_unencrypted(&self) -> bool {
+        self.0.iter().any(|quirk| matches!(quirk, Quirk::NoEncryption { is_allowed: true, .. }))
+    }
+
+    pub(super) fn always_refuses(&self, stamp: u64) -> bool {
+        self.has(Quirk::RefusesVersions) && quarter_of(stamp) == 0
+    }
+
+    /// The key of an object in the bucket that is imported.
+    pub(super) fn source_key(&self, number: u16) -> String {
+        if self.has(Quirk::RawMarkers) { format!("k%3A{number}") } else { name_of(number) }
+    }
+
+    /// Whether the far store's own clients make this change.
+    fn permit(&self, write: FarWrite) -> bool {
+        match write {
+            FarWrite::Put | FarWrite::Upload => true,
+            FarWrite::Tag => !self.lacks_tags(),
+            FarWrite::KeepVersions | FarWrite::SuspendVersions => {
+                !self.has(Quirk::NoVersions) && !self.has(Quirk::Generations)
+            }
+            // An import has to invent a delete marker for these, and the checkers could not tell it from a wrong one.
+            FarWrite::Delete | FarWrite::RemoveVersion => !self.has(Quirk::Generations),
+        }
+    }
 }
 
 impl Line {
@@ -104,9 +155,14 @@ impl FarBucket {
         self.versions.iter().filter(move |version| version.line.key == key)
     }
 
-    /// Gives a new version its id and its time. Ids tell nothing about the order.
-    fn name(&self, mut version: FarVersion, millis: u64) -> FarVersion {
-        let id = format!("v{:08x}", Rng::with_seed(self.past.len() as u64).u32(..));
+    /// Gives a new version its id and its time. Only generations tell the order.
+    fn name(&self, mut version: FarVersion, millis: u64, quirks: &Quirks) -> FarVersion {
+        let number = self.past.len() as u64;
+        let id = if quirks.has(Quirk::Generations) {
+            (1_700_000_000_000_000 + number).to_string()
+        } else {
+            format!("v{:08x}", Rng::with_seed(number).u32(..))
+        };
         (version.line.id, version.line.millis) =
             (if self.keeps_versions == Some(true) { id } else { NULL.into() }, millis);
         version
@@ -132,6 +188,9 @@ impl Far {
 
     /// One of its own clients changes the source.
     pub(super) fn write(&mut self, key: &str, write: FarWrite, now: WallTime) {
+        if !self.quirks.permit(write) {
+            return;
+        }
         let (mut chance, millis, mut new) = (self.chance(), self.millis(now), FarVersion::marker(key));
         let bucket = &mut self.source;
         let own = (0..bucket.versions.len()).filter(|at| bucket.versions[*at].line.key == key);
@@ -152,10 +211,16 @@ impl Far {
                     new.parts.insert(number.into(), Bytes((0..chance.u16(32..300)).map(|_| chance.u8(..)).collect()));
                 }
                 new.metadata.insert(STAMP.to_owned(), self.draws.to_string());
+                if self.quirks.has(Quirk::EncryptsEverything) {
+                    new.metadata.insert(ENCRYPTION.to_owned(), "AES256".to_owned());
+                }
+                if self.quirks.has(Quirk::Decompresses) {
+                    new.metadata.insert("content-encoding".to_owned(), "gzip".to_owned());
+                }
                 new = new.with_etag(is_upload);
             }
         }
-        let new = bucket.name(new, millis);
+        let new = bucket.name(new, millis, &self.quirks);
         if bucket.past.iter().all(|old| old.line != new.line) {
             bucket.add(new);
         }
@@ -164,4 +229,9 @@ impl Far {
 
 fn etag_of(body: &[u8]) -> String {
     format!("\"{:x}\"", Md5::digest(body))
+}
+
+/// From 0 to 3. A remainder would not do, because stamps often advance in equal steps.
+fn quarter_of(stamp: u64) -> u8 {
+    Rng::with_seed(stamp).u8(0..4)
 }

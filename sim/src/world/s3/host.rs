@@ -12,7 +12,7 @@ use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::auth::access_key::AccessKey;
 use lode_core::auth::replica::Replica;
-use lode_core::auth::target::Target;
+use lode_core::auth::target::{SendError, SendErrorKind, Target};
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
@@ -175,7 +175,7 @@ fn answered(outcome: Outcome) -> ApiResponse {
     *response
 }
 
-fn sum_of(content: &[u8], algorithm: ChecksumAlgorithm) -> S3Checksum {
+pub(super) fn sum_of(content: &[u8], algorithm: ChecksumAlgorithm) -> S3Checksum {
     let mut hasher = ChecksumHasher::new(algorithm);
     hasher.update(content);
     hasher.finish()
@@ -244,14 +244,23 @@ impl Host for Server {
         Box::pin(std::future::ready(Some(text)))
     }
 
-    fn send_event<'a>(&'a self, target: &'a Target, body: String) -> BoxFuture<'a, Result<(), String>> {
+    fn send_event<'a>(&'a self, target: &'a Target, body: String) -> BoxFuture<'a, Result<(), SendError>> {
         Box::pin(async move {
             // Events that are sent at the same time overtake each other.
             self.sleep(Duration::from_millis(1 + self.random() % 20)).await;
             let (takes, is_taken) =
                 locked(&self.targets).receive(self.desk.clocks().world, target.id.to_string(), &body, self.random());
             self.sleep(takes).await;
-            if is_taken { Ok(()) } else { Err("it fails".to_owned()) }
+            if is_taken {
+                return Ok(());
+            }
+            // The guarantees hold whether the failure is blamed on the event or on the target.
+            let kind = match self.random() % 3 {
+                0 => SendErrorKind::Refused,
+                1 => SendErrorKind::Unclear,
+                _ => SendErrorKind::Unavailable,
+            };
+            Err(kind.because("it fails"))
         })
     }
 

@@ -143,7 +143,13 @@ fn play(steps: &[Step], ask: Ask<'_>) -> Vec<String> {
 fn requests_of(step: Step, number: u64, id: &BucketId, times: &[WallTime]) -> Vec<CatalogRequest> {
     let (version, time) = (|number| Version::new(number).expect("a version"), |step: usize| times[step % times.len()]);
     let by_ada = |request| -> CatalogRequest {
-        let cause = Cause { source: Source::Request, user: "ada".into(), key: "KEY".into(), address: "::1".into() };
+        let cause = Cause {
+            source: Source::Request,
+            user: "ada".into(),
+            key: "KEY".into(),
+            address: "::1".into(),
+            ..Cause::default()
+        };
         HistoryRequest::By { cause: cause.into(), request }.into()
     };
     match step {

@@ -117,7 +117,7 @@ fn a_pooler_that_gives_each_client_a_connection_of_its_own_will_do() {
             assert!(matches!(outcome, Ok(CatalogAnswer::Written(_))), "{outcome:?}");
         }
     }
-    assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.schema_version"), "14");
+    assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.schema_version"), "15");
 }
 
 /// Lode cannot open a second connection to check for sharing. It need not, because no other client can use this

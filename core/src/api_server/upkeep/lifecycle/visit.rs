@@ -67,6 +67,14 @@ pub(super) enum Status {
 }
 
 impl Candidate {
+    /// Whether its age counts from an arrival that has yet to be read, and the listed time is no estimate of that.
+    pub(super) fn is_dated_after(&self, now: WallTime) -> bool {
+        match self.status {
+            Status::Current => self.lifecycle_start.is_none() && self.written > now,
+            Status::Replaced { since, .. } => self.backdated.is_some() && since > now,
+        }
+    }
+
     /// When the rules remove this version. Without its tags or its arrival, the earliest time that is possible.
     pub(super) fn expires(&self, rules: &Lifecycle, tags: Option<&Tags>, calendar: Calendar) -> Option<WallTime> {
         let key = self.path.key.as_str();

@@ -313,8 +313,13 @@ fn read_kind(row: &Reading<'_>) -> Result<EventKind, DbError> {
 fn read_event(row: &Reading<'_>) -> Result<Event, DbError> {
     let is_object = row.get::<Option<i64>>("size_bytes")?.is_some();
     let source = Source::read(row.get("source")?).unwrap_or_default();
-    let cause =
-        Cause { source, user: row.get("user_name")?, key: row.get("access_key")?, address: row.get("address")? };
+    let cause = Cause {
+        source,
+        user: row.get("user_name")?,
+        key: row.get("access_key")?,
+        address: row.get("address")?,
+        ..Cause::default()
+    };
     Ok(Event {
         path: ObjectPath { bucket: row.text("bucket")?, key: row.text("key")? },
         time: row.time("time")?,

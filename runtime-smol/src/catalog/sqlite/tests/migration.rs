@@ -213,7 +213,7 @@ fn a_catalog_is_migrated_only_after_its_backup() {
     std::fs::remove_dir(&backup).unwrap();
 
     std::thread::scope(|scope| (0..4).for_each(|_| _ = scope.spawn(|| assert!(is_there(&open(&file), "a")))));
-    assert_eq!((schema_of(&file), schema_of(&backup)), (14, 5));
+    assert_eq!((schema_of(&file), schema_of(&backup)), (15, 5));
     assert!(is_there(&open(&backup), "a"));
 }
 
@@ -271,6 +271,7 @@ fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() 
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog");
     let scripts = concat!(
+        include_str!("../schema_15_undo.sql"),
         include_str!("../schema_14_undo.sql"),
         include_str!("../schema_13_undo.sql"),
         include_str!("../schema_12_undo.sql"),
@@ -290,14 +291,18 @@ fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() 
     write("UPDATE records SET key = 'tokens' WHERE kind = 'identity'");
     assert_eq!((undo(), schema_of(&file), changes()), (Ok(()), 10, "all subjects 1".to_owned()));
     drop(open(&file));
-    assert_eq!((schema_of(&file), changes()), (14, "all subjects 1,identity key ada 7".to_owned()));
+    assert_eq!((schema_of(&file), changes()), (15, "all subjects 1,identity key ada 7".to_owned()));
 }
 
 #[test]
 fn there_is_no_way_back_with_an_origin_or_a_replica() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog");
-    let scripts = concat!(include_str!("../schema_14_undo.sql"), include_str!("../schema_13_undo.sql"));
+    let scripts = concat!(
+        include_str!("../schema_15_undo.sql"),
+        include_str!("../schema_14_undo.sql"),
+        include_str!("../schema_13_undo.sql")
+    );
     let undo = || rusqlite::Connection::open(&file).unwrap().execute_batch(scripts);
     let write = |sql: &str| super::super::open::for_writing(&file).unwrap().execute_batch(sql).unwrap();
     for (table, row, reason) in [

@@ -42,7 +42,7 @@ const OTHER_ROWS: &str = "
     INSERT INTO histories (id, bucket, created) VALUES (1, 'former', 1);
     INSERT INTO events VALUES (1, 5, 1, 'k', 'tagged', 1, 0, NULL, NULL, 'request', '', '', '', NULL, 4, 0, NULL);
     INSERT INTO kept VALUES (1, 'k', 1, x'00000000000000000000000000000003', 1, 5, NULL, NULL, NULL, NULL, NULL, '', '', 0);
-    INSERT INTO outbox VALUES ('queue', 1, 5, '');
+    INSERT INTO outbox VALUES ('queue', 1, 5, '', 'digest', 5, 1, '');
     INSERT INTO listeners VALUES ('former', 'queue', 5);
     INSERT INTO dead_uploads VALUES ('cc', 5);
     INSERT INTO records VALUES ('long', 'one', hex(zeroblob(10000))), ('removed', 'one', hex(zeroblob(5000)));

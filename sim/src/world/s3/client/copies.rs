@@ -41,13 +41,14 @@ impl Client {
     pub(super) async fn act_on_copies(&self, action: CopyAction) {
         match action {
             CopyAction::Import { killed_after } => Box::pin(self.import(killed_after)).await,
-            CopyAction::WriteHere => {
-                drop(self.beside_import("PUT", &name_of(self.key), Vec::new(), self.body(50)).await)
-            }
+            CopyAction::WriteHere => drop(
+                self.beside_import("PUT", &self.far_quirks().source_key(self.key), Vec::new(), self.body(50)).await,
+            ),
             CopyAction::Replicate { deletes, removes_versions, queue_limit, .. } => {
                 let rule = json!({
                     "url": "http://far.invalid", "access_key": "far", "secret_key": "the-far-secret", "part_bytes": 1,
                     "deletes": deletes, "removes_versions": removes_versions, "queue_limit": queue_limit,
+                    "allows_unencrypted": self.far_quirks().allows_unencrypted(),
                 });
                 let add = Sent::Admin("PUT", format!("/-/admin/add-replica?bucket={}", BUCKETS[0]), rule.to_string());
                 self.repeat(async |client| {
@@ -56,7 +57,9 @@ impl Client {
                 })
                 .await;
             }
-            CopyAction::WriteThere(_) | CopyAction::Trouble { .. } => unreachable!("the world does this"),
+            CopyAction::WriteThere(_) | CopyAction::Trouble { .. } | CopyAction::Quirk(_) => {
+                unreachable!("the world does this")
+            }
         }
     }
 
@@ -68,9 +71,9 @@ impl Client {
         // No server can read the others.
         let keys = keys.into_iter().filter(|key| !matches!(Protection::of(self.seed, *key), Protection::Client(_)));
         let keys: Vec<u16> = keys.collect();
-        if self.await_replica(rule, &keys).await {
+        if let Some(report) = self.await_replica(rule, &keys).await {
             for key in keys {
-                self.of(key).compare_replica(deletes).await;
+                self.of(key).compare_replica(deletes, &report).await;
             }
         }
     }
@@ -82,6 +85,7 @@ impl Client {
         query: requests::NextPage,
         body: Bytes,
     ) -> Option<HttpResponse> {
+        let key = key.replace('%', "%25");
         let request =
             HttpRequest { query, body, ..HttpRequest::new(method, format!("/{SOURCE}/{key}"), Signer::Root, 0) };
         let received = self.send(Sent::S3(request)).await;
@@ -107,8 +111,14 @@ impl Client {
             let key = Credentials { id: ROOT.into(), secret: access_key(ROOT).secret, token: None };
             Store::new(Arc::<Wire>::clone(wire), endpoint, Some(key))
         });
-        let options =
-            Options { at_a_time: self.number(1..=3), part_bytes: Some(32), removes_any: true, ..Options::default() };
+        let options = Options {
+            at_a_time: self.number(1..=3),
+            part_bytes: Some(32),
+            removes_any: true,
+            // A recovery that lacks blobs may have lost the record of the import, which then needs consent.
+            overwrites_local_changes: self.has_lost_blobs(),
+            ..Options::default()
+        };
         let import = Import { source, target, buckets: vec![(SOURCE.into(), SOURCE.into())], users: None, options };
         let (mut told, mut steps) = (Differences(BTreeSet::new()), 0..killed_after.map_or(u32::MAX, u32::from));
         let mut run = Box::pin(import.run(&mut told));
@@ -199,14 +209,31 @@ impl Client {
         unequal
     }
 
-    /// Does what the state of the replica advises. Returns whether it says that these keys are current.
-    async fn await_replica(&self, rule: CopyAction, keys: &[u16]) -> bool {
+    /// Whether this key's objects must not be sent, because the far store would not encrypt them.
+    fn is_withheld(&self, key: u16) -> bool {
+        let quirks = self.far_quirks();
+        Protection::of(self.seed, key) == Protection::Operator
+            && quirks.lacks_encryption()
+            && !quirks.allows_unencrypted()
+    }
+
+    /// The stamps of this key's versions that the far store has refused.
+    fn refused(&self, key: u16) -> BTreeSet<u64> {
+        locked(&self.records.copies.borrow().far).refused.get(&name_of(key)).cloned().unwrap_or_default()
+    }
+
+    /// Does what the state of the replica advises. Returns the report once it says that each of these keys is current, or has
+    /// failed for a reason.
+    async fn await_replica(&self, rule: CopyAction, keys: &[u16]) -> Option<Json> {
+        let must_succeed = |key: u16| !self.is_withheld(key) && self.refused(key).is_empty();
+        let mut retried = 0;
         let (mut report, mut is_added) = (Json::Null, false);
         for _ in 0..LOOKS.0 {
             self.desk.order(Order::Sleep(LOOKS.1)).await;
             let Some((_, all)) = self.administer("GET", "replicas").await else { continue };
             report = all["replicas"][0].clone();
             let is_owed = self.records.copies.borrow().has_replica && !self.has_lost_blobs();
+            let refused: usize = keys.iter().map(|key| self.refused(*key).len()).sum();
             let mut failures = report["failures"].as_array().into_iter().flatten();
             if report.is_null() || report["state"] == "stopped" {
                 if is_owed || std::mem::replace(&mut is_added, true) {
@@ -217,18 +244,28 @@ impl Client {
                 continue;
             } else if report["held_removals"] != 0 {
                 self.administer("POST", &format!("resync-replica?bucket={}&removals=true", BUCKETS[0])).await;
-            } else if !failures.any(|failure| keys.iter().any(|key| failure["key"] == name_of(*key))) {
-                return true;
+            } else if refused > retried {
+                let answer = self.administer("POST", &format!("retry-replica-failures?bucket={}", BUCKETS[0])).await;
+                if answer.is_some_and(|(status, _)| status < 300) {
+                    retried = refused;
+                }
+            } else if !failures
+                .any(|failure| keys.iter().any(|key| failure["key"] == name_of(*key) && must_succeed(*key)))
+            {
+                return Some(report);
             }
         }
         if self.records.copies.borrow().has_replica && !self.has_lost_blobs() {
             self.complain("copies_converge", format!("the replica is {report}"));
         }
-        false
+        None
     }
 
-    /// The replica has the current object of this key. One that keeps versions has the others, too.
-    async fn compare_replica(&self, deletes: bool) -> Option<()> {
+    /// The replica has the current object of this key. One that keeps versions has the others, too. The report must show what is missing.
+    async fn compare_replica(&self, deletes: bool, report: &Json) -> Option<()> {
+        let quirks = self.far_quirks();
+        let omits_tags =
+            quirks.lacks_tags() && report["omitted"].as_array().is_some_and(|all| all.contains(&json!("tags")));
         let (there, has_history): (Vec<FarVersion>, _) = {
             let copies = self.records.copies.borrow();
             let far = locked(&copies.far);
@@ -238,7 +275,7 @@ impl Client {
         let mut ours = self.list(Listing::Versions).await?;
         ours.retain(|entry| entry.key == self.key && !entry.is_marker && (entry.is_latest || has_history));
         let complain =
-            |what| self.complain("verdicts_are_true", format!("the replica is called current, but {what}: {there:?}"));
+            |what| self.complain("verdicts_are_true", format!("the replica is {report}, but {what}: {there:?}"));
         // A catalog that may lack objects deletes nothing.
         let is_deleted = deletes && !self.has_lost_blobs() && !ours.iter().any(|entry| entry.is_latest);
         if is_deleted && there.last().is_some_and(|last| !last.line.is_marker()) {
@@ -247,10 +284,18 @@ impl Client {
         for entry in ours {
             let object = self.get(Some(&entry.id), Portion::Whole).await?;
             let tags = self.call(Asked::Show { facet: Facet::Tags, version: Some(entry.id.clone()) }).await;
+            // A version that was refused once cannot follow a newer one.
+            let is_refused = object.stamp.is_some_and(|stamp| {
+                quirks.always_refuses(stamp) || (!entry.is_latest && self.refused(self.key).contains(&stamp))
+            });
+            let is_reported = (is_refused || self.is_withheld(self.key)) && report["state"] != "current";
             let mut copies = there.iter().rev().take(if entry.is_latest { 1 } else { usize::MAX });
             match copies.find(|copy| copy.stamp() == object.stamp && copy.body() == object.body) {
+                None if is_reported => {}
                 None => complain(format!("lacks {entry:?}, {object:?}")),
-                Some(copy) if differs_in_tags(copy, &tags) => complain(format!("not the tags {tags:?} of {object:?}")),
+                Some(copy) if differs_in_tags(copy, &tags) && !omits_tags => {
+                    complain(format!("not the tags {tags:?} of {object:?}"))
+                }
                 Some(_) => self.hit(InnerPoint::ReplicaEqual),
             }
         }

@@ -3,7 +3,7 @@
 use super::{Client, LONGEST_PAUSE_US};
 use crate::base::coverage::Point;
 use crate::history::s3_log::{Asked, Bytes, Marks, Portion, Told};
-use crate::plan::UploadEnd;
+use crate::plan::{Quirk, UploadEnd};
 use crate::world::s3::tasks::both;
 
 /// What an upload looks like.
@@ -86,7 +86,8 @@ impl Client {
             self.hit(Point::S3PartCopied);
             return Some(part);
         }
-        let body = self.body(shape.part_bytes);
+        let extra_bytes = if self.far_quirks().has(Quirk::EqualParts) { number % 3 } else { 0 };
+        let body = self.body(shape.part_bytes + u64::from(extra_bytes));
         let told = self.insist(|| Asked::Part { upload: upload.to_owned(), number, body: body.clone() }).await;
         if let Told::Done { name, .. } = told { Some((name, body)) } else { None }
     }

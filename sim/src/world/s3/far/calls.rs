@@ -1,67 +1,18 @@
-//! The far store answers requests. No key, id or tag of a run needs escaping.
-
-use std::collections::BTreeMap;
+//! The far store answers requests. No key, id or tag of a run needs escaping in XML.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use lode_core::base::time::WallTime;
+use lode_core::s3::checksum::ChecksumAlgorithm;
 use md5::{Digest as _, Md5};
 
-use super::{Far, FarBucket, FarVersion, Line, News, SOURCE, etag_of};
+use super::request::Call;
+use super::{ENCRYPTION, Far, FarBucket, FarVersion, News, SOURCE, etag_of};
 use crate::history::s3_log::Bytes;
-use crate::plan::Trouble;
-use crate::world::s3::http::{HttpResponse, Signed, exact_date_of, parsed};
+use crate::plan::{Quirk, Trouble};
+use crate::world::s3::host::sum_of;
+use crate::world::s3::http::{HttpResponse, parsed};
 use crate::world::s3::requests::{element, tag};
-
-pub(super) struct Call<'a> {
-    request: &'a Signed,
-    pub(super) bucket: &'a str,
-    pub(super) key: &'a str,
-    query: BTreeMap<String, String>,
-}
-
-impl<'a> Call<'a> {
-    pub(super) fn of(request: &'a Signed) -> Self {
-        let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
-        let (bucket, key) = path[1..].split_once('/').unwrap_or((&path[1..], ""));
-        Self { request, bucket, key, query: pairs(query) }
-    }
-
-    fn get(&self, name: &str) -> Option<&str> {
-        self.query.get(name).map(String::as_str)
-    }
-
-    /// The method, and the parameter that tells what the call is about.
-    pub(super) fn kind(&self) -> (&str, &str) {
-        let known = ["versions", "list-type", "versioning", "uploads", "uploadId", "tagging", "attributes"];
-        let other = if self.key.is_empty() && !self.query.is_empty() { "setting" } else { "" };
-        (self.request.method, known.into_iter().find(|name| self.get(name).is_some()).unwrap_or(other))
-    }
-
-    /// The key and the id after which a listing goes on.
-    pub(super) fn after(&self) -> (&str, &str) {
-        let plain = |name| self.get(name).and_then(|text| text.split('.').next());
-        let key = ["key-marker", "continuation-token", "start-after"].into_iter().find_map(plain);
-        (key.unwrap_or_default(), plain("version-id-marker").unwrap_or_default())
-    }
-
-    fn new_version(&self) -> FarVersion {
-        let headers = &self.request.headers;
-        let metadata = headers.0.iter().filter(|(name, _)| name.starts_with("x-amz-meta-")).cloned().collect();
-        FarVersion {
-            metadata,
-            tags: pairs(headers.get("x-amz-tagging").unwrap_or_default()),
-            ..FarVersion::marker(self.key)
-        }
-    }
-
-    /// The texts of all elements of this name in the body.
-    fn texts(&self, name: &str) -> Vec<String> {
-        let document = roxmltree::Document::parse(str::from_utf8(&self.request.body).unwrap_or_default());
-        let nodes = document.iter().flat_map(|document| document.descendants()).filter(|node| node.has_tag_name(name));
-        nodes.map(|node| node.text().unwrap_or_default().to_owned()).collect()
-    }
-}
 
 impl Far {
     pub(super) fn answer(&mut self, call: &Call<'_>, trouble: Option<Trouble>, now: WallTime) -> HttpResponse {
@@ -72,7 +23,10 @@ impl Far {
         let bucket = match &mut self.replica {
             _ if call.bucket == SOURCE => &mut self.source,
             Some(bucket) => bucket,
-            none if call.key.is_empty() && call.kind() == ("PUT", "") => none.insert(FarBucket::default()),
+            none if call.key.is_empty() && call.kind() == ("PUT", "") => {
+                let keeps_versions = call.quirks.has(Quirk::Generations).then_some(true);
+                none.insert(FarBucket { keeps_versions, ..FarBucket::default() })
+            }
             None => return error(404, "NoSuchBucket"),
         };
         if call.key.is_empty() {
@@ -84,14 +38,23 @@ impl Far {
         let found = bucket.versions.iter().rposition(is_meant);
         let new = match (call.kind(), bucket.uploads.get_mut(upload)) {
             (("PUT", ""), _) => FarVersion { parts: [(1, body)].into(), ..call.new_version() }.with_etag(false),
-            (("DELETE", ""), _) if id.is_none() => FarVersion::marker(call.key),
+            (("DELETE", ""), _) if id.is_none() => FarVersion::marker(&call.key),
             (("DELETE", ""), _) => {
+                let is_latest = bucket.of_key(&call.key).next_back().is_some_and(is_meant);
                 self.news.extend(found.map(|at| News::Removed(bucket.versions.remove(at))));
+                // An older generation never becomes live again.
+                if is_latest && call.quirks.has(Quirk::Generations) {
+                    let marker = bucket.name(FarVersion::marker(&call.key), millis, &call.quirks);
+                    bucket.add(marker);
+                }
                 return reply(204, "");
             }
             (("POST", "uploads"), _) => {
-                bucket.uploads.insert(self.draws.to_string(), call.new_version());
-                return reply(200, element("InitiateMultipartUploadResult", element("UploadId", self.draws)));
+                let new = call.new_version();
+                let response =
+                    new.confirm(reply(200, element("InitiateMultipartUploadResult", element("UploadId", self.draws))));
+                bucket.uploads.insert(self.draws.to_string(), new);
+                return response;
             }
             ((_, "uploadId"), None) => return error(404, "NoSuchUpload"),
             (("PUT", _), Some(open)) => {
@@ -114,9 +77,10 @@ impl Far {
                 return response;
             }
         };
-        let new = bucket.name(new, millis);
+        let new = bucket.name(new, millis, &call.quirks);
         let result = element("CompleteMultipartUploadResult", element("ETag", &new.line.etag));
         let response = reply(200, if upload.is_empty() { "" } else { &result }).with("etag", &new.line.etag);
+        let response = new.confirm(response);
         self.news.push(News::Added(new.clone()));
         bucket.add(new);
         response
@@ -142,53 +106,23 @@ impl FarBucket {
                     self.uploads.iter().map(|(id, open)| element("Key", &open.line.key) + &element("UploadId", id));
                 element("ListMultipartUploadsResult", all.map(|one| element("Upload", one)).collect::<String>())
             }
-            (_, "versions" | "list-type") => self.list(call, page, trouble, unique),
+            (_, "versions" | "list-type" | "max-keys") => self.list(call, page, trouble, unique),
+            _ if call.quirks.has(Quirk::EmptyNotFound) => return reply(404, ""),
             _ => return error(501, "NotImplemented"),
         };
         reply(200, document)
     }
-
-    fn list(&self, call: &Call<'_>, page: usize, trouble: Option<Trouble>, unique: u64) -> String {
-        let (has_versions, (key, id)) = (call.kind().1 == "versions", call.after());
-        let is_latest = |line: &Line| self.of_key(&line.key).next_back().is_some_and(|last| last.line == *line);
-        let mut all: Vec<_> = self.versions.iter().rev().filter(|_| trouble != Some(Trouble::EmptyListing)).collect();
-        all.retain(|FarVersion { line, .. }| {
-            line.key.starts_with(call.get("prefix").unwrap_or_default())
-                && (*line.key > *key || (line.key == key && !id.is_empty()))
-                && (has_versions || (is_latest(line) && !line.is_marker()))
-        });
-        all.sort_by_key(|version| &version.line.key);
-        // If the version of the cursor is gone, its key begins anew.
-        all.drain(..all.iter().position(|one| one.line.key == key && one.line.id == id).map_or(0, |at| at + 1));
-        let room = if trouble == Some(Trouble::EmptyPage) { 0 } else { page.min(parsed(&call.query["max-keys"])) };
-        let mut text = element("IsTruncated", room == 0 || all.len() > room);
-        let mut next = (key.max("a"), id);
-        for version in all.into_iter().take(room) {
-            let (line, time) = (&version.line, exact_date_of(WallTime::from_millis(version.line.millis)));
-            let mut fields = element("Key", &line.key) + &element("LastModified", time);
-            if has_versions {
-                fields += &(element("VersionId", &line.id) + &element("IsLatest", is_latest(line)));
-            }
-            text += &if line.is_marker() {
-                element("DeleteMarker", fields)
-            } else {
-                let content = element("ETag", &line.etag) + &element("Size", version.body().0.len());
-                element(if has_versions { "Version" } else { "Contents" }, fields + &content)
-            };
-            next = (&line.key, &line.id);
-        }
-        if !has_versions {
-            return element(
-                "ListBucketResult",
-                text + &element("NextContinuationToken", format!("{}.{unique}", next.0)),
-            );
-        }
-        let cursor = element("NextKeyMarker", next.0) + &element("NextVersionIdMarker", format!("{}.{unique}", next.1));
-        element("ListVersionsResult", text + &cursor)
-    }
 }
 
 impl FarVersion {
+    /// Tells the writer whether this version is encrypted.
+    fn confirm(&self, response: HttpResponse) -> HttpResponse {
+        match self.metadata.get(ENCRYPTION) {
+            Some(algorithm) => response.with(ENCRYPTION, algorithm),
+            None => response,
+        }
+    }
+
     fn answer(&mut self, call: &Call<'_>) -> HttpResponse {
         let (body, range) = (self.body().0, call.request.headers.get("range"));
         let range = range.and_then(|range| range.strip_prefix("bytes=")?.split_once('-'));
@@ -217,17 +151,15 @@ impl FarVersion {
             },
             _ => return error(501, "NotImplemented"),
         };
+        if call.quirks.has(Quirk::Generations) {
+            response = response.with("x-goog-hash", format!("crc32c={}", sum_of(&body, ChecksumAlgorithm::Crc32c)));
+        }
         response.headers.extend(self.metadata.clone());
         response.with("etag", &self.line.etag)
     }
 }
 
-fn pairs(text: &str) -> BTreeMap<String, String> {
-    let pairs = text.split_terminator('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
-    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
-}
-
-fn reply(status: u16, body: impl Into<Vec<u8>>) -> HttpResponse {
+pub(super) fn reply(status: u16, body: impl Into<Vec<u8>>) -> HttpResponse {
     HttpResponse { status, headers: Vec::new(), body: body.into(), is_late: false }
 }
 

@@ -6,11 +6,12 @@ use std::time::Duration;
 use lode_core::base::time::WallTime;
 use lode_core::s3::client::{Body, BoxFuture, Content, Error, Headers, Request, Response, Transport, content_of};
 
-use super::calls::{Call, error};
-use super::{Far, News, SOURCE};
+use super::calls::error;
+use super::request::Call;
+use super::{Far, News, Quirks, SOURCE};
 use crate::base::coverage::InnerPoint;
 use crate::base::node::Node;
-use crate::plan::Trouble;
+use crate::plan::{Quirk, Trouble};
 use crate::world::s3::http::{HttpResponse, Received, Sent, Signed};
 use crate::world::s3::tasks::{Clocks, Desk, Order, Outcome, locked};
 
@@ -66,7 +67,7 @@ impl Transport for Wire {
             };
             headers.push("host", host);
             let (request, index) = (Signed { method, target, headers, body }, locked(&self.sent).len());
-            locked(&self.sent).push((method, Call::of(&request).key.to_owned(), None));
+            locked(&self.sent).push((method, Call::of(&request, &Quirks::default()).key, None));
             let Some(server) = self.server else {
                 let (takes, response) = locked(&self.far).receive(request, self.desk.clocks());
                 self.sleep(takes).await;
@@ -97,7 +98,7 @@ impl Transport for Wire {
 impl Far {
     /// Returns how long the outcome takes.
     fn receive(&mut self, mut request: Signed, clocks: Clocks) -> (Duration, Result<Response, Error>) {
-        let (mut chance, call) = (self.chance(), Call::of(&request));
+        let (mut chance, call) = (self.chance(), Call::of(&request, &self.quirks));
         let due = self.troubles.iter().filter(|(_, percent, end)| clocks.world < *end && chance.u8(0..100) < *percent);
         let (trouble, point) = due.rev().find_map(|(how, ..)| Some((*how, point_of(*how, &call)?))).unzip();
         let mut corrupt = |body: &mut [u8]| {
@@ -110,10 +111,12 @@ impl Far {
             Some(Trouble::SlowDown) => error(503, "SlowDown"),
             Some(Trouble::ErrorInBody) => error(200, "InternalError"),
             Some(Trouble::Vanishes) => error(404, "NoSuchBucket"),
-            Some(_) | None => self.answer(&Call::of(&request), trouble, clocks.wall),
+            Some(_) | None => self.answer_with_quirks(&Call::of(&request, &self.quirks), trouble, clocks.wall),
         };
         let length = response.body.len();
-        let HttpResponse { status, headers, mut body, .. } = response.with("content-length", length);
+        let is_chunked = response.header("transfer-encoding").is_some();
+        let HttpResponse { status, headers, mut body, .. } =
+            if is_chunked { response } else { response.with("content-length", length) };
         if status < 300 {
             corrupt(&mut body);
         }
@@ -136,15 +139,18 @@ impl Far {
 fn point_of(trouble: Trouble, call: &Call<'_>) -> Option<InnerPoint> {
     let (method, about) = call.kind();
     let has_content = !call.key.is_empty() && matches!((method, about), ("GET" | "PUT", "" | "uploadId"));
-    let is_listing = matches!(about, "versions" | "list-type");
+    let is_listing = matches!(about, "versions" | "list-type" | "max-keys");
+    let has_opaque_cursor = about == "list-type" || (about == "versions" && !call.quirks.has(Quirk::Generations));
+    // Without the sizes of its parts, an entity tag verifies nothing. An import reports such objects as not verified.
+    let is_verifiable = call.bucket != SOURCE || !call.quirks.has(Quirk::IgnoresPartNumbers);
     match trouble {
         Trouble::Down | Trouble::Fails | Trouble::SlowDown => Some(InnerPoint::FarFails),
         Trouble::LosesAnswers => Some(InnerPoint::FarLosesAnswer),
         Trouble::Vanishes => Some(InnerPoint::FarVanishes),
         Trouble::ErrorInBody => (method != "HEAD" && !has_content).then_some(InnerPoint::FarErrorInBody),
         Trouble::ShortBody => (method != "HEAD").then_some(InnerPoint::FarShortBody),
-        Trouble::CorruptBody => has_content.then_some(InnerPoint::FarCorruptBody),
-        Trouble::EmptyPage => is_listing.then_some(InnerPoint::FarEmptyPage),
+        Trouble::CorruptBody => (has_content && is_verifiable).then_some(InnerPoint::FarCorruptBody),
+        Trouble::EmptyPage => has_opaque_cursor.then_some(InnerPoint::FarEmptyPage),
         // Nobody can notice that a listing ends early, or that a target hides its copies.
         Trouble::EmptyListing => {
             (is_listing && call.bucket == SOURCE && call.after().0.is_empty()).then_some(InnerPoint::FarEmptyListing)

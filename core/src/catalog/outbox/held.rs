@@ -1,0 +1,228 @@
+//! The events that a target has refused, and the later events of their keys.
+//!
+//! They wait in a [queue of their own](Queue::Held), so that any number of them leaves the way free for other keys. The first held
+//! event of each key has a time for its next attempt. The others wait for that one.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::{Entry, Notice, OutboxAnswer, Queue, Tables, ranges_of};
+use crate::auth::target::TargetId;
+use crate::base::time::WallTime;
+use crate::catalog::profile::Effect;
+use crate::object::ObjectPath;
+use crate::object::origin::Site;
+
+/// The delay starts at two seconds, and doubles with each attempt up to this.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
+
+/// How many keys one batch retries. New events wait meanwhile.
+const RETRIED_KEYS: usize = 16;
+
+/// A retry time that comes before those of all overdue events.
+const IMMEDIATELY: WallTime = WallTime::EPOCH;
+
+/// Why an event is held, and until when.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Hold {
+    pub sequence: u64,
+    pub key_digest: String,
+    /// `None` while an earlier event of its key is held.
+    pub retry_at: Option<WallTime>,
+    pub attempts: u32,
+    /// `None` if it was never sent.
+    pub error: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HeldEvent {
+    pub entry: Entry,
+    pub hold: Hold,
+}
+
+/// Which held events to read.
+#[derive(Debug, Clone, Copy)]
+pub enum HeldQuery<'a> {
+    /// The first ones from this sequence on.
+    Page { from: u64, limit: usize },
+    /// The same for one key.
+    PageOfKey { key_digest: &'a str, from: u64, limit: usize },
+    /// Those with a retry time, ordered by that and then by sequence.
+    NextRetries { limit: usize },
+    /// In any order.
+    Sequences(&'a [u64]),
+    /// The first one for each of these key digests, in any order.
+    FirstOfKeys(&'a [String]),
+}
+
+/// The next work for a target.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Batch {
+    /// New events that can be sent.
+    pub ready: Vec<Entry>,
+    /// New events that must be held, because an earlier event of their key is.
+    pub blocked: Vec<Hold>,
+    /// The first held events of the keys that are due for a retry.
+    pub due: Vec<Entry>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum HeldRequest {
+    NextBatch {
+        limit: usize,
+    },
+    /// Removes events from both queues of the target, and holds others. Those with an error get a retry time.
+    Settle {
+        removed: Vec<u64>,
+        holds: Vec<Hold>,
+    },
+    /// Reads held events from this sequence on.
+    List {
+        path: Option<ObjectPath>,
+        from: u64,
+        limit: usize,
+    },
+    /// Ends the delay of these events.
+    Retry {
+        sequences: Vec<u64>,
+    },
+}
+
+impl Hold {
+    pub(crate) fn new(notice: &Notice, error: Option<String>) -> Self {
+        Self { sequence: notice.sequence, key_digest: key_digest(&notice.path), retry_at: None, attempts: 0, error }
+    }
+
+    fn is_due(&self, now: WallTime) -> bool {
+        // A delay that is much too long began before the clock was set back.
+        self.retry_at.is_some_and(|time| time <= now || time > now + MAX_RETRY_DELAY * 2)
+    }
+}
+
+impl Batch {
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.ready.is_empty() && self.blocked.is_empty() && self.due.is_empty()
+    }
+}
+
+impl HeldRequest {
+    pub(super) const fn profile(&self) -> (Effect, usize) {
+        match self {
+            Self::NextBatch { limit } | Self::List { limit, .. } => (Effect::Reads, *limit),
+            Self::Settle { removed, holds } => (Effect::WritesOnce, removed.len() + holds.len()),
+            Self::Retry { sequences } => (Effect::Repeatable, sequences.len()),
+        }
+    }
+}
+
+fn key_digest(path: &ObjectPath) -> String {
+    Site::of(path.bucket.as_str(), path.key.as_str()).to_string()
+}
+
+/// The names of a target's two queues.
+struct Queues {
+    new: String,
+    held: String,
+}
+
+pub(super) async fn answer<T: Tables>(
+    tables: &mut T,
+    now: WallTime,
+    id: &TargetId,
+    request: &HeldRequest,
+) -> Result<OutboxAnswer, T::Error> {
+    let queues = Queues { new: Queue::Target(id.clone()).to_string(), held: Queue::Held(id.clone()).to_string() };
+    match request {
+        HeldRequest::NextBatch { limit } => Ok(OutboxAnswer::Batch(next_batch(tables, now, &queues, *limit).await?)),
+        HeldRequest::Settle { removed, holds } => {
+            settle(tables, now, &queues, removed, holds.clone()).await?;
+            Ok(OutboxAnswer::Done)
+        }
+        HeldRequest::List { path, from, limit } => {
+            let digest = path.as_ref().map(key_digest);
+            let query = match &digest {
+                Some(key_digest) => HeldQuery::PageOfKey { key_digest, from: *from, limit: *limit },
+                None => HeldQuery::Page { from: *from, limit: *limit },
+            };
+            Ok(OutboxAnswer::Held(tables.held(&queues.held, query).await?))
+        }
+        HeldRequest::Retry { sequences } => {
+            tables.lock_queue(&queues.held).await?;
+            let mut events = tables.held(&queues.held, HeldQuery::Sequences(sequences)).await?;
+            events.retain(|event| event.hold.retry_at.is_some());
+            make_due(tables, &queues, events).await?;
+            Ok(OutboxAnswer::Done)
+        }
+    }
+}
+
+async fn next_batch<T: Tables>(
+    tables: &mut T,
+    now: WallTime,
+    queues: &Queues,
+    limit: usize,
+) -> Result<Batch, T::Error> {
+    // This queue is read first, so that an event that moves meanwhile is seen twice and not overtaken.
+    let mut ready = tables.queued(&queues.new, 0, limit).await?;
+    let mut retries = tables.held(&queues.held, HeldQuery::NextRetries { limit: RETRIED_KEYS.min(limit) }).await?;
+    if retries.is_empty() {
+        return Ok(Batch { ready, ..Batch::default() });
+    }
+
+    let mut blocked: Vec<_> = ready.iter().filter_map(Notice::of).map(|notice| Hold::new(&notice, None)).collect();
+    let keys: Vec<_> = blocked.iter().map(|hold| hold.key_digest.clone()).collect();
+    let first_events = tables.held(&queues.held, HeldQuery::FirstOfKeys(&keys)).await?;
+    let held_keys: BTreeSet<_> = first_events.into_iter().map(|event| event.hold.key_digest).collect();
+    blocked.retain(|hold| held_keys.contains(&hold.key_digest));
+    ready.retain(|entry| blocked.binary_search_by_key(&entry.sequence, |hold| hold.sequence).is_err());
+
+    retries.retain(|event| event.hold.is_due(now));
+    let mut due = Vec::new();
+    for first in &retries {
+        let query = HeldQuery::PageOfKey { key_digest: &first.hold.key_digest, from: 0, limit: limit / retries.len() };
+        let events = tables.held(&queues.held, query).await?;
+        due.extend(events.into_iter().map(|event| event.entry));
+    }
+    Ok(Batch { ready, blocked, due })
+}
+
+async fn settle<T: Tables>(
+    tables: &mut T,
+    now: WallTime,
+    queues: &Queues,
+    removed: &[u64],
+    mut holds: Vec<Hold>,
+) -> Result<(), T::Error> {
+    // Otherwise an event could line up behind one that is being dropped, and never get a retry time.
+    tables.lock_queue(&queues.held).await?;
+    let ranges = ranges_of(removed.to_vec());
+    tables.dequeue(&queues.new, &ranges).await?;
+    if holds.is_empty() && tables.queued(&queues.held, 0, 1).await?.is_empty() {
+        return Ok(());
+    }
+
+    let sequences: Vec<_> = holds.iter().map(|hold| hold.sequence).chain(removed.iter().copied()).collect();
+    let before = tables.held(&queues.held, HeldQuery::Sequences(&sequences)).await?;
+    let before: BTreeMap<_, _> = before.into_iter().map(|event| (event.hold.sequence, event.hold)).collect();
+    for hold in holds.iter_mut().filter(|hold| hold.error.is_some()) {
+        hold.attempts = before.get(&hold.sequence).map_or(1, |old| old.attempts.saturating_add(1));
+        let delay = Duration::from_secs(2_u64.saturating_pow(hold.attempts));
+        hold.retry_at = Some(now + delay.min(MAX_RETRY_DELAY));
+    }
+    tables.dequeue(&queues.held, &ranges).await?;
+    tables.set_holds(&queues.new, &queues.held, &holds).await?;
+
+    // Where a key has lost its first event, the next one takes its place.
+    let changed_keys: BTreeSet<_> = before.into_values().chain(holds).map(|hold| hold.key_digest).collect();
+    let changed_keys = Vec::from_iter(changed_keys);
+    let mut first_events = tables.held(&queues.held, HeldQuery::FirstOfKeys(&changed_keys)).await?;
+    first_events.retain(|event| event.hold.retry_at.is_none());
+    make_due(tables, queues, first_events).await
+}
+
+async fn make_due<T: Tables>(tables: &mut T, queues: &Queues, events: Vec<HeldEvent>) -> Result<(), T::Error> {
+    let holds: Vec<_> = events.into_iter().map(|event| Hold { retry_at: Some(IMMEDIATELY), ..event.hold }).collect();
+    tables.set_holds(&queues.new, &queues.held, &holds).await
+}

@@ -1,0 +1,244 @@
+//! Finds out what a replication target supports, when the first object needs it.
+//!
+//! A copy may lack its tags or its website redirect. It lacks its encryption or its lock only if the rule allows that.
+
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use core::time::Duration;
+
+use super::Mirror;
+use super::transfer::ENCRYPTION;
+use crate::object::origin::Way;
+use crate::s3::client::{At, Attributes, BoxFuture, Error, Headers};
+
+const CANNOT_ENCRYPT: &str = "it is encrypted here, but the target does not confirm SSE-S3. Enable that there, or \
+    repeat `lode replicate add` with --allow-unencrypted";
+pub(super) const CANNOT_LOCK: &str = "it is locked here, but the target bucket has no Object Lock. Use a bucket that \
+    has it, or repeat `lode replicate add` with --allow-unlocked";
+
+const REDIRECT: &str = "x-amz-website-redirect-location";
+
+/// The states of a [`Probe`].
+const UNKNOWN: u8 = 0;
+const RUNNING: u8 = 1;
+const SUPPORTED: u8 = 2;
+const UNSUPPORTED: u8 = 3;
+
+/// How often a transfer checks whether another one has finished the probe.
+const PROBE_POLL: Duration = Duration::from_millis(50);
+
+/// What is known about a target. All transfers to it share this.
+#[derive(Default)]
+pub(crate) struct Features {
+    encryption: Probe,
+    default_kms: Probe,
+    tags: Probe,
+    redirects: Probe,
+    leading_slash: Probe,
+    double_slash: Probe,
+    both_slashes: Probe,
+    pub(super) needs_equal_parts: AtomicBool,
+    /// Whether the target denies writes that do not ask for encryption.
+    pub(super) demands_encryption: AtomicBool,
+    omits_encryption: AtomicBool,
+    omits_locks: AtomicBool,
+    omits_redirects: AtomicBool,
+    omits_tags: AtomicBool,
+}
+
+#[derive(Default)]
+struct Probe(AtomicU8);
+
+/// Lets another transfer run the probe if this one fails or is cancelled.
+struct Running<'a>(&'a Probe);
+
+impl Probe {
+    fn change(&self, from: u8, to: u8) -> Result<u8, u8> {
+        self.0.compare_exchange(from, to, Ordering::Relaxed, Ordering::Relaxed)
+    }
+}
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        _ = self.0.change(RUNNING, UNKNOWN);
+    }
+}
+
+impl Features {
+    /// The names of what some copies lack.
+    pub(crate) fn omitted(&self) -> impl Iterator<Item = String> {
+        let all = [
+            ("encryption", &self.omits_encryption),
+            ("locks", &self.omits_locks),
+            ("redirects", &self.omits_redirects),
+            ("tags", &self.omits_tags),
+        ];
+        all.into_iter().filter(|(_, omits)| omits.load(Ordering::Relaxed)).map(|(name, _)| name.into())
+    }
+
+    /// The operator may have enabled encryption at the target since the last probe.
+    pub(crate) fn forget_missing_encryption(&self) {
+        _ = self.encryption.change(UNSUPPORTED, UNKNOWN);
+    }
+}
+
+impl Mirror {
+    /// Runs `test` unless the result is known.
+    async fn supports(&self, probe: &Probe, test: BoxFuture<'_, Result<bool, Error>>) -> Result<bool, Error> {
+        while let Err(state) = probe.change(UNKNOWN, RUNNING) {
+            if state != RUNNING {
+                return Ok(state == SUPPORTED);
+            }
+            self.target.store().transport().sleep(PROBE_POLL).await;
+        }
+        let _running = Running(probe);
+        let is_supported = test.await?;
+        _ = probe.change(RUNNING, if is_supported { SUPPORTED } else { UNSUPPORTED });
+        Ok(is_supported)
+    }
+
+    /// The access key may be limited to the rule's prefix.
+    fn probe_key(&self) -> String {
+        format!("{}lode-probe", self.rules.prefix)
+    }
+
+    /// Whether the target would take this key for another one, as a file system takes `a//b` for `a/b`.
+    pub(super) async fn confuses(&self, key: &str) -> Result<bool, Error> {
+        if self.keeps_origins() {
+            return Ok(false);
+        }
+        let full_key = self.target.full_key(key);
+        let probe = match (full_key.starts_with('/'), full_key.contains("//")) {
+            (false, false) => return Ok(false),
+            (true, false) => &self.features.leading_slash,
+            (false, true) => &self.features.double_slash,
+            (true, true) => &self.features.both_slashes,
+        };
+        Ok(!self.supports(probe, Box::pin(self.target.probe_slashes(key))).await?)
+    }
+
+    /// Adds the attributes and the storage class to the headers of a new replica, and leaves out what the target lacks.
+    ///
+    /// # Errors
+    /// A refusal if the copy would lose its encryption or its lock without the operator's consent.
+    pub(super) async fn fit_to_target(&self, headers: &mut Headers, mut original: Attributes) -> Result<(), Error> {
+        if self.lacks_required_lock(&original) {
+            return Err(self.refusal("TargetCannotLock", CANNOT_LOCK));
+        }
+        self.fit_encryption(headers).await?;
+        if self.omits_redirect(headers).await? {
+            headers.0.retain(|(name, _)| name != REDIRECT);
+        }
+        self.omit_unsupported_tags(&mut original).await?;
+        self.initial_attributes(&original).add_to(headers);
+        if let Some(class) = &self.rules.target.storage_class {
+            headers.0.retain(|(name, _)| name != "x-amz-storage-class");
+            headers.push("x-amz-storage-class", class);
+        }
+        // This comes before the write, because after a crash nobody would look at the copy again.
+        let omitted: Vec<_> = self.features.omitted().collect();
+        if let Some(ledger) = self.ledger.as_ref().filter(|_| !omitted.is_empty()) {
+            ledger.record_omissions(omitted).await?;
+        }
+        Ok(())
+    }
+
+    async fn fit_encryption(&self, headers: &mut Headers) -> Result<(), Error> {
+        if headers.get(ENCRYPTION).is_none() {
+            if self.features.demands_encryption.load(Ordering::Relaxed) {
+                headers.push(ENCRYPTION, "AES256");
+            }
+            return Ok(());
+        }
+        let key = self.probe_key();
+        // The header would override the KMS key that the bucket's owner has chosen.
+        let has_default_kms = self.target.is_amazon()
+            && self.supports(&self.features.default_kms, Box::pin(self.target.probe_default_kms(&key))).await?;
+        if !has_default_kms {
+            if self.supports(&self.features.encryption, Box::pin(self.target.probe_encryption(&key))).await? {
+                return Ok(());
+            }
+            self.omit_encryption()?;
+        }
+        headers.0.retain(|(name, _)| name != ENCRYPTION);
+        Ok(())
+    }
+
+    /// Whether the target has an object under another spelling of this key. Its listing must lack the key.
+    pub(super) async fn has_other_spelling(&self, key: &str) -> Result<bool, Error> {
+        if !self.target.may_normalize(key) {
+            return Ok(false);
+        }
+        match self.target.head(At { key, id: None }, None).await {
+            Err(error) if error.status == 404 => Ok(false),
+            outcome => outcome.map(|_| true),
+        }
+    }
+
+    /// Checks the response to a write that has asked for encryption, because the target may have changed since the probe.
+    pub(super) async fn confirm_encryption(&self, key: &str, answer: &Headers) -> Result<(), Error> {
+        if self.keeps_origins() || answer.get(ENCRYPTION).is_some() {
+            return Ok(());
+        }
+        if self.target.head(At { key, id: None }, None).await?.get(ENCRYPTION).is_some() {
+            return Ok(());
+        }
+        _ = self.features.encryption.change(SUPPORTED, UNSUPPORTED);
+        self.omit_encryption()
+    }
+
+    /// Notes that a copy is not encrypted, or fails if the rule does not allow that.
+    pub(super) fn omit_encryption(&self) -> Result<(), Error> {
+        if !self.rules.target.allows_unencrypted {
+            return Err(self.refusal("TargetCannotEncrypt", CANNOT_ENCRYPT));
+        }
+        self.features.omits_encryption.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    pub(super) async fn omit_unsupported_tags(&self, attributes: &mut Attributes) -> Result<(), Error> {
+        if attributes.tags.is_empty() {
+            return Ok(());
+        }
+        let key = self.probe_key();
+        if !self.supports(&self.features.tags, Box::pin(self.target.probe_tags(&key))).await? {
+            self.features.omits_tags.store(true, Ordering::Relaxed);
+            attributes.tags.clear();
+        }
+        Ok(())
+    }
+
+    /// Whether these headers have a website redirect that the target would refuse. The omission is noted.
+    pub(super) async fn omits_redirect(&self, headers: &Headers) -> Result<bool, Error> {
+        if headers.get(REDIRECT).is_none() || self.keeps_origins() {
+            return Ok(false);
+        }
+        let key = self.probe_key();
+        let is_supported =
+            self.supports(&self.features.redirects, Box::pin(self.target.probe_header(&key, REDIRECT, "/"))).await?;
+        self.features.omits_redirects.store(!is_supported, Ordering::Relaxed);
+        Ok(!is_supported)
+    }
+
+    /// Whether the target cannot lock this version's copy, and the rule does not allow that. An allowed omission is noted.
+    pub(super) fn lacks_required_lock(&self, original: &Attributes) -> bool {
+        let is_locked = original.legal_hold || self.retention(original).is_some();
+        if !is_locked || self.target.has_locks || self.rules.way == Way::Import {
+            return false;
+        }
+        self.features.omits_locks.store(self.rules.target.allows_unlocked, Ordering::Relaxed);
+        !self.rules.target.allows_unlocked
+    }
+
+    /// Whether a replication target objects to the request itself.
+    pub(super) fn is_refused_by_target(&self, error: &Error) -> bool {
+        self.rules.way == Way::Replica && error.is_refusal() && error.host == self.target.store().endpoint().host
+    }
+
+    fn refusal(&self, code: &str, message: &str) -> Error {
+        Error::refused(400, code, message).at(&self.target.store().endpoint().host)
+    }
+}

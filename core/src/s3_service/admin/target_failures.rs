@@ -1,0 +1,92 @@
+//! The calls about the events that a target has refused. The parameter `key`, as `BUCKET/KEY`, limits each to one object.
+
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+
+use serde_json::{Value, json};
+
+use super::{Admin, Failure, parsed, time};
+use crate::auth::target::TargetId;
+use crate::catalog::outbox::{HeldEvent, Notice};
+use crate::catalog::query::{Query, outbox};
+use crate::object::ObjectPath;
+
+const PAGE: usize = 1000;
+
+impl Admin<'_> {
+    /// One page of held events, oldest first. Its `next` is the parameter `from` for the next page.
+    pub(super) async fn list_target_failures(&self) -> Result<Value, Failure> {
+        let id = self.named_target().await?.id;
+        let from = self.optional::<u64>("from")?.unwrap_or(0).min(i64::MAX.unsigned_abs());
+        let limit = self.optional("limit")?.unwrap_or(PAGE).clamp(1, PAGE);
+        let events =
+            self.service.query_directly(outbox::held_events(&id, self.failed_object()?, from, limit + 1)).await?;
+        let next = events.get(limit).map(|event| event.entry.sequence.to_string());
+        let failures: Vec<_> = events.iter().take(limit).filter_map(|event| self.describe_held(event)).collect();
+        Ok(json!({ "failures": failures, "next": next }))
+    }
+
+    pub(super) async fn retry_target_failures(&self) -> Result<Value, Failure> {
+        let retried = self.change_refused_events(outbox::retry_events).await?;
+        Ok(json!({ "retried": retried }))
+    }
+
+    /// The events that wait behind the dropped ones stay, because the target has not seen them yet.
+    pub(super) async fn drop_target_failures(&self) -> Result<Value, Failure> {
+        if self.failed_object()?.is_none() && self.optional("all")? != Some(true) {
+            return Err(Failure::invalid(
+                "Name an object with key=BUCKET/KEY, or drop all refused events with all=true.",
+            ));
+        }
+        let dropped =
+            self.change_refused_events(|id, sequences| outbox::settle_events(id, sequences, Vec::new())).await?;
+        self.service.read_targets().await?;
+        Ok(json!({ "dropped": dropped }))
+    }
+
+    /// Applies a change to the sequences of the refused events, page by page, and counts them.
+    async fn change_refused_events(&self, change: fn(&TargetId, Vec<u64>) -> Query<()>) -> Result<usize, Failure> {
+        let id = self.named_target().await?.id;
+        let path = self.failed_object()?;
+        let mut count = 0;
+        let mut next = Some(0);
+        while let Some(from) = next {
+            let events = self.service.query_directly(outbox::held_events(&id, path.clone(), from, PAGE + 1)).await?;
+            next = events.get(PAGE).map(|event| event.entry.sequence);
+            let sequences: Vec<_> = events
+                .iter()
+                .take(PAGE)
+                .filter(|event| event.hold.error.is_some())
+                .map(|event| event.entry.sequence)
+                .collect();
+            count += sequences.len();
+            self.service.query_directly(change(&id, sequences)).await?;
+        }
+        if count == 0 && path.is_some() {
+            let message = "The target has no refused event for this object. See `lode target failures`.";
+            return Err(Failure::named("NoSuchFailure", 404, message));
+        }
+        Ok(count)
+    }
+
+    fn failed_object(&self) -> Result<Option<ObjectPath>, Failure> {
+        let Some(text) = self.optional::<String>("key")? else { return Ok(None) };
+        let path = text.strip_prefix("s3://").unwrap_or(&text);
+        let (bucket, key) = path.split_once('/').ok_or_else(|| Failure::invalid("Write the object as BUCKET/KEY."))?;
+        Ok(Some(ObjectPath { bucket: parsed("key", bucket)?, key: parsed("key", key)? }))
+    }
+
+    fn describe_held(&self, HeldEvent { entry, hold }: &HeldEvent) -> Option<Value> {
+        let notice = Notice::of(entry)?;
+        Some(json!({
+            "bucket": notice.path.bucket.as_str(),
+            "key": notice.path.key.as_str(),
+            "version_id": notice.version_id,
+            "event": notice.name,
+            "time": time(notice.time),
+            "attempts": hold.attempts,
+            "error": hold.error,
+            "retry_at": hold.retry_at.map(|retry_at| time(retry_at.max(self.now()))),
+        }))
+    }
+}

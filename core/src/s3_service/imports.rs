@@ -1,0 +1,97 @@
+//! Notes which object keys clients change in an [imported bucket](crate::auth::import_record).
+//!
+//! The note comes before the change. So an import that has seen the change, and then reads the record, finds the note.
+//! New versions and delete markers need none, because an import sees that they have no origin.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::sync::Arc;
+
+use super::{Request, Service};
+use crate::api_server::messages::versions::VersionOperation;
+use crate::auth::identity::{Identity, Name};
+use crate::auth::import_record::{ImportedBucket, MAX_CHANGED_KEYS, TRACKING, digest};
+use crate::catalog::{Versioning, query};
+use crate::http::refusal::Refusal;
+use crate::object::{Bucket, Key};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::origin;
+
+/// How often a note is tried while other requests change the record.
+const ATTEMPTS: usize = 50;
+
+impl Service {
+    /// Whether this is the service for a write to a bucket whose changes are noted.
+    pub(super) fn tracks_changes(&self) -> bool {
+        self.written.as_ref().is_some_and(|settings| settings.get(TRACKING).is_some())
+    }
+
+    /// Whether a deletion without a version ID only adds a delete marker to the bucket of this write.
+    pub(super) fn only_marks_deleted(&self) -> bool {
+        let versioning = self.written.as_ref().and_then(|settings| settings.record.rules().mode());
+        versioning == Some(Versioning::Enabled)
+    }
+
+    /// Notes the keys, unless the request is an import's own.
+    pub(super) async fn note_client_change(&self, request: &Request<'_>, keys: &[&Key]) -> Result<(), S3Error> {
+        if origin::are_wanted(&request.head) {
+            return Ok(());
+        }
+        self.note_local_change(keys).await
+    }
+
+    /// Notes the key of a deletion through the HTTP API.
+    ///
+    /// # Errors
+    /// If the catalog fails.
+    #[doc(hidden)]
+    pub async fn note_plain_change(&self, operation: &VersionOperation) -> Result<(), Refusal> {
+        let (VersionOperation::Delete { path, .. } | VersionOperation::Remove { path, .. }) = operation else {
+            return Ok(());
+        };
+        let noted = self.note_local_change(&[&path.key]).await;
+        noted.map_err(|error| Refusal::CatalogUnavailable { reason: error.message().into() })
+    }
+
+    /// Notes these keys in the bucket of this write.
+    pub(super) async fn note_local_change(&self, keys: &[&Key]) -> Result<(), S3Error> {
+        let Some(settings) = self.written.as_ref().filter(|_| self.tracks_changes() && !keys.is_empty()) else {
+            return Ok(());
+        };
+        let digests = keys.iter().map(|key| digest(key.as_str())).collect();
+        match Box::pin(self.add_changed_keys(&settings.record.bucket, &digests)).await {
+            // Deleting must work on full disks. For the same reason, it does not depend on the change log.
+            Err(error) if error.code() == ErrorCode::InsufficientStorage => {
+                // Removing the setting takes no space, and makes the next import doubt every key.
+                _ = Box::pin(self.in_steps().set_setting_named(&settings.record.bucket, TRACKING, None)).await;
+            }
+            Err(error) => return Err(error),
+            Ok(()) => Box::pin(self.try_to_log_changes()).await,
+        }
+        Ok(())
+    }
+
+    async fn add_changed_keys(&self, bucket: &Bucket, digests: &BTreeSet<String>) -> Result<(), S3Error> {
+        let name = Name::ImportedBucket(bucket.clone());
+        let steps = self.in_steps();
+        for _ in 0..ATTEMPTS {
+            let old = self.identity(&name).await?;
+            let Some(Identity::ImportedBucket(record)) = &old else { return Ok(()) };
+            if digests.is_subset(&record.changed_keys) {
+                return Ok(());
+            }
+            let mut record = ImportedBucket::clone(record);
+            record.changed_keys.extend(digests.iter().cloned());
+            if record.changed_keys.len() > MAX_CHANGED_KEYS {
+                break;
+            }
+            let new = Identity::ImportedBucket(Arc::new(record));
+            if steps.query(query::swap_identity(name.clone(), old, Some(new))).await? {
+                return Ok(());
+            }
+        }
+        // From now on, an import assumes that any key may have been changed.
+        steps.set_setting_named(bucket, TRACKING, None).await
+    }
+}

@@ -1,0 +1,155 @@
+//! Sends some events to a target: several keys at a time, and the events of each key in order.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::sync::atomic::{AtomicUsize, Ordering};
+use core::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+
+use crate::auth::target::{Endpoint, SendError, SendErrorKind, Target};
+use crate::catalog::outbox::{Hold, Notice};
+use crate::s3::notification::{Publisher, message};
+use crate::s3_service::Service;
+
+/// How long a target has for a message, at least.
+pub(in crate::s3_service) const SEND_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// For how long a batch begins new messages.
+const BATCH_TIME: Duration = Duration::from_secs(3);
+
+const MAX_ERROR_CHARACTERS: usize = 300;
+
+pub(super) struct Sender<'a> {
+    pub(super) service: &'a Service,
+    pub(super) target: &'a Target,
+    pub(super) publisher: &'a Publisher,
+}
+
+/// What became of some events. The others stay where they are.
+#[derive(Default)]
+pub(super) struct Outcome {
+    pub(super) delivered: Vec<u64>,
+    pub(super) refused: Vec<Hold>,
+    /// A failure that is not blamed on its event.
+    pub(super) outage: Option<String>,
+}
+
+/// The results of sending.
+#[derive(Default, Clone)]
+struct Attempts<'a> {
+    delivered: Vec<u64>,
+    failed: Vec<(&'a Notice, SendError)>,
+    /// The event whose response is awaited.
+    pending: Option<&'a Notice>,
+}
+
+impl Sender<'_> {
+    /// Sends events that are not held. `failures` counts the failed attempts since the last batch without an outage.
+    pub(super) async fn send_new(&self, notices: &[Notice], failures: &mut usize) -> Outcome {
+        let mut keys = by_key(notices);
+        let was_failing = *failures > 0;
+        // What looks like an outage may be caused by the first events. So others get their turn, and the newest always does.
+        if was_failing && let Some(newest) = keys.pop() {
+            let first = failures.checked_rem(keys.len()).unwrap_or_default();
+            keys.rotate_left(first);
+            keys.insert(0, newest);
+        }
+        let attempts = self.send(&keys).await;
+        // At the start of an outage, too, some events succeed and others fail.
+        let accepts_others = was_failing && !attempts.delivered.is_empty();
+        let failed = attempts.failed.len();
+        let outcome = attempts.into_outcome(|kind| match kind {
+            SendErrorKind::Refused => true,
+            SendErrorKind::Unclear => accepts_others,
+            SendErrorKind::Unavailable => false,
+        });
+        // The newest key is outside the rotation.
+        *failures =
+            if outcome.outage.is_some() { failures.saturating_add(failed - usize::from(was_failing)) } else { 0 };
+        outcome
+    }
+
+    /// Sends held events. Any failure postpones its event, so that it cannot keep others from their retry.
+    pub(super) async fn retry(&self, notices: &[Notice]) -> Outcome {
+        self.send(&by_key(notices)).await.into_outcome(|_| true)
+    }
+
+    async fn send<'n>(&self, keys: &[Vec<&'n Notice>]) -> Attempts<'n> {
+        let width = match self.target.endpoint {
+            Endpoint::Webhook { .. } => 8,
+            Endpoint::Amqp(_) => 32,
+        };
+        let mut lanes = alloc::vec![Attempts::default(); keys.len().min(width)];
+        let next = AtomicUsize::new(0);
+        let running = FuturesUnordered::new();
+        for lane in &mut lanes {
+            running.push(self.send_in_order(keys, &next, lane));
+        }
+        self.service.host.within(BATCH_TIME + SEND_TIMEOUT, running.count()).await;
+        let mut all = Attempts::default();
+        for lane in lanes {
+            all.delivered.extend(lane.delivered);
+            all.failed.extend(lane.failed);
+            all.failed.extend(lane.pending.map(|notice| (notice, SendErrorKind::Unclear.because(no_answer()))));
+        }
+        all
+    }
+
+    /// Takes one key after the other, until the target seems to be down or the time is over.
+    async fn send_in_order<'n>(&self, keys: &[Vec<&'n Notice>], next: &AtomicUsize, lane: &mut Attempts<'n>) {
+        let host = &self.service.host;
+        let end = host.now() + BATCH_TIME;
+        while let Some(notices) = keys.get(next.fetch_add(1, Ordering::Relaxed)) {
+            for &notice in notices {
+                if host.now() >= end {
+                    return;
+                }
+                lane.pending = Some(notice);
+                let sent = host.send_event(self.target, message(notice, self.publisher)).await;
+                lane.pending = None;
+                match sent {
+                    Ok(()) => lane.delivered.push(notice.sequence),
+                    Err(error) if error.kind == SendErrorKind::Refused => {
+                        lane.failed.push((notice, error));
+                        break;
+                    }
+                    Err(error) => return lane.failed.push((notice, error)),
+                }
+            }
+        }
+    }
+}
+
+impl Attempts<'_> {
+    fn into_outcome(self, is_refusal: impl Fn(SendErrorKind) -> bool) -> Outcome {
+        let mut outcome = Outcome { delivered: self.delivered, ..Outcome::default() };
+        for (notice, error) in self.failed {
+            let text = error.message.chars().filter(|letter| !letter.is_control()).take(MAX_ERROR_CHARACTERS).collect();
+            if is_refusal(error.kind) {
+                outcome.refused.push(Hold::new(notice, Some(text)));
+            } else {
+                outcome.outage.get_or_insert(text);
+            }
+        }
+        outcome
+    }
+}
+
+/// The events of each key. The key with the oldest event comes first.
+fn by_key(notices: &[Notice]) -> Vec<Vec<&Notice>> {
+    let (mut places, mut keys) = (BTreeMap::new(), Vec::new());
+    for notice in notices {
+        let place = *places.entry((notice.path.key.as_str(), notice.path.bucket.as_str())).or_insert(keys.len());
+        keys.resize_with(places.len(), Vec::new);
+        keys[place].push(notice);
+    }
+    keys
+}
+
+pub(in crate::s3_service) fn no_answer() -> String {
+    format!("it has not answered within {} s", SEND_TIMEOUT.as_secs())
+}
