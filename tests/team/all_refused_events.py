@@ -2,9 +2,10 @@
 
 import json
 from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime
 
 import pika
-from harness import until
+from harness import LIMIT, until
 from postgres import Cluster, database
 from services import Broker
 from test_event_delivery import KEYS, await_delivery, write
@@ -46,15 +47,42 @@ class RefusedEvents(RefusalCase):
             until("the error shows", lambda: str(hook.status) in str(report(store, "hook")["error"]))
             self.assertEqual(failures(store), [])
 
-    def test_an_unclear_failure_is_a_refusal_once_other_events_succeed(self) -> None:
+    def test_unclear_failures_are_refusals_once_other_events_succeed(self) -> None:
+        # The second number is more than a batch.
+        for store, count in [(self.start(), 200), (self.start(), 1050), (self.cluster(database("refused_unclear")), 1050)]:
+            hook = add_hook(store)
+            hook.poison_status = 502
+            with ThreadPoolExecutor(8) as pool:
+                list(pool.map(lambda number, store=store: write(store, [f"poison-{number}"]), range(count)))
+            until("the error shows", lambda store=store: report(store, "hook")["error"])
+            for size in range(3):
+                write(store, ["good"], size)
+            await_held(store, count)
+            self.assertEqual(sizes(hook, "good"), [0, 1, 2])
+
+    def test_a_retry_that_hangs_delays_no_other_event(self) -> None:
         store = self.start()
         hook = add_hook(store)
-        hook.poison_status = 502
-        write(store, [f"poison-{number}" for number in range(200)])
-        until("the error shows", lambda: report(store, "hook")["error"])
+        write(store, ["poison"])
+        await_held(store, 1)
+        hook.hangs_on_poison = True
+        self.assertTrue(hook.has_hung.wait(LIMIT))
+        attempts = failures(store)[0]["attempts"]
         write(store, ["good"])
         hook.await_keys(["good"])
-        until("some events are held", lambda: failures(store))
+        self.assertEqual(failures(store)[0]["attempts"], attempts)
+
+    def test_an_outage_does_not_make_a_waiting_event_a_refused_one(self) -> None:
+        for store in [self.start(), self.cluster(database("refused_outage"))]:
+            hook = add_hook(store)
+            write(store, ["poison", "poison"])
+            await_held(store, 2)
+            hook.poison_status = 503
+            store.lode("target", "drop", "hook", "--all")
+            until("it has been sent", lambda store=store: datetime.fromisoformat(failures(store)[0]["retry_at"]) > datetime.now(UTC))
+            self.assertEqual(store.lode("target", "drop", "hook", "--all"), "events dropped: 0\n")
+            hook.poison_status = 200
+            hook.await_keys(["poison"])
 
     def test_events_about_unknown_objects_hold_up_no_others(self) -> None:
         store = self.start()

@@ -24,6 +24,9 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         message, hook = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), self.server
         hook.awake.wait()
+        if "poison" in message["Key"] and hook.hangs_on_poison:
+            hook.has_hung.set()
+            Event().wait()
         status = hook.poison_status if "poison" in message["Key"] else hook.status
         hook.requests.append((self.path, self.headers))
         if status == 200:
@@ -43,6 +46,8 @@ class Webhook(ThreadingHTTPServer):
         self.url = f"http{'s' if tls else ''}://127.0.0.1:{self.server_port}/hook"
         self.status, self.connections, self.awake = 200, 0, Event()
         self.poison_status = 400
+        self.hangs_on_poison = False
+        self.has_hung = Event()
         self.messages: list[dict] = []
         self.requests: list[tuple[str, Message]] = []
         self.awake.set()

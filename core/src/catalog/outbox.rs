@@ -106,9 +106,10 @@ pub struct TargetReport {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OutboxRequest {
-    /// Reads the first entries by sequence.
+    /// Reads the first entries from this sequence on.
     Peek {
         queue: Queue,
+        from: u64,
         limit: usize,
     },
     Remove {
@@ -253,8 +254,8 @@ pub async fn answer<T: history::Tables>(
     request: &OutboxRequest,
 ) -> Result<CatalogAnswer, T::Error> {
     let answer = match request {
-        OutboxRequest::Peek { queue, limit } => {
-            OutboxAnswer::Entries(tables.queued(&queue.to_string(), 0, *limit).await?)
+        OutboxRequest::Peek { queue, from, limit } => {
+            OutboxAnswer::Entries(tables.queued(&queue.to_string(), *from, *limit).await?)
         }
         OutboxRequest::Remove { queue, sequences } => {
             tables.dequeue(&queue.to_string(), &ranges_of(sequences.clone())).await?;

@@ -195,7 +195,7 @@ impl Service {
             self.query_directly(query::outbox::remove(Queue::Listener(lease.id), lease.relayed.clone())).await?;
             lease.relayed.clear();
         }
-        let entries = self.query_directly(query::outbox::peek(Queue::Listener(lease.id), PAGE)).await?;
+        let entries = self.query_directly(query::outbox::peek(Queue::Listener(lease.id), 0, PAGE)).await?;
         let notices = entries.iter().map(|entry| Some((Arc::new(Notice::of(entry)?), entry.notice.len())));
         let Some(notices) = notices.collect::<Option<Vec<_>>>() else { return Ok(None) };
         if !(notices.is_empty() && newcomers.is_empty()) {

@@ -8,6 +8,8 @@
 //! | that events were delivered | it advances the progress, about once a minute |
 
 mod courier;
+mod lookahead;
+mod retries;
 mod sending;
 
 use alloc::boxed::Box;

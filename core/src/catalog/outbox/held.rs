@@ -18,7 +18,10 @@ use crate::object::origin::Site;
 /// The delay starts at two seconds, and doubles with each attempt up to this.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 
-/// How many keys one batch retries. New events wait meanwhile.
+/// How long a retry is put off if the target was down.
+const OUTAGE_DELAY: Duration = Duration::from_secs(8);
+
+/// How many keys one batch retries.
 const RETRIED_KEYS: usize = 16;
 
 /// A retry time that comes before those of all overdue events.
@@ -72,22 +75,17 @@ pub struct Batch {
 pub enum HeldRequest {
     NextBatch {
         limit: usize,
+        /// Otherwise [`Batch::due`] stays empty.
+        with_retries: bool,
     },
     /// Removes events from both queues of the target, and holds others. Those with an error get a retry time.
-    Settle {
-        removed: Vec<u64>,
-        holds: Vec<Hold>,
-    },
+    Settle { removed: Vec<u64>, holds: Vec<Hold> },
     /// Reads held events from this sequence on.
-    List {
-        path: Option<ObjectPath>,
-        from: u64,
-        limit: usize,
-    },
+    List { path: Option<ObjectPath>, from: u64, limit: usize },
     /// Ends the delay of these events.
-    Retry {
-        sequences: Vec<u64>,
-    },
+    Retry { sequences: Vec<u64> },
+    /// Delays the retry of these events, without counting a refusal.
+    Postpone { sequences: Vec<u64> },
 }
 
 impl Hold {
@@ -110,9 +108,9 @@ impl Batch {
 impl HeldRequest {
     pub(super) const fn profile(&self) -> (Effect, usize) {
         match self {
-            Self::NextBatch { limit } | Self::List { limit, .. } => (Effect::Reads, *limit),
+            Self::NextBatch { limit, .. } | Self::List { limit, .. } => (Effect::Reads, *limit),
             Self::Settle { removed, holds } => (Effect::WritesOnce, removed.len() + holds.len()),
-            Self::Retry { sequences } => (Effect::Repeatable, sequences.len()),
+            Self::Retry { sequences } | Self::Postpone { sequences } => (Effect::Repeatable, sequences.len()),
         }
     }
 }
@@ -135,7 +133,10 @@ pub(super) async fn answer<T: Tables>(
 ) -> Result<OutboxAnswer, T::Error> {
     let queues = Queues { new: Queue::Target(id.clone()).to_string(), held: Queue::Held(id.clone()).to_string() };
     match request {
-        HeldRequest::NextBatch { limit } => Ok(OutboxAnswer::Batch(next_batch(tables, now, &queues, *limit).await?)),
+        HeldRequest::NextBatch { limit, with_retries } => {
+            let due_by = with_retries.then_some(now);
+            Ok(OutboxAnswer::Batch(next_batch(tables, &queues, *limit, due_by).await?))
+        }
         HeldRequest::Settle { removed, holds } => {
             settle(tables, now, &queues, removed, holds.clone()).await?;
             Ok(OutboxAnswer::Done)
@@ -149,20 +150,22 @@ pub(super) async fn answer<T: Tables>(
             Ok(OutboxAnswer::Held(tables.held(&queues.held, query).await?))
         }
         HeldRequest::Retry { sequences } => {
-            tables.lock_queue(&queues.held).await?;
-            let mut events = tables.held(&queues.held, HeldQuery::Sequences(sequences)).await?;
-            events.retain(|event| event.hold.retry_at.is_some());
-            make_due(tables, &queues, events).await?;
+            reschedule(tables, &queues, sequences, IMMEDIATELY).await?;
+            Ok(OutboxAnswer::Done)
+        }
+        HeldRequest::Postpone { sequences } => {
+            reschedule(tables, &queues, sequences, now + OUTAGE_DELAY).await?;
             Ok(OutboxAnswer::Done)
         }
     }
 }
 
+/// The batch has the retries that are due by this time, if one is given.
 async fn next_batch<T: Tables>(
     tables: &mut T,
-    now: WallTime,
     queues: &Queues,
     limit: usize,
+    due_by: Option<WallTime>,
 ) -> Result<Batch, T::Error> {
     // This queue is read first, so that an event that moves meanwhile is seen twice and not overtaken.
     let mut ready = tables.queued(&queues.new, 0, limit).await?;
@@ -178,7 +181,7 @@ async fn next_batch<T: Tables>(
     blocked.retain(|hold| held_keys.contains(&hold.key_digest));
     ready.retain(|entry| blocked.binary_search_by_key(&entry.sequence, |hold| hold.sequence).is_err());
 
-    retries.retain(|event| event.hold.is_due(now));
+    retries.retain(|event| due_by.is_some_and(|time| event.hold.is_due(time)));
     let mut due = Vec::new();
     for first in &retries {
         let query = HeldQuery::PageOfKey { key_digest: &first.hold.key_digest, from: 0, limit: limit / retries.len() };
@@ -219,10 +222,28 @@ async fn settle<T: Tables>(
     let changed_keys = Vec::from_iter(changed_keys);
     let mut first_events = tables.held(&queues.held, HeldQuery::FirstOfKeys(&changed_keys)).await?;
     first_events.retain(|event| event.hold.retry_at.is_none());
-    make_due(tables, queues, first_events).await
+    set_retry_time(tables, queues, first_events, IMMEDIATELY).await
 }
 
-async fn make_due<T: Tables>(tables: &mut T, queues: &Queues, events: Vec<HeldEvent>) -> Result<(), T::Error> {
-    let holds: Vec<_> = events.into_iter().map(|event| Hold { retry_at: Some(IMMEDIATELY), ..event.hold }).collect();
+/// Skips the events that wait for an earlier one.
+async fn reschedule<T: Tables>(
+    tables: &mut T,
+    queues: &Queues,
+    sequences: &[u64],
+    time: WallTime,
+) -> Result<(), T::Error> {
+    tables.lock_queue(&queues.held).await?;
+    let mut events = tables.held(&queues.held, HeldQuery::Sequences(sequences)).await?;
+    events.retain(|event| event.hold.retry_at.is_some());
+    set_retry_time(tables, queues, events, time).await
+}
+
+async fn set_retry_time<T: Tables>(
+    tables: &mut T,
+    queues: &Queues,
+    events: Vec<HeldEvent>,
+    time: WallTime,
+) -> Result<(), T::Error> {
+    let holds: Vec<_> = events.into_iter().map(|event| Hold { retry_at: Some(time), ..event.hold }).collect();
     tables.set_holds(&queues.new, &queues.held, &holds).await
 }

@@ -23,8 +23,8 @@ macro_rules! of_outbox {
     };
 }
 
-pub fn peek(queue: Queue, limit: usize) -> Query<Vec<Entry>> {
-    of_outbox!(OutboxRequest::Peek { queue, limit }, OutboxAnswer::Entries(all) => all)
+pub fn peek(queue: Queue, from: u64, limit: usize) -> Query<Vec<Entry>> {
+    of_outbox!(OutboxRequest::Peek { queue, from, limit }, OutboxAnswer::Entries(all) => all)
 }
 
 pub fn remove(queue: Queue, sequences: Vec<u64>) -> Query<()> {
@@ -35,8 +35,9 @@ pub fn excess(queue: Queue, keep: u64) -> Query<Vec<(u64, WallTime)>> {
     of_outbox!(OutboxRequest::Excess { queue, keep }, OutboxAnswer::Excess(all) => all)
 }
 
-pub fn next_batch(id: &TargetId, limit: usize) -> Query<Batch> {
-    of_outbox!(OutboxRequest::Held(id.clone(), HeldRequest::NextBatch { limit }), OutboxAnswer::Batch(batch) => batch)
+pub fn next_batch(id: &TargetId, limit: usize, with_retries: bool) -> Query<Batch> {
+    let request = HeldRequest::NextBatch { limit, with_retries };
+    of_outbox!(OutboxRequest::Held(id.clone(), request), OutboxAnswer::Batch(batch) => batch)
 }
 
 pub fn settle_events(id: &TargetId, removed: Vec<u64>, holds: Vec<Hold>) -> Query<()> {
@@ -49,6 +50,10 @@ pub fn held_events(id: &TargetId, path: Option<ObjectPath>, from: u64, limit: us
 
 pub fn retry_events(id: &TargetId, sequences: Vec<u64>) -> Query<()> {
     of_outbox!(OutboxRequest::Held(id.clone(), HeldRequest::Retry { sequences }), OutboxAnswer::Done => ())
+}
+
+pub fn postpone_events(id: &TargetId, sequences: Vec<u64>) -> Query<()> {
+    of_outbox!(OutboxRequest::Held(id.clone(), HeldRequest::Postpone { sequences }), OutboxAnswer::Done => ())
 }
 
 pub fn backlogs() -> Query<Backlogs> {

@@ -7,20 +7,24 @@
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use futures_util::future::{Either, select};
 
-use super::sending::Sender;
-use crate::auth::target::{Gap, Progress, TargetId};
+use super::lookahead::Lookahead;
+use super::retries::{Retried, Retries};
+use super::sending::{Observations, Sender};
+use crate::auth::target::{Endpoint, Gap, Progress, Target, TargetId};
 use crate::base::time::Instant;
 use crate::catalog::outbox::{Batch, Entry, Hold, Notice, TargetReport};
 use crate::catalog::query::{self, outbox};
 use crate::catalog::records::{COURIER_LEASE, CourierStep};
 use crate::catalog::version_listing::{VersionMarker, VersionQuery};
-use crate::object::Bucket;
+use crate::object::{Bucket, ObjectPath};
 use crate::s3::error::S3Error;
+use crate::s3::notification::Publisher;
 use crate::s3_service::{BoxFuture, Service};
 
 /// How many entries are read, and then removed, at a time.
@@ -56,12 +60,35 @@ struct Cursor {
 #[derive(Default)]
 struct Memory {
     cursor: Option<Cursor>,
-    /// How many attempts have failed in the current outage.
-    failures: usize,
+    observations: Observations,
+    lookahead: Lookahead,
     pause: Duration,
+    /// No held event is retried before this time.
+    next_retry: Instant,
+}
+
+impl Memory {
+    fn note_retries(&mut self, retried: &Retried) {
+        self.next_retry = retried.next;
+        if retried.has_delivered && self.observations.is_unclear {
+            self.observations.trust_from(retried.next);
+        }
+    }
+}
+
+/// What holds for one lease.
+struct Turn<'a> {
+    publisher: &'a Publisher,
+    /// When there was last something to do.
+    last_work: Instant,
+    /// What the lease says about an outage, once this courier has written that.
+    noted: Option<Option<String>>,
+    /// Held events whose retry is about to begin.
+    due: Vec<Notice>,
 }
 
 /// What became of a batch.
+#[derive(Default)]
 struct Round {
     /// Whether any event was delivered, or newly held.
     has_advanced: bool,
@@ -88,8 +115,8 @@ impl Courier<'_> {
         self.service.host.state(|state| state.targets.reports.iter().find(is_own).cloned())
     }
 
-    async fn next_batch(&self, limit: usize) -> Result<Batch, S3Error> {
-        self.service.query_directly(outbox::next_batch(&self.id, limit)).await
+    async fn next_batch(&self, limit: usize, with_retries: bool) -> Result<Batch, S3Error> {
+        self.service.query_directly(outbox::next_batch(&self.id, limit, with_retries)).await
     }
 
     pub(in crate::s3_service) async fn lease(&self, step: CourierStep) -> Result<bool, S3Error> {
@@ -98,7 +125,8 @@ impl Courier<'_> {
 
     /// Delivers what there is, unless another courier does. Returns how long to wait then.
     async fn take_turn(&self, is_resending: bool, memory: &mut Memory) -> Result<Duration, S3Error> {
-        if !is_resending && self.next_batch(1).await?.is_empty() {
+        let may_retry = self.service.host.now() >= memory.next_retry;
+        if !is_resending && self.next_batch(1, may_retry).await?.is_empty() {
             return Ok(POLL);
         }
         let asked = self.service.host.now();
@@ -134,62 +162,134 @@ impl Courier<'_> {
     async fn work(&self, memory: &mut Memory) -> Result<Option<String>, S3Error> {
         let host = &self.service.host;
         let publisher = self.service.publisher().await?;
-        let mut busy = host.now();
-        let mut noted = None;
-        while let Some(report @ TargetReport { target: Some(target), .. }) = &self.report() {
-            let batch = self.next_batch(BATCH).await?;
-            let mut has_more = false;
-            if !batch.is_empty() {
-                let sender = Sender { service: self.service, target, publisher: &publisher };
-                let round = self.deliver(&sender, batch, &mut memory.failures).await?;
-                if round.outage.is_some() && !round.has_advanced {
-                    return Ok(round.outage);
-                }
-                if noted.as_ref() != Some(&round.outage) {
-                    self.lease(CourierStep::Note(round.outage.clone())).await?;
-                }
-                has_more = round.has_more;
-                noted = Some(round.outage);
-                busy = host.now();
-                memory.pause = POLL;
+        let mut turn = Turn { publisher: &publisher, last_work: host.now(), noted: None, due: Vec::new() };
+        let mut retries = Retries::default();
+        let outage = loop {
+            let Some(report @ TargetReport { target: Some(target), .. }) = &self.report() else { break None };
+            if let Some(result) = retries.take_result() {
+                memory.note_retries(&result?);
+                turn.last_work = host.now();
             }
-            // The target may refuse the announcements, too. Without room to hold them, each gap would cause the next.
-            let room = target.queue_limit.saturating_sub(report.held);
-            if has_more || (report.is_resending() && room > 0 && self.announce(room, &mut memory.cursor).await?) {
+            let retried = retries.objects().clone();
+            let round = retries.beside(Box::pin(self.round(report, target, &retried, &mut turn, memory))).await?;
+            if !turn.due.is_empty() {
+                let due = core::mem::take(&mut turn.due);
+                let objects = due.iter().map(|notice| notice.path.clone()).collect();
+                retries = Retries::begin(objects, Box::pin(self.retry(Arc::clone(target), &publisher, due)));
+            }
+            if round.outage.is_some() && !round.has_advanced {
+                break round.outage;
+            }
+            if round.has_more {
                 host.yield_now().await;
-            } else if host.now() < busy + TURN {
+            } else if retries.is_running() {
+                host.within(POLL, retries.finish()).await;
+            } else if host.now() < turn.last_work + TURN {
                 host.sleep(POLL).await;
             } else {
-                break;
+                break None;
             }
+        };
+        retries.finish().await;
+        if let Some(result) = retries.take_result() {
+            memory.note_retries(&result?);
         }
-        Ok(None)
+        Ok(outage)
     }
 
-    /// Sends the new events and then the retries, and records what became of them.
-    async fn deliver(&self, sender: &Sender<'_>, batch: Batch, failures: &mut usize) -> Result<Round, S3Error> {
-        let Batch { ready, blocked, due } = batch;
-        let read = ready.len() + blocked.len();
-        let mut new = sender.send_new(&self.notices_in(&ready).await?, failures).await;
-        new.refused.extend(blocked);
-        let settled = new.delivered.len() + new.refused.len();
-        self.settle(new.delivered, new.refused).await?;
-
-        let retried = sender.retry(&self.notices_in(&due).await?).await;
-        let has_recovered = !retried.delivered.is_empty();
-        self.settle(retried.delivered, retried.refused).await?;
-
-        if let Some(time) = ready.iter().chain(&due).map(|entry| entry.time).max() {
-            self.service.host.state(|state| {
-                let latest = state.targets.latest.entry(self.id.clone()).or_insert(time);
-                *latest = time.max(*latest);
-            });
+    /// Delivers one batch of new events, or else announces a part of a gap. `retried` are the objects of the running retries.
+    async fn round(
+        &self,
+        report: &TargetReport,
+        target: &Target,
+        retried: &BTreeSet<ObjectPath>,
+        turn: &mut Turn<'_>,
+        memory: &mut Memory,
+    ) -> Result<Round, S3Error> {
+        let host = &self.service.host;
+        let may_retry = retried.is_empty() && host.now() >= memory.next_retry;
+        let Batch { ready, blocked, due } = self.next_batch(BATCH, may_retry).await?;
+        turn.due = self.notices_in(&due).await?;
+        let mut round = Round::default();
+        if !ready.is_empty() || !blocked.is_empty() {
+            let sender = Sender { service: self.service, target, publisher: turn.publisher };
+            round = self.deliver(&sender, &ready, blocked, retried, memory).await?;
+            if round.outage.is_some() && !round.has_advanced {
+                return Ok(round);
+            }
+            if turn.noted.as_ref() != Some(&round.outage) {
+                self.lease(CourierStep::Note(round.outage.clone())).await?;
+                turn.noted = Some(round.outage.clone());
+            }
+            turn.last_work = host.now();
+            memory.pause = POLL;
         }
+        // The target may refuse the announcements, too. Without room to hold them, each gap would cause the next.
+        let room = target.queue_limit.saturating_sub(report.held);
+        if !round.has_more && report.is_resending() && room > 0 {
+            round.has_more = self.announce(room, &mut memory.cursor).await?;
+        }
+        Ok(round)
+    }
+
+    /// Sends the events that are ready, holds those that are blocked, and records what became of them.
+    async fn deliver(
+        &self,
+        sender: &Sender<'_>,
+        ready: &[Entry],
+        blocked: Vec<Hold>,
+        retried: &BTreeSet<ObjectPath>,
+        memory: &mut Memory,
+    ) -> Result<Round, S3Error> {
+        let read = ready.len() + blocked.len();
+        let mut notices = self.notices_in(ready).await?;
+        if read == BATCH
+            && memory.observations.is_unclear
+            && let Some(later) = memory.lookahead.search(self.service, &self.id).await?
+        {
+            notices.retain(|notice| notice.path != later.path);
+            notices.push(later);
+        }
+        // A held event may be dropped while it is on its way. The next one of its key must not overtake it.
+        notices.retain(|notice| !retried.contains(&notice.path));
+
+        let mut outcome = sender.send_new(&notices, &mut memory.observations).await;
+        outcome.refused.extend(blocked);
+        let settled = outcome.delivered.len() + outcome.refused.len();
+        self.settle(outcome.delivered, outcome.refused).await?;
+        self.note_times(&notices);
         Ok(Round {
-            has_advanced: has_recovered || settled > 0,
-            has_more: has_recovered || (settled > 0 && (settled < read || read == BATCH)),
-            outage: new.outage,
+            has_advanced: settled > 0,
+            has_more: settled > 0 && (settled < read || read == BATCH),
+            outage: outcome.outage,
         })
+    }
+
+    /// Sends held events again, and records what became of them. Returns when the next ones may be sent.
+    async fn retry(&self, target: Arc<Target>, publisher: &Publisher, due: Vec<Notice>) -> Result<Retried, S3Error> {
+        let outcome = Sender { service: self.service, target: &target, publisher }.retry(&due).await;
+        let has_delivered = !outcome.delivered.is_empty();
+        let pause = match target.endpoint {
+            _ if has_delivered => Duration::ZERO,
+            Endpoint::Webhook { .. } => BACKOFF.0,
+            // Each retry is a duplicate for the queues that are not full.
+            Endpoint::Amqp(_) => BACKOFF.1,
+        };
+        self.settle(outcome.delivered, outcome.refused).await?;
+        if !outcome.undelivered.is_empty() {
+            self.service.query_directly(outbox::postpone_events(&self.id, outcome.undelivered)).await?;
+        }
+        self.note_times(&due);
+        Ok(Retried { has_delivered, next: self.service.host.now() + pause })
+    }
+
+    /// Lets the target's progress advance as far as these events.
+    fn note_times(&self, notices: &[Notice]) {
+        let Some(time) = notices.iter().map(|notice| notice.time).max() else { return };
+        self.service.host.state(|state| {
+            let latest = state.targets.latest.entry(self.id.clone()).or_insert(time);
+            *latest = time.max(*latest);
+        });
     }
 
     async fn settle(&self, delivered: Vec<u64>, holds: Vec<Hold>) -> Result<(), S3Error> {

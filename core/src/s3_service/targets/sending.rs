@@ -11,6 +11,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
 use crate::auth::target::{Endpoint, SendError, SendErrorKind, Target};
+use crate::base::time::Instant;
 use crate::catalog::outbox::{Hold, Notice};
 use crate::s3::notification::{Publisher, message};
 use crate::s3_service::Service;
@@ -20,6 +21,9 @@ pub(in crate::s3_service) const SEND_TIMEOUT: Duration = Duration::from_secs(30)
 
 /// For how long a batch begins new messages.
 const BATCH_TIME: Duration = Duration::from_secs(3);
+
+/// For how long unclear failures count as refusals, once the target has accepted an event among them.
+const TRUST_TIME: Duration = Duration::from_secs(10);
 
 const MAX_ERROR_CHARACTERS: usize = 300;
 
@@ -34,8 +38,26 @@ pub(super) struct Sender<'a> {
 pub(super) struct Outcome {
     pub(super) delivered: Vec<u64>,
     pub(super) refused: Vec<Hold>,
-    /// A failure that is not blamed on its event.
+    /// The events whose failure is not blamed on them, and one such failure.
+    pub(super) undelivered: Vec<u64>,
     pub(super) outage: Option<String>,
+}
+
+/// What the latest new events have shown about the target.
+#[derive(Default)]
+pub(super) struct Observations {
+    /// How many attempts have failed in the current outage.
+    failures: usize,
+    /// Whether that outage may be caused by its events.
+    pub(super) is_unclear: bool,
+    trusted_until: Instant,
+}
+
+impl Observations {
+    /// Notes that the target has accepted an event amid unclear failures.
+    pub(super) fn trust_from(&mut self, time: Instant) {
+        self.trusted_until = time + TRUST_TIME;
+    }
 }
 
 /// The results of sending.
@@ -48,37 +70,41 @@ struct Attempts<'a> {
 }
 
 impl Sender<'_> {
-    /// Sends events that are not held. `failures` counts the failed attempts since the last batch without an outage.
-    pub(super) async fn send_new(&self, notices: &[Notice], failures: &mut usize) -> Outcome {
+    /// Sends events that are not held.
+    pub(super) async fn send_new(&self, notices: &[Notice], seen: &mut Observations) -> Outcome {
+        let host = &self.service.host;
         let mut keys = by_key(notices);
-        let was_failing = *failures > 0;
+        let was_failing = seen.failures > 0;
         // What looks like an outage may be caused by the first events. So others get their turn, and the newest always does.
         if was_failing && let Some(newest) = keys.pop() {
-            let first = failures.checked_rem(keys.len()).unwrap_or_default();
+            let first = seen.failures.checked_rem(keys.len()).unwrap_or_default();
             keys.rotate_left(first);
             keys.insert(0, newest);
         }
-        let attempts = self.send(&keys).await;
+        let is_trusted = host.now() < seen.trusted_until;
+        let attempts = self.send(&keys, is_trusted).await;
+        let has_unclear = attempts.failed.iter().any(|(_, error)| error.kind == SendErrorKind::Unclear);
         // At the start of an outage, too, some events succeed and others fail.
-        let accepts_others = was_failing && !attempts.delivered.is_empty();
-        let failed = attempts.failed.len();
-        let outcome = attempts.into_outcome(|kind| match kind {
-            SendErrorKind::Refused => true,
-            SendErrorKind::Unclear => accepts_others,
-            SendErrorKind::Unavailable => false,
-        });
-        // The newest key is outside the rotation.
-        *failures =
-            if outcome.outage.is_some() { failures.saturating_add(failed - usize::from(was_failing)) } else { 0 };
+        let accepts_others = was_failing && has_unclear && !attempts.delivered.is_empty();
+        if accepts_others {
+            seen.trust_from(host.now());
+        }
+        let outcome = attempts.into_outcome(is_trusted || accepts_others);
+        seen.is_unclear = has_unclear && outcome.outage.is_some();
+        seen.failures = match outcome.undelivered.len() {
+            0 => 0,
+            // The newest key is outside the rotation.
+            count => seen.failures.saturating_add(count - usize::from(was_failing)),
+        };
         outcome
     }
 
-    /// Sends held events. Any failure postpones its event, so that it cannot keep others from their retry.
+    /// Sends held events. Their keys have failed before, so an unclear failure is blamed on them.
     pub(super) async fn retry(&self, notices: &[Notice]) -> Outcome {
-        self.send(&by_key(notices)).await.into_outcome(|_| true)
+        self.send(&by_key(notices), true).await.into_outcome(true)
     }
 
-    async fn send<'n>(&self, keys: &[Vec<&'n Notice>]) -> Attempts<'n> {
+    async fn send<'n>(&self, keys: &[Vec<&'n Notice>], blames_unclear: bool) -> Attempts<'n> {
         let width = match self.target.endpoint {
             Endpoint::Webhook { .. } => 8,
             Endpoint::Amqp(_) => 32,
@@ -87,7 +113,7 @@ impl Sender<'_> {
         let next = AtomicUsize::new(0);
         let running = FuturesUnordered::new();
         for lane in &mut lanes {
-            running.push(self.send_in_order(keys, &next, lane));
+            running.push(self.send_in_order(keys, &next, lane, blames_unclear));
         }
         self.service.host.within(BATCH_TIME + SEND_TIMEOUT, running.count()).await;
         let mut all = Attempts::default();
@@ -100,7 +126,13 @@ impl Sender<'_> {
     }
 
     /// Takes one key after the other, until the target seems to be down or the time is over.
-    async fn send_in_order<'n>(&self, keys: &[Vec<&'n Notice>], next: &AtomicUsize, lane: &mut Attempts<'n>) {
+    async fn send_in_order<'n>(
+        &self,
+        keys: &[Vec<&'n Notice>],
+        next: &AtomicUsize,
+        lane: &mut Attempts<'n>,
+        blames_unclear: bool,
+    ) {
         let host = &self.service.host;
         let end = host.now() + BATCH_TIME;
         while let Some(notices) = keys.get(next.fetch_add(1, Ordering::Relaxed)) {
@@ -113,7 +145,7 @@ impl Sender<'_> {
                 lane.pending = None;
                 match sent {
                     Ok(()) => lane.delivered.push(notice.sequence),
-                    Err(error) if error.kind == SendErrorKind::Refused => {
+                    Err(error) if is_refusal(&error, blames_unclear) => {
                         lane.failed.push((notice, error));
                         break;
                     }
@@ -125,17 +157,26 @@ impl Sender<'_> {
 }
 
 impl Attempts<'_> {
-    fn into_outcome(self, is_refusal: impl Fn(SendErrorKind) -> bool) -> Outcome {
+    fn into_outcome(self, blames_unclear: bool) -> Outcome {
         let mut outcome = Outcome { delivered: self.delivered, ..Outcome::default() };
         for (notice, error) in self.failed {
             let text = error.message.chars().filter(|letter| !letter.is_control()).take(MAX_ERROR_CHARACTERS).collect();
-            if is_refusal(error.kind) {
+            if is_refusal(&error, blames_unclear) {
                 outcome.refused.push(Hold::new(notice, Some(text)));
             } else {
+                outcome.undelivered.push(notice.sequence);
                 outcome.outage.get_or_insert(text);
             }
         }
         outcome
+    }
+}
+
+const fn is_refusal(error: &SendError, blames_unclear: bool) -> bool {
+    match error.kind {
+        SendErrorKind::Refused => true,
+        SendErrorKind::Unclear => blames_unclear,
+        SendErrorKind::Unavailable => false,
     }
 }
 

@@ -85,7 +85,7 @@ pub(crate) struct NewTarget {
     #[arg(long, value_name = "KEY")]
     pub(crate) routing_key: Option<String>,
 
-    /// Do not retry an event that a full AMQP queue rejects: that queue misses it, and the others get no duplicates
+    /// Do not retry an event that a full or failed AMQP queue rejects: that queue misses it, and the others get no duplicates
     #[arg(long, requires = "exchange")]
     pub(crate) skip_full_queues: bool,
 
