@@ -1,10 +1,13 @@
 """Local changes survive a repeated `lode import`: on PostgreSQL, in great numbers, during a run, and across a downgrade."""
 
+import json
+
 import postgres
 from harness import Store, code_of, policy, until
 from importing import Importer, listing, set_versioning
 from mc import Mc, Minio
 from mock_wire import Request
+from replicating import key_file
 from test_import_local_changes import OVERWRITE, KeepsChanges, LocalCase, tags
 
 
@@ -24,6 +27,43 @@ class Downgrades:
         self.store.start()
         self.assertRegex(self.importer.text("--yes", status=1), "(?s)objects/deleted: .*not tracked")
 
+    def test_a_downgrade_leaves_no_policy_or_acl_that_cannot_be_read(self: LocalCase) -> None:
+        bucket = {"Bucket": "granted"}
+        self.new.create_bucket(**bucket, ObjectOwnership="ObjectWriter")
+        self.new.put_object(**bucket, Key="a", Tagging="city=K%C3%B6ln")
+
+        def set_policy(user: str) -> None:
+            statement = policy(("Allow", "s3:GetObject", "granted/Köln *"))["Statement"][0]
+            statement["Principal"] = {"AWS": ["arn:aws:iam:::user/ada", f"arn:aws:iam:::user/{user}"]}
+            self.new.put_bucket_policy(**bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+
+        def downgrade() -> str:
+            self.store.stop()
+            error = self.store.go_back(14)
+            self.store.start()
+            return error
+
+        def grant(user: str) -> dict:
+            owner = self.new.get_bucket_acl(**bucket)["Owner"]
+            return {"Owner": owner, "Grants": [{"Grantee": {"Type": "CanonicalUser", "ID": user}, "Permission": "READ"}]}
+
+        def add_key(name: str) -> None:
+            self.store.lode("key", "create", "--from", key_file((f"'{name}'", "secret-of-a-key")))
+
+        add_key("ada")
+        self.store.user("zoë", "readonly")
+        set_policy("zoë")
+        self.store.lode("user", "delete", "zoë")
+        self.assertIn("policies or ACLs", downgrade())
+        set_policy("ada")
+        for put_acl, place in [(self.new.put_bucket_acl, bucket), (self.new.put_object_acl, bucket | {"Key": "a"})]:
+            add_key("two words")
+            put_acl(**place, AccessControlPolicy=grant("two words"))
+            self.store.lode("key", "delete", "two words")
+            self.assertIn("policies or ACLs", downgrade())
+            put_acl(**place, AccessControlPolicy=grant("ada"))
+        self.assertEqual(downgrade(), "")
+
 
 class OnPostgres(KeepsChanges, Downgrades, LocalCase):
     def new_store(self) -> Store:
@@ -31,6 +71,28 @@ class OnPostgres(KeepsChanges, Downgrades, LocalCase):
 
     def lose_catalog(self) -> None:
         self.store.recover()
+
+    def test_users_stay_revoked_after_an_import_by_an_earlier_release(self) -> None:
+        minio = Minio()
+        self.addCleanup(minio.kill)
+        Mc(minio.url).run("admin", "user", "add", "s", "deleted", "secret-of-deleted").check_returncode()
+        minio.s3.create_bucket(Bucket="photos")
+        minio.s3.put_object(Bucket="photos", Key="a", Body=b"a")
+        importer = Importer(self, self.store, minio.url)
+        importer.run()
+        self.store.lode("user", "delete", "deleted")
+        # Earlier releases kept no records of their imports.
+        self.store.stop()
+        postgres.sql(self.store.catalog, "DELETE FROM lode.records WHERE kind = 'import'")
+        postgres.sql(self.store.catalog, "DELETE FROM lode.bucket_settings WHERE name = 'import-tracking'")
+        self.store.start()
+        # The first run finds the bucket equal, and tracks it from then on.
+        for _ in range(2):
+            self.assertRegex(importer.text("--yes", status=1), f"the user deleted differs.*{OVERWRITE}")
+            self.assertEqual(self.store.admin("GET", "list-users"), {})
+        importer.run(OVERWRITE)
+        self.assertIn("deleted", self.store.admin("GET", "list-users"))
+        importer.run()
 
 
 class ClusterOnSqlite(Downgrades, LocalCase):
@@ -64,6 +126,35 @@ class Cases(LocalCase):
         self.put("new")
         counts = importer.run(status=1)
         self.assertEqual((counts["copied"], counts["differing"]), (1, ["logs/old"]))
+
+    def test_a_deletion_stays_after_its_marker_has_expired(self) -> None:
+        store = Store("disk", "--lifecycle-day", "1s")
+        self.addCleanup(store.kill)
+        importer = Importer(self, store, self.source.url)
+        self.old.create_bucket(Bucket="history")
+        set_versioning(self.old, "history")
+        for key in ["batch", "single"]:
+            self.source.put("history", key)
+        importer.run()
+        store.s3.delete_object(Bucket="history", Key="single")
+        store.s3.delete_objects(Bucket="history", Delete={"Objects": [{"Key": "batch"}]})
+        rule = {"Status": "Enabled", "Filter": {}, "NoncurrentVersionExpiration": {"NoncurrentDays": 1}}
+        rule["Expiration"] = {"ExpiredObjectDeleteMarker": True}
+        store.s3.put_bucket_lifecycle_configuration(Bucket="history", LifecycleConfiguration={"Rules": [rule]})
+        until("nothing is left", lambda: not listing(store.s3, "history"))
+        self.assertEqual(importer.run(status=1)["differing"], ["batch", "single"])
+        self.assertEqual(listing(store.s3, "history"), [])
+
+    def test_a_bucket_that_was_deleted_and_created_again_stays_empty(self) -> None:
+        self.old.create_bucket(Bucket="emptied")
+        self.source.put("emptied", "a")
+        self.importer.run()
+        self.new.delete_object(Bucket="emptied", Key="a")
+        self.new.delete_bucket(Bucket="emptied")
+        self.new.create_bucket(Bucket="emptied")
+        for _ in range(2):
+            self.assertEqual(self.importer.run(status=1)["differing"], ["a"])
+        self.assertEqual(self.importer.run(OVERWRITE)["copied"], 1)
 
     def test_a_deletion_during_a_run_stays(self) -> None:
         self.put("a")

@@ -182,7 +182,9 @@ impl Import {
                 Step::Copy { .. } if self.options.overwrites_local_changes => Scope::Everything,
                 Step::Copy { .. } => Scope::Unchanged,
             };
-            let carried = Box::pin(users::carry(&self.source, key.as_ref(), &self.target, *unzip, scope)).await;
+            let earlier = Box::pin(self.has_earlier_import(&names));
+            let carried =
+                Box::pin(users::carry(&self.source, key.as_ref(), &self.target, *unzip, scope, earlier)).await;
             report.notes =
                 carried.unwrap_or_else(|error| [note("the users", State::Differs, &error.to_string())].into());
         }
@@ -204,8 +206,7 @@ impl Import {
 
     async fn bucket(&self, step: Step, outcome: &mut Outcome, watcher: &mut dyn Watcher) -> Result<(), Error> {
         let name = &outcome.target.clone();
-        let source = self.source.open_source(&outcome.source, self.options.rules.is_current_only).await?;
-        let source = source.below(&self.options.source_prefix);
+        let source = self.open_source(&outcome.source).await?;
         let rules = self.rules_for(&source);
         let mut target = self.open_target(&source, name).await?;
         let changes = matches!(step, Step::Copy { .. });
@@ -311,6 +312,11 @@ impl Import {
             import: self.options.rules,
             ..usual
         }
+    }
+
+    async fn open_source(&self, name: &str) -> Result<Remote, Error> {
+        let source = self.source.open_source(name, self.options.rules.is_current_only).await?;
+        Ok(source.below(&self.options.source_prefix))
     }
 
     /// `None` if the bucket is not here yet. Fails if it cannot take this source.

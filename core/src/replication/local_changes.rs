@@ -93,7 +93,9 @@ impl<'a> LocalChanges<'a> {
         let record = ImportedBucket::from_json(&answer["record"]);
         let tracking = match (answer["state"].as_str(), &record) {
             (Some("deleted"), Some(record)) if record.source == source => Tracking::Deleted,
-            (Some("new" | "deleted"), _) => Tracking::New,
+            // Deleting the bucket has deleted all its objects.
+            (Some("replaced"), Some(record)) if record.source == source => Tracking::Off,
+            (Some("new" | "deleted" | "replaced"), _) => Tracking::New,
             (Some("tracked"), Some(_)) => Tracking::On,
             (Some("untracked"), Some(_)) => Tracking::Off,
             (_, _) => return Err(invalid()),
@@ -107,7 +109,7 @@ impl<'a> LocalChanges<'a> {
             settings: Digests::new(),
             is_saved: true,
         };
-        if let Some(record) = record.filter(|_| matches!(tracking, Tracking::On | Tracking::Off)) {
+        if let Some(record) = record.filter(|_| answer["state"] == "tracked" || answer["state"] == "untracked") {
             local.changed_keys = record.changed_keys;
             local.settings = record.settings;
         }

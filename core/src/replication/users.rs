@@ -15,12 +15,12 @@ use serde_json::{Value, json};
 
 use self::export::{Export, Item, LISTS, members, subject};
 use self::record::Record;
-use super::report::CHANGED_HERE;
+use super::report::{CHANGED_HERE, MAYBE_CHANGED_HERE};
 use super::settings::policies::{items, sorted};
 use super::settings::{Note, Notes, State, ask, is_minio, unusable};
 use crate::base::name::escape::{escape_except, is_unreserved};
 use crate::s3::access::BUILT_IN;
-use crate::s3::client::{Credentials, Error, Store};
+use crate::s3::client::{BoxFuture, Credentials, Error, Store};
 use crate::s3::declared::Declared;
 
 /// Unpacks a zip in memory: the content of each path, or why it cannot.
@@ -40,6 +40,8 @@ pub enum Scope {
 
 /// Makes the users here like those of the source, and tells all that was not equal.
 ///
+/// `has_earlier_import` tells whether an import may have run without leaving a record. It is awaited only if that matters.
+///
 /// # Errors
 /// If a store does not work.
 pub async fn carry(
@@ -48,6 +50,7 @@ pub async fn carry(
     here: &Store,
     unzip: Unzip,
     scope: Scope,
+    has_earlier_import: BoxFuture<'_, Result<bool, Error>>,
 ) -> Result<Vec<Note>, Error> {
     let mut notes = Notes::default();
     if !is_minio(source).await? {
@@ -65,7 +68,7 @@ pub async fn carry(
         let export = export.map_err(|why| unusable(format!("the export of the source cannot be read: {why}")))?;
         let root = source_key
             .filter(|key| key.token.is_none() && !export.has("users", &key.id) && !export.has("svcaccts", &key.id));
-        align(&export, root, here, scope, &mut notes)
+        align(&export, root, here, scope, has_earlier_import, &mut notes)
             .await
             .map_err(|error| advised(error, "the access key for this store may not add users"))
     };
@@ -83,23 +86,32 @@ async fn align(
     root: Option<&Credentials>,
     here: &Store,
     scope: Scope,
+    has_earlier_import: BoxFuture<'_, Result<bool, Error>>,
     notes: &mut Notes,
 ) -> Result<(), Error> {
     let changes = scope != Scope::Nothing;
     let present = Present::read(here).await?;
     let mut plan = Plan { items: export.items(root.map(|key| &*key.id), notes), refused: BTreeSet::new() };
     let mut record = Record::read(here).await?;
-    let subjects = plan.items.iter().map(|item| subject(item.kind, &item.name));
-    let (changed_here, followed): (BTreeSet<_>, BTreeSet<_>) =
-        subjects.partition(|subject| scope != Scope::Everything && record.is_changed(subject));
+    let subjects: Vec<_> = plan.items.iter().map(|item| subject(item.kind, &item.name)).collect();
     plan.items.retain(|item| {
         item.kind != "policy" || sorted(present.policies[&item.name].clone()) != item.declared["document"]
     });
     let mut steps = plan.settle(here, &present, notes).await?;
+    if scope != Scope::Everything && record.is_empty() && !steps.is_empty() && has_earlier_import.await? {
+        // The source's version of a user may be one that was revoked here since.
+        record.doubt(subjects_of(&steps));
+        if changes {
+            record.save().await?;
+        }
+    }
+    let (changed_here, followed): (BTreeSet<_>, BTreeSet<_>) =
+        subjects.into_iter().partition(|subject| scope != Scope::Everything && record.is_changed(subject));
     let conflicts: BTreeSet<_> = subjects_of(&steps).intersection(&changed_here).cloned().collect();
     if !conflicts.is_empty() {
         for conflict in &conflicts {
-            notes.about(conflict).add(State::Differs, CHANGED_HERE);
+            let cause = if record.is_doubtful(conflict) { MAYBE_CHANGED_HERE } else { CHANGED_HERE };
+            notes.about(conflict).add(State::Differs, cause);
         }
         plan.items.retain(|item| !conflicts.contains(&subject(item.kind, &item.name)));
         steps = plan.settle(here, &present, notes).await?;

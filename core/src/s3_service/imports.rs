@@ -1,7 +1,7 @@
 //! Notes which object keys clients change in an [imported bucket](crate::auth::import_record).
 //!
 //! The note comes before the change. So an import that has seen the change, and then reads the record, finds the note.
-//! New versions and delete markers need none, because an import sees that they have no origin.
+//! New objects need none, because an import sees that they have no origin. A delete marker does, because it may expire.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -12,7 +12,7 @@ use super::{Request, Service};
 use crate::api_server::messages::versions::VersionOperation;
 use crate::auth::identity::{Identity, Name};
 use crate::auth::import_record::{ImportedBucket, MAX_CHANGED_KEYS, TRACKING, digest};
-use crate::catalog::{Versioning, query};
+use crate::catalog::query;
 use crate::http::refusal::Refusal;
 use crate::object::{Bucket, Key};
 use crate::s3::error::{ErrorCode, S3Error};
@@ -23,14 +23,8 @@ const ATTEMPTS: usize = 50;
 
 impl Service {
     /// Whether this is the service for a write to a bucket whose changes are noted.
-    pub(super) fn tracks_changes(&self) -> bool {
+    fn tracks_changes(&self) -> bool {
         self.written.as_ref().is_some_and(|settings| settings.get(TRACKING).is_some())
-    }
-
-    /// Whether a deletion without a version ID only adds a delete marker to the bucket of this write.
-    pub(super) fn only_marks_deleted(&self) -> bool {
-        let versioning = self.written.as_ref().and_then(|settings| settings.record.rules().mode());
-        versioning == Some(Versioning::Enabled)
     }
 
     /// Notes the keys, unless the request is an import's own.

@@ -236,9 +236,7 @@ impl Service {
         let conditions = (conditions(&cx.request.head)?, DeleteConditions::read(&cx.request.head)?);
         let call = S3Call::Object { path: path.clone(), version: version.clone(), call: ObjectCall::Delete };
         let bypasses = self.bypasses(cx.request, cx.client, &call).await?;
-        if version.is_some() || !self.only_marks_deleted() {
-            self.note_client_change(cx.request, &[&path.key]).await?;
-        }
+        self.note_client_change(cx.request, &[&path.key]).await?;
         Ok(self.delete(&path, version.as_ref(), conditions, bypasses).await?.into_reply())
     }
 

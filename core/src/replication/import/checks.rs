@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use futures_util::future::{join, join_all};
@@ -9,9 +10,10 @@ use futures_util::future::{join, join_all};
 use super::{Import, Outcome, Report, Watcher, note, tell};
 use crate::replication::cross_check::{MAX_KEYS, compare_counts, count_current, find_unlisted};
 use crate::replication::headers::{metadata_bytes, needs_encryption};
+use crate::replication::local_changes::{LocalChanges, Tracking};
 use crate::replication::report::{CHANGED_HERE, MAYBE_CHANGED_HERE};
 use crate::replication::settings::State;
-use crate::replication::{Mirror, Mode, Pass, at};
+use crate::replication::{Mirror, Mode, Pass, Rules, at};
 use crate::s3::client::{Error, Remote};
 
 /// How many versions of a bucket the plan inspects. A request for each would take almost as long as copying small objects.
@@ -26,8 +28,8 @@ const NEEDS_KEY: &str =
 pub(super) const HIDDEN_KEYS: &str = "no listing shows an object a/b while there is an object a. To look for such objects, \
                                       see \"Find hidden objects\" in the manual's page \"Move from MinIO\"";
 
-pub(super) const UNTRACKED: &str = "they were not tracked, because there were too many, or because an earlier release ran \
-                                    the import. So any difference may be one";
+pub(super) const UNTRACKED: &str = "they were not tracked, because there were too many, the bucket was deleted and created \
+                                    again, or an earlier release ran the import. So any difference may be one";
 
 impl Import {
     /// Most stores' listings tell nothing about encryption and metadata, so the plan looks at the first objects.
@@ -47,6 +49,27 @@ impl Import {
             outcome.caveats.push(note(&subject, State::Remark, "those that do not fit need --trim-metadata"));
         }
         Ok(())
+    }
+
+    /// Whether one of these buckets shows that an import ran whose local changes are unknown.
+    pub(super) async fn has_earlier_import(&self, names: &[(String, String)]) -> Result<bool, Error> {
+        for (source, name) in names {
+            match self.is_untracked(source, name).await {
+                Ok(true) => return Ok(true),
+                Err(error) if error.is_transient() => return Err(error),
+                // The work on that bucket reports the error.
+                Ok(false) | Err(_) => {}
+            }
+        }
+        Ok(false)
+    }
+
+    async fn is_untracked(&self, source: &str, name: &str) -> Result<bool, Error> {
+        let source = self.open_source(source).await?;
+        let Some(target) = self.open_target(&source, name).await? else { return Ok(false) };
+        let mut local = LocalChanges::read(&self.target, name, Rules::import(&source).site).await?;
+        local.notice_earlier_import(&target).await?;
+        Ok(local.tracking == Tracking::Off)
     }
 
     /// Names the options that would help.

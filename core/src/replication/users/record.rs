@@ -12,6 +12,9 @@ use crate::s3::client::{Error, Store};
 
 const CALL: &str = "/-/admin/imported-users";
 
+/// Stands for the digest of a subject that an earlier release may have imported. It equals no real digest.
+const UNKNOWN: &str = "unknown";
+
 /// Digests by subject, such as `the user ada`.
 pub(super) struct Record<'a> {
     store: &'a Store,
@@ -27,6 +30,19 @@ impl<'a> Record<'a> {
         let digests =
             |name| read_digests(&answer[name]).ok_or_else(|| unusable("this server's record of them is invalid"));
         Ok(Self { store, imported: digests("imported")?, current: digests("current")? })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.imported.is_empty()
+    }
+
+    /// Treats these as changed here from now on.
+    pub(super) fn doubt(&mut self, subjects: BTreeSet<String>) {
+        self.imported.extend(subjects.into_iter().map(|subject| (subject, UNKNOWN.into())));
+    }
+
+    pub(super) fn is_doubtful(&self, subject: &str) -> bool {
+        self.imported.get(subject).is_some_and(|digest| digest == UNKNOWN)
     }
 
     pub(super) fn is_changed(&self, subject: &str) -> bool {
@@ -51,7 +67,7 @@ impl<'a> Record<'a> {
         if self.imported.len() == count { Ok(()) } else { self.save().await }
     }
 
-    async fn save(&self) -> Result<(), Error> {
+    pub(super) async fn save(&self) -> Result<(), Error> {
         ask(self.store, "PUT", CALL, json!({ "imported": self.imported })).await.map(drop)
     }
 }

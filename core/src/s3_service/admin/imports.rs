@@ -48,7 +48,7 @@ impl Admin<'_> {
         let Some(Identity::ImportedBucket(record)) = stored else { return Ok(json!({ "state": "new" })) };
         let state = match self.service.query(query::bucket_configuration(bucket)).await? {
             None => "deleted",
-            Some(settings) if site_of(&settings) != record.site => return Ok(json!({ "state": "new" })),
+            Some(settings) if site_of(&settings) != record.site => "replaced",
             Some(settings) if settings.get(TRACKING).is_some() => "tracked",
             Some(_) => "untracked",
         };

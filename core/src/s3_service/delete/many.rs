@@ -81,7 +81,9 @@ impl Service {
                 });
                 allowed.extend(join_all(decided).await);
             }
-            if let Err(error) = self.note_deletions(request, &allowed).await {
+            // A later import must not bring these objects back.
+            let keys: Vec<_> = allowed.iter().flatten().map(|allowed| &allowed.path.key).collect();
+            if let Err(error) = self.note_client_change(request, &keys).await {
                 // Earlier waves are done, so the request as a whole must not fail.
                 allowed.fill_with(|| Err(error.clone()));
             }
@@ -102,24 +104,6 @@ impl Service {
         let told: Vec<_> = told.collect();
         cx.exchange.note(Note::Deletions(&named.objects, &told));
         Ok(answer::xml(documents::deleted(&named, named.objects.iter().map(|object| &object.key).zip(told))))
-    }
-
-    /// Keeps a later import from bringing these objects back.
-    async fn note_deletions(
-        &self,
-        request: &Request<'_>,
-        wave: &[Result<Allowed<'_>, S3Error>],
-    ) -> Result<(), S3Error> {
-        if !self.tracks_changes() {
-            return Ok(());
-        }
-        let mut keys = Vec::new();
-        for allowed in wave.iter().flatten() {
-            if !matches!(allowed.target, Target::Moving(None)) || !self.only_marks_deleted() {
-                keys.push(&allowed.path.key);
-            }
-        }
-        self.note_client_change(request, &keys).await
     }
 
     /// The next wave of these objects. It never waits for other requests.

@@ -5,6 +5,7 @@
 
 CREATE TEMPORARY TABLE undone_15 (
     names INTEGER CONSTRAINT "users or access keys have names with spaces or letters beyond ASCII: delete them with `lode user delete` or `lode key delete`" CHECK (NOT names),
+    grants INTEGER CONSTRAINT "policies or ACLs of buckets or objects have names with spaces or letters beyond ASCII: change them" CHECK (NOT grants),
     replicas INTEGER CONSTRAINT "replication rules have a target prefix or a storage class: remove them with `lode replicate remove`" CHECK (NOT replicas),
     refusals INTEGER CONSTRAINT "a replication target has refused versions: fix that, or run `lode replicate drop`" CHECK (NOT refusals),
     schema INTEGER CONSTRAINT "this catalog does not have schema 15" CHECK (schema = 15)
@@ -12,6 +13,14 @@ CREATE TEMPORARY TABLE undone_15 (
 INSERT INTO undone_15 (schema) SELECT user_version FROM pragma_user_version;
 UPDATE undone_15 SET names = EXISTS (
     SELECT 1 FROM records WHERE (kind = 'identity' AND key GLOB 'key *[^!-~]*') OR (kind = 'access key' AND key GLOB '*[^!-~]*')
+);
+-- The earlier release would deny all access to a bucket with such a policy, and ignore the other grants of such an ACL.
+UPDATE undone_15 SET grants = EXISTS (
+    SELECT 1 FROM bucket_settings s, json_tree(iif(s.name = 'policy' AND json_valid(s.value), s.value, '{}')) node
+    WHERE (node.fullkey GLOB '*Principal.AWS*' AND node.atom GLOB '*[^!-~]*') OR (s.name = 'acl' AND s.value GLOB '*[^!-~]*')
+) OR EXISTS (
+    WITH tails (tail) AS (SELECT substr(properties, instr(properties, 's3-acl=')) || ' ' FROM versions WHERE instr(properties, 's3-acl='))
+    SELECT 1 FROM tails WHERE instr(substr(tail, 1, instr(tail, ' ')), '%')
 );
 UPDATE undone_15 SET
     replicas = EXISTS (

@@ -10,6 +10,13 @@ DO $$ BEGIN
     IF EXISTS (SELECT FROM lode.records WHERE (kind = 'identity' AND key ~ '^key .*[^!-~]') OR (kind = 'access key' AND key ~ '[^!-~]')) THEN
         RAISE EXCEPTION 'users or access keys have names with spaces or letters beyond ASCII: delete them with `lode user delete` or `lode key delete`';
     END IF;
+    -- The earlier release would deny all access to a bucket with such a policy, and ignore the other grants of such an ACL.
+    IF EXISTS (SELECT FROM lode.bucket_settings WHERE name = 'policy' AND value ~ '"AWS"\s*:[^}]*:user/[^"]*([^!-~]|\\u)')
+        OR EXISTS (SELECT FROM lode.bucket_settings WHERE name = 'acl' AND value ~ '[^!-~]')
+        OR EXISTS (SELECT FROM lode.versions JOIN lode.properties USING (blob) WHERE properties ~ '(^| )s3-acl=[^ ]*%')
+    THEN
+        RAISE EXCEPTION 'policies or ACLs of buckets or objects have names with spaces or letters beyond ASCII: change them';
+    END IF;
     IF EXISTS (SELECT FROM lode.records WHERE kind = 'target' AND key LIKE 'target %:replica' AND value ~ '"(target_prefix|storage_class)":"[^"]') THEN
         RAISE EXCEPTION 'replication rules have a target prefix or a storage class: remove them with `lode replicate remove`';
     END IF;
