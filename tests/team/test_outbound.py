@@ -105,3 +105,11 @@ class Outbound(OutboundCase):
                 printed = self.store.lode(*words, variables={"HOME": str(file.parents[1])}, status=2 if error else 0)
                 self.assertIn(error, printed)
                 self.assertNotIn("s3cret", printed)
+
+    def test_a_profile_with_a_role_does_not_use_its_own_access_key(self) -> None:
+        folder = scratch() / ".aws"
+        folder.mkdir()
+        (folder / "credentials").write_text(f"[old]\n{PROFILE}")
+        (folder / "config").write_text("[profile old]\nrole_arn = arn:aws:iam::000000000000:role/reader\nsource_profile = old\n")
+        words = ["import", f"{self.far.url}/old", "--dry-run", "--source-profile", "old"]
+        self.assertIn("export-credentials", self.store.lode(*words, variables={"HOME": str(folder.parent)}, status=2))

@@ -25,13 +25,18 @@ pub(super) fn find(file: Option<&Path>, profile: Option<&str>) -> Result<Option<
 
 /// Looks in the same files as the AWS CLI.
 fn read_aws_profile(profile: &str) -> Result<Credentials, Failure> {
-    let read_from = |variable: &str, name: &str| {
+    let file_in = |variable: &str, name: &str| {
         let usual = || env::home_dir().unwrap_or_else(|| "/".into()).join(".aws").join(name);
-        read(&env::var_os(variable).map_or_else(usual, PathBuf::from), Some(profile))
+        env::var_os(variable).map_or_else(usual, PathBuf::from)
     };
-    read_from("AWS_SHARED_CREDENTIALS_FILE", "credentials").or_else(|first| {
-        read_from("AWS_CONFIG_FILE", "config").map_err(|second| Failure::Usage(format!("{first}; {second}")))
-    })
+    let credentials = file_in("AWS_SHARED_CREDENTIALS_FILE", "credentials");
+    let config = file_in("AWS_CONFIG_FILE", "config");
+    // The AWS CLI merges both files, so a role in one overrules the access key in the other.
+    if secret_file::read(&config).is_ok_and(|text| formats::has_role(&text, profile)) {
+        return read(&config, Some(profile));
+    }
+    read(&credentials, Some(profile))
+        .or_else(|first| read(&config, Some(profile)).map_err(|second| Failure::Usage(format!("{first}; {second}"))))
 }
 
 fn read(file: &Path, profile: Option<&str>) -> Result<Credentials, Failure> {

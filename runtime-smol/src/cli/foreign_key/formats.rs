@@ -9,6 +9,7 @@ use lode_core::s3::client::Credentials;
 use serde_json::Value;
 
 const PROFILE_ID: &str = "aws_access_key_id";
+const ROLE: &str = "role_arn";
 const CSV_ID: &str = "access key id";
 
 /// `None` if the text has none of these formats.
@@ -49,12 +50,17 @@ fn from_profiles(text: &str, wanted: Option<&str>) -> Result<Credentials, String
     let value = |name: &str| profile.get(name).copied();
     let found = credentials(value(PROFILE_ID), value("aws_secret_access_key"), value("aws_session_token"));
     // The access key beside a role has other permissions than the profile.
-    found.filter(|_| value("role_arn").is_none()).ok_or_else(|| {
+    found.filter(|_| value(ROLE).is_none()).ok_or_else(|| {
         format!(
             "has no usable access key in the profile {name}: for a role or single sign-on, use a file with the output of \
              `aws configure export-credentials --format env`"
         )
     })
+}
+
+/// Whether this profile assumes a role.
+pub(super) fn has_role(text: &str, profile: &str) -> bool {
+    profiles_in(text).get(profile).is_some_and(|settings| settings.contains_key(ROLE))
 }
 
 /// The settings of each section. `~/.aws/config` writes `[profile NAME]` where `~/.aws/credentials` writes `[NAME]`.
