@@ -12,10 +12,10 @@ import postgres
 import test_replica_targets as targets
 from ceph import shared_ceph
 from garage import shared_garage
-from harness import LODE, Store, code_of, until
-from importing import Importer
+from harness import LIMIT, LODE, Store, code_of, until
+from importing import Importer, put_parts
 from mc import Minio
-from mock_s3 import ENCRYPTION, STORAGE_CLASS, MockStore
+from mock_s3 import ENCRYPTION, LEGAL_HOLD, STORAGE_CLASS, MockStore
 from mock_stores import B2, R2, Amazon, Google, MockCeph, MockGarage
 from mock_wire import Request, S3Error
 from replicating import await_state, create, current, key_file, listed, report
@@ -126,6 +126,89 @@ class Features(TargetCase):
             locks = [(one["ObjectLockMode"], (one["ObjectLockRetainUntilDate"] - now).days) for one in current(self.far, self.bucket)]
             self.assertEqual(locks, [("COMPLIANCE", 30), ("COMPLIANCE", 60)])
             self.replicate("verify")
+            extended = now + timedelta(90)
+            self.here.s3.put_object_retention(Bucket=self.bucket, Key="1", Retention={"Mode": "GOVERNANCE", "RetainUntilDate": extended})
+            self.replicate("list", "--wait")
+            self.assertEqual(self.lock_of_copy("1"), ("COMPLIANCE", extended))
+
+    def lock_of_copy(self, key: str) -> tuple:
+        head = self.far.s3.head_object(Bucket=self.bucket, Key=key)
+        return head.get("ObjectLockMode"), head.get("ObjectLockRetainUntilDate")
+
+    def begin_with_locks(self, far: type[MockStore] | Minio) -> None:
+        self.begin(far, has_versions=True)
+        self.here.s3.put_object_lock_configuration(Bucket=self.bucket, ObjectLockConfiguration=LOCKS)
+        self.far.s3.create_bucket(Bucket=self.bucket, ObjectLockEnabledForBucket=True)
+
+    def test_a_legal_hold_does_not_displace_minios_default_retention(self) -> None:
+        self.begin_with_locks(Minio())
+        self.addCleanup(self.far.kill)
+        default = LOCKS | {"Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 30}}}
+        self.far.s3.put_object_lock_configuration(Bucket=self.bucket, ObjectLockConfiguration=default)
+        self.put("held", ObjectLockLegalHoldStatus="ON")
+        self.add()
+        self.assertEqual(self.lock_of_copy("held")[0], "GOVERNANCE")
+        self.replicate("verify")
+
+    def test_a_refused_tag_keeps_no_lock_away(self) -> None:
+        self.begin_with_locks(Minio())
+        self.addCleanup(self.far.kill)
+        self.put("key")
+        self.add()
+        self.here.s3.put_object_tagging(Bucket=self.bucket, Key="key", Tagging={"TagSet": [{"Key": "é", "Value": "1"}]})
+        self.here.s3.put_object_legal_hold(Bucket=self.bucket, Key="key", LegalHold={"Status": "ON"})
+        self.assertIn("InvalidTag", self.replicate("list", "--wait", status=1))
+        self.assertEqual(self.far.s3.head_object(Bucket=self.bucket, Key="key").get("ObjectLockLegalHoldStatus"), "ON")
+
+    def test_what_minio_does_not_keep_is_reported(self) -> None:
+        self.begin(Minio(), has_versions=True)
+        self.addCleanup(self.far.kill)
+        self.put("page", WebsiteRedirectLocation="/other")
+        for key, body in {"deleted/": b"old", "empty/": b"", "replaced/": b"old"}.items():
+            self.put(key, body)
+        self.assertIn("copies: redirects", self.add())
+        self.delete("deleted/")
+        self.delete("empty/")
+        self.put("replaced/", b"new")
+        await_state(self.here, self.bucket)
+        self.assertEqual(self.differences(), {"deleted/": "impossible", "replaced/": "impossible"})
+
+    def test_a_later_date_arrives_even_if_the_stricter_mode_is_denied(self) -> None:
+        def deny_bypass(request: Request) -> None:
+            if "x-amz-bypass-governance-retention" in request.headers:
+                raise S3Error(403, "AccessDenied", "Access Denied")
+
+        self.begin_with_locks(Amazon)
+        self.far.intercept = deny_bypass
+        tomorrow = datetime.now(UTC).replace(microsecond=0) + timedelta(1)
+        later = tomorrow + timedelta(1)
+        self.put("key", ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=tomorrow)
+        self.add()
+        retention = {"Mode": "COMPLIANCE", "RetainUntilDate": later}
+        self.here.s3.put_object_retention(Bucket=self.bucket, Key="key", Retention=retention, BypassGovernanceRetention=True)
+        self.assertIn("s3:BypassGovernanceRetention", self.replicate("list", "--wait", status=1))
+        self.assertEqual(self.lock_of_copy("key"), ("GOVERNANCE", later))
+        self.far.intercept = lambda _: None
+        self.replicate("retry")
+        await_state(self.here, self.bucket)
+        self.assertEqual(self.lock_of_copy("key"), ("COMPLIANCE", later))
+
+    def test_a_kill_after_a_multipart_upload_leaves_no_copy_without_its_lock(self) -> None:
+        def kill_source(request: Request) -> None:
+            if request.operation == "PutObjectLegalHold":
+                self.far.intercept = lambda _: None
+                self.here.kill()
+                raise S3Error(503, "SlowDown")
+
+        self.here = self.new_store()
+        self.begin_with_locks(MockCeph)
+        self.add()
+        self.far.intercept = kill_source
+        put_parts(self.here.s3, self.bucket, "key", {1: b"held"}, ObjectLockLegalHoldStatus="ON")
+        self.here.child.wait(LIMIT)
+        self.here.start()
+        await_state(self.here, self.bucket)
+        self.assertEqual([one.headers.get(LEGAL_HOLD) for one in self.far.versions(self.bucket)], ["ON"])
 
     def test_mistakes_with_folders_are_pointed_out(self) -> None:
         self.begin(Amazon)
@@ -192,6 +275,22 @@ class Refusals(TargetCase):
         self.replicate("list", "--wait")
         self.assertEqual(self.copies(), [b"good"])
 
+    def test_a_large_object_is_sent_to_a_full_target_rarely(self) -> None:
+        def refuse_writes(request: Request) -> None:
+            if request.operation == "PutObject":
+                raise S3Error(403, "QuotaExceeded", "The bucket is full.")
+
+        self.begin(Amazon)
+        self.add()
+        self.far.intercept = refuse_writes
+        self.put("key", bytes(16 * MIB))
+        self.replicate("list", "--wait", status=1)
+        later = datetime.now(UTC) + timedelta(minutes=9)
+        until("the pause is long", lambda: datetime.fromisoformat(self.failures()[0]["retry_at"]) > later)
+        self.far.intercept = lambda _: None
+        self.replicate("retry")
+        await_state(self.here, self.bucket)
+
     def test_a_retry_does_not_bring_back_a_deleted_object(self) -> None:
         self.begin(Amazon, has_versions=True)
         self.far.intercept = refuse_bad_bodies
@@ -236,6 +335,11 @@ class Refusals(TargetCase):
         self.here.start()
         self.assertIn("was skipped", self.replicate("list", "--wait", status=1))
         self.assertEqual(self.copies(), [b"newest"])
+
+
+class RefusalsOnPostgres(OnPostgres, TargetCase):
+    test_a_refused_object_is_retried_rarely_until_it_changes = Refusals.test_a_refused_object_is_retried_rarely_until_it_changes
+    test_a_retry_does_not_bring_back_a_deleted_object = Refusals.test_a_retry_does_not_bring_back_a_deleted_object
 
 
 class Snapshots(TargetCase):

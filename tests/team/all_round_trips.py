@@ -20,6 +20,7 @@ class AllChecks:
 
 class RealCeph(AllChecks, RoundTrip):
     lacks = ("encryption",)
+    test_changing_locks = RoundTrip.check_changing_locks
 
     def target(self) -> Site:
         return shared_ceph()
@@ -35,6 +36,7 @@ class RealGarage(AllChecks, RoundTrip):
 class Amazon(AllChecks, MockRoundTrip):
     mock = mock_stores.Amazon
     has_default_encryption = True
+    test_changing_locks = RoundTrip.check_changing_locks
 
 
 class R2(AllChecks, MockRoundTrip):

@@ -328,6 +328,10 @@ class MockCeph(MockStore):
     def get_public_access_block(self, _: Request) -> Reply:
         return document("BlockPublicAccessBlockConfiguration", **dict.fromkeys(BLOCKS, False))
 
+    def create_multipart_upload(self, request: Request) -> Reply:
+        headers = {name: value for name, value in request.headers.items() if name not in (TAGGING, *LOCK_HEADERS)}
+        return super().create_multipart_upload(replace(request, headers=headers))
+
     def next_key_marker(self, _: Request, page: Page) -> str | None:
         """It is not encoded, although the listing says so."""
         return page.next_key

@@ -143,6 +143,19 @@ class RoundTrip(Sites):
             self.assertEqual(encrypted, [] if "encryption" in missing else ["encryption"])
         self.resume(new, *options)
 
+    def check_changing_locks(self) -> None:
+        self.begin("round-trip-locks", is_protected=True)
+        tomorrow = datetime.now(UTC).replace(microsecond=0) + timedelta(days=1)
+        lock = {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": tomorrow, "ObjectLockLegalHoldStatus": "ON"}
+        self.replicate(self.home)
+        put_parts(self.home.s3, self.bucket, "parts", {1: b"locked"}, Tagging="team=red", **lock)
+        self.put("stricter", b"locked", **lock)
+        await_state(self.home, self.bucket)
+        retention = {"Mode": "COMPLIANCE", "RetainUntilDate": tomorrow + timedelta(days=1)}
+        self.home.s3.put_object_retention(Bucket=self.bucket, Key="stricter", Retention=retention, BypassGovernanceRetention=True)
+        await_state(self.home, self.bucket)
+        self.recover(lost=("ServerSideEncryption",))
+
     def check_target_prefix(self) -> None:
         self.begin("round-trip-prefix")
         for key in ["other", "site/other", "zebra"]:

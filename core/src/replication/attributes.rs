@@ -6,12 +6,16 @@ use super::{Kind, Mirror, at};
 use crate::base::time::WallTime;
 use crate::catalog::lock::LockMode;
 use crate::object::origin::Way;
-use crate::s3::client::{Attributes, Error, Headers, Listed, Remote};
+use crate::s3::client::{At, Attributes, Error, Headers, Listed, Remote};
+
+const NEEDS_BYPASS: &str = "its retention has become COMPLIANCE, but the target keeps GOVERNANCE. Allow \
+    s3:BypassGovernanceRetention there, and run `lode replicate retry`";
 
 impl Mirror {
     /// What a copy should have that has `copy` now.
     pub(super) fn wanted(&self, original: &Attributes, copy: &Attributes) -> Attributes {
-        let [new, old] = [original, copy].map(|side| self.retention(side));
+        let old = self.retention(copy);
+        let new = self.retention(original).map(|new| self.with_inherited(new, old));
         let (takes_retention, legal_hold) = match self.rules.way {
             Way::Import if self.rules.weakens_locks => (new != old, original.legal_hold),
             Way::Import | Way::Replica if self.target.has_locks => {
@@ -27,15 +31,37 @@ impl Mirror {
         }
     }
 
-    /// What a new replica gets. A retention in the request replaces the target's default, so it must be at least as strict.
+    /// What a new replica gets. A lock in the request replaces the target's default retention, so it must be at least as strict.
+    /// MinIO applies no default to a request with only a legal hold, either.
     pub(super) fn initial_attributes(&self, original: &Attributes) -> Attributes {
         let mut attributes = self.wanted(original, &Attributes::default());
-        if let (Some((mode, until)), Some(default)) = (&mut attributes.retention, self.target.default_retention) {
-            let default_end = self.target.store().transport().time_of_day() + default.period.duration();
-            *mode = default.mode.max(*mode);
-            *until = WallTime::from_millis(default_end.as_millis().div_ceil(1000).saturating_mul(1000)).max(*until);
+        if let Some((default_mode, default_end)) = self.default_retention() {
+            attributes.retention = match attributes.retention {
+                Some((mode, until)) => Some((mode.max(default_mode), until.max(default_end))),
+                None => attributes.legal_hold.then_some((default_mode, default_end)),
+            };
         }
         attributes
+    }
+
+    /// The retention that a replication target gives a version that is written now.
+    fn default_retention(&self) -> Option<(LockMode, WallTime)> {
+        let default = self.target.default_retention.filter(|_| self.rules.way == Way::Replica)?;
+        let end = self.target.store().transport().time_of_day() + default.period.duration();
+        Some((default.mode, WallTime::from_millis(end.as_millis().div_ceil(1000).saturating_mul(1000))))
+    }
+
+    /// Adds to the original's retention what its copy has from the target's default. Otherwise that would block each extension.
+    /// Nothing else is added, because a mix of two locks can be far stricter than either, and cannot be taken back.
+    fn with_inherited(
+        &self,
+        (mode, until): (LockMode, WallTime),
+        copy: Option<(LockMode, WallTime)>,
+    ) -> (LockMode, WallTime) {
+        let Some(((copy_mode, copy_end), (default_mode, default_end))) = copy.zip(self.default_retention()) else {
+            return (mode, until);
+        };
+        (mode.max(copy_mode.min(default_mode)), until.max(copy_end.min(default_end)))
     }
 
     /// Why the lock of the copy stays wrong, if it does.
@@ -101,16 +127,39 @@ impl Mirror {
         {
             return Ok((false, Some(conflict)));
         }
-        if mends && new.tags != old.tags {
-            self.target.set_tags(at, &new.tags).await?;
-        }
         if mends && new.legal_hold != old.legal_hold {
             self.target.set_legal_hold(at, new.legal_hold).await?;
         }
         if mends && new.retention != old.retention {
-            self.target.set_retention(at, new.retention, self.rules.weakens_locks).await?;
+            obstacle = self.change_retention(at, &old, &new).await?.or(obstacle);
+        }
+        // The tags come last, so that a refused one does not keep the lock away.
+        if mends && new.tags != old.tags {
+            self.target.set_tags(at, &new.tags).await?;
         }
         Ok((new != old, obstacle))
+    }
+
+    /// Returns why the copy keeps its mode, if it does.
+    async fn change_retention(&self, at: At<'_>, old: &Attributes, new: &Attributes) -> Result<Option<Kind>, Error> {
+        let Err(error) = self.target.set_retention(at, new.retention, self.rules.weakens_locks).await else {
+            return Ok(None);
+        };
+        let (Some((LockMode::Governance, _)), Some((LockMode::Compliance, until))) = (old.retention, new.retention)
+        else {
+            return Err(error);
+        };
+        if !self.is_refused_by_target(&error) {
+            return Err(error);
+        }
+        // Stores demand the bypass for any change of the mode, even to the stricter one.
+        match self.target.set_retention(at, new.retention, true).await {
+            Err(error) if self.is_refused_by_target(&error) => {
+                self.target.set_retention(at, Some((LockMode::Governance, until)), false).await?;
+                Ok(Some(Kind::Impossible(NEEDS_BYPASS)))
+            }
+            outcome => outcome.map(|()| None),
+        }
     }
 }
 

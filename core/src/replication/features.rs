@@ -211,14 +211,15 @@ impl Mirror {
         Ok(())
     }
 
-    /// Whether these headers have a website redirect that the target would refuse. The omission is noted.
+    /// Whether these headers have a website redirect that the target would not keep. The omission is noted.
     pub(super) async fn omits_redirect(&self, headers: &Headers) -> Result<bool, Error> {
         if headers.get(REDIRECT).is_none() || self.keeps_origins() {
             return Ok(false);
         }
         let key = self.probe_key();
-        let is_supported =
-            self.supports(&self.features.redirects, Box::pin(self.target.probe_header(&key, REDIRECT, "/"))).await?;
+        // MinIO accepts the header, and drops it.
+        let is_supported = !self.target.is_minio()
+            && self.supports(&self.features.redirects, Box::pin(self.target.probe_header(&key, REDIRECT, "/"))).await?;
         self.features.omits_redirects.store(!is_supported, Ordering::Relaxed);
         Ok(!is_supported)
     }

@@ -93,7 +93,12 @@ impl<'a> Visit<'a> {
     pub(super) fn run(mut self, mut listed: Option<Sides>) -> BoxFuture<'a, Result<Self, Error>> {
         Box::pin(async move {
             let (is_in_pass, mut is_first, mut failed) = (listed.is_some(), true, 0);
+            let mut lost_versions = Vec::new();
             if let Some(Sides { source, target, .. }) = &listed {
+                if self.pass.mode == Mode::Compare {
+                    // The work below looks only at a folder's current version.
+                    lost_versions = self.planner.lost_folder_versions(source, target);
+                }
                 let is_present = target.last().is_some_and(|last| !last.is_marker);
                 let counts_all = self.planner.copies_history() && self.mirror.rules.removes_versions;
                 let target_versions = if counts_all { target.len() as u64 } else { is_present.into() };
@@ -120,6 +125,7 @@ impl<'a> Visit<'a> {
                     Err(error) => break Box::pin(self.fail(error)).await?,
                 }
             }
+            self.differences.append(&mut lost_versions);
             self.tally.differences = self.differences.len() as u64;
             self.tally.altered = self.alterations.len() as u64;
             self.differences.append(&mut self.alterations);
@@ -279,6 +285,10 @@ impl<'a> Visit<'a> {
                     after = sent.number;
                     self.alterations.extend(sent.alteration.map(|how| Kind::Altered(how).of(version)));
                     is_deleted = version.is_marker;
+                    if let Some(id) = sent.unchecked_id {
+                        let copy = Listed { id, attributes: None, head: None, ..Listed::clone(version) };
+                        self.align_attributes(version, &copy).await?;
+                    }
                 }
                 Err(kind) => {
                     if let (Kind::Refused(reason), Some(ledger)) = (&kind, &self.mirror.ledger)
@@ -334,7 +344,6 @@ impl<'a> Visit<'a> {
     /// Compares a version with its copy. A pass that copies also carries over the tags and the lock.
     async fn align(&mut self, original: &Listed, copy: &Listed) -> Result<(), Error> {
         let mirror = self.mirror;
-        let copies = self.pass.mode == Mode::Copy;
         self.id.clone_from(&original.id);
         if self.pass.compares_content {
             let kind = Box::pin(mirror.compare_content(original, copy)).await?;
@@ -348,6 +357,13 @@ impl<'a> Visit<'a> {
         if !is_different && !is_exposed {
             return Ok(());
         }
+        self.align_attributes(original, copy).await
+    }
+
+    /// Reads the tags and the lock on both sides.
+    async fn align_attributes(&mut self, original: &Listed, copy: &Listed) -> Result<(), Error> {
+        let mirror = self.mirror;
+        let copies = self.pass.mode == Mode::Copy;
         let (differ, left) = match Box::pin(mirror.align_attributes(original, copy, copies)).await {
             // A refused tag must not hold up the key's other versions.
             Err(error) if copies && error.status != 403 && mirror.is_refused_by_target(&error) => {

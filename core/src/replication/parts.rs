@@ -85,6 +85,9 @@ impl Transfer<'_> {
             headers.push("x-amz-checksum-type", if value.contains('-') { "COMPOSITE" } else { "FULL_OBJECT" });
         }
         let wants_encryption = headers.get(ENCRYPTION).is_some();
+        // Ceph 16 ignores these headers in a multipart upload.
+        let may_lose_attributes = !self.mirror.keeps_origins()
+            && headers.0.iter().any(|(name, _)| name == "x-amz-tagging" || name.starts_with("x-amz-object-lock-"));
         self.abort_earlier_uploads().await;
         let upload = target.create_upload(key, headers).await?;
         let outcome = Box::pin(async {
@@ -100,7 +103,8 @@ impl Transfer<'_> {
             if wants_encryption {
                 self.mirror.confirm_encryption(key, &answer).await?;
             }
-            Ok(Sent { alteration: self.alteration(head), ..Sent::new(&answer, is_verified) })
+            let unchecked_id = may_lose_attributes.then(|| answer.get("x-amz-version-id").unwrap_or("null").into());
+            Ok(Sent { unchecked_id, alteration: self.alteration(head), ..Sent::new(&answer, is_verified) })
         });
         let outcome = outcome.await;
         if outcome.is_err() {

@@ -5,7 +5,7 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::transfer::is_kms;
+use super::transfer::{is_kms, needs_parts};
 use super::{Difference, Kind, News, Rules};
 use crate::base::time::WallTime;
 use crate::catalog::Versioning;
@@ -74,7 +74,9 @@ impl Planner<'_> {
     pub(super) fn may_have_changed(&self, original: &Listed) -> bool {
         // A target without versions misses the changes to an old version, which a removal can make current again.
         let may_be_uncovered = !self.copies_history() && !self.news.removed.is_empty();
-        self.news.changed.contains(&original.id) || self.news.may_lack_changes || may_be_uncovered
+        // An earlier attempt may have ended between a multipart upload and the check of its attributes.
+        let may_be_unchecked = self.news.is_written && !self.keeps_origins && needs_parts(original, false);
+        self.news.changed.contains(&original.id) || self.news.may_lack_changes || may_be_uncovered || may_be_unchecked
     }
 
     pub(super) fn loses_replaced_copies(&self) -> bool {
@@ -99,10 +101,22 @@ impl Planner<'_> {
         plan
     }
 
+    /// The old versions of a folder that have content, and no copy although the target keeps the versions of other keys.
+    pub(super) fn lost_folder_versions(&self, source: &[Listed], target: &[Listed]) -> Vec<Difference> {
+        let Some((latest, older)) = source.split_last() else { return Vec::new() };
+        if self.keeps_origins || self.target_versioning != Some(Versioning::Enabled) || !latest.key.ends_with('/') {
+            return Vec::new();
+        }
+        let copied: BTreeSet<_> = target.iter().map(|copy| &copy.etag).collect();
+        let lost = older.iter().filter(|version| version.size_bytes > 0 && !copied.contains(&version.etag));
+        lost.map(|version| Kind::FOLDER_VERSION.of(version)).collect()
+    }
+
     /// `has_null` also counts a marker that `source` leaves out.
     fn plan_history<'a>(&self, source: &[&'a Listed], has_null: bool, target: &'a [Listed], plan: &mut Plan<'a>) {
         let places: BTreeMap<_, _> = source.iter().enumerate().map(|(at, one)| (one.id.as_str(), at)).collect();
         let (mut copied, mut next, mut newest_stray) = (BTreeSet::new(), 0, None);
+        let mut strays = 0;
         for copy in target {
             let named = [copy.id.as_str(), origin_id(copy), source_id(copy)].map(|id| places.get(id).copied());
             let found = named.into_iter().flatten().find(|at| self.is_copy(copy, source[*at]));
@@ -125,6 +139,7 @@ impl Planner<'_> {
                 copied.insert(at);
                 next = next.max(at + 1);
             } else {
+                strays += 1;
                 newest_stray = newest_stray.max(Some(copy.time));
                 let id = self.removable_id(copy).filter(|id| !(places.contains_key(id) || (has_null && *id == NULL)));
                 plan.removals.extend(id.map(|id| Removal::Version { copy, id }));
@@ -146,7 +161,9 @@ impl Planner<'_> {
             }
         }
         if let Some(first) = later.first().filter(|first| self.is_import() && Some(first.time) < newest_stray) {
-            plan.differences.push(Kind::NewerAtTarget.of(first));
+            // Once the newer versions are removed, the next plan appends it.
+            let kind = if strays == plan.removals.len() { Kind::Missing } else { Kind::NewerAtTarget };
+            plan.differences.push(kind.of(first));
             return;
         }
         let (taken, mut is_deleted) = (ids_of(target), target.last().is_none_or(|last| last.is_marker));

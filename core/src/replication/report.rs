@@ -132,6 +132,9 @@ impl Kind {
     pub(super) const OTHER_SPELLING: Self = Self::Impossible(
         "the target has an object whose key differs only in its Unicode normalization, and would replace that; rename one of them",
     );
+    pub(super) const FOLDER_VERSION: Self = Self::Impossible(
+        "the target lacks this old version: only Lode is sure to keep those of an object key that ends with a slash",
+    );
     pub(super) const ARCHIVED: Self =
         Self::Impossible("it is archived; restore it at the source first, or skip old versions with --current-only");
 

@@ -50,13 +50,16 @@ pub(super) struct Sent {
     /// The number that a Lode has given it.
     pub(super) number: Option<Version>,
     pub(super) is_verified: bool,
+    /// Its ID at the target, if its tags and its lock must be checked there.
+    pub(super) unchecked_id: Option<String>,
     /// How its headers differ from the original's.
     pub(super) alteration: Option<&'static str>,
 }
 
 impl Sent {
     pub(super) fn new(answer: &Headers, is_verified: bool) -> Self {
-        Self { number: answer.get(NUMBER).and_then(|number| number.parse().ok()), is_verified, alteration: None }
+        let number = answer.get(NUMBER).and_then(|number| number.parse().ok());
+        Self { number, is_verified, unchecked_id: None, alteration: None }
     }
 }
 
@@ -83,9 +86,7 @@ impl<'a> Transfer<'a> {
         if self.version.is_marker {
             return self.delete().await;
         }
-        let size_bytes = self.version.size_bytes;
-        let has_parts = size_bytes > 0 && matches!(self.version.etag.parse(), Ok(S3ETag::Parts { .. }));
-        let needs_parts = has_parts || (size_bytes > MAX_BODY_BYTES && !self.mirror.keeps_origins());
+        let needs_parts = needs_parts(self.version, self.mirror.keeps_origins());
         loop {
             match if needs_parts { Box::pin(self.in_parts()).await } else { self.whole().await } {
                 // A Lode verifies what it reads, and keeps any entity tag that it has imported.
@@ -280,6 +281,12 @@ impl<'a> Transfer<'a> {
         let host = self.mirror.source.store().endpoint().host.clone();
         Error { status, code: code.into(), host, ..Error::broken(message) }
     }
+}
+
+/// Whether this version is copied with a multipart upload.
+pub(super) fn needs_parts(version: &Listed, is_target_lode: bool) -> bool {
+    let has_parts = version.size_bytes > 0 && matches!(version.etag.parse(), Ok(S3ETag::Parts { .. }));
+    has_parts || (version.size_bytes > MAX_BODY_BYTES && !is_target_lode)
 }
 
 /// The value for `Content-MD5`.

@@ -196,7 +196,7 @@ impl Admin<'_> {
             return Err(Failure::named(
                 "NoSuchFailure",
                 404,
-                "This object has not failed. See `lode replicate failures`.",
+                "This object has not failed, or is being retried. See `lode replicate failures`.",
             ));
         }
         self.replicas().await.map(|_| count)

@@ -18,7 +18,7 @@ use futures_util::future::{Either, poll_fn, select};
 use futures_util::stream::FuturesUnordered;
 
 use super::failures::Queued;
-use super::job::{Job, Link};
+use super::job::{Job, LARGE_BYTES, Link};
 use super::own_bucket::CHANGED;
 use super::{find_circle, scan};
 use crate::auth::identity::{Identity, Name};
@@ -40,7 +40,6 @@ const BATCH: usize = 500;
 /// How many keys are copied at a time: of each [`Lane`], and of those that are [`LARGE`].
 const WIDTHS: [usize; 4] = [16, 16, 4, 4];
 const LARGE: usize = 3;
-const LARGE_BYTES: u64 = 16 << 20;
 
 /// How long jobs rely on a listing of the target. One without versions would lose what a client writes there meanwhile.
 const LISTING_LIFETIME: Duration = Duration::from_secs(60);

@@ -14,6 +14,9 @@ use crate::s3_service::Service;
 /// The pauses after each refusal, in seconds. After the last one, the key waits for a change, a scan or the operator.
 const REFUSAL_PAUSES: [u64; 4] = [10, 600, 3600, 86_400];
 
+/// The number of refusals after which the pause is an hour.
+pub(super) const HOURLY_REFUSALS: u64 = 3;
+
 /// How many entries are moved in one transaction.
 const BATCH: usize = 500;
 

@@ -5,13 +5,16 @@ use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::mem::take;
 
-use super::failures::Queued;
+use super::failures::{HOURLY_REFUSALS, Queued};
 use crate::auth::target::TargetId;
 use crate::base::time::{Instant, WallTime};
 use crate::catalog::outbox::{Change, Lane};
 use crate::replication::{Difference, Kind, Mirror, News};
 use crate::s3::client::{At, Error};
 use crate::s3_service::Service;
+
+/// From this size on, an object must not hold up others, or be sent again and again.
+pub(super) const LARGE_BYTES: u64 = 16 << 20;
 
 /// A failed key remembers so many ids. A scan finds the others again.
 const MOST_IDS: usize = 1000;
@@ -181,6 +184,10 @@ fn note_failure(change: &mut Change, mut differences: Vec<Difference>, now: Wall
         |kind: &Kind| matches!(kind, Kind::Refused(_) | Kind::Gap | Kind::Unencrypted | Kind::Impossible(_));
     if differences.iter().all(|found| is_lasting(&found.kind)) {
         change.refusals += 1;
+        change.refused_at = Some(now);
+    } else if change.bytes >= LARGE_BYTES && matches!(&last.kind, Kind::Failed(error) if error.is_general()) {
+        // Each attempt at a full target may send most of the object. The attempts never end, because room can appear at any time.
+        change.refusals = (change.refusals + 1).min(HOURLY_REFUSALS);
         change.refused_at = Some(now);
     }
     // With this, the next attempt looks at the whole history.

@@ -75,9 +75,13 @@ impl Remote {
         self.make == Make::Amazon
     }
 
+    pub(crate) fn is_minio(&self) -> bool {
+        self.make == Make::Minio
+    }
+
     /// Whether its listings leave out `a/b` if there is an object `a`.
     pub(crate) fn hides_keys(&self) -> bool {
-        self.make == Make::Minio
+        self.is_minio()
     }
 
     /// Whether the ETag of a multipart object from this time is computed from the MD5s of its parts.
