@@ -9,6 +9,9 @@
 //! | labelling     | reads the latest version of each key, and waits for its label    |
 //! | reading marks | asks the catalog for changes of these keys that are not logged   |
 //!
+//! A version without holders has no label to wait for. But a damaged catalog loses the holders of a blob together with its id, so
+//! such a version is first looked up by that id.
+//!
 //! Whatever fails a step stays for the next collection.
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -20,7 +23,7 @@ use crate::api_server::upkeep::labelling::{LabelOutcome, Labelling};
 use crate::api_server::upkeep::task::CatalogOutcome;
 use crate::api_server::upkeep::unlogged::{self, Unlogged};
 use crate::base::id::OperationId;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Garbage};
+use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest, Garbage};
 use crate::cluster::inventory::FullPage;
 use crate::object::ObjectPath;
 
@@ -43,6 +46,8 @@ enum Step {
         reads: BTreeMap<OperationId, Vec<ObjectPath>>,
         /// The key of each label that is awaited.
         labels: BTreeMap<OperationId, ObjectPath>,
+        /// The key of each version without holders that is being looked up.
+        lookups: BTreeMap<OperationId, ObjectPath>,
     },
     ReadingMarks {
         awaited: usize,
@@ -75,13 +80,25 @@ impl Clearance {
     ) {
         match &mut self.step {
             Step::Searching => {}
-            Step::Labelling { reads, labels } => {
+            Step::Labelling { reads, labels, lookups } => {
+                if let Some(path) = lookups.remove(&ask) {
+                    if is_kept(&outcome) {
+                        self.cleared.insert(path);
+                    } else {
+                        self.lacks_labels = true;
+                    }
+                    return;
+                }
                 let (Some(paths), Ok(CatalogAnswer::FoundMany(versions))) = (reads.remove(&ask), outcome) else {
                     self.lacks_labels = true;
                     return;
                 };
                 for (path, latest) in paths.into_iter().zip(versions) {
                     match latest.filter(|found| found.record.blob.commit_proof().is_some()) {
+                        Some(found) if found.holders.is_empty() => {
+                            let lookup = CatalogRequest::Settle { blobs: [found.record.blob].into(), held_on: None };
+                            lookups.insert(context.ask_catalog(TASK, lookup), path);
+                        }
                         Some(found) => _ = labels.insert(context.await_label(TASK, Labelling::of_found(found)), path),
                         None => _ = self.cleared.insert(path),
                     }
@@ -114,10 +131,12 @@ impl Clearance {
                 let keys = of_bucket.iter().map(|path| path.key.clone()).collect();
                 reads.insert(context.ask_catalog(TASK, CatalogRequest::ReadMany { bucket, keys }), of_bucket.to_vec());
             }
-            self.step = Step::Labelling { reads, labels: BTreeMap::new() };
+            self.step = Step::Labelling { reads, labels: BTreeMap::new(), lookups: BTreeMap::new() };
         }
         match &self.step {
-            Step::Labelling { reads, labels } if !reads.is_empty() || !labels.is_empty() => return None,
+            Step::Labelling { reads, labels, lookups } if reads.len() + labels.len() + lookups.len() > 0 => {
+                return None;
+            }
             Step::Labelling { .. } if self.cleared.is_empty() => {}
             Step::Labelling { .. } => {
                 let asked = [unlogged::of_buckets(), unlogged::of_keys()].map(|list| context.ask_catalog(TASK, list));
@@ -157,4 +176,9 @@ impl Clearance {
         }
         result
     }
+}
+
+/// Whether the catalog has found the one blob that it was asked for, as a version.
+fn is_kept(outcome: &CatalogOutcome) -> bool {
+    matches!(outcome, Ok(CatalogAnswer::Settled(outcomes)) if matches!(outcomes[..], [(_, BlobOutcome::Kept(_))]))
 }
