@@ -1,7 +1,8 @@
 //! Corrects the holders of blobs that were moved or converted after the backup. The log does not tell of that, and a reader
 //! cannot ask for the shards of a code that it does not know.
 //!
-//! A blob has moved if a holder that counts was not found, and another one was.
+//! A blob has moved if a holder that counts was not found, and another one was. In a backup from the middle of a conversion,
+//! that other one may be listed already.
 //!
 //! | an entry of such a blob that is      | in a stale catalog | in one that is in use         |
 //! |--------------------------------------|--------------------|-------------------------------|
@@ -21,7 +22,7 @@ use crate::catalog::rebuild::FoundCopy;
 use crate::catalog::upkeep::{RepairStep, UpkeepRequest};
 use crate::catalog::{CatalogRequest, HeldBlob, State};
 use crate::object::BlobId;
-use crate::redundancy::erasure::Holder;
+use crate::redundancy::erasure::{Holder, Shard};
 
 /// How the holders of a blob differ from those in the catalog.
 pub(super) struct Moved {
@@ -42,7 +43,8 @@ impl Moved {
         let is_found = |entry: &ServerAddress| finding.copies.iter().any(|copy| copy.on == *entry);
         let others = finding.copies.iter().filter(|copy| !holders.contains(&copy.on));
         let found: Vec<_> = others.filter(is_right).map(|copy| copy.on.clone()).collect();
-        if found.is_empty() || (!holders.is_empty() && holders.iter().all(is_found)) {
+        let is_moved = !found.is_empty() || (finding.is_readable() && has_lost_a_form(holders, &finding.copies));
+        if !is_moved || (!holders.is_empty() && holders.iter().all(is_found)) {
             return None;
         }
         let is_missing = |entry: &&ServerAddress| !is_found(entry) && read.contains(&Holder::of(entry).server);
@@ -54,6 +56,12 @@ impl Moved {
     }
 }
 
+/// Whether nothing at all was found of one listed form: of the copies, or of the shards of one code.
+fn has_lost_a_form(holders: &[ServerAddress], copies: &[FoundCopy]) -> bool {
+    let code_of = |entry: &ServerAddress| Holder::of(entry).shard.map(Shard::code);
+    holders.iter().any(|entry| copies.iter().all(|copy| code_of(&copy.on) != code_of(entry)))
+}
+
 impl Recovery<'_> {
     /// Ends the recovery of a catalog that lacks no commit, and may be in use: it only learns where blobs were moved or converted
     /// to. Returns the number of these. A dry run only counts them.
@@ -61,7 +69,11 @@ impl Recovery<'_> {
     /// # Errors
     /// If the catalog or the driver fails.
     pub async fn add_holders(self, is_dry_run: bool) -> Result<usize, RecoveryError> {
-        let step = |moved: Moved| (!is_dry_run).then_some(RepairStep::Note { held: moved.found, gone: Vec::new() });
+        let step = |moved: Moved| {
+            let is_new = !moved.found.is_empty();
+            let note = RepairStep::Note { held: moved.found, gone: Vec::new() };
+            is_new.then_some((!is_dry_run).then_some(note))
+        };
         self.outside.note_moves("blob", &self.options.read, step).await
     }
 }
@@ -72,19 +84,20 @@ impl Survey<'_> {
         let steps = |Moved { found, missing, .. }| {
             // A retired entry counts again only after it was gone.
             let gone = [missing, found.clone()].concat();
-            [RepairStep::Note { held: Vec::new(), gone }, RepairStep::Note { held: found, gone: Vec::new() }]
+            Some([RepairStep::Note { held: Vec::new(), gone }, RepairStep::Note { held: found, gone: Vec::new() }])
         };
         self.outside.note_moves("moved", &self.options.read, steps).await.map(drop)
     }
 }
 
 impl Outside<'_> {
-    /// Carries out the steps for each blob that has moved, of those whose clues are kept under this word. Returns their number.
+    /// Carries out the steps for each blob that has moved, of those whose clues are kept under this word. Returns their number,
+    /// without those for which `steps_of` returns `None`.
     async fn note_moves<S: IntoIterator<Item = RepairStep>>(
         self,
         word: &str,
         read: &BTreeSet<ServerAddress>,
-        steps_of: impl Fn(Moved) -> S,
+        steps_of: impl Fn(Moved) -> Option<S>,
     ) -> Result<usize, RecoveryError> {
         let (mut blobs, mut count) = (self.groups(word), 0);
         loop {
@@ -92,9 +105,11 @@ impl Outside<'_> {
             while steps.len() < PAGE
                 && let Some((_, lines)) = blobs.next()?
             {
-                if let Some(moved @ Moved { blob, .. }) = Moved::of(&finding_in(&lines)?, read) {
+                if let Some(moved @ Moved { blob, .. }) = Moved::of(&finding_in(&lines)?, read)
+                    && let Some(of_blob) = steps_of(moved)
+                {
                     count += 1;
-                    steps.extend(steps_of(moved).into_iter().map(|step| (blob, step)));
+                    steps.extend(of_blob.into_iter().map(|step| (blob, step)));
                 }
             }
             if steps.is_empty() {
