@@ -13,7 +13,7 @@ use crate::auth::import_record::TRACKING;
 use crate::base::time::WallTime;
 use crate::catalog::State;
 use crate::catalog::changes::{Change, Subject};
-use crate::catalog::history::{Action, EventQuery, KeyUndo, Keys, Refused, SETTING, Undo, UndoPage};
+use crate::catalog::history::{Action, BucketId, EventQuery, KeyUndo, Keys, Refused, SETTING, Undo, UndoPage};
 use crate::catalog::query::{self, history};
 use crate::object::event::Source;
 use crate::object::{Bucket, Key};
@@ -134,7 +134,9 @@ impl Admin<'_> {
     async fn plan_for_bucket(&self, meant: &Meant, to: WallTime, notes: &mut Vec<String>) -> Result<Value, Failure> {
         let (bucket, mut settings, mut left_out) = (&meant.id.bucket, meant.settings.clone(), Vec::new());
         if let Some(deleted) = meant.window.deleted {
-            if self.service.query(query::bucket_configuration(bucket.clone())).await?.is_some() {
+            // Another undo may have brought this very bucket back since its history was read.
+            let live = self.service.query(query::bucket_configuration(bucket.clone())).await?;
+            if live.is_some_and(|live| BucketId::of(&live.record) != meant.id) {
                 return Err(self.refused(Refused::NameIsTaken));
             }
             notes.push(format!("The bucket was deleted at {}, and undo recreates it.", exact(deleted.time)));
@@ -256,7 +258,7 @@ fn counts(keys: &[Value]) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalog::history::{BucketId, Window};
+    use crate::catalog::history::Window;
     use crate::catalog::{BucketRecord, BucketSettings};
     use crate::object::Retention;
 
