@@ -7,6 +7,7 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::fmt;
+use core::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -269,6 +270,10 @@ impl Progress {
     /// Widens the gap so that it includes these times, and asks for its versions to be announced again.
     pub fn miss(&mut self, one: WallTime, other: WallTime) {
         let (since, until) = (one.min(other), one.max(other));
+        if let Some(resend) = &mut self.resend {
+            // A courier begins its announcements anew only if this changes, which a clock that was set back would prevent.
+            resend.until = resend.until + Duration::from_millis(1);
+        }
         for gap in [&mut self.gap, &mut self.resend] {
             let gap = gap.get_or_insert(Gap { since, until });
             *gap = Gap { since: gap.since.min(since), until: gap.until.max(until) };
