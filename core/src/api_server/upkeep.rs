@@ -65,6 +65,7 @@ use core::time::Duration;
 
 use self::catalog_check::Verdict;
 pub(super) use self::context::UpkeepContext;
+use self::displaced::Named;
 use self::introductions::Introductions;
 pub(super) use self::labelling::{LabelOutcome, Labelling};
 use self::labels::Labels;
@@ -201,12 +202,12 @@ impl Upkeep {
 
     /// Schedules removing the copies of a version that a client has replaced or removed.
     pub(super) fn displace(&mut self, garbage: Garbage) {
-        self.tasks.displaced.add(garbage);
+        self.tasks.displaced.add(Named { garbage, by: self.state.last_commits.catalog() });
     }
 
     /// The same for a removal that the change log is about to tell of.
     pub(super) fn displace_once_logged(&mut self, now: Instant, garbage: Garbage) {
-        self.tasks.displaced.add_once_logged(now, garbage);
+        self.tasks.displaced.add_once_logged(now, Named { garbage, by: self.state.last_commits.catalog() });
     }
 
     /// How many of these versions still have their copies.

@@ -1,6 +1,8 @@
 //! Removes the copies of versions that clients have just replaced or removed, once the catalog is compared with the latest
 //! commits. One that was set back may have forgotten that a blob was [shared](crate::catalog::share), and that copies need it.
 //!
+//! A recovery may make garbage live again. So garbage goes only on the word of the catalog that has named it.
+//!
 //! The copies of a removed version first wait until the change log tells of the removal. Until then only their labels show that
 //! its number was used, and after the loss of the catalog another version would get it.
 //!
@@ -31,6 +33,7 @@ use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
+use crate::catalog::stale::CatalogId;
 use crate::catalog::{CatalogAnswer, CatalogRequest, Garbage};
 use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
 use crate::http::transfer::RemoveOutcome;
@@ -56,9 +59,9 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 /// Garbage whose copies are not removed yet.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Displaced {
-    waiting: Vec<Garbage>,
+    waiting: Vec<Named>,
     /// What the running comparison is for. Empty while resting.
-    confirming: Vec<Garbage>,
+    confirming: Vec<Named>,
     rests_until: Instant,
     unlogged: Removals,
     /// The server of each running request, and the ids under which it stores the copies and shards.
@@ -68,11 +71,18 @@ pub(super) struct Displaced {
     note_at: Option<Instant>,
 }
 
+/// Garbage, and the catalog that has named it.
+#[derive(Debug, Clone)]
+pub(super) struct Named {
+    pub(super) garbage: Garbage,
+    pub(super) by: Option<CatalogId>,
+}
+
 /// The garbage of removals that may not be in the log yet.
 #[derive(Debug, Clone, Default)]
 struct Removals {
     /// Each with the time of its removal, the oldest first.
-    removed: Vec<(Instant, Garbage)>,
+    removed: Vec<(Instant, Named)>,
     /// The running question, and how many of the removals came before it.
     asking: Option<(OperationId, usize)>,
     asked: Instant,
@@ -107,10 +117,12 @@ impl Task for Displaced {
         if let Some((_, count)) = self.unlogged.asking.take_if(|(asked, _)| *asked == ask) {
             return self.waiting.extend(self.unlogged.release(count, outcome, context));
         }
-        let garbage = core::mem::take(&mut self.confirming);
-        if !matches!(outcome, Ok(CatalogAnswer::Compared(status)) if !status.is_stale) {
-            return;
-        }
+        let confirming = core::mem::take(&mut self.confirming);
+        let catalog = match outcome {
+            Ok(CatalogAnswer::Compared(status)) if !status.is_stale => status.id,
+            _ => return,
+        };
+        let garbage = confirming.into_iter().filter(|named| named.by == Some(catalog)).map(|named| named.garbage);
         let mut held: BTreeMap<ServerAddress, Vec<BlobId>> = BTreeMap::new();
         for Garbage { blob, holders } in garbage {
             for holder in holders.iter().map(Holder::of) {
@@ -149,11 +161,11 @@ impl Task for Displaced {
 }
 
 impl Displaced {
-    pub(super) fn add(&mut self, garbage: Garbage) {
+    pub(super) fn add(&mut self, garbage: Named) {
         self.waiting.push(garbage);
     }
 
-    pub(super) fn add_once_logged(&mut self, now: Instant, garbage: Garbage) {
+    pub(super) fn add_once_logged(&mut self, now: Instant, garbage: Named) {
         self.unlogged.removed.push((now, garbage));
     }
 
@@ -180,7 +192,7 @@ impl Removals {
     }
 
     /// Takes those of the first `count` out that are logged or overdue, and returns the garbage that may go.
-    fn release(&mut self, count: usize, outcome: CatalogOutcome, context: &UpkeepContext<'_>) -> Vec<Garbage> {
+    fn release(&mut self, count: usize, outcome: CatalogOutcome, context: &UpkeepContext<'_>) -> Vec<Named> {
         // A catalog that has taken the place of ours lacks the marks, and a recovery may undo the removals.
         if context.state.trust == CatalogTrust::None {
             self.removed.clear();
@@ -188,7 +200,7 @@ impl Removals {
         }
         let mut marks = Unlogged::default();
         marks.add(outcome);
-        let is_logged = |garbage: &Garbage| !marks.has_removal_of(garbage.blob);
+        let is_logged = |named: &Named| !marks.has_removal_of(named.garbage.blob);
         let needs_space = unlogged::may_lack_space(context);
         let ended = self
             .removed
