@@ -66,7 +66,12 @@ fn exchanges(manifest: &Commit) -> bool {
 
 /// Where the old manifest goes when this one takes its place.
 pub(crate) fn place_of_exchanged(by: BlobId) -> Option<ObjectPath> {
-    part_path(&upload_sharing(by)?)
+    place_when_shared(by)
+}
+
+/// The part that this blob is, if it is shared.
+pub(crate) fn place_when_shared(blob: BlobId) -> Option<ObjectPath> {
+    part_path(&upload_sharing(blob)?)
 }
 
 pub(crate) fn part_in(extents: &Extents) -> Option<ObjectPath> {

@@ -1,7 +1,8 @@
 //! Decides about the blobs of one page that the catalog does not know by their ids.
 //!
-//! A blob is the second witness: it knows its key, and its label knows its version. So the catalog is asked by these, too. If
-//! it then has the blob, it is damaged. Otherwise the blob is [void](crate::catalog::runs), and the catalog tells since when.
+//! A blob is the second witness: it knows its key, and its label knows its version. So the catalog is asked by these, too, and
+//! for the part that the blob becomes if it is shared. If the catalog then has the blob, it is damaged.
+//! Otherwise the blob is [void](crate::catalog::runs), and the catalog tells since when.
 //!
 //! | state      | event                                   | next                                                    |
 //! |------------|-----------------------------------------|---------------------------------------------------------|
@@ -96,6 +97,12 @@ impl Inquiry {
                 CatalogRequest::Versions { path: path.clone(), before: None, limit: LATEST_VERSIONS },
                 context,
             );
+            // Copies may need a shared blob long after its own version is gone.
+            if !path.bucket.is_hidden()
+                && let Some(part) = share::place_when_shared(entry.blob.split_shard().0)
+            {
+                self.look_up(&part, CatalogRequest::Read { path: part.clone(), version: None }, context);
+            }
         }
         // A damaged blob has no description. But neither has one that lies behind this page by now.
         self.blobs.retain(|_, unknown| unknown.path.is_some() || page.next == self.next);
