@@ -172,16 +172,21 @@ impl Service {
         bucket: &Bucket,
         list: &ListVersions,
     ) -> Result<Reply, S3Error> {
-        let rules = self.current_settings(bucket).await?.record.rules();
-        let (has_versions, shows_origins) = (rules.mode().is_some(), origin::are_wanted(&cx.request.head));
-        let ((page, origins), has_origins) = if list.max_keys == 0 {
-            Default::default()
-        } else if has_versions || shows_origins {
-            let query = query::origins::list(self.version_query(bucket, list, has_versions).await?);
-            (self.query(query).await?.ok_or_else(|| no_such_bucket(bucket))?, Vec::new())
-        } else {
-            let (page, has_origins) = self.objects_as_versions(bucket, list).await?;
-            ((page, Vec::new()), has_origins)
+        let shows_origins = origin::are_wanted(&cx.request.head);
+        let mut has_versions = self.has_versions(bucket).await?;
+        let mut objects = None;
+        if list.max_keys > 0 && !has_versions && !shows_origins {
+            objects = Some(self.objects_as_versions(bucket, list).await?);
+            // If versioning was enabled meanwhile, some of these objects may not be the version `null`.
+            has_versions = self.has_versions(bucket).await?;
+        }
+        let ((page, origins), has_origins) = match objects {
+            _ if list.max_keys == 0 => Default::default(),
+            Some((page, has_origins)) if !has_versions => ((page, Vec::new()), has_origins),
+            _ => {
+                let query = query::origins::list(self.version_query(bucket, list, has_versions).await?);
+                (self.query(query).await?.ok_or_else(|| no_such_bucket(bucket))?, Vec::new())
+            }
         };
         let now = self.host.time_of_day();
         let described = page.versions.iter().enumerate().map(|(at, listed)| {
@@ -221,6 +226,11 @@ impl Service {
             &metadata,
             &origins,
         )))
+    }
+
+    /// Whether versioning was ever enabled for this bucket.
+    async fn has_versions(&self, bucket: &Bucket) -> Result<bool, S3Error> {
+        Ok(self.current_settings(bucket).await?.record.rules().mode().is_some())
     }
 
     /// The marker has the own number, because the version may be removed or replaced before the next page is requested.
