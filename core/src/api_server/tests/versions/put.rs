@@ -440,6 +440,11 @@ fn a_write_that_comes_right_after_the_start_waits_until_the_data_servers_were_as
 #[test]
 fn there_are_loose_ends_until_the_holders_know_of_the_last_commit() {
     let mut cluster = Cluster::kept_up(3);
+    // The data servers have just joined, and have yet to hear of each other.
+    assert!(cluster.bench.server.loose_ends() > 0);
+    let effects = cluster.bench.pass(core::time::Duration::from_secs(1));
+    cluster.carry_out(effects);
+    cluster.told.clear();
     assert_eq!(cluster.bench.server.loose_ends(), 0);
     cluster.put("a", &[]);
     assert!(cluster.bench.server.loose_ends() > 0);
