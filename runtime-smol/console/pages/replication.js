@@ -79,7 +79,12 @@ function replicaCard(replica, mayAct, changed) {
   const retry = () => act("retry-replica-failures");
   const drop = () =>
     ask(
-      { title: "Drop all failures?", submit: "Drop", isDangerous: true, action: () => act("drop-replica-failures", { all: "true" }) },
+      {
+        title: "Drop all failures?",
+        submit: "Drop",
+        isDangerous: true,
+        action: () => act("drop-replica-failures", { all: "true" }),
+      },
       h("p", {}, "Lode stops reporting and retrying these objects. The target will lack what could not be copied."),
     );
   const held = `Lode is holding back ${counted(held_removals, "deletion")}, because the target may have the only copies.`;
