@@ -3,7 +3,7 @@
 //! An import finds its work by comparing two stores, which does not tell on which side something has changed. So the server
 //! notes the object keys that its clients delete or change, and the import notes how it has left each setting and user.
 //!
-//! Object keys are noted only while the bucket has the setting [`TRACKING`]. Without it, any key may have been changed.
+//! Object keys are noted only while the bucket has the setting `TRACKING`. Without it, any key may have been changed.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
