@@ -26,11 +26,34 @@ pub(super) struct Evidence {
     has_blobs: bool,
     /// For each creation time that objects name: how many the catalog lacks, and when the first was written.
     objects: BTreeMap<Option<WallTime>, (usize, WallTime)>,
-    /// The time of the latest version with a mark, and the versioning that the marks show.
-    marks: Option<(WallTime, BucketVersioning)>,
+    /// What all objects of this name show.
+    marks: Marks,
+    /// What the committed objects show, by the creation time of their bucket. Each of these marks was read from the catalog.
+    committed_marks: BTreeMap<Option<WallTime>, Marks>,
     has_locks: bool,
     /// The latest note about the bucket: its time, and its properties if the catalog lacks it.
     note: Option<(WallTime, Option<Properties>)>,
+}
+
+/// What the marks of objects show about the versioning of their bucket.
+#[derive(Debug, Default)]
+struct Marks {
+    /// The mode is that of the latest mark. It holds since just before the first one.
+    versioning: Option<BucketVersioning>,
+    latest: Option<WallTime>,
+}
+
+impl Marks {
+    fn add(&mut self, properties: &Properties, written: WallTime) {
+        let Some((valid_at, mode)) = properties.versioning_of_bucket(written) else { return };
+        let since = WallTime::from_millis(written.as_millis().saturating_sub(1));
+        let versioning = self.versioning.get_or_insert(BucketVersioning { mode, since });
+        versioning.since = versioning.since.min(since);
+        if self.latest <= Some(valid_at) {
+            self.latest = Some(valid_at);
+            versioning.mode = mode;
+        }
+    }
 }
 
 impl Evidence {
@@ -54,14 +77,24 @@ impl Evidence {
         let (count, first) = own.objects.entry(properties.bucket_created()).or_insert((0, time));
         (*count, *first) = (*count + usize::from(finding.held.is_none()), time.min(*first));
         own.has_locks |= lock::is_in(&properties);
-        if let Some((at, mode)) = properties.versioning_of_bucket(time) {
-            let since = WallTime::from_millis(time.as_millis().saturating_sub(1));
-            let (latest, versioning) = own.marks.get_or_insert((at, BucketVersioning { mode, since }));
-            versioning.since = versioning.since.min(since);
-            if *latest <= at {
-                (*latest, versioning.mode) = (at, mode);
-            }
+        own.marks.add(&properties, time);
+        if finding.label().is_some() && !properties.has_mark_of_origin() {
+            own.committed_marks.entry(properties.bucket_created()).or_default().add(&properties, time);
         }
+    }
+
+    /// Gives this bucket the versioning that its committed objects prove, if the log lacks that it was ever set. Their versions
+    /// are restored in any case, and without versioning the next write to a key would remove them all.
+    fn restore_versioning(&self, record: &mut BucketRecord) {
+        if record.versioning.is_some() {
+            return;
+        }
+        let Some(versioning) = self.committed_marks.get(&record.created).and_then(|marks| marks.versioning) else {
+            return;
+        };
+        let rules = record.rules().restored(versioning);
+        record.retention = rules.retention;
+        record.versioning = rules.versioning;
     }
 
     /// Notes the bucket of an upload that an earlier release has begun. It may have no object yet, and its uploads would end
@@ -153,10 +186,14 @@ pub(super) enum Certainty {
 }
 
 impl BucketPlan {
-    /// A time after which the versioning was certainly enabled, if the log says that it is.
-    pub(super) fn versioning_enabled_since(&self) -> Option<WallTime> {
-        let is_enabled = self.wanted.as_ref()?.record.rules().mark() == Some(Versioning::Enabled);
-        self.locks_since.filter(|_| is_enabled && self.certainty == Certainty::Logged)
+    /// The versioning by the log, with a time after which it has certainly not changed.
+    pub(super) fn logged_versioning(&self) -> Option<BucketVersioning> {
+        if self.certainty != Certainty::Logged {
+            return None;
+        }
+        let record = &self.wanted.as_ref()?.record;
+        let since = self.locks_since?.max(record.versioning?.since);
+        Some(BucketVersioning { mode: record.rules().mark()?, since })
     }
 
     /// Whether the catalog has a bucket that was deleted since. Another one may have its name.
@@ -230,6 +267,7 @@ impl Survey<'_> {
         if let Some(Entry { change, fact: Fact::Bucket(logged), .. }) = entry {
             let (mut wanted, revision) = self.log.with_fields(logged, change);
             wanted.record.created = wanted.record.created.max(evidence.created());
+            evidence.restore_versioning(&mut wanted.record);
             if matches!(self.source, SettingsSource::None) {
                 let protects = |name: &SettingName| BucketLock::is_setting(name) || name.as_str() == history::SETTING;
                 wanted.values.retain(|name, _| protects(name));
@@ -315,9 +353,7 @@ fn with_evidence(BucketSettings { mut record, mut values, .. }: BucketSettings, 
     let noted_lock = note.and_then(|note| note.get(Properties::BUCKET_LOCK)).map(BucketLock::of_setting);
     let lock = noted_lock.or(record.lock).or_else(|| evidence.has_locks.then(BucketLock::default));
     let mut rules = record.rules();
-    if let Some(found) =
-        noted.or(evidence.marks.map(|(_, versioning)| versioning)).filter(|_| rules.versioning.is_none())
-    {
+    if let Some(found) = noted.or(evidence.marks.versioning).filter(|_| rules.versioning.is_none()) {
         rules = rules.restored(found);
     }
     let mode = if lock.is_some() { Some(Versioning::Enabled) } else { noted.map(|noted| noted.mode) };

@@ -14,7 +14,7 @@ use crate::base::time::WallTime;
 use crate::catalog::changes::{Entry, Fact, Subject, VersionField, record_of, record_to_json};
 use crate::catalog::rebuild::{FoundCopy, is_readable};
 use crate::catalog::share::SHARES;
-use crate::catalog::{HeldBlob, Lock, LockChange, State, VersionRecord, Versioning, lock, tagging};
+use crate::catalog::{BucketVersioning, HeldBlob, Lock, LockChange, State, VersionRecord, Versioning, lock, tagging};
 use crate::cluster::inventory::{FullEntry, FullPage};
 use crate::object::origin::Origin;
 use crate::object::{BlobId, Described, ObjectPath, Properties, VersionLabel};
@@ -140,7 +140,7 @@ pub(super) struct Finding {
     pub(super) marker_origin: Option<Origin>,
     logged_label: Option<VersionLabel>,
     pub(super) has_damaged_label: bool,
-    /// The mark of versioning that it gets [instead of the one on its disks](Self::follow_enabled_versioning).
+    /// The mark of versioning that it gets [instead of the one on its disks](Self::follow_versioning).
     pub(super) corrected_mark: Option<Versioning>,
     part: Option<HeldBlob>,
     manifest_of: Option<VersionLabel>,
@@ -215,21 +215,35 @@ impl Finding {
         Some(())
     }
 
-    /// Corrects an object that began to arrive while the versioning was suspended, and was committed after it was enabled. Its
-    /// disks still call it the version `null`, so it would replace that version if the log does not tell better yet.
+    /// Corrects an object whose bucket changed its versioning while the object arrived. The disks have the mark from the start of
+    /// the write, the catalog gave it the mark from the time of the commit, and the log may not have that correction yet.
     ///
-    /// A write under a suspension that the log lacks looks the same. It gets an id too, since that suspension is undone.
-    pub(super) fn follow_enabled_versioning(&mut self, since: WallTime) {
-        if self.is_known() || self.label().is_none_or(|label| label.written <= since) {
+    /// | the disks say | the bucket's versioning is | without the correction, the object would         |
+    /// |---------------|----------------------------|--------------------------------------------------|
+    /// | suspended     | enabled                    | replace the version `null`                       |
+    /// | no mark       | suspended                  | stay as an old version after it was overwritten  |
+    ///
+    /// A write under a change that the log lacks can look the same. It is corrected too, since that change is undone.
+    /// The other cases need no correction: their clients are answered only when the log has the mark, or the mark changes nothing.
+    pub(super) fn follow_versioning(&mut self, logged: BucketVersioning) {
+        if self.is_known() || self.label().is_none_or(|label| label.written <= logged.since) {
             return;
         }
-        for copy in &mut self.copies {
+        let outdated_mark = match logged.mode {
+            Versioning::Enabled => Some(Versioning::Suspended),
+            // Earlier releases did not mark every object.
+            Versioning::Suspended if self.blob().and_then(BlobId::commit_proof).is_none() => return,
+            Versioning::Suspended => None,
+        };
+        for copy in self.copies.iter_mut().filter(|copy| copy.description.what != Described::Tombstone) {
             let properties = copy.description.properties();
-            if properties.versioning() == Some(Versioning::Suspended) && !properties.has_mark_of_origin() {
-                self.corrected_mark = Some(Versioning::Enabled);
-                let corrected = properties.clone().with_versioning(self.corrected_mark);
-                copy.description = copy.description.clone().with_properties(corrected);
+            if properties.versioning() != outdated_mark || properties.has_mark_of_origin() {
+                continue;
             }
+            let corrected = properties.clone().with_versioning(Some(logged.mode));
+            // If the properties have no room for the mark, the catalog could not add it either.
+            self.corrected_mark = corrected.versioning();
+            copy.description = copy.description.clone().with_properties(corrected);
         }
     }
 

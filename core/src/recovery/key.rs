@@ -135,8 +135,8 @@ impl Findings {
                 findings.gaps.push(Gap { after, removed, revision: change.revision, reach: after });
             }
         }
-        if let Some(since) = bucket.versioning_enabled_since() {
-            findings.blobs.iter_mut().for_each(|finding| finding.follow_enabled_versioning(since));
+        if let Some(versioning) = bucket.logged_versioning() {
+            findings.blobs.iter_mut().for_each(|finding| finding.follow_versioning(versioning));
         }
         flag_replaced_markers(&mut findings.blobs, &vanished);
         findings.writes = Writes::of(&findings.blobs, &findings.removals, seen);

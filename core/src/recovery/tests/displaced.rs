@@ -45,6 +45,18 @@ fn what_was_replaced_before_the_versioning_does_not_become_an_old_version() {
 }
 
 #[test]
+fn versions_with_ids_bring_back_a_versioning_that_the_log_lacks() {
+    let store = Store::with_bucket();
+    store.answer(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.put(path(), "first".into());
+    store.put(path(), "second".into());
+    store.lose_catalog();
+    store.recover();
+    store.put(path(), "third".into());
+    assert_eq!(store.ids(), [(3, false), (2, false), (1, false)]);
+}
+
+#[test]
 fn what_a_write_has_displaced_stays_gone_when_that_write_is_removed() {
     for is_by_limit in [false, true] {
         let store = Store::with_null_below();
