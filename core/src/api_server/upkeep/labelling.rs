@@ -1,7 +1,8 @@
 //! Decides when enough holders have confirmed a label.
 //!
 //! Every set of fragments from which a blob can be read should contain a label. That takes all copies, or all but `k - 1` shards.
-//! But one hung disk must not fail a write, so a *minimum* is accepted after a grace period of two seconds.
+//! But one hung disk must not fail a write, so a *minimum* is accepted after a grace period of two seconds. The time
+//! that the write has already waited for slow copies counts towards this period, so that one slow disk does not delay it twice.
 //!
 //! | confirmed             | the other holders                             | outcome     |
 //! |-----------------------|-----------------------------------------------|-------------|
@@ -15,6 +16,7 @@
 //! write is left out, since no label can bring its copy back.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
@@ -33,6 +35,8 @@ pub(in crate::api_server) struct Labelling {
     source: Source,
     /// Whether the wait ends as soon as a holder lacks the blob.
     pub(in crate::api_server) stops_if_missing: bool,
+    /// How long the write has waited for further copies or shards after it had its quorum.
+    pub(in crate::api_server) already_waited: Duration,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -59,7 +63,13 @@ impl Labelling {
     pub(in crate::api_server) fn of_write(label: CommittedBlob, write: &QuorumWrite) -> Self {
         let holders = write.holders().iter().map(|server| write.entry(server)).collect();
         let minimum = write.quorum().min(write.copies() - 1).max(1);
-        Self { label, holders, source: Source::NewWrite { minimum }, stops_if_missing: false }
+        Self {
+            label,
+            holders,
+            source: Source::NewWrite { minimum },
+            stops_if_missing: false,
+            already_waited: Duration::ZERO,
+        }
     }
 
     /// For a version that another request has committed.
@@ -69,6 +79,7 @@ impl Labelling {
             holders: found.holders,
             source: Source::EarlierWrite,
             stops_if_missing: false,
+            already_waited: Duration::ZERO,
         }
     }
 
@@ -102,6 +113,9 @@ impl Wait {
             Source::NewWrite { minimum } => minimum,
             Source::EarlierWrite => 1,
         };
+        // A disk that was slow only once, such as one that had to spin up, still gets time for its label.
+        let shortest_grace = config.timeout_with_others() / 4;
+        let grace = config.timeout_with_others().saturating_sub(labelling.already_waited).max(shortest_grace);
         Self {
             complete,
             minimum: minimum.min(complete),
@@ -110,7 +124,7 @@ impl Wait {
             stops_if_missing: labelling.stops_if_missing,
             is_any_missing: false,
             expected: holders.len(),
-            grace_until: Some(now + config.timeout_with_others()),
+            grace_until: Some(now + grace),
             timeout_at: now + config.last_patience(),
         }
     }

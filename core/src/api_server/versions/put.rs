@@ -96,6 +96,8 @@ pub(in super::super) struct PutVersion {
     resendable: bool,
     /// Whether the driver holds the whole body.
     is_body_held: bool,
+    /// When a quorum of the copies or shards was stored, if the write then waited for further ones.
+    quorum_at: Option<Instant>,
     /// When the commit was sent to the catalog. Until then, when the request began.
     catalog_asked_at: Instant,
     own_commit: Option<Box<OwnCommit>>,
@@ -193,6 +195,7 @@ impl PutVersion {
             uploads,
             resendable,
             is_body_held: false,
+            quorum_at: None,
             catalog_asked_at: context.now,
             own_commit: None,
             label_waits: 0,

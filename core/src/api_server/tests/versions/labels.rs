@@ -1,6 +1,6 @@
 //! A write is acknowledged, and what it replaced is removed, only when its label is durable.
 
-use super::cluster::{Cluster, path};
+use super::cluster::{Cluster, Fault, path};
 use super::runs::{empty_catalog, pass};
 use crate::api_server::messages::ApiInput;
 use crate::api_server::messages::upkeep::UpkeepInput;
@@ -69,6 +69,25 @@ fn one_hung_disk_delays_a_write_by_two_seconds_and_two_make_its_outcome_unknown(
             matches!(cluster.last_refusal(), Refusal::OutcomeUnknown { .. })
         });
     }
+}
+
+#[test]
+fn the_wait_for_a_slow_copy_shortens_the_wait_for_its_label() {
+    let mut cluster = cluster();
+    cluster.uploads.extend([Fault::None, Fault::None, Fault::Late]);
+    cluster.put("b", &[]);
+    pass(&mut cluster, 1);
+    for upload in cluster.take_late() {
+        feed(&mut cluster, upload);
+    }
+    let confirmations = cluster.take_late();
+    assert_eq!(confirmations.len(), 3);
+    for confirmation in confirmations.into_iter().skip(1) {
+        feed(&mut cluster, confirmation);
+    }
+    assert_eq!(cluster.responses, []);
+    pass(&mut cluster, 1);
+    assert!(is_written(&cluster));
 }
 
 #[test]

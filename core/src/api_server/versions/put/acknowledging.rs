@@ -113,6 +113,9 @@ impl PutVersion {
     fn await_label(&mut self, blob: BlobId, mut labelling: Labelling, context: &mut Context<'_>) {
         self.label_waits += 1;
         labelling.stops_if_missing = self.label_waits < MAX_LABEL_WAITS;
+        if let Some(quorum_at) = self.quorum_at {
+            labelling.already_waited = self.catalog_asked_at - quorum_at;
+        }
         self.state = Progress::Acknowledging(Step::Labelling { blob });
         context.await_label(self.request, &labelling);
     }

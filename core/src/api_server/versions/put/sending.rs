@@ -181,8 +181,9 @@ impl PutVersion {
     }
 
     /// A streamed body takes as long as its client likes. But once a quorum has stored it, the others are due.
-    fn watch_last_uploads(&self, context: &mut Context<'_>) {
+    fn watch_last_uploads(&mut self, context: &mut Context<'_>) {
         if self.write.can_succeed_with(0) {
+            self.quorum_at.get_or_insert(context.now);
             self.uploads.keys().for_each(|upload| context.pending.watch(context.now, *upload));
         }
     }
