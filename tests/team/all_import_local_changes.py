@@ -127,6 +127,10 @@ class Cases(LocalCase):
         counts = importer.run(status=1)
         self.assertEqual((counts["copied"], counts["differing"]), (1, ["logs/old"]))
 
+        store.s3.delete_bucket_lifecycle(Bucket="objects")
+        self.assertIn("objects/logs/old: it may have been changed", importer.text("--yes", status=1))
+        self.assertEqual([one["Key"] for one in store.s3.list_objects_v2(Bucket="objects")["Contents"]], ["new"])
+
     def test_a_deletion_stays_after_its_marker_has_expired(self) -> None:
         store = Store("disk", "--lifecycle-day", "1s")
         self.addCleanup(store.kill)

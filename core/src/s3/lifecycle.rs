@@ -169,13 +169,21 @@ impl Lifecycle {
     /// The longest text with which all keys begin whose versions the rules may remove. `None` if they remove no versions.
     #[must_use]
     pub fn prefix_of_versions(&self) -> Option<&str> {
-        let about_versions = |rule: &&Rule| rule.expiration.is_some() || rule.noncurrent.is_some();
-        self.enabled().filter(about_versions).map(|rule| rule.filter.prefix()).reduce(common_prefix)
+        self.removing_versions().map(|rule| rule.filter.prefix()).reduce(common_prefix)
     }
 
     /// The ids of the rules that remove versions.
     pub(crate) fn ids_that_expire(&self) -> impl Iterator<Item = &str> {
-        self.enabled().filter(|rule| rule.expiration.is_some() || rule.noncurrent.is_some()).map(|rule| &*rule.id)
+        self.removing_versions().map(|rule| &*rule.id)
+    }
+
+    /// Whether one of the rules that remove versions is missing from `new`, or differs there.
+    pub(crate) fn loses_expiry_in(&self, new: Option<&Self>) -> bool {
+        self.removing_versions().any(|rule| new.is_none_or(|new| !new.0.contains(rule)))
+    }
+
+    fn removing_versions(&self) -> impl Iterator<Item = &Rule> {
+        self.enabled().filter(|rule| rule.expiration.is_some() || rule.noncurrent.is_some())
     }
 
     fn enabled(&self) -> impl Iterator<Item = &Rule> {

@@ -300,11 +300,17 @@ impl Service {
                         return Err(error.with_message(message));
                     }
                 }
+                if setting == BucketSetting::Lifecycle {
+                    self.note_lifecycle_change(cx.request, &settings, kept.as_deref()).await?;
+                }
                 self.set_setting(bucket, setting, kept.as_deref()).await?;
                 return Ok(with_headers_of(setting, answer::empty(200)));
             }
             // Also if it is not set: the catalog may be stale, and a recovery would bring the setting back.
             (_, SettingAction::Delete) if setting.can_be_deleted() || settings.get(setting.name()).is_some() => {
+                if setting == BucketSetting::Lifecycle {
+                    self.note_lifecycle_change(cx.request, &settings, None).await?;
+                }
                 self.set_setting(bucket, setting, None).await?;
             }
             (_, SettingAction::Delete | SettingAction::PutAcl(_)) => {}

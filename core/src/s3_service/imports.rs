@@ -12,10 +12,12 @@ use super::{Request, Service};
 use crate::api_server::messages::versions::VersionOperation;
 use crate::auth::identity::{Identity, Name};
 use crate::auth::import_record::{ImportedBucket, MAX_CHANGED_KEYS, TRACKING, digest};
-use crate::catalog::query;
+use crate::catalog::{BucketSettings, query};
 use crate::http::refusal::Refusal;
 use crate::object::{Bucket, Key};
+use crate::s3::call::BucketSetting;
 use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::lifecycle::Lifecycle;
 use crate::s3::origin;
 
 /// How often a note is tried while other requests change the record.
@@ -33,6 +35,26 @@ impl Service {
             return Ok(());
         }
         self.note_local_change(keys).await
+    }
+
+    /// Ends the tracking if a client removes or changes a lifecycle rule that may have deleted objects. Such deletions leave no
+    /// note, so an import can only infer them from the rules that the bucket still has. `new` is the new configuration.
+    pub(super) async fn note_lifecycle_change(
+        &self,
+        request: &Request<'_>,
+        settings: &BucketSettings,
+        new: Option<&str>,
+    ) -> Result<(), S3Error> {
+        if settings.get(TRACKING).is_none() || origin::are_wanted(&request.head) {
+            return Ok(());
+        }
+        let read = |text: &str| Lifecycle::read(text.as_bytes()).ok();
+        let old = settings.get(BucketSetting::Lifecycle.name()).and_then(read);
+        let new = new.and_then(read);
+        if old.is_some_and(|old| old.loses_expiry_in(new.as_ref())) {
+            Box::pin(self.in_steps().set_setting_named(&settings.record.bucket, TRACKING, None)).await?;
+        }
+        Ok(())
     }
 
     /// Notes the key of a deletion through the HTTP API.
