@@ -66,6 +66,8 @@ pub(crate) struct Recoveries {
     pub(super) removals: BTreeSet<(Node, u32, NameId)>,
     /// The blobs of which a copy was removed while a disk was full.
     pub(super) freed_for_space: BTreeSet<NameId>,
+    /// Those of them that a backup has brought back, because the log lacked their removal.
+    back_without_data: BTreeSet<NameId>,
     /// The time of the last expired tombstone of each key.
     pub(super) expired: BTreeMap<ObjectPath, WallTime>,
     /// What was exempt in the recoveries that the servers went on with.
@@ -260,7 +262,9 @@ impl World<'_> {
         } else {
             InnerPoint::CheckedSecondRecovery
         });
+        let freed = self.freed_before_the_log(real, &back);
         let all = &mut self.recoveries;
+        all.back_without_data.extend(freed);
         all.count += 1;
         all.damaged = None;
         all.exempt = exempt.clone();

@@ -10,8 +10,8 @@ use super::Disks;
 use super::content::Content;
 use crate::base::coverage::InnerPoint;
 use crate::base::node::Node;
-use crate::history::HoldingEnd;
 use crate::history::survival::is_readable;
+use crate::history::{HoldingEnd, NameId};
 use crate::plan::kind::Kind;
 use crate::world::World;
 
@@ -104,6 +104,23 @@ impl World<'_> {
             }
         }
         exempt
+    }
+
+    /// The blobs that a recovery has brought back from a backup, although their data was deleted to free a full disk while the log
+    /// could not be written.
+    pub(super) fn freed_before_the_log(&self, real: &Content, recovered: &Content) -> Vec<NameId> {
+        if real.marked.is_empty() {
+            return Vec::new();
+        }
+        let live: BTreeSet<BlobId> = real.all().map(|(_, record)| record.blob).collect();
+        let back = recovered.all().map(|(_, record)| record.blob).filter(|blob| !live.contains(blob));
+        let names = back.filter_map(|blob| self.known_blob(&blob.name()));
+        names.filter(|name| self.recoveries.freed_for_space.contains(name)).collect()
+    }
+
+    /// Why the catalog may list this blob although no disk has it, if it may.
+    pub(in crate::world) fn exemption_of_missing_blob(&self, name: NameId) -> Option<Exemption> {
+        self.recoveries.back_without_data.contains(&name).then_some(Exemption::FullDisk)
     }
 
     /// Whether a fault has struck this blob, and what is left cannot be read or has no label. The second can happen to a write that was

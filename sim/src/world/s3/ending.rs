@@ -98,7 +98,12 @@ impl World<'_> {
             let is_explained = |end| matches!(end, None | Some(HoldingEnd::DiskBlanked));
             let explained = holdings.filter(|holding| is_explained(holding.ended_by)).map(|holding| holding.name);
             if is_lost && !is_set_back && !is_readable(explained) {
-                self.violated("no_blob_is_missing", Node::Catalog, format!("no disk has {}", held.record.blob));
+                match self.exemption_of_missing_blob(name) {
+                    Some(exemption) => self.hit(exemption),
+                    None => {
+                        self.violated("no_blob_is_missing", Node::Catalog, format!("no disk has {}", held.record.blob))
+                    }
+                }
             }
         }
     }
