@@ -4,6 +4,8 @@
 //! deleted: an access key that works only here is reported.
 
 pub mod export;
+#[cfg(test)]
+mod golden;
 mod record;
 
 use alloc::collections::{BTreeMap, BTreeSet};

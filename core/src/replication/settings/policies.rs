@@ -170,6 +170,26 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn a_statement_that_lode_refuses_becomes_a_denial_of_everything() {
+        let text = r#"{"Statement": {"Effect": "Maybe"}}"#;
+        let bucket = "new".parse().unwrap();
+        let translated = of_bucket(text, Make::Lode, "old", &bucket, &mut Notes::default()).unwrap();
+        let expected = r#"{"Statement":[{"Action":"s3:*","Effect":"Deny","Principal":"*","Resource":["arn:aws:s3:::new","arn:aws:s3:::new/*"]}],"Version":"2012-10-17"}"#;
+        assert_eq!(translated.as_deref(), Some(expected));
+
+        let translated = of_identity(&text.parse().unwrap(), &mut Notes::default());
+        let expected = r#"{"Statement":[{"Action":["*"],"Effect":"Deny","Resource":["*"]}],"Version":"2012-10-17"}"#;
+        assert_eq!(translated.to_string(), expected);
+    }
+
+    #[test]
+    fn an_exemption_changes_only_denials_and_keeps_unknown_fields() {
+        let policy = r#"{"Statement": [{"Effect": "Allow"}, {"Effect": "Deny", "Unknown": 1}]}"#;
+        let expected = r#"{"Statement":[{"Effect":"Allow"},{"Condition":{"StringNotEquals":{"aws:userid":["ada"]}},"Effect":"Deny","Unknown":1}],"Version":"2012-10-17"}"#;
+        assert_eq!(sparing(policy, &"ada".into()), expected);
+    }
+
     proptest! {
         #[test]
         fn what_amazon_allows_to_an_account_no_key_gets(account in "[0-9]{12}", is_condition: bool) {
