@@ -1,30 +1,47 @@
-//! Makes the history of each key in one S3 store equal to that in another. An import and a second site are this one job.
+//! Copies a bucket from one S3 store to another, with its versions. Both `lode import` and replication to a second site use it.
 //!
-//! This floor may use those up to `s3`.
+//! This layer may use the layers up to `s3`.
 //!
-//! A [`Mirror`] remembers nothing, so it can be stopped at any moment. It lists both buckets, and knows its copies by their
-//! [origins](crate::object::origin). It keeps these rules:
+//! # Terms
 //!
-//! 1. Versions only append, oldest first. If one fails, its key stops there. A replica skips one that the target refuses.
-//! 2. No listing and no error means "delete". The source must say 404 for that very version, in a bucket that exists.
-//! 3. An import never changes a key that a client has written at the target. The commit checks that, too. Nor does it change
-//!    one that a client has deleted, retagged or unlocked there.
-//! 4. A replica weakens no lock, and loses a version only on request. What is current there is what is current here,
-//!    unless that would cost something newer.
+//! - The *source* is the bucket that is read, and the *target* is the bucket that is written. For an *import*, the target is in
+//!   this store. For *replication*, the source is in this store, and the target is also called the *replica*.
+//! - The *history* of an object key is the list of its versions and delete markers, oldest first.
+//! - An *original* is a version at the source, and its *copy* is the same version at the target.
+//! - The [*origin*](crate::object::origin) of a copy records which original it was made from. It is stored with the copy.
+//! - A *local change* is a change that a client has made in this store to something that was imported.
+//!
+//! # How it works
+//!
+//! A [`Mirror`] stores no progress, so it can be stopped at any moment. [`Mirror::pass`] lists both buckets, and visits each key.
+//! [`Mirror::key`] visits one key after events. A visit (`key.rs`) reads both histories, decides what to do (`plan.rs`), and copies
+//! the missing versions (`transfer.rs`). [`import`] runs the passes of an import, and also copies [`settings`] and [`users`].
+//!
+//! A mirror keeps these rules:
+//!
+//! 1. Versions are only appended, oldest first. If one fails, the later versions of its key wait. Replication skips a version that
+//!    the target refuses.
+//! 2. Neither a listing nor an error is enough to delete a copy. The source must answer 404 for that very version, in a bucket that
+//!    exists.
+//! 3. An import never changes a key that a client has written at the target. The target's commit checks that too. Nor does it
+//!    change a key that a client has deleted, retagged or unlocked there.
+//! 4. Replication weakens no lock, and removes a version only if its rules ask for that. The current object at the target is the
+//!    same as at the source, unless that would destroy something newer.
 //! 5. A replica loses only what its source is known to have deleted, or what the operator has confirmed.
 
 mod absence;
+mod admin;
 mod attributes;
 mod content;
 mod cross_check;
 mod features;
 mod headers;
 pub mod import;
+mod json;
 mod key;
 mod ledger;
 mod listing;
 mod local_changes;
-mod parts;
 mod pass;
 mod plan;
 mod report;
@@ -47,28 +64,28 @@ use crate::object::origin::{Site, Way};
 use crate::s3::client::{At, Error, Listed, Remote};
 use crate::s3::lifecycle::Lifecycle;
 
-/// The metadata in which a foreign target keeps the origin. So the table of its ids outlives our catalog.
-const ORIGIN_METADATA: &str = "x-amz-meta-lode-origin";
-
-/// What a [`Mirror`] carries over.
+/// What a [`Mirror`] copies, and how.
 #[derive(Debug, Clone)]
 pub struct Rules {
+    /// Whether this is an import or replication.
     pub way: Way,
-    /// The source.
+    /// Identifies the source bucket in the origins of the copies.
     pub site: Site,
-    /// Only keys that begin with it.
+    /// Only object keys with this prefix are copied.
     pub prefix: String,
+    /// Whether an object that is deleted at the source is deleted at the target too.
     pub deletes: bool,
+    /// Whether a version that is permanently removed at the source is removed at the target too.
     pub removes_versions: bool,
-    /// Whether an import may do that. It cannot tell a lock that the source has lifted from one that was set here.
+    /// Whether an import may weaken a lock. It cannot tell a lock that the source has lifted from one that was set here.
     pub weakens_locks: bool,
-    /// Whether an entity tag that looks like an MD5 must fit the content.
+    /// Whether an ETag that looks like an MD5 must match the content.
     pub checks_etags: bool,
-    /// How many keys a pass works on.
+    /// How many keys a pass works on concurrently.
     pub at_a_time: usize,
-    /// The least size of each part but the last.
+    /// The minimum size of each part of a multipart upload, except the last.
     pub part_bytes: u64,
-    /// An import has the defaults.
+    /// The options of a replication target. An import has the defaults.
     pub target: TargetOptions,
     pub import: ImportRules,
 }
@@ -89,20 +106,21 @@ impl ImportRules {
     pub const COMPLETE: Self = Self { is_current_only: false, allows_unencrypted: false, trims_metadata: false };
 }
 
-/// What events have told about a key.
+/// What the source's events say has happened to one object key. A pass over a whole bucket uses the default, which says nothing.
 #[derive(Debug, Clone, Default)]
-pub struct News {
-    /// That of the latest event. What a scan has found has none, unless events were lost.
+pub struct KeyEvents {
+    /// The time of the latest event. A key that a scan of the bucket has found has none, unless events were lost.
     pub time: Option<WallTime>,
     pub is_written: bool,
     pub is_deleted: bool,
-    /// The ids of the versions whose tags or lock have changed.
+    /// The IDs of the versions whose tags or lock have changed.
     pub changed: BTreeSet<String>,
-    /// The ids of the versions that were removed.
+    /// The IDs of the versions that were removed.
     pub removed: BTreeSet<String>,
-    /// Whether one of those was imported. Only then can its id mean a version that another site has put there.
+    /// Whether one of the removed versions was imported. Only then can its ID mean a version that another site has written to the
+    /// target.
     pub was_imported: bool,
-    /// The ids of the versions that the target has refused before.
+    /// The IDs of the versions that the target has refused before.
     pub refused: BTreeSet<String>,
     /// Whether the operator has agreed that the target loses what the source lacks.
     pub is_confirmed: bool,
@@ -112,16 +130,27 @@ pub struct News {
     pub may_lack_changes: bool,
 }
 
+impl KeyEvents {
+    /// Whether the object was deleted, or one of its versions was removed.
+    fn has_deletion(&self) -> bool {
+        self.is_deleted || !self.removed.is_empty()
+    }
+}
+
+#[deprecated(note = "renamed to `KeyEvents`")]
+pub type News = KeyEvents;
+
 /// Copies one bucket to another. It only reads the source.
 pub struct Mirror {
     pub source: Remote,
     pub target: Remote,
     pub rules: Rules,
+    /// What is known about the target's abilities.
     pub(crate) features: Arc<Features>,
-    /// Only a replica has one.
+    /// Access to the source's catalog. Only replication has it.
     pub(crate) ledger: Option<Box<dyn Ledger>>,
-    lanes: parts::ExtraLanes,
-    /// For an import: whether clients may have changed any key at the target without a note.
+    extra_part_slots: transfer::ExtraPartSlots,
+    /// For an import: whether local changes were not tracked, so that clients may have changed any key at the target.
     is_untracked: bool,
     /// For the plan of an import: whether the copy will revert local changes.
     will_overwrite: bool,
@@ -130,6 +159,7 @@ pub struct Mirror {
 }
 
 impl Rules {
+    /// The default rules for an import from this bucket.
     #[must_use]
     pub fn import(source: &Remote) -> Self {
         let bucket = source.site.unwrap_or_else(|| Site::of(&source.store().endpoint().host, &source.name));
@@ -138,6 +168,7 @@ impl Rules {
         Self { way: Way::Import, removes_versions: true, ..Self::replica(site) }
     }
 
+    /// The default rules for the replication of the bucket that `site` identifies.
     #[must_use]
     pub fn replica(site: Site) -> Self {
         Self {
@@ -165,7 +196,7 @@ impl Mirror {
             rules,
             features: Arc::default(),
             ledger: None,
-            lanes: parts::ExtraLanes::default(),
+            extra_part_slots: transfer::ExtraPartSlots::default(),
             is_untracked: false,
             will_overwrite: false,
             lifecycle: None,
@@ -178,13 +209,13 @@ impl Mirror {
         self.source.exists().await
     }
 
-    /// Whether the target is a Lode, which keeps ids and times.
-    const fn keeps_origins(&self) -> bool {
+    /// Whether the target is a Lode, which keeps the ID and the time of each original, and lists origins.
+    const fn is_target_lode(&self) -> bool {
         self.target.site.is_some()
     }
 }
 
-/// How a request names this version. Some stores know no ids at all.
-fn at<'a>(bucket: &Remote, version: &'a Listed) -> At<'a> {
+/// Names this version in a request. Without versioning, the ID is left out, because some stores do not know version IDs at all.
+fn version_address<'a>(bucket: &Remote, version: &'a Listed) -> At<'a> {
     At { key: &version.key, id: bucket.versioning.map(|_| version.id.as_str()) }
 }

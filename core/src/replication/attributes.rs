@@ -1,8 +1,11 @@
-//! Carries over what can change after a version is written: its tags and its lock.
+//! Copies the *attributes* of a version, which are the things that can change after it is written: its tags and its lock.
+//!
+//! A lock consists of a retention and a legal hold. Tags simply follow the original, but the lock of a copy only becomes stricter,
+//! unless the operator has allowed an import to weaken it.
 
 use super::features::CANNOT_LOCK;
-use super::transfer::ENCRYPTION;
-use super::{Kind, Mirror, at};
+use super::headers::ENCRYPTION;
+use super::{Kind, Mirror, Mode, version_address};
 use crate::base::time::WallTime;
 use crate::catalog::lock::LockMode;
 use crate::object::origin::Way;
@@ -11,161 +14,227 @@ use crate::s3::client::{At, Attributes, Error, Headers, Listed, Remote};
 const NEEDS_BYPASS: &str = "its retention has become COMPLIANCE, but the target keeps GOVERNANCE. Allow \
     s3:BypassGovernanceRetention there, and run `lode replicate retry`";
 
-impl Mirror {
-    /// What a copy should have that has `copy` now.
-    pub(super) fn wanted(&self, original: &Attributes, copy: &Attributes) -> Attributes {
-        let old = self.retention(copy);
-        let new = self.retention(original).map(|new| self.with_inherited(new, old));
-        let (takes_retention, legal_hold) = match self.rules.way {
-            Way::Import if self.rules.weakens_locks => (new != old, original.legal_hold),
-            Way::Import | Way::Replica if self.target.has_locks => {
-                let is_no_weaker = new.is_some_and(|new| old.is_none_or(|old| new.0 >= old.0 && new.1 >= old.1));
-                (is_no_weaker, original.legal_hold || copy.legal_hold)
-            }
-            Way::Import | Way::Replica => (false, copy.legal_hold),
-        };
-        Attributes {
-            tags: original.tags.clone(),
-            retention: if takes_retention { new } else { copy.retention },
-            legal_hold,
-        }
+const STRONGER_HERE: &str = "its lock is stronger here; if the source is right, run once with --allow-removals";
+
+const WOULD_WEAKEN_TARGET: &str =
+    "its retention would weaken the one at the target, in mode or in time; strengthen the retention at the target";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Retention {
+    /// `Compliance` is stricter than `Governance`, and compares as greater.
+    mode: LockMode,
+    until: WallTime,
+}
+
+/// The result of [`Mirror::sync_attributes`].
+#[derive(Default)]
+pub(super) struct AttributeOutcome {
+    /// Whether the copy needed an update that is allowed. In [`Mode::Copy`], the update was sent.
+    pub(super) was_outdated: bool,
+    /// A difference that no update can fix.
+    pub(super) unfixable: Option<Kind>,
+}
+
+impl Retention {
+    fn is_at_least_as_strict_as(self, other: Self) -> bool {
+        self.mode >= other.mode && self.until >= other.until
     }
 
-    /// What a new replica gets. A lock in the request replaces the target's default retention, so it must be at least as strict.
-    /// MinIO applies no default to a request with only a legal hold, either.
+    /// Combines the stricter mode with the later end.
+    fn strictest(self, other: Self) -> Self {
+        Self { mode: self.mode.max(other.mode), until: self.until.max(other.until) }
+    }
+
+    /// Combines the weaker mode with the earlier end.
+    fn weakest(self, other: Self) -> Self {
+        Self { mode: self.mode.min(other.mode), until: self.until.min(other.until) }
+    }
+
+    /// The form that [`Attributes`] uses.
+    const fn to_pair(self) -> (LockMode, WallTime) {
+        (self.mode, self.until)
+    }
+}
+
+impl Mirror {
+    /// Returns the attributes that a copy should get, given those of its original and those that it has now.
+    pub(super) fn wanted_attributes(&self, original: &Attributes, copy: &Attributes) -> Attributes {
+        let old = self.active_retention(copy);
+        let new = self.active_retention(original).map(|new| self.with_inherited_default(new, old));
+        let mut wanted =
+            Attributes { tags: original.tags.clone(), retention: copy.retention, legal_hold: copy.legal_hold };
+        if self.rules.way == Way::Import && self.rules.weakens_locks {
+            if new != old {
+                wanted.retention = new.map(Retention::to_pair);
+            }
+            wanted.legal_hold = original.legal_hold;
+        } else if self.target.has_locks {
+            if let Some(new) = new
+                && old.is_none_or(|old| new.is_at_least_as_strict_as(old))
+            {
+                wanted.retention = Some(new.to_pair());
+            }
+            wanted.legal_hold |= original.legal_hold;
+        }
+        wanted
+    }
+
+    /// Returns the attributes with which a replica is first written.
     pub(super) fn initial_attributes(&self, original: &Attributes) -> Attributes {
-        let mut attributes = self.wanted(original, &Attributes::default());
-        if let Some((default_mode, default_end)) = self.default_retention() {
-            attributes.retention = match attributes.retention {
-                Some((mode, until)) => Some((mode.max(default_mode), until.max(default_end))),
-                None => attributes.legal_hold.then_some((default_mode, default_end)),
-            };
+        let mut attributes = self.wanted_attributes(original, &Attributes::default());
+        let Some(default) = self.default_retention() else { return attributes };
+        if let Some((mode, until)) = attributes.retention {
+            // A retention in the request replaces the target's default retention, so it must be at least as strict.
+            attributes.retention = Some(Retention { mode, until }.strictest(default).to_pair());
+        } else if attributes.legal_hold {
+            // MinIO does not apply its default to a request that has only a legal hold, either.
+            attributes.retention = Some(default.to_pair());
         }
         attributes
     }
 
-    /// The retention that a replication target gives a version that is written now.
-    fn default_retention(&self) -> Option<(LockMode, WallTime)> {
-        let default = self.target.default_retention.filter(|_| self.rules.way == Way::Replica)?;
+    /// The retention that a replication target gives by default to a version that is written now.
+    fn default_retention(&self) -> Option<Retention> {
+        if self.rules.way != Way::Replica {
+            return None;
+        }
+        let default = self.target.default_retention?;
         let end = self.target.store().transport().time_of_day() + default.period.duration();
-        Some((default.mode, WallTime::from_millis(end.as_millis().div_ceil(1000).saturating_mul(1000))))
+        let whole_seconds = end.as_millis().div_ceil(1000);
+        Some(Retention { mode: default.mode, until: WallTime::from_millis(whole_seconds.saturating_mul(1000)) })
     }
 
-    /// Adds to the original's retention what its copy has from the target's default. Otherwise that would block each extension.
-    /// Nothing else is added, because a mix of two locks can be far stricter than either, and cannot be taken back.
-    fn with_inherited(
-        &self,
-        (mode, until): (LockMode, WallTime),
-        copy: Option<(LockMode, WallTime)>,
-    ) -> (LockMode, WallTime) {
-        let Some(((copy_mode, copy_end), (default_mode, default_end))) = copy.zip(self.default_retention()) else {
-            return (mode, until);
-        };
-        (mode.max(copy_mode.min(default_mode)), until.max(copy_end.min(default_end)))
+    /// Adds to the original's retention what its copy has inherited from the target's default retention.
+    ///
+    /// Otherwise an extension at the source would look weaker than the copy's retention, and would never be applied. Nothing else
+    /// is added, because a mix of two retentions can be far stricter than either, and cannot be taken back.
+    fn with_inherited_default(&self, original: Retention, copy: Option<Retention>) -> Retention {
+        let Some(default) = self.default_retention() else { return original };
+        let Some(copy) = copy else { return original };
+        let inherited = copy.weakest(default);
+        original.strictest(inherited)
     }
 
-    /// Why the lock of the copy stays wrong, if it does.
-    pub(super) fn obstacle(&self, original: &Attributes, copy: &Attributes) -> Option<Kind> {
+    /// Returns why the copy's lock would still be wrong after an update, or `None` if it would be right.
+    pub(super) fn unfixable_lock_difference(&self, original: &Attributes, copy: &Attributes) -> Option<Kind> {
         if self.lacks_required_lock(original) {
             return Some(Kind::Impossible(CANNOT_LOCK));
         }
-        let reached = self.wanted(original, copy);
-        let [asked, got] = [original, &reached].map(|side| self.retention(side));
-        let (is_wrong, why) = match self.rules.way {
-            Way::Import => (
-                (asked, original.legal_hold) != (got, reached.legal_hold),
-                "its lock is stronger here; if the source is right, run once with --allow-removals",
-            ),
-            Way::Replica => (
-                asked.is_some_and(|asked| got.is_none_or(|got| got.0 < asked.0 || got.1 < asked.1)),
-                "its retention would weaken the one at the target, in mode or in time; strengthen the retention \
-                 at the target",
-            ),
-        };
-        (is_wrong && self.target.has_locks).then_some(Kind::Impossible(why))
+        let updated = self.wanted_attributes(original, copy);
+        let required = self.active_retention(original);
+        let reached = self.active_retention(&updated);
+        if !self.target.has_locks {
+            return None;
+        }
+        match self.rules.way {
+            // An import must end with the same lock.
+            Way::Import => {
+                let is_equal = required == reached && original.legal_hold == updated.legal_hold;
+                if is_equal { None } else { Some(Kind::Impossible(STRONGER_HERE)) }
+            }
+            // A replica may be locked more strictly than its original.
+            Way::Replica => {
+                let required = required?;
+                let is_protected = reached.is_some_and(|reached| reached.is_at_least_as_strict_as(required));
+                if is_protected { None } else { Some(Kind::Impossible(WOULD_WEAKEN_TARGET)) }
+            }
+        }
     }
 
-    /// `None` if it has ended.
-    pub(super) fn retention(&self, of: &Attributes) -> Option<(LockMode, WallTime)> {
-        of.retention.filter(|(_, until)| *until > self.target.store().transport().time_of_day())
+    /// The retention in these attributes, unless it has expired.
+    pub(super) fn active_retention(&self, attributes: &Attributes) -> Option<Retention> {
+        let (mode, until) = attributes.retention?;
+        let now = self.target.store().transport().time_of_day();
+        (until > now).then_some(Retention { mode, until })
     }
 
-    /// Tells whether anything can be carried over, and the [obstacle](Self::obstacle) to the rest. With `mends`, it does so.
-    pub(super) async fn align_attributes(
+    /// Compares the attributes of a version with those of its copy. In [`Mode::Copy`], it also updates the copy.
+    pub(super) async fn sync_attributes(
         &self,
         original: &Listed,
         copy: &Listed,
-        mends: bool,
-    ) -> Result<(bool, Option<Kind>), Error> {
-        // Tags and locks that the access key may not read look like none.
+        mode: Mode,
+    ) -> Result<AttributeOutcome, Error> {
+        // The source's access key may not read tags and locks, so the original would seem to have none.
         if self.source.is_limited() {
-            return Ok((false, None));
+            return Ok(AttributeOutcome::default());
         }
-        // The listing of the source may be old by now.
-        let source_head = head(&self.source, original).await?;
-        let mut new = self.source.attributes(at(&self.source, original), &source_head).await?;
-        let (old, is_copy_encrypted) = match &copy.attributes {
-            Some(old) => (old.clone(), copy.is_encrypted),
+        // The attributes in the source's listing may be out of date by now.
+        let source_head = cached_head(&self.source, original).await?;
+        let mut at_source = self.source.attributes(version_address(&self.source, original), &source_head).await?;
+        let copy_address = version_address(&self.target, copy);
+        let mut is_copy_encrypted = copy.is_encrypted;
+        let at_target = match &copy.attributes {
+            Some(listed) => listed.clone(),
             None => {
-                let head = head(&self.target, copy).await?;
-                (self.target.attributes(at(&self.target, copy), &head).await?, head.get(ENCRYPTION).is_some())
+                let head = cached_head(&self.target, copy).await?;
+                is_copy_encrypted = head.get(ENCRYPTION).is_some();
+                self.target.attributes(copy_address, &head).await?
             }
         };
-        // A comparison also reports what the target does not support.
+        // These calls record what the target does not support, so that a comparison reports it too.
         self.omits_redirect(&source_head).await?;
-        if old.tags.is_empty() {
-            self.omit_unsupported_tags(&mut new).await?;
+        if at_target.tags.is_empty() {
+            self.omit_unsupported_tags(&mut at_source).await?;
         }
-        let mut obstacle = self.obstacle(&new, &old);
-        let is_exposed = self.rules.way == Way::Replica && source_head.get(ENCRYPTION).is_some() && !is_copy_encrypted;
-        if is_exposed && self.omit_encryption().is_err() {
-            obstacle = Some(Kind::Unencrypted);
+        let mut unfixable = self.unfixable_lock_difference(&at_source, &at_target);
+        let has_lost_encryption =
+            self.rules.way == Way::Replica && source_head.get(ENCRYPTION).is_some() && !is_copy_encrypted;
+        if has_lost_encryption && self.omit_encryption().is_err() {
+            unfixable = Some(Kind::Unencrypted);
         }
-        let (new, at) = (self.wanted(&new, &old), at(&self.target, copy));
-        if new != old
-            && let Some(conflict) = self.changed_keys().await?.conflict(&copy.key)
+
+        let wanted = self.wanted_attributes(&at_source, &at_target);
+        let was_outdated = wanted != at_target;
+        // An import must not revert what a client has changed in this store.
+        if was_outdated && let Some(conflict) = self.changed_keys().await?.conflict(&copy.key) {
+            return Ok(AttributeOutcome { was_outdated: false, unfixable: Some(conflict) });
+        }
+        if mode != Mode::Copy {
+            return Ok(AttributeOutcome { was_outdated, unfixable });
+        }
+        if wanted.legal_hold != at_target.legal_hold {
+            self.target.set_legal_hold(copy_address, wanted.legal_hold).await?;
+        }
+        if wanted.retention != at_target.retention
+            && let Some(difference) = self.change_retention(copy_address, &at_target, &wanted).await?
         {
-            return Ok((false, Some(conflict)));
+            unfixable = Some(difference);
         }
-        if mends && new.legal_hold != old.legal_hold {
-            self.target.set_legal_hold(at, new.legal_hold).await?;
+        // The tags come last, so that the copy gets its lock even if the target refuses a tag.
+        if wanted.tags != at_target.tags {
+            self.target.set_tags(copy_address, &wanted.tags).await?;
         }
-        if mends && new.retention != old.retention {
-            obstacle = self.change_retention(at, &old, &new).await?.or(obstacle);
-        }
-        // The tags come last, so that a refused one does not keep the lock away.
-        if mends && new.tags != old.tags {
-            self.target.set_tags(at, &new.tags).await?;
-        }
-        Ok((new != old, obstacle))
+        Ok(AttributeOutcome { was_outdated, unfixable })
     }
 
-    /// Returns why the copy keeps its mode, if it does.
-    async fn change_retention(&self, at: At<'_>, old: &Attributes, new: &Attributes) -> Result<Option<Kind>, Error> {
-        let Err(error) = self.target.set_retention(at, new.retention, self.rules.weakens_locks).await else {
+    /// Gives the copy the retention in `new`. Returns a difference if the target accepts the new end, but not the new mode.
+    async fn change_retention(&self, copy: At<'_>, old: &Attributes, new: &Attributes) -> Result<Option<Kind>, Error> {
+        let Err(error) = self.target.set_retention(copy, new.retention, self.rules.weakens_locks).await else {
             return Ok(None);
         };
-        let (Some((LockMode::Governance, _)), Some((LockMode::Compliance, until))) = (old.retention, new.retention)
-        else {
-            return Err(error);
-        };
-        if !self.is_refused_by_target(&error) {
+        let Some((LockMode::Compliance, until)) = new.retention else { return Err(error) };
+        let was_governance = matches!(old.retention, Some((LockMode::Governance, _)));
+        if !was_governance || !self.is_refused_by_target(&error) {
             return Err(error);
         }
-        // Stores demand the bypass for any change of the mode, even to the stricter one.
-        match self.target.set_retention(at, new.retention, true).await {
+        // Stores demand the governance bypass for any change of the mode, even to the stricter one.
+        let with_bypass = self.target.set_retention(copy, new.retention, true).await;
+        match with_bypass {
+            Ok(()) => Ok(None),
             Err(error) if self.is_refused_by_target(&error) => {
-                self.target.set_retention(at, Some((LockMode::Governance, until)), false).await?;
+                self.target.set_retention(copy, Some((LockMode::Governance, until)), false).await?;
                 Ok(Some(Kind::Impossible(NEEDS_BYPASS)))
             }
-            outcome => outcome.map(|()| None),
+            Err(error) => Err(error),
         }
     }
 }
 
-async fn head(bucket: &Remote, version: &Listed) -> Result<Headers, Error> {
+/// Returns the version's headers. It sends a HEAD request only if none was sent for this version before.
+async fn cached_head(bucket: &Remote, version: &Listed) -> Result<Headers, Error> {
     match &version.head {
         Some(head) => Ok(head.clone()),
-        None => bucket.head(at(bucket, version), None).await,
+        None => bucket.head(version_address(bucket, version), None).await,
     }
 }

@@ -5,14 +5,15 @@ use alloc::vec;
 use futures_util::future::try_join;
 use sha2::{Digest as _, Sha256};
 
-use super::{Kind, Mirror, at};
+use super::{Kind, Mirror, version_address};
 use crate::s3::client::{Error, Headers, Listed, Remote};
 
 impl Mirror {
-    /// Returns `None` if they are equal.
+    /// Downloads both versions. Returns the difference, or `None` if their content is equal.
     pub(super) async fn compare_content(&self, original: &Listed, copy: &Listed) -> Result<Option<Kind>, Error> {
-        match try_join(digest(&self.source, original), digest(&self.target, copy)).await {
-            Ok((here, there)) => Ok((here != there).then_some(Kind::Content)),
+        match try_join(hash_content(&self.source, original), hash_content(&self.target, copy)).await {
+            Ok((original_hash, copy_hash)) if original_hash == copy_hash => Ok(None),
+            Ok(_) => Ok(Some(Kind::Content)),
             Err(error) if error.code == "InvalidObjectState" => {
                 Ok(Some(Kind::Impossible("its copy is archived; restore it at the target to compare its content")))
             }
@@ -21,8 +22,8 @@ impl Mirror {
     }
 }
 
-async fn digest(bucket: &Remote, version: &Listed) -> Result<[u8; 32], Error> {
-    let mut content = bucket.get(at(bucket, version), Headers::default()).await?.content;
+async fn hash_content(bucket: &Remote, version: &Listed) -> Result<[u8; 32], Error> {
+    let mut content = bucket.get(version_address(bucket, version), Headers::default()).await?.content;
     let mut hash = Sha256::new();
     let mut buffer = vec![0; 1 << 16];
     loop {

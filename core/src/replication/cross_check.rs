@@ -3,35 +3,50 @@
 //! The copy and the comparison read the same listing, so both would miss what it leaves out. This asks the source in other
 //! ways: with a second kind of listing, and for its own counts.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use serde_json::Value;
+use serde::Deserialize;
 
-use super::listing::{Histories, history};
-use super::settings::{ask, is_minio};
-use super::{Difference, Kind, Mirror, Tally};
-use crate::s3::client::{At, Error, Listed, Remote};
+use super::listing::{Histories, has_current_object, latest_version};
+use super::{Difference, Kind, Mirror, Tally, admin, json};
+use crate::s3::client::{At, Error, Remote};
 
-/// How many keys are named at most.
+/// The search for unlisted objects ends when it has found this many.
 pub(super) const MAX_KEYS: usize = 10_000;
 
 const UNLISTED: &str = "the source has it, but left it out of the listing that the import copies from. If it is not new, and \
                         another run does not help, copy it by name";
 
+/// Lists the source's current objects with another S3 operation than the import uses, so that the two are unlikely to share a fault.
 struct SecondListing<'a> {
     source: &'a Remote,
     next: Option<String>,
     pages: u64,
-    /// The marker after page 1, 2, 4, 8 … A listing that goes round in a circle comes back to it.
-    landmark: Option<String>,
+    /// The marker after page 1, 2, 4, 8 and so on. A faulty listing that loops returns to it, whatever the length of the loop.
+    loop_checkpoint: Option<String>,
+}
+
+/// MinIO's response to `datausageinfo`.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct DataUsage {
+    #[serde(rename = "bucketsUsageInfo", deserialize_with = "json::named_objects")]
+    buckets: BTreeMap<String, BucketUsage>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct BucketUsage {
+    #[serde(rename = "objectsCount", deserialize_with = "json::or_default")]
+    objects: u64,
 }
 
 impl<'a> SecondListing<'a> {
     const fn new(source: &'a Remote) -> Self {
-        Self { source, next: None, pages: 0, landmark: None }
+        Self { source, next: None, pages: 0, loop_checkpoint: None }
     }
 
     async fn next_page(&mut self) -> Result<Option<Vec<String>>, Error> {
@@ -39,13 +54,13 @@ impl<'a> SecondListing<'a> {
             return Ok(None);
         }
         let page = self.source.current_keys(self.next.as_deref()).await?;
-        if page.next.is_some() && page.next == self.landmark {
+        if page.next.is_some() && page.next == self.loop_checkpoint {
             return Err(Error::refused(400, "InvalidListing", "the listing repeats its pages"));
         }
         self.next = page.next;
         self.pages += 1;
         if self.pages.is_power_of_two() {
-            self.landmark.clone_from(&self.next);
+            self.loop_checkpoint.clone_from(&self.next);
         }
         Ok(Some(page.keys))
     }
@@ -61,17 +76,22 @@ pub(super) async fn count_current(source: &Remote) -> Result<u64, Error> {
     Ok(count)
 }
 
-/// The objects of the second listing that the target lacks, apart from those that are `reported` already.
+/// Finds the objects of the second listing that the target lacks, apart from the keys that were `reported` already.
 pub(super) async fn find_unlisted(mirror: &Mirror, reported: &BTreeSet<String>) -> Result<Vec<Difference>, Error> {
     let mut listing = SecondListing::new(&mirror.source);
     let mut copies = Histories::new(&mirror.target, "", None);
     let mut found = Vec::new();
-    while let Some(keys) = listing.next_page().await?.filter(|_| found.len() < MAX_KEYS) {
+    while let Some(keys) = listing.next_page().await? {
+        if found.len() >= MAX_KEYS {
+            break;
+        }
         for key in keys {
+            // Advance the target's listing to this key.
             while let Some(earlier) = copies.peek().await?.filter(|next| *next < key.as_str()).map(String::from) {
                 copies.take(&earlier).await?;
             }
-            if !has_object(&copies.take(&key).await?) && !reported.contains(&key) && is_missing(mirror, &key).await? {
+            let has_copy = has_current_object(&copies.take(&key).await?);
+            if !has_copy && !reported.contains(&key) && is_really_missing(mirror, &key).await? {
                 found.push(Difference { key, id: String::new(), kind: Kind::Failed(Error::broken(UNLISTED)) });
             }
         }
@@ -79,29 +99,28 @@ pub(super) async fn find_unlisted(mirror: &Mirror, reported: &BTreeSet<String>) 
     Ok(found)
 }
 
-/// Looks again, because the second listing may be in another order, or out of date.
-async fn is_missing(mirror: &Mirror, key: &str) -> Result<bool, Error> {
-    if has_object(&history(&mirror.target, key, false, &|_| true).await?) {
+/// Asks both stores about this very key, because the second listing may be in another order than the target's, or out of date.
+async fn is_really_missing(mirror: &Mirror, key: &str) -> Result<bool, Error> {
+    let latest_copy = latest_version(&mirror.target, key).await?;
+    if latest_copy.is_some_and(|copy| !copy.is_marker) {
         return Ok(false);
     }
     let head = mirror.source.head(At { key, id: None }, None).await;
-    Ok(!head.is_err_and(|error| error.status == 404))
+    let is_gone_at_source = head.is_err_and(|error| error.status == 404);
+    Ok(!is_gone_at_source)
 }
 
-fn has_object(history: &[Listed]) -> bool {
-    history.last().is_some_and(|last| !last.is_marker)
-}
-
-/// Says so if the source counts more than it has listed. Neither count is exact, so that proves no difference.
+/// Returns a warning if the source's own statistics count more than it has listed. Only MinIO and Ceph have such statistics.
+/// Neither is exact, so a higher count does not prove a difference.
 pub(super) async fn compare_counts(source: &Remote, listed: &Tally) -> Result<Option<String>, Error> {
-    // The counts are about all versions in the whole bucket.
+    // The statistics cover all versions in the whole bucket, so they cannot be compared with a listing of less.
     if source.is_limited() || !source.full_key("").is_empty() {
         return Ok(None);
     }
-    if source.hides_keys() && is_minio(source.store()).await? {
-        // Only an administrator may ask. The report says in any case that MinIO hides keys.
-        let usage = ask(source.store(), "GET", "/minio/admin/v3/datausageinfo", Value::Null).await.unwrap_or_default();
-        let counted = usage["bucketsUsageInfo"][&source.name]["objectsCount"].as_u64();
+    if source.hides_keys() && admin::is_minio(source.store()).await? {
+        // Only an administrator may ask, so errors are ignored. The report says in any case that MinIO hides keys.
+        let usage: DataUsage = admin::get(source.store(), "/minio/admin/v3/datausageinfo").await.unwrap_or_default();
+        let counted = usage.buckets.get(&source.name).map(|bucket| bucket.objects);
         return Ok(counted.filter(|counted| *counted > listed.keys).map(|counted| {
             format!(
                 "MinIO counts {counted} objects, but lists only {}. Unless the others were deleted since its last scan, \

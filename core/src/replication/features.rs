@@ -1,6 +1,8 @@
 //! Finds out what a replication target supports, when the first object needs it.
 //!
-//! A copy may lack its tags or its website redirect. It lacks its encryption or its lock only if the rule allows that.
+//! Each feature is tested once with a *probe*, which is a trial request. If the target lacks tags or website redirects, copies are
+//! made without them. A copy goes without its encryption or its lock only if the operator has allowed that. Each such *omission* is
+//! recorded, so that the operator can see what the replica lacks.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -10,7 +12,7 @@ use core::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use core::time::Duration;
 
 use super::Mirror;
-use super::transfer::ENCRYPTION;
+use super::headers::ENCRYPTION;
 use crate::object::origin::Way;
 use crate::s3::client::{At, Attributes, BoxFuture, Error, Headers};
 
@@ -40,6 +42,7 @@ pub(crate) struct Features {
     leading_slash: Probe,
     double_slash: Probe,
     both_slashes: Probe,
+    /// Whether the target has refused a multipart upload whose parts had different sizes.
     pub(super) needs_equal_parts: AtomicBool,
     /// Whether the target denies writes that do not ask for encryption.
     pub(super) demands_encryption: AtomicBool,
@@ -49,6 +52,7 @@ pub(crate) struct Features {
     omits_tags: AtomicBool,
 }
 
+/// The state of the test for one feature.
 #[derive(Default)]
 struct Probe(AtomicU8);
 
@@ -56,6 +60,7 @@ struct Probe(AtomicU8);
 struct Running<'a>(&'a Probe);
 
 impl Probe {
+    /// Sets the state to `to` if it is `from`. Otherwise the error is the actual state.
     fn change(&self, from: u8, to: u8) -> Result<u8, u8> {
         self.0.compare_exchange(from, to, Ordering::Relaxed, Ordering::Relaxed)
     }
@@ -68,7 +73,7 @@ impl Drop for Running<'_> {
 }
 
 impl Features {
-    /// The names of what some copies lack.
+    /// The names of the features that some copies lack.
     pub(crate) fn omitted(&self) -> impl Iterator<Item = String> {
         let all = [
             ("encryption", &self.omits_encryption),
@@ -79,14 +84,14 @@ impl Features {
         all.into_iter().filter(|(_, omits)| omits.load(Ordering::Relaxed)).map(|(name, _)| name.into())
     }
 
-    /// The operator may have enabled encryption at the target since the last probe.
+    /// Makes the next copy probe for encryption again, because the operator may have enabled it at the target.
     pub(crate) fn forget_missing_encryption(&self) {
         _ = self.encryption.change(UNSUPPORTED, UNKNOWN);
     }
 }
 
 impl Mirror {
-    /// Runs `test` unless the result is known.
+    /// Returns the result of the probe. It runs `test` only if no other transfer has done so, or is doing so.
     async fn supports(&self, probe: &Probe, test: BoxFuture<'_, Result<bool, Error>>) -> Result<bool, Error> {
         while let Err(state) = probe.change(UNKNOWN, RUNNING) {
             if state != RUNNING {
@@ -100,24 +105,27 @@ impl Mirror {
         Ok(is_supported)
     }
 
-    /// The access key may be limited to the rule's prefix.
+    /// The object key for probes. It has the rule's prefix, because the access key may be limited to that.
     fn probe_key(&self) -> String {
         format!("{}lode-probe", self.rules.prefix)
     }
 
     /// Whether the target would take this key for another one, as a file system takes `a//b` for `a/b`.
-    pub(super) async fn confuses(&self, key: &str) -> Result<bool, Error> {
-        if self.keeps_origins() {
+    pub(super) async fn collapses_slashes(&self, key: &str) -> Result<bool, Error> {
+        if self.is_target_lode() {
             return Ok(false);
         }
         let full_key = self.target.full_key(key);
-        let probe = match (full_key.starts_with('/'), full_key.contains("//")) {
+        let has_leading_slash = full_key.starts_with('/');
+        let has_double_slash = full_key.contains("//");
+        let probe = match (has_leading_slash, has_double_slash) {
             (false, false) => return Ok(false),
             (true, false) => &self.features.leading_slash,
             (false, true) => &self.features.double_slash,
             (true, true) => &self.features.both_slashes,
         };
-        Ok(!self.supports(probe, Box::pin(self.target.probe_slashes(key))).await?)
+        let keeps_slashes = self.supports(probe, Box::pin(self.target.probe_slashes(key))).await?;
+        Ok(!keeps_slashes)
     }
 
     /// Adds the attributes and the storage class to the headers of a new replica, and leaves out what the target lacks.
@@ -138,14 +146,17 @@ impl Mirror {
             headers.0.retain(|(name, _)| name != "x-amz-storage-class");
             headers.push("x-amz-storage-class", class);
         }
-        // This comes before the write, because after a crash nobody would look at the copy again.
+        // The omissions are recorded before the write, because after a crash nobody would look at the copy again.
         let omitted: Vec<_> = self.features.omitted().collect();
-        if let Some(ledger) = self.ledger.as_ref().filter(|_| !omitted.is_empty()) {
+        if !omitted.is_empty()
+            && let Some(ledger) = &self.ledger
+        {
             ledger.record_omissions(omitted).await?;
         }
         Ok(())
     }
 
+    /// Adds the request for SSE-S3 if the target demands it, and removes it if the target cannot or should not get it.
     async fn fit_encryption(&self, headers: &mut Headers) -> Result<(), Error> {
         if headers.get(ENCRYPTION).is_none() {
             if self.features.demands_encryption.load(Ordering::Relaxed) {
@@ -167,7 +178,8 @@ impl Mirror {
         Ok(())
     }
 
-    /// Whether the target has an object under another spelling of this key. Its listing must lack the key.
+    /// Whether the target has an object under another Unicode normalization of this key. Call it only if the target does not list
+    /// the key: if a request for the key then finds an object, that object has the other spelling.
     pub(super) async fn has_other_spelling(&self, key: &str) -> Result<bool, Error> {
         if !self.target.may_normalize(key) {
             return Ok(false);
@@ -179,18 +191,19 @@ impl Mirror {
     }
 
     /// Checks the response to a write that has asked for encryption, because the target may have changed since the probe.
-    pub(super) async fn confirm_encryption(&self, key: &str, answer: &Headers) -> Result<(), Error> {
-        if self.keeps_origins() || answer.get(ENCRYPTION).is_some() {
+    pub(super) async fn confirm_encryption(&self, key: &str, response: &Headers) -> Result<(), Error> {
+        if self.is_target_lode() || response.get(ENCRYPTION).is_some() {
             return Ok(());
         }
-        if self.target.head(At { key, id: None }, None).await?.get(ENCRYPTION).is_some() {
+        let head = self.target.head(At { key, id: None }, None).await?;
+        if head.get(ENCRYPTION).is_some() {
             return Ok(());
         }
         _ = self.features.encryption.change(SUPPORTED, UNSUPPORTED);
         self.omit_encryption()
     }
 
-    /// Notes that a copy is not encrypted, or fails if the rule does not allow that.
+    /// Records that a copy is not encrypted, or fails if the rule does not allow that.
     pub(super) fn omit_encryption(&self) -> Result<(), Error> {
         if !self.rules.target.allows_unencrypted {
             return Err(self.refusal("TargetCannotEncrypt", CANNOT_ENCRYPT));
@@ -199,6 +212,7 @@ impl Mirror {
         Ok(())
     }
 
+    /// Clears the tags if the target cannot store any, and records the omission.
     pub(super) async fn omit_unsupported_tags(&self, attributes: &mut Attributes) -> Result<(), Error> {
         if attributes.tags.is_empty() {
             return Ok(());
@@ -211,9 +225,9 @@ impl Mirror {
         Ok(())
     }
 
-    /// Whether these headers have a website redirect that the target would not keep. The omission is noted.
+    /// Whether these headers have a website redirect that the target would not keep. The omission is recorded.
     pub(super) async fn omits_redirect(&self, headers: &Headers) -> Result<bool, Error> {
-        if headers.get(REDIRECT).is_none() || self.keeps_origins() {
+        if headers.get(REDIRECT).is_none() || self.is_target_lode() {
             return Ok(false);
         }
         let key = self.probe_key();
@@ -224,9 +238,9 @@ impl Mirror {
         Ok(!is_supported)
     }
 
-    /// Whether the target cannot lock this version's copy, and the rule does not allow that. An allowed omission is noted.
+    /// Whether the target cannot lock this version's copy, and the rule does not allow that. An allowed omission is recorded.
     pub(super) fn lacks_required_lock(&self, original: &Attributes) -> bool {
-        let is_locked = original.legal_hold || self.retention(original).is_some();
+        let is_locked = original.legal_hold || self.active_retention(original).is_some();
         if !is_locked || self.target.has_locks || self.rules.way == Way::Import {
             return false;
         }
@@ -234,11 +248,12 @@ impl Mirror {
         !self.rules.target.allows_unlocked
     }
 
-    /// Whether a replication target objects to the request itself.
+    /// Whether a replication target objects to this very request, so that sending it again would not help.
     pub(super) fn is_refused_by_target(&self, error: &Error) -> bool {
         self.rules.way == Way::Replica && error.is_refusal() && error.host == self.target.store().endpoint().host
     }
 
+    /// An error of our own that is treated like a refusal by the target.
     fn refusal(&self, code: &str, message: &str) -> Error {
         Error::refused(400, code, message).at(&self.target.store().endpoint().host)
     }

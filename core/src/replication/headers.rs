@@ -1,33 +1,42 @@
-//! What an import does about headers that it cannot, or should not, copy as they are.
+//! The headers of an object that a copy treats specially: its encryption, and its user-defined metadata.
 
 use alloc::string::String;
 
 use crate::object::MAX_METADATA_BYTES;
 use crate::s3::client::{Error, Headers};
 
-/// Marks a replica at Amazon whose original is not encrypted. Amazon encrypts it all the same.
+pub(super) const ENCRYPTION: &str = "x-amz-server-side-encryption";
+
+/// The prefix of the headers that hold user-defined metadata.
+pub(super) const METADATA_PREFIX: &str = "x-amz-meta-";
+
+/// The metadata entry in which a target other than Lode keeps a copy's [origin](crate::object::origin). The link between a copy and
+/// its original thus survives the loss of our catalog.
+pub(super) const ORIGIN_METADATA: &str = "x-amz-meta-lode-origin";
+
+/// Marks a replica at Amazon whose original is not encrypted. Amazon encrypts every object, so an import of the replica could not
+/// tell otherwise.
 pub(super) const PLAIN_METADATA: &str = "x-amz-meta-lode-plain";
-
-const METADATA: &str = "x-amz-meta-";
-
-pub(super) const REENCODED: &str =
-    "it was copied, but its headers or metadata were converted from Latin-1 to UTF-8. Check programs that read them";
-
-pub(super) const TRIMMED: &str = "it was copied without its largest metadata entries";
-
-pub(super) const WITHHELD: &str = "it was copied without some metadata entries that the source cannot send";
 
 /// Whether the copy of an object with these headers must be encrypted.
 pub(super) fn needs_encryption(head: &Headers) -> bool {
-    // KMS is always somebody's choice.
-    head.get("x-amz-server-side-encryption").is_some_and(|kind| kind != "AES256" || head.get(PLAIN_METADATA).is_none())
+    match head.get(ENCRYPTION) {
+        None => false,
+        Some("AES256") => head.get(PLAIN_METADATA).is_none(),
+        // No provider imposes KMS, so somebody has chosen it.
+        Some(_) => true,
+    }
 }
 
-pub(super) fn is_too_large(error: &Error) -> bool {
+pub(super) fn is_kms(head: &Headers) -> bool {
+    head.get(ENCRYPTION).is_some_and(|kind| kind.starts_with("aws:kms"))
+}
+
+pub(super) fn is_metadata_too_large(error: &Error) -> bool {
     error.status == 431 || matches!(error.code.as_str(), "MetadataTooLarge" | "RequestHeaderSectionTooLarge")
 }
 
-/// The size of the user-defined metadata.
+/// The size of the user-defined metadata, without the prefix of each name.
 pub(super) fn metadata_bytes(headers: &Headers) -> usize {
     headers.0.iter().map(entry_bytes).sum()
 }
@@ -41,6 +50,7 @@ pub(super) fn trim_metadata(headers: &mut Headers) {
     }
 }
 
+/// A header that is not metadata counts as 0.
 fn entry_bytes((name, value): &(String, String)) -> usize {
-    name.strip_prefix(METADATA).map_or(0, |name| name.len() + value.len())
+    name.strip_prefix(METADATA_PREFIX).map_or(0, |name| name.len() + value.len())
 }

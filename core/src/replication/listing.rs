@@ -1,4 +1,4 @@
-//! Reads listings key by key. A *history* is the versions of one key, oldest first.
+//! Reads a bucket's listing one object key at a time. The *history* of a key is the list of its versions, oldest first.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::string::String;
@@ -6,59 +6,97 @@ use alloc::vec::Vec;
 
 use crate::s3::client::{Cursor, Error, Listed, Remote};
 
-pub(super) const PAGE: usize = 1000;
+/// The most versions that S3 returns in one page.
+pub(super) const PAGE_SIZE: usize = 1000;
 
-/// The first page for one key is short, because longer keys with that beginning fill the rest.
-const FIRST_PAGE: usize = 4;
+/// S3 can only list by prefix. The first page for a single key is short, because longer keys with that prefix would fill the rest.
+const FIRST_PAGE_SIZE: usize = 4;
 
-/// The versions below a prefix, as the store sends them.
+/// How often a history of several pages is read again before the last result is accepted.
+const MAX_REREADS: usize = 4;
+
+/// How much a listing is asked to say about each version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Detail {
+    Basic,
+    /// It also asks for the tags, the lock and the encryption. Only Lode and MinIO provide them.
+    WithAttributes,
+}
+
+/// Is asked about each version of a key, newest first. The first version that it accepts is the last one that is read.
+type StopAt<'a> = dyn Fn(&Listed) -> bool + Sync + 'a;
+
+/// The versions below a prefix, in the store's order: by key, and within a key newest first.
 struct Pages<'a> {
     bucket: &'a Remote,
     prefix: &'a str,
-    with_attributes: bool,
-    limit: usize,
+    detail: Detail,
+    page_size: usize,
+    /// What is left of the current page.
     versions: VecDeque<Listed>,
     next: Option<Cursor>,
-    count: u64,
-    /// The cursor after page 1, 2, 4, 8 … A listing that goes round in a circle comes back to it.
-    landmark: Option<Cursor>,
+    pages_read: u64,
+    /// The cursor after page 1, 2, 4, 8 and so on. A faulty listing that loops returns to it, whatever the length of the loop.
+    loop_checkpoint: Option<Cursor>,
 }
 
-/// The histories below a prefix. Memory holds one page and one history.
+/// The histories of all keys below a prefix. Only one page and one history are in memory at a time.
 pub(super) struct Histories<'a> {
     pages: Pages<'a>,
-    /// The greatest key so far.
-    greatest: String,
-    /// Stores that keep folders list `a/b` before `a.b`.
+    greatest_key: String,
+    /// Whether a key has arrived out of order. Stores that keep directories list `a/b` before `a.b`.
     pub(super) is_unordered: bool,
 }
 
 impl<'a> Pages<'a> {
-    const fn new(bucket: &'a Remote, prefix: &'a str, with_attributes: bool, limit: usize) -> Self {
-        Self { bucket, prefix, with_attributes, limit, versions: VecDeque::new(), next: None, count: 0, landmark: None }
+    const fn new(bucket: &'a Remote, prefix: &'a str, detail: Detail, page_size: usize) -> Self {
+        Self {
+            bucket,
+            prefix,
+            detail,
+            page_size,
+            versions: VecDeque::new(),
+            next: None,
+            pages_read: 0,
+            loop_checkpoint: None,
+        }
     }
 
+    const fn has_more_pages(&self) -> bool {
+        self.pages_read == 0 || self.next.is_some()
+    }
+
+    /// Returns the key of the next version, or `None` at the end of the listing.
     async fn peek(&mut self) -> Result<Option<&str>, Error> {
-        while self.versions.is_empty() && (self.count == 0 || self.next.is_some()) {
-            let page = self.bucket.list(self.prefix, self.next.as_ref(), self.limit, self.with_attributes).await?;
-            if page.next.is_some() && page.next == self.landmark {
+        // A page may be empty without being the last one.
+        while self.versions.is_empty() && self.has_more_pages() {
+            let with_attributes = self.detail == Detail::WithAttributes;
+            let page = self.bucket.list(self.prefix, self.next.as_ref(), self.page_size, with_attributes).await?;
+            if page.next.is_some() && page.next == self.loop_checkpoint {
                 return Err(Error::broken("the listing repeats its pages"));
             }
-            (self.versions, self.next) = (page.versions.into(), page.next);
-            (self.count, self.limit) = (self.count + 1, PAGE.min(self.limit * 16));
-            if self.count.is_power_of_two() {
-                self.landmark.clone_from(&self.next);
+            self.versions = page.versions.into();
+            self.next = page.next;
+            self.pages_read += 1;
+            self.page_size = PAGE_SIZE.min(self.page_size * 16);
+            if self.pages_read.is_power_of_two() {
+                self.loop_checkpoint.clone_from(&self.next);
             }
         }
         Ok(self.versions.front().map(|version| version.key.as_str()))
     }
 
-    /// Takes the versions of `key`, back to the first that `is_enough`.
-    async fn take(&mut self, key: &str, is_enough: &(dyn Fn(&Listed) -> bool + Sync)) -> Result<Vec<Listed>, Error> {
-        let (mut history, mut ids) = (Vec::new(), BTreeSet::new());
-        while !history.last().is_some_and(is_enough) && self.peek().await? == Some(key) {
-            // A store begins the key anew if the last version of a page is removed.
-            history.extend(self.versions.pop_front().filter(|version| ids.insert(version.id.clone())));
+    /// Takes the next versions as long as they belong to `key`, and returns them oldest first.
+    async fn take(&mut self, key: &str, stop_at: &StopAt<'_>) -> Result<Vec<Listed>, Error> {
+        let mut history = Vec::new();
+        let mut seen_ids = BTreeSet::new();
+        while !history.last().is_some_and(stop_at) && self.peek().await? == Some(key) {
+            // If the last version of a page is removed meanwhile, a store lists the key from its beginning again.
+            if let Some(version) = self.versions.pop_front()
+                && seen_ids.insert(version.id.clone())
+            {
+                history.push(version);
+            }
         }
         history.reverse();
         Ok(history)
@@ -67,60 +105,79 @@ impl<'a> Pages<'a> {
 
 impl<'a> Histories<'a> {
     pub(super) fn new(bucket: &'a Remote, prefix: &'a str, after: Option<&str>) -> Self {
-        let pages = Pages { next: after.map(|key| bucket.cursor_after(key)), ..Pages::new(bucket, prefix, true, PAGE) };
-        Self { pages, greatest: after.unwrap_or_default().into(), is_unordered: false }
+        let mut pages = Pages::new(bucket, prefix, Detail::WithAttributes, PAGE_SIZE);
+        pages.next = after.map(|key| bucket.cursor_after(key));
+        Self { pages, greatest_key: after.unwrap_or_default().into(), is_unordered: false }
     }
 
     pub(super) const fn pages_read(&self) -> u64 {
-        self.pages.count
+        self.pages.pages_read
     }
 
-    /// The next key.
+    /// Returns the next key, or `None` at the end of the listing.
     pub(super) async fn peek(&mut self) -> Result<Option<&str>, Error> {
         self.pages.peek().await
     }
 
-    /// The history of `key`. It is empty unless that is the next key.
+    /// Takes the history of `key` if that is the next key. Otherwise the result is empty.
     pub(super) async fn take(&mut self, key: &str) -> Result<Vec<Listed>, Error> {
-        let page = self.pages.count;
-        let found = self.pages.take(key, &|_| false).await?;
-        if found.is_empty() {
-            return Ok(found);
+        let pages_before = self.pages_read();
+        let history = self.pages.take(key, &|_| false).await?;
+        if history.is_empty() {
+            return Ok(history);
         }
-        if key > self.greatest.as_str() {
-            self.greatest = key.into();
+        if key > self.greatest_key.as_str() {
+            self.greatest_key = key.into();
         } else {
             self.is_unordered = true;
         }
-        // Writes between two pages can tear a history, and a version that is left out cannot be put in later.
-        if page == self.pages.count || self.pages.bucket.versioning.is_none() {
-            return Ok(found);
+        let is_from_one_page = pages_before == self.pages_read();
+        if is_from_one_page || self.pages.bucket.versioning.is_none() {
+            return Ok(history);
         }
-        let again = history(self.pages.bucket, key, true, &|_| false).await?;
-        Ok(if again.is_empty() { found } else { again })
+        // A write between two pages can leave a hole in the history. Versions can only be appended at the target, so one that is
+        // missed now could never be copied later.
+        let reread = read_history(self.pages.bucket, key, Detail::WithAttributes, &|_| false).await?;
+        Ok(if reread.is_empty() { history } else { reread })
     }
 }
 
-/// Reads the history of one key, back to the first version that `is_enough`.
-pub(super) async fn history(
+/// Reads the history of one key, from its newest version back to the first one that `stop_at` accepts.
+pub(super) async fn read_history(
     bucket: &Remote,
     key: &str,
-    with_attributes: bool,
-    is_enough: &(dyn Fn(&Listed) -> bool + Sync),
+    detail: Detail,
+    stop_at: &StopAt<'_>,
 ) -> Result<Vec<Listed>, Error> {
-    let mut pages = Pages::new(bucket, key, with_attributes, FIRST_PAGE);
-    let mut found = pages.take(key, is_enough).await?;
-    // A history of several pages counts once the next reading has all of it at its beginning.
-    for _ in 0..4 {
-        if pages.count == 1 {
-            return Ok(found);
+    let mut pages = Pages::new(bucket, key, detail, FIRST_PAGE_SIZE);
+    let mut history = pages.take(key, stop_at).await?;
+    // Only a single page is consistent. A history of several pages is trusted once a second reading begins with the same versions.
+    for _ in 0..MAX_REREADS {
+        if pages.pages_read == 1 {
+            return Ok(history);
         }
-        pages = Pages::new(bucket, key, with_attributes, PAGE.min(found.len() * 2 + FIRST_PAGE));
-        let again = pages.take(key, is_enough).await?;
-        if again.iter().map(|version| &version.id).take(found.len()).eq(found.iter().map(|version| &version.id)) {
-            return Ok(again);
+        let page_size = PAGE_SIZE.min(history.len() * 2 + FIRST_PAGE_SIZE);
+        pages = Pages::new(bucket, key, detail, page_size);
+        let reread = pages.take(key, stop_at).await?;
+        if starts_with_same_ids(&reread, &history) {
+            return Ok(reread);
         }
-        found = again;
+        history = reread;
     }
-    Ok(found)
+    Ok(history)
+}
+
+/// Reads the newest version of a key, which may be a delete marker.
+pub(super) async fn latest_version(bucket: &Remote, key: &str) -> Result<Option<Listed>, Error> {
+    let mut history = read_history(bucket, key, Detail::Basic, &|_| true).await?;
+    Ok(history.pop())
+}
+
+/// Whether a plain GET of the key would find an object.
+pub(super) fn has_current_object(history: &[Listed]) -> bool {
+    history.last().is_some_and(|latest| !latest.is_marker)
+}
+
+fn starts_with_same_ids(history: &[Listed], beginning: &[Listed]) -> bool {
+    history.len() >= beginning.len() && history.iter().zip(beginning).all(|(one, other)| one.id == other.id)
 }

@@ -1,4 +1,5 @@
-//! A pass over a bucket: reads both listings side by side, and visits each key.
+//! The entry points of a [`Mirror`]. A *pass* reads the listings of both buckets side by side, and [visits](super::key) each object
+//! key that either of them has. [`Mirror::key`] visits a single key.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -10,56 +11,61 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use super::key::{Sides, Visit};
 use super::listing::Histories;
 use super::local_changes::ChangedKeys;
-use super::plan::Planner;
-use super::{Difference, Kind, Mirror, News, Rules, Tally};
+use super::plan::{Append, Planner};
+use super::{Difference, KeyEvents, Kind, Mirror, Rules, Tally};
 use crate::object::origin::Way;
 use crate::s3::client::{Error, Remote};
 
+/// What a pass does about the differences that it finds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// Tells what there is to do.
+    /// It reports what there is to do, and changes nothing.
     Plan,
-    /// Like `Plan`, but looks twice at what differs: the two listings are not of the same moment.
+    /// Like `Plan`, but it reads each key that differs again, because the two listings are from different moments.
     Compare,
+    /// It fixes the differences that it can, and reports the others.
     Copy,
 }
 
+/// The options of one pass.
 #[derive(Debug, Clone)]
 pub struct Pass {
     pub mode: Mode,
-    /// Whether it asks for the tags and the lock of each version where a listing does not tell them.
+    /// Whether it asks for the tags and the lock of each version if the listings do not show them.
     pub is_thorough: bool,
-    /// Whether it reads each version and its copy.
+    /// Whether it downloads each version and its copy to compare their bytes.
     pub compares_content: bool,
-    /// Whether it also counts the removals in keys that have queued changes.
+    /// Whether it also counts the removals in keys that have changes in the replication queue.
     pub counts_queued: bool,
-    /// How many removals it may carry over. It only counts the others.
+    /// How many removals it may carry out. It only counts the others.
     pub removals: u64,
-    /// Only keys after this one.
+    /// It visits only the keys after this one.
     pub after: Option<String>,
+    /// It ends early after this many keys.
     pub max_keys: Option<u64>,
-    /// It ends like `max_keys`, after the key with which the source's versions reach this size.
+    /// It ends early after the key with which the source's versions reach this total size.
     pub max_bytes: Option<u64>,
 }
 
 /// It is called after each key, with the total so far and with what still differs in that key.
 pub type Observer<'a> = dyn FnMut(&Tally, &[Difference]) + Send + 'a;
 
-/// The keys of both buckets.
-struct Keys<'a> {
+/// Merges the listings of both buckets into one sequence of keys.
+struct MergedListings<'a> {
     mirror: &'a Mirror,
     source: Histories<'a>,
     target: Histories<'a>,
-    left: u64,
+    keys_left: u64,
     bytes_left: Option<u64>,
-    /// The greatest key so far.
-    last: String,
+    greatest_key: String,
+    /// The keys that an import must leave alone.
     changed: ChangedKeys,
-    /// How many pages of the target's listing `changed` covers.
+    /// How many pages of the target's listing had been read when `changed` was fetched.
     covered_pages: u64,
 }
 
 impl Pass {
+    /// A pass over all keys that removes nothing.
     #[must_use]
     pub const fn new(mode: Mode) -> Self {
         Self {
@@ -75,89 +81,108 @@ impl Pass {
     }
 }
 
-impl Keys<'_> {
+impl MergedListings<'_> {
+    /// Returns the next key with its versions in both buckets, or `None` at the end or at a limit of the pass.
     async fn next(&mut self) -> Result<Option<(String, Sides)>, Error> {
-        let key = [self.source.peek().await?, self.target.peek().await?].into_iter().flatten().min();
-        let Some(key) = key.filter(|_| self.left > 0).map(String::from) else { return Ok(None) };
-        let is_late = key <= self.last;
-        if !is_late {
-            (self.last, self.left) = (key.clone(), self.left - 1);
+        let next_at_source = self.source.peek().await?;
+        let next_at_target = self.target.peek().await?;
+        let Some(key) = [next_at_source, next_at_target].into_iter().flatten().min() else { return Ok(None) };
+        if self.keys_left == 0 {
+            return Ok(None);
+        }
+        let key = String::from(key);
+        // The next pass resumes after the greatest key, so only a key that advances it may end this pass.
+        let is_out_of_order = key <= self.greatest_key;
+        if !is_out_of_order {
+            self.greatest_key.clone_from(&key);
+            self.keys_left -= 1;
         }
         let source = self.source.take(&key).await?;
         let target = self.target.take(&key).await?;
+        // A new page may show a local change that was made after the changed keys were fetched.
         if self.covered_pages < self.target.pages_read() {
             self.changed = Box::pin(self.mirror.changed_keys()).await?;
             self.covered_pages = self.target.pages_read();
         }
-        let sides = Sides { source, target, is_late, conflict: self.changed.conflict(&key) };
-        self.bytes_left = self.bytes_left.map(|bytes| bytes.saturating_sub(Tally::of_source(&sides.source).bytes));
-        if self.bytes_left == Some(0) && !is_late {
-            self.left = 0;
+        let sides = Sides { source, target, is_out_of_order, conflict: self.changed.conflict(&key) };
+        self.bytes_left = self.bytes_left.map(|bytes| bytes.saturating_sub(Tally::count_source(&sides.source).bytes));
+        if self.bytes_left == Some(0) && !is_out_of_order {
+            self.keys_left = 0;
         }
         Ok(Some((key, sides)))
     }
 }
 
 impl Mirror {
-    /// Returns the total, and the key to go on after if `max_keys` has ended the pass.
+    /// Runs one pass. Returns the total and, if a limit has ended the pass, the key after which the next pass must resume.
     ///
     /// # Errors
     /// If a listing fails, or if a store is down or would refuse every key.
     pub async fn pass(&self, pass: &Pass, observe: &mut Observer<'_>) -> Result<(Tally, Option<String>), Error> {
-        let [source, mut target] =
-            [&self.source, &self.target].map(|side| Histories::new(side, &self.rules.prefix, pass.after.as_deref()));
+        let source = Histories::new(&self.source, &self.rules.prefix, pass.after.as_deref());
+        let mut target = Histories::new(&self.target, &self.rules.prefix, pass.after.as_deref());
         if let Some(after) = &pass.after {
-            // Ceph lists the key of the marker again.
+            // Ceph lists the key after which it should resume again.
             target.take(after).await?;
         }
-        let (left, last) = (pass.max_keys.unwrap_or(u64::MAX), pass.after.clone().unwrap_or_default());
-        let mut keys = Keys {
+        let mut listings = MergedListings {
             mirror: self,
-            changed: ChangedKeys::default(),
-            covered_pages: 0,
             source,
             target,
-            left,
+            keys_left: pass.max_keys.unwrap_or(u64::MAX),
             bytes_left: pass.max_bytes,
-            last,
+            greatest_key: pass.after.clone().unwrap_or_default(),
+            changed: ChangedKeys::default(),
+            covered_pages: 0,
         };
-        let (news, removals) = (&News::default(), &AtomicU64::new(pass.removals));
-        let visits = stream::try_unfold(&mut keys, |keys| async move {
-            let Some((key, sides)) = keys.next().await? else { return Ok(None) };
-            Ok(Some((Visit::new(self, key, pass, news, removals).run(Some(sides)), keys)))
+        let no_events = &KeyEvents::default();
+        let removals_left = &AtomicU64::new(pass.removals);
+        let visits = stream::try_unfold(&mut listings, |listings| async move {
+            let Some((key, sides)) = listings.next().await? else { return Ok(None) };
+            let visit = Visit::new(self, key, pass, no_events, removals_left).run(Some(sides));
+            Ok(Some((visit, listings)))
         });
         let mut visits = visits.try_buffer_unordered(self.rules.at_a_time.max(1)).boxed();
-        let (mut total, mut unlisted) = (Tally::default(), None);
+        let mut total = Tally::default();
+        let mut first_unlisted = None;
         let mut has_found_copies = false;
         while let Some(visit) = visits.try_next().await? {
             total += visit.tally;
             has_found_copies |= visit.has_found_copies;
             observe(&total, &visit.differences);
-            unlisted = unlisted.or(visit.was_unlisted.then_some(visit.key));
+            if visit.was_unlisted && first_unlisted.is_none() {
+                first_unlisted = Some(visit.key);
+            }
         }
         drop(visits);
-        if has_found_copies && pass.mode == Mode::Copy && self.keeps_origins() {
+        // A listed copy may come from a write that was never acknowledged, and so may not be durable yet.
+        if has_found_copies && pass.mode == Mode::Copy && self.is_target_lode() {
             self.target.flush().await?;
         }
-        // Other keys may be missing from that listing, too. A courier, though, copies keys that are newer than the listing.
-        let is_verdict = pass.mode == Mode::Compare && self.rules.way == Way::Import && !keys.source.is_unordered;
-        if let Some(key) = unlisted.filter(|_| is_verdict) {
+        // If the source's listing has left out one key, it may have left out others, so the comparison must fail. This does not
+        // apply to replication, which copies new keys while the listing is read, or to a listing that is merely out of order.
+        let is_import_comparison = pass.mode == Mode::Compare && self.rules.way == Way::Import;
+        if is_import_comparison
+            && !listings.source.is_unordered
+            && let Some(key) = first_unlisted
+        {
             let kind = Kind::Failed(Error::broken("the source has it, but has left it out of its listing; try again"));
             total += Tally { differences: 1, failures: 1, ..Tally::default() };
             observe(&total, &[Difference { key, id: String::new(), kind }]);
         }
-        Ok((total, (keys.left == 0).then_some(keys.last)))
+        let resume_after = if listings.keys_left == 0 { Some(listings.greatest_key) } else { None };
+        Ok((total, resume_after))
     }
 
-    /// Copies one key after events. Nothing else may copy it meanwhile.
+    /// Copies one object key after events, and returns what still differs. Nothing else may copy that key meanwhile.
     ///
     /// # Errors
     /// If a store is down or would refuse every key.
-    pub async fn key(&self, key: &str, news: &News) -> Result<(Tally, Vec<Difference>), Error> {
-        let is_told = news.is_deleted || !news.removed.is_empty();
+    pub async fn key(&self, key: &str, events: &KeyEvents) -> Result<(Tally, Vec<Difference>), Error> {
         let pass = Pass { counts_queued: false, ..Pass::new(Mode::Copy) };
-        let removals = AtomicU64::new(if is_told { u64::MAX } else { 0 });
-        let visit = Visit::new(self, key.into(), &pass, news, &removals).run(None).await?;
+        // Without an event for a deletion, removals are only reported.
+        let removals_left = AtomicU64::new(if events.has_deletion() { u64::MAX } else { 0 });
+        let visit = Visit::new(self, key.into(), &pass, events, &removals_left).run(None).await?;
         Ok((visit.tally, visit.differences))
     }
 }
@@ -169,20 +194,21 @@ impl Mirror {
 pub async fn measure(source: &Remote, rules: &Rules, observe: &mut Observer<'_>) -> Result<Tally, Error> {
     let planner = Planner {
         rules,
-        news: &News::default(),
+        events: &KeyEvents::default(),
         source_has_versions: source.versioning.is_some(),
         target_versioning: source.versioning,
-        keeps_origins: true,
+        is_target_lode: true,
     };
-    let (mut histories, mut total) = (Histories::new(source, "", None), Tally::default());
+    let mut histories = Histories::new(source, "", None);
+    let mut total = Tally::default();
     while let Some(key) = histories.peek().await?.map(String::from) {
         let history = Box::pin(histories.take(&key)).await?;
         let mut plan = planner.plan(&history, &[]);
-        for (version, _) in plan.appends {
-            total.miss(version);
-            plan.differences.push(Kind::Missing.of(version));
+        for Append { version, .. } in plan.appends {
+            total.add_missing(version);
+            plan.differences.push(Kind::Missing.for_version(version));
         }
-        total += Tally { differences: plan.differences.len() as u64, ..Tally::of_source(&history) };
+        total += Tally { differences: plan.differences.len() as u64, ..Tally::count_source(&history) };
         observe(&total, &plan.differences);
     }
     Ok(total)

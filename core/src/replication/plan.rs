@@ -1,55 +1,74 @@
-//! Decides what makes the history of one key at the target equal to that at the source.
+//! Decides which writes and removals make the history of one object key at the target equal to that at the source.
+//!
+//! Planning sends no requests. Its input is both *histories*, which are the key's versions, oldest first. There are two strategies:
+//! [`history`] copies every version, and [`current`] copies only the current object. Both use [`identity`] to tell which version at
+//! the target is the copy of which original.
 
-use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
+mod current;
+mod history;
+mod identity;
+
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::time::Duration;
 
-use super::transfer::{is_kms, needs_parts};
-use super::{Difference, Kind, News, Rules};
-use crate::base::time::WallTime;
+use self::history::SourceHistory;
+use self::identity::NULL;
+pub(super) use self::identity::original_time;
+use super::transfer::needs_parts;
+use super::{Difference, KeyEvents, Kind, Rules};
 use crate::catalog::Versioning;
 use crate::object::origin::{OriginId, Way};
 use crate::s3::client::Listed;
 
-const NULL: &str = "null";
-
-/// How the id of a delete marker begins that the source does not have.
-const DELETED: &str = "deleted";
-
-/// All that the decision depends on, besides the histories.
+/// Everything that a plan depends on, besides the two histories.
 #[derive(Clone, Copy)]
 pub(super) struct Planner<'a> {
     pub(super) rules: &'a Rules,
-    pub(super) news: &'a News,
+    pub(super) events: &'a KeyEvents,
     pub(super) source_has_versions: bool,
     pub(super) target_versioning: Option<Versioning>,
-    /// Otherwise the target gives its own ids, and its delete markers have no origin.
-    pub(super) keeps_origins: bool,
+    /// Lode keeps the ID and the time of each original. Other targets assign their own, and their delete markers have no
+    /// [origin](crate::object::origin).
+    pub(super) is_target_lode: bool,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Plan<'a> {
-    /// Versions of the source, in order, with the id that each gets.
-    pub(super) appends: Vec<(&'a Listed, Option<OriginId>)>,
-    /// Objects of the source with their copies.
-    pub(super) pairs: Vec<(&'a Listed, &'a Listed)>,
-    /// Oldest first, so that none uncovers what is to go.
+    /// The versions to copy, oldest first.
+    pub(super) appends: Vec<Append<'a>>,
+    /// The objects that have a copy already. Their tags and locks may still differ.
+    pub(super) pairs: Vec<Pair<'a>>,
+    /// These are ordered oldest first, so that no removal makes a version current that is about to be removed too.
     pub(super) removals: Vec<Removal<'a>>,
-    /// What stays different.
+    /// The differences that this plan does not fix.
     pub(super) differences: Vec<Difference>,
+}
+
+/// A version of the source that is to be written at the target.
+#[derive(Debug)]
+pub(super) struct Append<'a> {
+    pub(super) version: &'a Listed,
+    /// The version ID for the copy's origin. Without one, the copy gets its ID as an ordinary write does.
+    pub(super) id: Option<OriginId>,
+}
+
+#[derive(Debug)]
+pub(super) struct Pair<'a> {
+    pub(super) original: &'a Listed,
+    pub(super) copy: &'a Listed,
 }
 
 /// A version at the target whose original seems to be gone.
 #[derive(Debug)]
 pub(super) enum Removal<'a> {
-    /// It goes for good. The source knew it by `id`.
+    /// The version is deleted permanently. `id` is the ID that it had at the source.
     Version { copy: &'a Listed, id: &'a str },
-    /// It is current, and gets a plain DELETE. A marker gets this id.
+    /// The current object gets a DELETE without a version ID. If that leaves a delete marker, `marker` is the ID for it.
     Object { copy: &'a Listed, marker: Option<OriginId> },
 }
 
 impl Plan<'_> {
+    /// Whether both sides have the same versions.
     pub(super) const fn is_idle(&self) -> bool {
         self.appends.is_empty() && self.removals.is_empty() && self.differences.is_empty()
     }
@@ -64,180 +83,73 @@ impl Removal<'_> {
 }
 
 impl Planner<'_> {
-    /// Otherwise only the current object counts, and each write is an ordinary one.
+    /// Whether every version is copied. Otherwise only the current object is copied, with an ordinary write.
     pub(super) fn copies_history(&self) -> bool {
-        let appends = |versioning| versioning == Versioning::Enabled || self.keeps_origins;
-        self.source_has_versions && self.target_versioning.is_some_and(appends)
+        let target_can_append = match self.target_versioning {
+            Some(versioning) => versioning == Versioning::Enabled || self.is_target_lode,
+            None => false,
+        };
+        self.source_has_versions && target_can_append
     }
 
     /// Whether this version's tags or lock may differ from those of its copy.
     pub(super) fn may_have_changed(&self, original: &Listed) -> bool {
+        let events = self.events;
         // A target without versions misses the changes to an old version, which a removal can make current again.
-        let may_be_uncovered = !self.copies_history() && !self.news.removed.is_empty();
+        let may_be_current_again = !self.copies_history() && !events.removed.is_empty();
         // An earlier attempt may have ended between a multipart upload and the check of its attributes.
-        let may_be_unchecked = self.news.is_written && !self.keeps_origins && needs_parts(original, false);
-        self.news.changed.contains(&original.id) || self.news.may_lack_changes || may_be_uncovered || may_be_unchecked
+        let may_be_unchecked = events.is_written && !self.is_target_lode && needs_parts(original, self.is_target_lode);
+        events.changed.contains(&original.id) || events.may_lack_changes || may_be_current_again || may_be_unchecked
     }
 
+    /// Whether a write destroys the target's current object, instead of keeping it as an old version.
     pub(super) fn loses_replaced_copies(&self) -> bool {
         self.target_versioning != Some(Versioning::Enabled) && !self.copies_history()
     }
 
     pub(super) fn plan<'a>(&self, source: &'a [Listed], target: &'a [Listed]) -> Plan<'a> {
         let mut plan = Plan::default();
-        // A marker `null` may have taken the last object with it. If deletions stay here, an older one must not replace its copy.
-        let is_hidden = !self.rules.deletes && source.last().is_some_and(|last| last.is_marker);
-        let newest = target.last().filter(|_| is_hidden).and_then(|last| Some(last.origin.as_ref()?.time));
-        let has_null = source.iter().any(|version| version.id == NULL);
-        let mut source: Vec<_> = source.iter().filter(|version| self.rules.deletes || !version.is_marker).collect();
+        let to_copy = SourceHistory {
+            versions: source.iter().filter(|version| self.rules.deletes || !version.is_marker).collect(),
+            has_null_version: source.iter().any(|version| version.id == NULL),
+        };
         if self.copies_history() {
-            self.plan_history(&source, has_null, target, &mut plan);
+            self.plan_history(&to_copy, target, &mut plan);
         } else {
-            self.plan_current(source.pop(), target, &mut plan);
+            self.plan_current(to_copy.versions.last().copied(), target, &mut plan);
         }
-        plan.appends.retain(|(version, _)| Some(version.time) >= newest);
-        plan.differences.retain(|difference| !is_hidden || difference.kind != Kind::RolledBack);
+        let ignores_deletion = !self.rules.deletes && source.last().is_some_and(|latest| latest.is_marker);
+        if ignores_deletion {
+            // A delete marker with the ID `null` may have replaced the source's newest object. The target is meant to keep the copy
+            // of that object, so an older object must not replace it, and the newer copy is no sign of a rollback.
+            if let Some(newest) = target.last().and_then(|latest| latest.origin.as_ref()) {
+                plan.appends.retain(|append| append.version.time >= newest.time);
+            }
+            plan.differences.retain(|difference| difference.kind != Kind::RolledBack);
+        }
         self.leave_out_impossible(&mut plan);
         plan
     }
 
-    /// The old versions of a folder that have content, and no copy although the target keeps the versions of other keys.
+    /// For a key that ends with a slash, reports the old versions that have content but no copy. Only the current version of such
+    /// a key is copied to a store other than Lode, even if that store keeps the versions of other keys.
     pub(super) fn lost_folder_versions(&self, source: &[Listed], target: &[Listed]) -> Vec<Difference> {
         let Some((latest, older)) = source.split_last() else { return Vec::new() };
-        if self.keeps_origins || self.target_versioning != Some(Versioning::Enabled) || !latest.key.ends_with('/') {
+        if self.is_target_lode || self.target_versioning != Some(Versioning::Enabled) || !latest.key.ends_with('/') {
             return Vec::new();
         }
-        let copied: BTreeSet<_> = target.iter().map(|copy| &copy.etag).collect();
-        let lost = older.iter().filter(|version| version.size_bytes > 0 && !copied.contains(&version.etag));
-        lost.map(|version| Kind::FOLDER_VERSION.of(version)).collect()
+        let copied_etags: BTreeSet<_> = target.iter().map(|copy| &copy.etag).collect();
+        let lost = older.iter().filter(|version| version.size_bytes > 0 && !copied_etags.contains(&version.etag));
+        lost.map(|version| Kind::FOLDER_VERSION.for_version(version)).collect()
     }
 
-    /// `has_null` also counts a marker that `source` leaves out.
-    fn plan_history<'a>(&self, source: &[&'a Listed], has_null: bool, target: &'a [Listed], plan: &mut Plan<'a>) {
-        let places: BTreeMap<_, _> = source.iter().enumerate().map(|(at, one)| (one.id.as_str(), at)).collect();
-        let (mut copied, mut next, mut newest_stray) = (BTreeSet::new(), 0, None);
-        let mut strays = 0;
-        for copy in target {
-            let named = [copy.id.as_str(), origin_id(copy), source_id(copy)].map(|id| places.get(id).copied());
-            let found = named.into_iter().flatten().find(|at| self.is_copy(copy, source[*at]));
-            // A marker without an origin is known only by its place, and refused versions before it were skipped.
-            let is_skipped =
-                |at: &usize| copy.is_marker && !source[*at].is_marker && self.news.refused.contains(&source[*at].id);
-            let expected = (next..source.len()).find(|at| !is_skipped(at));
-            let found = found.or_else(|| expected.filter(|at| self.looks_like(copy, source[*at])));
-            if self.is_import() && found.is_none() && !self.is_ours(copy) {
-                *plan = Plan { differences: alloc::vec![stranger(copy)], ..Plan::default() };
-                return;
-            }
-            // An id cannot be imported twice.
-            if let Some(at) = found.or(named[0].filter(|_| self.is_import() && copy.id != NULL)) {
-                if self.is_import() && (found.is_none() || at < next) {
-                    plan.differences.push(Kind::Unequal.of(copy));
-                } else if !copy.is_marker {
-                    plan.pairs.push((source[at], copy));
-                }
-                copied.insert(at);
-                next = next.max(at + 1);
-            } else {
-                strays += 1;
-                newest_stray = newest_stray.max(Some(copy.time));
-                let id = self.removable_id(copy).filter(|id| !(places.contains_key(id) || (has_null && *id == NULL)));
-                plan.removals.extend(id.map(|id| Removal::Version { copy, id }));
-            }
-        }
-        let (mut earlier, mut later) = source.split_at(next);
-        if self.rules.import.is_current_only {
-            let has_object = target.last().is_some_and(|last| !last.is_marker);
-            earlier = &[];
-            later = later
-                .last()
-                .filter(|last| !last.is_marker || has_object)
-                .map(core::slice::from_ref)
-                .unwrap_or_default();
-        }
-        for (at, version) in earlier.iter().enumerate() {
-            if !copied.contains(&at) && (self.keeps_origins || !version.is_marker) {
-                plan.differences.push(if version.needs_client_key { Kind::CLIENT_KEY } else { Kind::Gap }.of(version));
-            }
-        }
-        if let Some(first) = later.first().filter(|first| self.is_import() && Some(first.time) < newest_stray) {
-            // Once the newer versions are removed, the next plan appends it.
-            let kind = if strays == plan.removals.len() { Kind::Missing } else { Kind::NewerAtTarget };
-            plan.differences.push(kind.of(first));
-            return;
-        }
-        let (taken, mut is_deleted) = (ids_of(target), target.last().is_none_or(|last| last.is_marker));
-        for version in later {
-            // Stores differ in whether a DELETE of nothing leaves a marker.
-            if self.keeps_origins || !(version.is_marker && is_deleted) {
-                plan.appends.push((version, self.id_for(&version.id, &taken)));
-            }
-            is_deleted = version.is_marker;
-        }
-        if !self.is_import() && plan.appends.is_empty() && plan.removals.is_empty() {
-            self.plan_current(source.last().copied(), target, plan);
-        }
-    }
-
-    /// Makes the current objects equal, and removes no version.
-    fn plan_current<'a>(&self, latest: Option<&'a Listed>, target: &'a [Listed], plan: &mut Plan<'a>) {
-        let (object, last) = (latest.filter(|latest| !latest.is_marker), target.last());
-        let has_history = self.copies_history();
-        let id_for = |id: &str| has_history.then(|| self.id_for(id, &ids_of(target))).flatten();
-        // Without an origin, only the event tells of a write that has changed nothing but metadata.
-        let trusts_looks = has_history || !self.news.is_written;
-        match (object, last) {
-            (Some(object), Some(copy))
-                if self.is_copy(copy, object) || (trusts_looks && self.looks_like(copy, object)) =>
-            {
-                plan.pairs.extend((!has_history).then_some((object, copy)));
-            }
-            (Some(object), Some(last)) if self.must_stay(last, object) => {
-                plan.differences.push(match (self.is_ours(last), self.rules.way) {
-                    (true, Way::Replica) => Kind::RolledBack.of(object),
-                    (true, Way::Import) => Kind::NewerAtTarget.of(object),
-                    (false, Way::Replica) if last.origin.is_some() => Kind::NewerAtTarget.of(object),
-                    (false, Way::Import | Way::Replica) => stranger(last),
-                });
-            }
-            (Some(object), _) => plan.appends.push((object, id_for(&object.id))),
-            (None, Some(copy)) if !copy.is_marker && self.rules.deletes => {
-                let is_told = self.news.is_deleted || !self.news.removed.is_empty();
-                let was_here = self.is_ours(copy) || self.rules.target.was_import_source;
-                if was_here || (is_told && Some(time_of(copy)) <= self.news.time) {
-                    plan.removals.push(Removal::Object { copy, marker: id_for(DELETED) });
-                } else {
-                    plan.differences.push(stranger(copy));
-                }
-            }
-            (None, _) => {}
-        }
-    }
-
-    /// Whether `object` must not replace the last version at the target.
-    fn must_stay(&self, last: &Listed, object: &Listed) -> bool {
-        let is_newer = !last.is_marker && time_of(last) > object.time;
-        if self.is_import() {
-            return is_newer || !self.is_ours(last);
-        }
-        let would_be_lost = self.loses_replaced_copies();
-        let is_at_risk = if self.is_ours(last) {
-            // This store may have been restored from a snapshot.
-            let number = last.origin.as_ref().and_then(|origin| origin.number);
-            let is_rewritten = self.news.is_written && self.news.time >= Some(time_of(last));
-            let is_explained = is_rewritten || object.number > number || self.news.has_removed(number);
-            !self.news.is_confirmed && (self.news.time.is_none() || (would_be_lost && !is_explained))
-        } else {
-            // Clients, or another first site, may have written there while this one was down.
-            (would_be_lost || last.origin.is_some()) && Some(time_of(last)) > self.news.time
-        };
-        is_newer && is_at_risk && last.etag != object.etag
-    }
-
-    /// An import stops at such a version. A replica goes on, because it would lose all later changes otherwise.
+    /// Turns the appends that cannot succeed into differences.
+    ///
+    /// An import stops at the first such version, because it could not be inserted behind newer ones later. Replication continues,
+    /// because it would otherwise lose all later changes to the key.
     fn leave_out_impossible(&self, plan: &mut Plan<'_>) {
         let mut has_stopped = false;
-        plan.appends.retain(|(version, id)| {
+        plan.appends.retain(|Append { version, id }| {
             let kind = if version.needs_client_key {
                 Kind::CLIENT_KEY
             } else if version.is_archived {
@@ -250,76 +162,9 @@ impl Planner<'_> {
                 return true;
             };
             has_stopped = self.is_import();
-            plan.differences.push(kind.of(version));
+            plan.differences.push(kind.for_version(version));
             false
         });
-    }
-
-    /// Whether they are the same version. After the way home, the "copy" is the older of the two.
-    pub(super) fn is_copy(&self, copy: &Listed, original: &Listed) -> bool {
-        if (copy.is_marker, copy.size_bytes) != (original.is_marker, original.size_bytes) {
-            return false;
-        }
-        let is_twin = (&copy.id, copy.time, &copy.etag) == (&original.id, original.time, &original.etag);
-        let has_come_from_there = original.origin.as_ref().is_some_and(|origin| {
-            origin.id.is_none() && (origin.number, origin.time, &original.etag) == (copy.number, copy.time, &copy.etag)
-        });
-        let Some(origin) = copy.origin.as_ref().filter(|_| !has_come_from_there) else {
-            return is_twin || has_come_from_there;
-        };
-        let is_same_write = if self.is_ours(copy) && origin.number.is_some() {
-            // A recovery of the source can change times. Each write of the version `null` has another number.
-            let is_named = original.id != NULL && origin.id.is_some();
-            is_named || (origin.number, origin.time) == (original.number, original.time)
-        } else if is_twin {
-            return true;
-        } else {
-            origin.time == original.time
-        };
-        // An access key that may not list versions sees no IDs.
-        let is_id_unknown = self.rules.import.is_current_only && !self.source_has_versions;
-        let has_id =
-            is_id_unknown || origin.id.is_none() || [origin_id(copy), source_id(copy)].contains(&original.id.as_str());
-        is_same_write && has_id && origin.etag == original.etag.parse().ok()
-    }
-
-    /// For what has no origin at a foreign target: markers, copies of other programs, and objects with too much metadata.
-    fn looks_like(&self, copy: &Listed, original: &Listed) -> bool {
-        // With a key server, the entity tag tells nothing.
-        let has_key_server = copy.head.as_ref().is_some_and(is_kms);
-        let has_etag =
-            copy.etag == original.etag || (has_key_server && copy.time + Duration::from_secs(1) > original.time);
-        let looks = |version: &Listed| (version.is_marker, version.size_bytes);
-        !self.keeps_origins && copy.origin.is_none() && looks(copy) == looks(original) && has_etag
-    }
-
-    /// The id that the source must deny before this version is removed. `None` if it stays in any case.
-    fn removable_id<'a>(&self, copy: &'a Listed) -> Option<&'a str> {
-        if !self.rules.removes_versions {
-            return None;
-        }
-        let id = if self.is_import() { origin_id(copy) } else { source_id(copy) };
-        // After the way home, this store knows it by the id of the target.
-        if self.news.was_imported && copy.id != NULL && self.news.removed.contains(&copy.id) {
-            return Some(&copy.id);
-        }
-        let origin = copy.origin.as_ref()?;
-        // A target with versions keeps what a source without them has replaced.
-        let was_version = (origin.id.is_some() || copy.id == NULL) && (self.is_import() || id != DELETED);
-        (was_version && self.is_ours(copy)).then_some(id)
-    }
-
-    /// A replica replaces nothing, so it gets `ID~N` if its id is taken. A number of the target would be the source's next id.
-    fn id_for(&self, id: &str, taken: &BTreeSet<&str>) -> Option<OriginId> {
-        if self.is_import() || !self.keeps_origins || (id != DELETED && !taken.contains(id)) {
-            return OriginId::read(id);
-        }
-        let mut ids = (1..=taken.len() + 1).map(|count| format!("{id}~{count}"));
-        OriginId::read(&ids.find(|id| !taken.contains(id.as_str()))?)
-    }
-
-    pub(super) fn is_ours(&self, copy: &Listed) -> bool {
-        copy.origin.as_ref().is_some_and(|origin| origin.site == self.rules.site)
     }
 
     fn is_import(&self) -> bool {
@@ -327,28 +172,10 @@ impl Planner<'_> {
     }
 }
 
-/// A foreign target lists the time at which a copy has arrived.
-pub(super) fn time_of(copy: &Listed) -> WallTime {
-    copy.origin.as_ref().map_or(copy.time, |origin| origin.time)
-}
-
-fn ids_of(history: &[Listed]) -> BTreeSet<&str> {
-    history.iter().map(|version| version.id.as_str()).collect()
-}
-
-fn origin_id(copy: &Listed) -> &str {
-    copy.origin.as_ref().and_then(|origin| origin.id.as_ref()).map_or(NULL, OriginId::as_str)
-}
-
-/// The id without what [`Planner::id_for`] has added.
-fn source_id(copy: &Listed) -> &str {
-    let id = origin_id(copy);
-    let is_replica = copy.origin.as_ref().is_some_and(|origin| origin.way == Way::Replica);
-    id.rsplit_once('~').filter(|_| is_replica).map_or(id, |(id, _)| id)
-}
-
-fn stranger(version: &Listed) -> Difference {
-    if version.origin.is_some() { Kind::OtherSource } else { Kind::WrittenAtTarget }.of(version)
+/// Reports a version at the target that did not come from this source.
+fn foreign_version(version: &Listed) -> Difference {
+    let kind = if version.origin.is_some() { Kind::OtherSource } else { Kind::WrittenAtTarget };
+    kind.for_version(version)
 }
 
 #[cfg(test)]

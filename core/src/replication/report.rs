@@ -1,9 +1,10 @@
-//! What a mirror has found and done.
+//! The results of copying or comparing two buckets: a [`Tally`] of counts, and a [`Difference`] for each version that differs.
 
 use alloc::string::String;
 use core::fmt;
 use core::ops::AddAssign;
 
+use super::listing::has_current_object;
 use crate::s3::client::{Error, Listed};
 
 pub(super) const CHANGED_HERE: &str =
@@ -12,6 +13,7 @@ pub(super) const CHANGED_HERE: &str =
 pub(super) const MAYBE_CHANGED_HERE: &str =
     "it may have been changed or deleted in this store, and is left as it is unless you add --overwrite-local-changes";
 
+/// Defines [`Tally`] and its addition from one list, so that no field can be left out of the sum.
 macro_rules! tally {
     ($($(#[$meaning:meta])* $name:ident,)*) => {
         /// Numbers of versions, unless the name says otherwise. Delete markers count as versions.
@@ -29,35 +31,40 @@ macro_rules! tally {
 }
 
 tally! {
-    /// This and the next two are at the source.
+    /// Object keys at the source.
     keys,
+    /// Versions at the source.
     versions,
+    /// The total size of the versions at the source.
     bytes,
-    /// The source's delete markers, and its keys that have a current object.
+    /// Delete markers at the source.
     markers,
+    /// Object keys that have a current object at the source.
     current,
-    /// Those at the target that a removal could hit.
+    /// Versions at the target that the rules would allow to be removed, if their originals were gone.
     target_versions,
-    /// They have yet to be copied.
+    /// Versions that have yet to be copied.
     missing,
     missing_bytes,
-    /// Those of the missing ones that the listing shows as encrypted.
+    /// Missing versions that the source's listing shows as encrypted.
     encrypted,
     copied,
     copied_bytes,
-    /// They were copied, but the source told nothing to check their content by.
+    /// Versions that were copied, but for which the source gave no hash to verify the content with.
     unverified,
-    /// They were copied with other headers or metadata.
+    /// Versions that were copied with altered headers or metadata.
     altered,
-    /// Their tags or their lock were carried over.
+    /// Copies whose tags or lock were updated.
     changed,
+    /// Copies that were removed or deleted at the target.
     removed,
-    /// They are gone at the source, and were not removed.
+    /// Copies whose originals are gone, but that were not removed.
     removals,
-    /// Those of the removals at a replica that need the operator's confirmation.
+    /// Those of the `removals` at a replica that need the operator's confirmation.
     unconfirmed,
+    /// Differences that are left.
     differences,
-    /// Keys that are worth another try.
+    /// Object keys whose visit ended with an error, and that are worth another try.
     failures,
 }
 
@@ -65,52 +72,70 @@ tally! {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
     pub key: String,
-    /// Empty if it is about the whole key.
+    /// The version ID. It is empty if the difference concerns the whole key.
     pub id: String,
     pub kind: Kind,
 }
 
-/// `Display` says what each means.
+/// The kind of a difference. `Display` gives the message for the operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Kind {
+    /// The version has no copy yet.
     Missing,
+    /// The copy's tags or lock are out of date.
     Attributes,
+    /// The original was deleted, but the copy still exists.
     Surplus,
+    /// Only the replica has the version, and there is no evidence that the source has deleted it.
     Unconfirmed,
+    /// The original is encrypted, but its copy is not.
     Unencrypted,
+    /// The copy has other bytes than the original.
     Content,
-    /// The target objects to this version, and not to others.
+    /// The target refuses this version, although it accepts others.
     Refused(Error),
+    /// A client has written the version directly to the target.
     WrittenAtTarget,
+    /// An import leaves the key alone, because a client has changed it in this store.
     ChangedHere,
+    /// An import leaves the key alone, because a change in this store cannot be ruled out.
     MaybeChangedHere,
-    /// It is told once, when the version is copied, and does not count as a difference.
+    /// The copy got other headers than the original. This is reported once, when the version is copied, and does not count as a
+    /// difference.
     Altered(&'static str),
+    /// The target's version was copied from another source.
     OtherSource,
+    /// The version is not copied, because the target has a newer one.
     NewerAtTarget,
+    /// The replica has a newer version from this very bucket, as it would after the source was restored from a backup.
     RolledBack,
+    /// The version has no copy, and cannot get one, because later versions are at the target already.
     Gap,
+    /// The target has a version with this ID, but it does not match the original, or is at another place in the history.
     Unequal,
+    /// Another attempt would not help, for the given reason.
     Impossible(&'static str),
+    /// A request has failed.
     Failed(Error),
 }
 
 impl Tally {
-    pub(super) fn of_source(history: &[Listed]) -> Self {
+    /// Counts the versions of one object key at the source.
+    pub(super) fn count_source(history: &[Listed]) -> Self {
         let bytes = history.iter().fold(0, |sum, version| version.size_bytes.saturating_add(sum));
         Self {
             keys: u64::from(!history.is_empty()),
             versions: history.len() as u64,
             bytes,
             markers: history.iter().filter(|version| version.is_marker).count() as u64,
-            current: history.last().is_some_and(|last| !last.is_marker).into(),
+            current: has_current_object(history).into(),
             ..Self::default()
         }
     }
 
-    pub(super) fn miss(&mut self, version: &Listed) {
-        let (missing_bytes, encrypted) = (version.size_bytes, version.is_encrypted.into());
-        *self += Self { missing: 1, missing_bytes, encrypted, ..Self::default() };
+    pub(super) fn add_missing(&mut self, version: &Listed) {
+        let encrypted = version.is_encrypted.into();
+        *self += Self { missing: 1, missing_bytes: version.size_bytes, encrypted, ..Self::default() };
     }
 
     /// Whether more than a tenth of the target is due for removal.
@@ -127,7 +152,7 @@ impl Kind {
     pub(super) const HIDDEN: Self = Self::Impossible(
         "the target has it but does not list it, so no import finds it; MinIO hides a/b behind an object a",
     );
-    pub(super) const CONFUSED: Self =
+    pub(super) const COLLAPSED_SLASH: Self =
         Self::Impossible("the target would drop a slash from its object key, and so replace another object");
     pub(super) const OTHER_SPELLING: Self = Self::Impossible(
         "the target has an object whose key differs only in its Unicode normalization, and would replace that; rename one of them",
@@ -138,11 +163,11 @@ impl Kind {
     pub(super) const ARCHIVED: Self =
         Self::Impossible("it is archived; restore it at the source first, or skip old versions with --current-only");
 
-    pub(super) fn of(self, version: &Listed) -> Difference {
+    pub(super) fn for_version(self, version: &Listed) -> Difference {
         Difference { key: version.key.clone(), id: version.id.clone(), kind: self }
     }
 
-    /// Its name for programs.
+    /// The name in machine-readable output.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
@@ -163,7 +188,7 @@ impl Kind {
         }
     }
 
-    /// Whether a pass that copies would mend it.
+    /// Whether a pass that copies would fix it.
     #[must_use]
     pub const fn is_pending(&self) -> bool {
         matches!(self, Self::Missing | Self::Attributes | Self::Surplus)
@@ -172,6 +197,7 @@ impl Kind {
 
 impl fmt::Display for Kind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The arms that do not return share the advice at the end.
         let cause = match self {
             Self::Missing => return f.write_str("it is not copied yet"),
             Self::Attributes => return f.write_str("its tags or its lock differ"),

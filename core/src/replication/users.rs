@@ -1,11 +1,14 @@
-//! Carries the policies, groups, users and service accounts of a MinIO over, with the call behind `lode apply`.
+//! Imports the policies, groups, users and service accounts of a MinIO, with the admin call behind `lode apply`.
 //!
-//! The source decides about each name that it has, unless that was changed or deleted here since it was imported. Nothing is
-//! deleted: an access key that works only here is reported.
+//! The source's version of each one wins, unless it was changed or deleted in this store since it was imported. Nothing is deleted:
+//! an access key that works only in this store is reported. Each one is named by its *subject*, such as `the user ada`.
 
+mod existing;
 pub mod export;
 #[cfg(test)]
 mod golden;
+mod item;
+mod plan;
 mod record;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -13,34 +16,36 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use serde_json::{Value, json};
-
-use self::export::{Export, Item, LISTS, members, subject};
+use self::existing::{ActiveKey, Existing};
+use self::export::{Contents, Export};
+pub use self::item::declared_state;
+use self::item::{Item, ItemKind};
+use self::plan::Plan;
 use self::record::Record;
+use super::admin::{is_minio, unusable_document};
 use super::report::{CHANGED_HERE, MAYBE_CHANGED_HERE};
-use super::settings::policies::{items, sorted};
-use super::settings::{Note, Notes, State, ask, is_minio, unusable};
-use crate::base::name::escape::{escape_except, is_unreserved};
+use super::settings::{Note, Notes, State};
 use crate::s3::access::BUILT_IN;
 use crate::s3::client::{BoxFuture, Credentials, Error, Store};
-use crate::s3::declared::Declared;
 
-/// Unpacks a zip in memory: the content of each path, or why it cannot.
+/// Unpacks a zip file in memory. Returns the content of each path, or why the file cannot be read.
 pub type Unzip = fn(&[u8]) -> Result<BTreeMap<String, Vec<u8>>, String>;
 
-const ALL: &str = "the list of users";
+/// The subject of the notes that concern all users.
+const ALL_USERS: &str = "the list of users";
 
 /// What a call of [`carry`] may change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Scope {
-    /// It only compares.
-    Nothing,
-    /// All but local changes.
-    Unchanged,
-    Everything,
+    /// It changes nothing.
+    CompareOnly,
+    /// It changes everything except what was changed in this store since the last import.
+    KeepLocalChanges,
+    OverwriteLocalChanges,
 }
 
-/// Makes the users here like those of the source, and tells all that was not equal.
+/// Makes the users in this store like those of the source. Returns notes about everything that was not equal.
 ///
 /// `has_earlier_import` tells whether an import may have run without leaving a record. It is awaited only if that matters.
 ///
@@ -56,245 +61,158 @@ pub async fn carry(
 ) -> Result<Vec<Note>, Error> {
     let mut notes = Notes::default();
     if !is_minio(source).await? {
-        notes.about(ALL).add(
+        notes.about(ALL_USERS).add(
             State::Remark,
             "users and access keys can be imported only from MinIO, and the source does not appear to be MinIO",
         );
         return Ok(notes.all);
     }
-    let outcome = async {
-        let exported = source.call("GET", "/minio/admin/v3/export-iam", Vec::new()).await;
-        let (_, zip) =
-            exported.map_err(|error| advised(error, "the source's access key lacks the permission admin:ExportIAM"))?;
-        let export = unzip(&zip).and_then(|files| Export::read(&files));
-        let export = export.map_err(|why| unusable(format!("the export of the source cannot be read: {why}")))?;
-        let root = source_key
-            .filter(|key| key.token.is_none() && !export.has("users", &key.id) && !export.has("svcaccts", &key.id));
-        align(&export, root, here, scope, has_earlier_import, &mut notes)
-            .await
-            .map_err(|error| advised(error, "the access key for this store may not add users"))
+    let outcome = match download_export(source, unzip).await {
+        Ok(export) => {
+            // The export does not name the root key. But a permanent access key that it does not list must be the root key.
+            let root = source_key.filter(|key| key.token.is_none() && !export.has_access_key(&key.id));
+            let outcome = import_users(&export, root, here, scope, has_earlier_import, &mut notes).await;
+            outcome.map_err(|error| explain_denial(error, "the access key for this store may not add users"))
+        }
+        Err(error) => Err(error),
     };
-    let outcome = outcome.await;
-    notes.about(ALL).refusal(State::Differs, outcome)?;
+    notes.about(ALL_USERS).note_refusal(State::Differs, outcome)?;
     Ok(notes.all)
 }
 
-fn advised(error: Error, cause: &str) -> Error {
-    if error.code == "AccessDenied" { unusable(format!("{cause}. Use its root key, or --no-users")) } else { error }
+#[deprecated(note = "renamed to `declared_state`")]
+#[must_use]
+pub fn file_of(items: &[Item]) -> String {
+    declared_state(items)
 }
 
-async fn align(
-    export: &Export,
+async fn download_export(source: &Store, unzip: Unzip) -> Result<Contents, Error> {
+    let response = source.call("GET", "/minio/admin/v3/export-iam", Vec::new()).await;
+    let (_, zip) = response
+        .map_err(|error| explain_denial(error, "the source's access key lacks the permission admin:ExportIAM"))?;
+    match unzip(&zip).and_then(|files| Export::read(&files)) {
+        Ok(export) => Ok(export.contents()),
+        Err(why) => Err(unusable_document(format!("the export of the source cannot be read: {why}"))),
+    }
+}
+
+/// Replaces `AccessDenied` by an error that says what to do.
+fn explain_denial(error: Error, cause: &str) -> Error {
+    if error.code == "AccessDenied" {
+        unusable_document(format!("{cause}. Use its root key, or --no-users"))
+    } else {
+        error
+    }
+}
+
+/// `root` is the source's root key, if the import uses that.
+async fn import_users(
+    export: &Contents,
     root: Option<&Credentials>,
     here: &Store,
     scope: Scope,
     has_earlier_import: BoxFuture<'_, Result<bool, Error>>,
     notes: &mut Notes,
 ) -> Result<(), Error> {
-    let changes = scope != Scope::Nothing;
-    let present = Present::read(here).await?;
-    let mut plan = Plan { items: export.items(root.map(|key| &*key.id), notes), refused: BTreeSet::new() };
+    let may_write = scope != Scope::CompareOnly;
+    let keeps_local_changes = scope != Scope::OverwriteLocalChanges;
+    let existing = Existing::read(here).await?;
+    let items = export.items(root.map(|key| key.id.as_str()), notes);
     let mut record = Record::read(here).await?;
-    let subjects: Vec<_> = plan.items.iter().map(|item| subject(item.kind, &item.name)).collect();
-    plan.items.retain(|item| {
-        item.kind != "policy" || sorted(present.policies[&item.name].clone()) != item.declared["document"]
-    });
-    let mut steps = plan.settle(here, &present, notes).await?;
-    if scope != Scope::Everything && record.is_empty() && !steps.is_empty() && has_earlier_import.await? {
-        // The source's version of a user may be one that was revoked here since.
-        record.doubt(subjects_of(&steps));
-        if changes {
+    let subjects: Vec<_> = items.iter().map(Item::subject).collect();
+    let mut plan = Plan { items, refused: BTreeSet::new() };
+    plan.items.retain(|item| !existing.has_equal_policy(item));
+    let mut changes = plan.drop_unacceptable(here, &existing, notes).await?;
+
+    if keeps_local_changes && record.is_empty() && !changes.is_empty() && has_earlier_import.await? {
+        // Without a record, any difference may be a local change, such as a user who was revoked here after the earlier import.
+        record.mark_unknown(changes.subjects());
+        if may_write {
             record.save().await?;
         }
     }
-    let (changed_here, followed): (BTreeSet<_>, BTreeSet<_>) =
-        subjects.into_iter().partition(|subject| scope != Scope::Everything && record.is_changed(subject));
-    let conflicts: BTreeSet<_> = subjects_of(&steps).intersection(&changed_here).cloned().collect();
+    let (changed_here, following_source): (BTreeSet<_>, BTreeSet<_>) =
+        subjects.into_iter().partition(|subject| keeps_local_changes && record.is_changed(subject));
+    let conflicts: BTreeSet<_> = changes.subjects().intersection(&changed_here).cloned().collect();
     if !conflicts.is_empty() {
         for conflict in &conflicts {
-            let cause = if record.is_doubtful(conflict) { MAYBE_CHANGED_HERE } else { CHANGED_HERE };
+            let cause = if record.is_unknown(conflict) { MAYBE_CHANGED_HERE } else { CHANGED_HERE };
             notes.about(conflict).add(State::Differs, cause);
         }
-        plan.items.retain(|item| !conflicts.contains(&subject(item.kind, &item.name)));
-        steps = plan.settle(here, &present, notes).await?;
+        plan.items.retain(|item| !conflicts.contains(&item.subject()));
+        changes = plan.drop_unacceptable(here, &existing, notes).await?;
     }
-    if changes {
-        record.forget(&subjects_of(&steps)).await?;
+
+    if may_write {
+        record.forget(&changes.subjects()).await?;
     }
-    for (kind, name) in present.working_keys() {
-        let notes = notes.about(subject(kind, name));
-        if plan.refused.contains(&notes.subject) && followed.contains(&notes.subject) {
-            // Its old secret or rights may have been revoked.
-            if changes {
-                record.forget(&BTreeSet::from([notes.subject.clone()])).await?;
-                disable(here, kind, name).await?;
+    for key in existing.active_keys() {
+        let subject = key.kind.subject(key.id);
+        notes.about(&subject);
+        if plan.refused.contains(&subject) && following_source.contains(&subject) {
+            // The key cannot be updated, and the source may have revoked the secret or the permissions that it has here.
+            if may_write {
+                record.forget(&BTreeSet::from([subject])).await?;
+                key.disable(here).await?;
             }
             notes.add(State::Remark, "the import disables the existing one in this store until it can be imported");
-        } else if !export.has("users", name) && !export.has("svcaccts", name) {
-            let command = if kind == "user" { "user" } else { "key" };
-            let text = format!(
-                "it is active in this store, but the source does not have it. If it was revoked, run `lode \
-                 {command} delete {name}`"
-            );
-            notes.add(State::Differs, text + "; if it belongs here, continue with --no-users");
+        } else if !export.has_access_key(key.id) {
+            notes.add(State::Differs, advice_for_extra_key(&key));
         }
     }
-    if changes && !steps.is_empty() {
-        steps = plan.apply(here, false).await?;
-    }
-    if changes {
-        if scope == Scope::Everything {
-            record.forget(&followed).await?;
+    if may_write {
+        if !changes.is_empty() {
+            changes = plan.apply(here).await?;
         }
-        Record::read(here).await?.remember(&followed).await?;
-    }
-    for (verb, subject) in steps.iter().filter_map(|step| step.split_once(' ')) {
-        notes.about(subject).add(
-            State::of_change(changes),
-            if verb == "add" { "" } else { "it replaces the existing one in this store" },
-        );
-    }
-    let policies =
-        members(&present.policies).map(|(name, _)| &**name).filter(|name| BUILT_IN.iter().all(|(own, _)| own != name));
-    let groups = items(&present.groups).iter().filter_map(Value::as_str);
-    for ((file, kind), name) in policies.map(|name| (LISTS[0], name)).chain(groups.map(|name| (LISTS[1], name))) {
-        if !export.has(file, name) {
-            notes.about(subject(kind, name)).add(State::Remark, "it exists only in this store, and is kept");
+        if !keeps_local_changes {
+            record.forget(&following_source).await?;
         }
+        // The record is read again for the digests of what was just written.
+        let mut record = Record::read(here).await?;
+        record.remember(&following_source).await?;
     }
-    if !root.is_some_and(|key| here.signs_with(key)) {
-        let verdict = if root.is_some() && present.client["kind"] == "root" { "does not" } else { "may not" };
-        let text = format!("it {verdict} work here. If applications use it, start Lode with the same root key");
-        notes.about("the root key of the source").add(State::Remark, text);
+
+    let state = if may_write { State::Changed } else { State::Pending };
+    for change in changes.iter() {
+        let text = if change.verb == "add" { "" } else { "it replaces the existing one in this store" };
+        notes.about(change.subject).add(state, text);
     }
-    notes
-        .about(ALL)
-        .add(State::Remark, "temporary access keys (STS) and the settings for OpenID and LDAP are not imported");
+    note_extra_policies_and_groups(export, &existing, notes);
+    note_what_is_not_imported(root, here, &existing, notes);
     Ok(())
 }
 
-/// Each step is a verb and a subject.
-fn subjects_of(steps: &[String]) -> BTreeSet<String> {
-    steps.iter().filter_map(|step| step.split_once(' ')).map(|(_, subject)| subject.into()).collect()
+fn advice_for_extra_key(key: &ActiveKey<'_>) -> String {
+    let command = if key.kind == ItemKind::User { "user" } else { "key" };
+    format!(
+        "it is active in this store, but the source does not have it. If it was revoked, run `lode {command} delete {}`; \
+         if it belongs here, continue with --no-users",
+        key.id
+    )
 }
 
-async fn disable(here: &Store, kind: &str, name: &str) -> Result<Value, Error> {
-    let key = escape_except(name.as_bytes(), is_unreserved);
-    if kind == "user" {
-        return ask(here, "PUT", &format!("/-/admin/set-user-status?accessKey={key}&status=disabled"), Value::Null)
-            .await;
-    }
-    ask(here, "POST", &format!("/-/admin/update-service-account?accessKey={key}"), json!({ "newStatus": "off" })).await
-}
-
-/// What this store has before the run.
-struct Present {
-    client: Value,
-    policies: Value,
-    groups: Value,
-    users: Value,
-    accounts: Value,
-}
-
-impl Present {
-    async fn read(here: &Store) -> Result<Self, Error> {
-        let get = |target| ask(here, "GET", target, Value::Null);
-        Ok(Self {
-            client: get("/-/admin/whoami").await?,
-            policies: get("/-/admin/list-canned-policies").await?,
-            groups: get("/-/admin/groups").await?,
-            users: get("/-/admin/list-users").await?,
-            accounts: get("/-/admin/list-access-keys-bulk?all=true").await?,
-        })
-    }
-
-    fn is_client(&self, name: &str) -> bool {
-        self.client["id"] == name || self.client["principal"] == name
-    }
-
-    /// The kinds and names of the enabled users and service accounts, without the client and people who sign on.
-    fn working_keys(&self) -> Vec<(&'static str, &str)> {
-        let counts = |(name, _): &(&String, &Value)| {
-            self.users[name]["status"] != "disabled" && self.users[name]["signsOnAs"].is_null()
-        };
-        let accounts = members(&self.accounts).filter(counts).flat_map(|(_, lists)| items(&lists["serviceAccounts"]));
-        let ids = accounts.filter(|row| row["accountStatus"] == "on").filter_map(|row| row["accessKey"].as_str());
-        let users = members(&self.users).filter(counts).map(|(name, _)| ("user", &**name));
-        users.chain(ids.map(|id| ("service account", id))).filter(|(_, name)| !self.is_client(name)).collect()
-    }
-}
-
-struct Plan {
-    items: Vec<Item>,
-    /// The subjects of the items that are taken out.
-    refused: BTreeSet<String>,
-}
-
-impl Plan {
-    /// Takes items out until this store accepts the rest. Returns the changes that these would make.
-    async fn settle(&mut self, here: &Store, present: &Present, notes: &mut Notes) -> Result<Vec<String>, Error> {
-        let read = |item: &Item| Declared::read(&file_of(core::slice::from_ref(item)), &mut |_| Err(String::new()));
-        self.refuse(&|_, item| read(item).err().map(|mistake| mistake.what), notes);
-        loop {
-            let (place, why) = match self.apply(here, true).await {
-                Ok(steps) => {
-                    let locks_out = |item: &Item| {
-                        present.is_client(&item.name)
-                            && steps.contains(&format!("change {}", subject(item.kind, &item.name)))
-                    };
-                    let Some(place) =
-                        self.items.iter().position(|item| item.declared["secret"].is_string() && locks_out(item))
-                    else {
-                        return Ok(steps);
-                    };
-                    (place, "the import itself uses the access key with this name. Use the root key".into())
-                }
-                Err(error) => mistake_in(&error).filter(|(place, _)| *place < self.items.len()).ok_or(error)?,
-            };
-            self.refuse(&|at, _| (at == place).then(|| why.clone()), notes);
+fn note_extra_policies_and_groups(export: &Contents, existing: &Existing, notes: &mut Notes) {
+    let text = "it exists only in this store, and is kept";
+    for name in existing.policies.keys() {
+        let is_built_in = BUILT_IN.iter().any(|(built_in, _)| built_in == name);
+        if !is_built_in && !export.has_policy(name) {
+            notes.about(ItemKind::Policy.subject(name)).add(State::Remark, text);
         }
     }
-
-    /// Takes out the items with a cause, and all that need them: these could lose a Deny, or get the rights of a namesake.
-    fn refuse(&mut self, cause: &dyn Fn(usize, &Item) -> Option<String>, notes: &mut Notes) {
-        for (place, item) in core::mem::take(&mut self.items).into_iter().enumerate() {
-            let missing = item.needs.iter().find(|need| self.refused.contains(*need));
-            match missing.map(|need| format!("it needs {need}")).or_else(|| cause(place, &item)) {
-                Some(why) => {
-                    notes
-                        .about(subject(item.kind, &item.name))
-                        .add(State::Differs, format!("it cannot be imported: {why}"));
-                    self.refused.insert(notes.subject.clone());
-                }
-                None => self.items.push(item),
-            }
-        }
-    }
-
-    async fn apply(&self, here: &Store, is_dry: bool) -> Result<Vec<String>, Error> {
-        let answer = ask(
-            here,
-            "POST",
-            "/-/admin/apply",
-            json!({ "text": file_of(&self.items), "dry_run": is_dry, "keep_self_named": true }),
-        )
-        .await?;
-        Ok(items(&answer["changes"]).iter().filter_map(Value::as_str).map(String::from).collect())
+    for name in existing.groups.iter().filter(|name| !export.has_group(name)) {
+        notes.about(ItemKind::Group.subject(name)).add(State::Remark, text);
     }
 }
 
-/// The declared state. From the second line on, each has one item.
-#[must_use]
-pub fn file_of(items: &[Item]) -> String {
-    let lists = LISTS.map(|(list, kind)| {
-        let lines = items.iter().filter(|item| item.kind == kind).map(|item| format!("\n{}", item.declared));
-        format!("\"{list}\":[{}]", lines.collect::<Vec<_>>().join(","))
-    });
-    format!("{{{}}}", lists.join(","))
-}
-
-/// The place of the item that this store has refused, and the cause.
-fn mistake_in(error: &Error) -> Option<(usize, String)> {
-    let (line, why) = error.message.strip_prefix("line ")?.split_once(": ")?;
-    Some((line.parse::<usize>().ok()?.checked_sub(2)?, why.into()))
+fn note_what_is_not_imported(root: Option<&Credentials>, here: &Store, existing: &Existing, notes: &mut Notes) {
+    let has_same_root_key = root.is_some_and(|key| here.signs_with(key));
+    if !has_same_root_key {
+        let knows_both_root_keys = root.is_some() && existing.caller.kind == "root";
+        let certainty = if knows_both_root_keys { "does not" } else { "may not" };
+        let text = format!("it {certainty} work here. If applications use it, start Lode with the same root key");
+        notes.about("the root key of the source").add(State::Remark, text);
+    }
+    notes
+        .about(ALL_USERS)
+        .add(State::Remark, "temporary access keys (STS) and the settings for OpenID and LDAP are not imported");
 }

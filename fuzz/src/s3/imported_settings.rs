@@ -1,7 +1,7 @@
 //! The settings of a bucket and the export of users, as the source of an import sends them.
 
 use lode_core::replication::settings::{Make, Notes, documents, policies};
-use lode_core::replication::users::{export::Export, file_of};
+use lode_core::replication::users::{declared_state, export::Export};
 use lode_core::s3::access::{BucketPolicy, MAX_POLICY_BYTES};
 use lode_core::s3::call::BucketSetting;
 use lode_core::s3::lifecycle::Lifecycle;
@@ -23,7 +23,7 @@ pub fn imported_settings(data: &[u8]) {
     drop(documents::events(text, notes));
     let bucket = "pictures".parse().expect("a bucket");
     for make in [Make::Lode, Make::Minio, Make::Other] {
-        if let Ok(Some(policy)) = policies::of_bucket(text, make, "photos", &bucket, notes) {
+        if let Ok(Some(policy)) = policies::translate_bucket_policy(text, make, "photos", &bucket, notes) {
             assert!(
                 policy.len() > MAX_POLICY_BYTES || BucketPolicy::read(policy.as_bytes(), &bucket).is_ok(),
                 "{policy}"
@@ -31,6 +31,6 @@ pub fn imported_settings(data: &[u8]) {
         }
     }
     let items = Export(text.parse().unwrap_or_default()).items(Some("root"), notes);
-    assert_eq!(file_of(&items).lines().count(), items.len() + 1, "a refusal names its item by the line");
+    assert_eq!(declared_state(&items).lines().count(), items.len() + 1, "a refusal names its item by the line");
     assert!(notes.all.iter().all(|note| !note.to_string().contains(char::is_control)));
 }

@@ -1,4 +1,5 @@
-//! What an import checks and explains besides its passes.
+//! The checks with which an import looks for trouble that a pass over the objects would find late, or not at all, and the advice
+//! that it gives the operator.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -7,19 +8,19 @@ use alloc::vec::Vec;
 
 use futures_util::future::{join, join_all};
 
-use super::{Import, Outcome, Report, Watcher, note, tell};
+use super::report::{Outcome, note};
+use super::{Import, Watcher, report_progress};
 use crate::replication::cross_check::{MAX_KEYS, compare_counts, count_current, find_unlisted};
 use crate::replication::headers::{metadata_bytes, needs_encryption};
 use crate::replication::local_changes::{LocalChanges, Tracking};
-use crate::replication::report::{CHANGED_HERE, MAYBE_CHANGED_HERE};
 use crate::replication::settings::State;
-use crate::replication::{Mirror, Mode, Pass, Rules, at};
+use crate::replication::{Mirror, Mode, Pass, Rules, version_address};
 use crate::s3::client::{Error, Remote};
 
 /// How many versions of a bucket the plan inspects. A request for each would take almost as long as copying small objects.
-const SAMPLE: usize = 16;
+const SAMPLE_SIZE: usize = 16;
 
-/// Whether more metadata fits depends on its entries, and on the object's tags and other headers.
+/// This much metadata is expected to fit. Whether more fits depends on its entries, and on the object's tags and other headers.
 const SAFE_METADATA_BYTES: usize = 3500;
 
 const NEEDS_KEY: &str =
@@ -28,30 +29,31 @@ const NEEDS_KEY: &str =
 pub(super) const HIDDEN_KEYS: &str = "no listing shows an object a/b while there is an object a. To look for such objects, \
                                       see \"Find hidden objects\" in the manual's page \"Move from MinIO\"";
 
-pub(super) const UNTRACKED: &str = "they were not tracked, because there were too many, the bucket was deleted and created \
-                                    again, or an earlier release ran the import. So any difference may be one";
-
 impl Import {
-    /// Most stores' listings tell nothing about encryption and metadata, so the plan looks at the first objects.
+    /// Warns about encrypted objects and large metadata. Most stores' listings show neither, so this looks at the first objects.
     pub(super) async fn inspect_sample(&self, source: &Remote, outcome: &mut Outcome) -> Result<(), Error> {
-        let mut sample = source.list("", None, SAMPLE, true).await?.versions;
+        let mut sample = source.list("", None, SAMPLE_SIZE, true).await?.versions;
         sample.retain(|version| !version.is_marker && version.attributes.is_none());
-        let requests: Vec<_> =
-            sample.iter().take(SAMPLE).map(|version| source.head(at(source, version), None)).collect();
-        // The copy reports what cannot be read.
+        let requests: Vec<_> = sample
+            .iter()
+            .take(SAMPLE_SIZE)
+            .map(|version| source.head(version_address(source, version), None))
+            .collect();
+        // Errors are ignored here, because the copy reports each object that cannot be read.
         let heads: Vec<_> = join_all(requests).await.into_iter().flatten().collect();
         if self.refuses_encrypted() && heads.iter().any(needs_encryption) {
             let subject = format!("encrypted versions in {}", source.name);
-            outcome.caveats.push(note(&subject, State::Remark, &format!("they {NEEDS_KEY}")));
+            outcome.object_notes.push(note(&subject, State::Remark, &format!("they {NEEDS_KEY}")));
         }
         if !self.options.rules.trims_metadata && heads.iter().any(|head| metadata_bytes(head) > SAFE_METADATA_BYTES) {
             let subject = format!("versions with more than {SAFE_METADATA_BYTES} bytes of metadata in {}", source.name);
-            outcome.caveats.push(note(&subject, State::Remark, "those that do not fit need --trim-metadata"));
+            outcome.object_notes.push(note(&subject, State::Remark, "those that do not fit need --trim-metadata"));
         }
         Ok(())
     }
 
-    /// Whether one of these buckets shows that an import ran whose local changes are unknown.
+    /// Whether any of these buckets was imported before without its local changes being tracked. Each entry has the name at the
+    /// source and the name in this store.
     pub(super) async fn has_earlier_import(&self, names: &[(String, String)]) -> Result<bool, Error> {
         for (source, name) in names {
             match self.is_untracked(source, name).await {
@@ -72,8 +74,8 @@ impl Import {
         Ok(local.tracking == Tracking::Off)
     }
 
-    /// Names the options that would help.
-    pub(super) fn advise(&self, outcome: &mut Outcome) {
+    /// Adds advice about the command-line options that would solve the problems in this outcome.
+    pub(super) fn suggest_options(&self, outcome: &mut Outcome) {
         if let Some(error) = &mut outcome.error
             && error.is_denied()
             && error.host == self.source.endpoint().host
@@ -88,24 +90,27 @@ impl Import {
             let subject = format!("{} encrypted versions in {}", outcome.tally.encrypted, outcome.source);
             outcome.notes.push(note(&subject, State::Remark, &format!("they {NEEDS_KEY}")));
         }
-        let default = format!("the encryption setting of {}", outcome.target);
-        if let Some(due) = outcome.notes.iter_mut().find(|note| note.state == State::Pending && note.subject == default)
+        // A plan must not promise a default encryption that this store would refuse.
+        let subject = format!("the encryption setting of {}", outcome.target);
+        if let Some(pending) =
+            outcome.notes.iter_mut().find(|note| note.state == State::Pending && note.subject == subject)
         {
-            *due = note(&default, State::Differs, &format!("it {NEEDS_KEY}"));
+            *pending = note(&subject, State::Differs, &format!("it {NEEDS_KEY}"));
         }
     }
 
+    /// Whether encrypted objects can be stored neither with encryption nor without.
     const fn refuses_encrypted(&self) -> bool {
         !self.options.can_encrypt && !self.options.rules.allows_unencrypted
     }
 }
 
-/// A mistyped folder must not pass for a complete recovery.
+/// Fails if `--source-prefix` names an empty folder. A mistyped prefix must not look like a successful disaster recovery.
 pub(super) async fn require_objects_in_folder(source: &Remote) -> Result<(), Error> {
     if source.folder().is_empty() {
         return Ok(());
     }
-    let page = source.list("", None, SAMPLE, false).await?;
+    let page = source.list("", None, SAMPLE_SIZE, false).await?;
     if page.versions.is_empty() && page.next.is_none() {
         let message = format!("it has no objects in {}: check --source-prefix", source.folder());
         return Err(Error::refused(400, "EmptyPrefix", message));
@@ -113,42 +118,34 @@ pub(super) async fn require_objects_in_folder(source: &Remote) -> Result<(), Err
     Ok(())
 }
 
-impl Report {
-    /// Makes a plan say that the settings and users with local changes will be overwritten.
-    pub(super) fn announce_reverts(&mut self) {
-        let notes = self.buckets.iter_mut().flat_map(|bucket| &mut bucket.notes).chain(&mut self.notes);
-        for note in notes.filter(|note| note.text == CHANGED_HERE || note.text == MAYBE_CHANGED_HERE) {
-            note.state = State::Pending;
-            note.text = "its local changes WILL BE REVERTED".into();
-        }
-    }
-}
-
 impl Outcome {
-    /// The final comparison. Returns whether nothing is left that a copy would fix.
+    /// Runs the final comparison, and [checks](crate::replication::cross_check) that the source's listing was complete.
+    ///
+    /// Returns whether the copy is complete: no key has failed, and nothing is left that another pass would fix.
     pub(super) async fn compare(&mut self, mirror: &Mirror, watcher: &mut dyn Watcher) -> Result<bool, Error> {
         let pass = Pass { is_thorough: true, ..Pass::new(Mode::Compare) };
-        let (passed, counted) = join(self.pass(mirror, pass, watcher), count_current(&mirror.source)).await;
-        let mut is_settled = passed?;
+        let (compared, counted) = join(self.run_pass(mirror, pass, watcher), count_current(&mirror.source)).await;
+        let mut is_complete = compared?;
         match counted {
-            Ok(count) if count == self.tally.current || self.reported.len() >= MAX_KEYS => {}
+            // The search is not needed if both listings agree, or if too many keys differ anyway.
+            Ok(count) if count == self.tally.current || self.reported_keys.len() >= MAX_KEYS => {}
             Ok(_) => {
-                let unlisted = Box::pin(find_unlisted(mirror, &self.reported)).await?;
-                is_settled &= unlisted.is_empty();
+                let unlisted = Box::pin(find_unlisted(mirror, &self.reported_keys)).await?;
+                is_complete &= unlisted.is_empty();
                 self.tally.differences += unlisted.len() as u64;
-                tell(watcher, &self.target, &self.tally, &unlisted);
+                report_progress(watcher, &self.target, &self.tally, &unlisted);
             }
             Err(error) if error.is_transient() || error.is_general() => return Err(error),
-            Err(error) => self.doubt_listing(&format!("a second kind of listing failed: {error}")),
+            Err(error) => self.note_doubtful_listing(&format!("a second kind of listing failed: {error}")),
         }
-        if let Some(surplus) = compare_counts(&mirror.source, &self.tally).await? {
-            self.doubt_listing(&surplus);
+        if let Some(warning) = compare_counts(&mirror.source, &self.tally).await? {
+            self.note_doubtful_listing(&warning);
         }
         self.may_hide_keys = mirror.source.hides_keys() && self.tally.keys > 0;
-        Ok(is_settled)
+        Ok(is_complete)
     }
 
-    fn doubt_listing(&mut self, cause: &str) {
-        self.caveats.push(note(&format!("the completeness of {}", self.source), State::Unchecked, cause));
+    fn note_doubtful_listing(&mut self, cause: &str) {
+        self.object_notes.push(note(&format!("the completeness of {}", self.source), State::Unchecked, cause));
     }
 }

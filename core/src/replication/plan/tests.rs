@@ -1,9 +1,11 @@
+use alloc::format;
 use alloc::string::ToString as _;
 
 use proptest::prelude::*;
 
+use super::identity::version_ids;
 use super::*;
-
+use crate::base::time::WallTime;
 use crate::object::origin::{Origin, Site};
 
 fn version(number: usize, id: &str, is_marker: bool) -> Listed {
@@ -24,7 +26,7 @@ fn version(number: usize, id: &str, is_marker: bool) -> Listed {
     }
 }
 
-/// Carries out plans as a target with versioning would, until nothing is left to do.
+/// Carries out plans as a target with versioning would, until nothing is left to do. `ids` counts the IDs that it has assigned.
 fn settle(planner: Planner<'_>, source: &[Listed], target: &mut Vec<Listed>, ids: &mut usize) {
     for _ in 0..3 {
         let before = target.clone();
@@ -36,20 +38,24 @@ fn settle(planner: Planner<'_>, source: &[Listed], target: &mut Vec<Listed>, ids
         for removal in removals {
             match removal {
                 Removal::Version { copy, .. } => target.retain(|version| version != copy),
-                Removal::Object { marker, .. } => appends.push((&deletion, marker)),
+                Removal::Object { marker, .. } => appends.push(Append { version: &deletion, id: marker }),
             }
         }
-        for (original, id) in appends {
+        for Append { version: original, id } in appends {
             *ids += 1;
-            let shown =
-                id.as_ref().filter(|_| planner.keeps_origins).map_or(format!("t{ids}"), |id| id.as_str().into());
-            target.retain(|version| !(planner.is_import() && shown == NULL && version.id == NULL));
-            assert!(!ids_of(target).contains(shown.as_str()));
+            let listed_id = match &id {
+                Some(id) if planner.is_target_lode => id.as_str().into(),
+                Some(_) | None => format!("t{ids}"),
+            };
+            if planner.is_import() && listed_id == NULL {
+                target.retain(|version| version.id != NULL);
+            }
+            assert!(!version_ids(target).contains(listed_id.as_str()));
             let Rules { way, site, .. } = *planner.rules;
-            let (time, etag) = (original.time, original.etag.parse().ok());
-            let origin = Some(Origin { way, site, number: None, time, etag, was_kms: false, id });
-            let origin = origin.filter(|_| planner.keeps_origins || !original.is_marker);
-            target.push(Listed { id: shown, origin, ..original.clone() });
+            let etag = original.etag.parse().ok();
+            let origin = Origin { way, site, number: None, time: original.time, etag, was_kms: false, id };
+            let keeps_origin = planner.is_target_lode || !original.is_marker;
+            target.push(Listed { id: listed_id, origin: keeps_origin.then_some(origin), ..original.clone() });
         }
     }
     panic!("the plans do not end: {source:?} {target:?}");
@@ -65,12 +71,14 @@ proptest! {
         let rules = Rules { way, removes_versions: removes || is_import, ..Rules::replica(Site::of("a", "b")) };
         let planner = Planner {
             rules: &rules,
-            news: &News { time: Some(WallTime::EPOCH), ..News::default() },
+            events: &KeyEvents { time: Some(WallTime::EPOCH), ..KeyEvents::default() },
             source_has_versions: true,
             target_versioning: Some(Versioning::Enabled),
-            keeps_origins: is_lode || is_import,
+            is_target_lode: is_lode || is_import,
         };
-        let (mut source, mut target, mut ids) = (Vec::<Listed>::new(), Vec::new(), 0);
+        let mut source = Vec::<Listed>::new();
+        let mut target = Vec::new();
+        let mut ids = 0;
         for (number, (step, which, copies)) in steps.into_iter().enumerate() {
             match step {
                 0..=2 => source.push(version(number, &number.to_string(), step == 2)),

@@ -1,4 +1,4 @@
-//! What an import tells about settings and users.
+//! The messages in which an import reports on settings and users.
 
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
@@ -9,28 +9,28 @@ use crate::s3::client::Error;
 /// The longest subject, and the longest text, in characters.
 const MAX_CHARACTERS: usize = 600;
 
-/// One finding. It has no secret, and no control characters.
+/// One message for the operator. It contains no secrets and no control characters.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Note {
-    /// Such as `the user ada`.
+    /// What the note is about, such as `the user ada`.
     pub subject: String,
     pub state: State,
     /// The cause and the remedy. It may be empty.
     pub text: String,
 }
 
-/// How something here stands to its source.
+/// How a setting or a user in this store compares with the one at the source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum State {
     /// A run would change it.
     Pending,
     /// This run has changed it.
     Changed,
-    /// It comes with the finish.
+    /// It is imported by the last run, the one with `--finish`.
     Waiting,
-    /// It is worth knowing.
+    /// The note is only for information.
     Remark,
-    /// It may differ: the source does not tell.
+    /// It may differ, but the source does not reveal that.
     Unchecked,
     /// Lode has no such feature.
     Lacking,
@@ -42,28 +42,33 @@ impl State {
     /// The name in JSON.
     #[must_use]
     pub const fn name(self) -> &'static str {
-        self.words().0
+        match self {
+            Self::Pending => "pending",
+            Self::Changed => "changed",
+            Self::Waiting => "waiting",
+            Self::Remark => "remark",
+            Self::Unchecked => "unchecked",
+            Self::Lacking => "lacking",
+            Self::Differs => "differs",
+        }
     }
 
-    /// Whether the import is incomplete.
+    /// Whether a note with this state means that the import is incomplete.
     #[must_use]
     pub const fn is_difference(self) -> bool {
         matches!(self, Self::Pending | Self::Differs)
     }
 
-    pub(crate) const fn of_change(is_made: bool) -> Self {
-        if is_made { Self::Changed } else { Self::Pending }
-    }
-
-    const fn words(self) -> (&'static str, &'static str) {
+    /// The words that follow the subject in a message.
+    const fn predicate(self) -> &'static str {
         match self {
-            Self::Pending => ("pending", " will be imported"),
-            Self::Changed => ("changed", " was imported"),
-            Self::Waiting => ("waiting", " waits for --finish"),
-            Self::Remark => ("remark", ""),
-            Self::Unchecked => ("unchecked", " could not be checked"),
-            Self::Lacking => ("lacking", " needs a feature that Lode lacks"),
-            Self::Differs => ("differs", " differs"),
+            Self::Pending => " will be imported",
+            Self::Changed => " was imported",
+            Self::Waiting => " waits for --finish",
+            Self::Remark => "",
+            Self::Unchecked => " could not be checked",
+            Self::Lacking => " needs a feature that Lode lacks",
+            Self::Differs => " differs",
         }
     }
 }
@@ -71,7 +76,7 @@ impl State {
 impl fmt::Display for Note {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let colon = if self.text.is_empty() { "" } else { ": " };
-        write!(f, "{}{}{colon}{}", self.subject, self.state.words().1, self.text)
+        write!(f, "{}{}{colon}{}", self.subject, self.state.predicate(), self.text)
     }
 }
 
@@ -83,18 +88,23 @@ pub struct Notes {
 }
 
 impl Notes {
+    /// Sets the subject of the next notes.
     pub(crate) fn about(&mut self, subject: impl Into<String>) -> &mut Self {
         self.subject = subject.into();
         self
     }
 
+    /// Adds a note about the current subject. Its words may come from another store, so they are shortened and made printable.
     pub(crate) fn add(&mut self, state: State, text: impl AsRef<str>) {
         let clean = |text: &str| text.chars().take(MAX_CHARACTERS).collect::<String>().replace(char::is_control, " ");
         self.all.push(Note { subject: clean(&self.subject), state, text: clean(text.as_ref()) });
     }
 
-    /// Notes a refusal, so that the rest goes on. Only the error of a store that does not work is returned.
-    pub(crate) fn refusal<T>(&mut self, state: State, outcome: Result<T, Error>) -> Result<Option<T>, Error> {
+    /// Turns a permanent error into a note and `None`, so that the import can continue with other things.
+    ///
+    /// # Errors
+    /// If the error is transient or the bucket is gone, because the other things would fail too.
+    pub(crate) fn note_refusal<T>(&mut self, state: State, outcome: Result<T, Error>) -> Result<Option<T>, Error> {
         match outcome {
             Err(error) if !error.is_transient() && error.code != "NoSuchBucket" => {
                 self.add(state, if error.host.is_empty() { error.message } else { error.to_string() });

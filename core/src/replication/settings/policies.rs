@@ -1,19 +1,27 @@
-//! Translates the policies of another store. If a statement cannot come, the result allows less, and never more.
+//! Translates the policies of another store into policies that Lode accepts.
+//!
+//! If a statement cannot be imported, the result allows less than the original, and never more.
+
+mod statement;
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
-use super::{Make, Notes, State, unusable};
+use self::statement::Statement;
+use super::{Make, Notes, State};
 use crate::object::Bucket;
+use crate::replication::admin::unusable_document;
+use crate::replication::json;
 use crate::s3::access::{BucketPolicy, IdentityPolicy};
 use crate::s3::client::Error;
 use crate::s3::error::S3Error;
 
-/// In MinIO, the first action includes the others.
-const INCLUDED: [(&str, &[&str]); 6] = [
+/// In MinIO, each action on the left also covers those on the right.
+const IMPLIED_IN_MINIO: [(&str, &[&str]); 6] = [
     ("s3:GetObject", &["s3:GetObjectVersion", "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"]),
     ("s3:DeleteObject", &["s3:DeleteObjectVersion"]),
     ("s3:ListBucket", &["s3:ListBucketVersions"]),
@@ -22,151 +30,196 @@ const INCLUDED: [(&str, &[&str]); 6] = [
     ("s3:DeleteObjectTagging", &["s3:DeleteObjectVersionTagging"]),
 ];
 
-/// The items of a list, for which a single value or `null` may stand.
-pub(crate) fn items(value: &Value) -> &[Value] {
-    if value.is_null() { &[] } else { value.as_array().map_or(core::slice::from_ref(value), Vec::as_slice) }
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct PolicyDocument<'a> {
+    version: &'static str,
+    statement: &'a [Statement],
 }
 
-/// Sorts all lists of texts, which MinIO sends in another order each time.
+/// Checks statements against Lode's rules for one kind of policy.
+struct Validator<'a> {
+    /// Returns why Lode refuses a policy, if it does.
+    find_error: &'a dyn Fn(&[u8]) -> Option<S3Error>,
+    /// The replacement for a Deny that cannot be imported in any other form.
+    deny_everything: Statement,
+}
+
+impl Validator<'_> {
+    fn error_in(&self, statement: &Statement) -> Option<S3Error> {
+        let text = policy_document(core::slice::from_ref(statement)).to_string();
+        (self.find_error)(text.as_bytes())
+    }
+
+    /// Returns the statement if Lode accepts it. Otherwise an Allow is left out, and a Deny is made to deny more. `number` is the
+    /// statement's position in the source's policy, counted from 1.
+    fn accept_or_restrict(&self, number: usize, mut statement: Statement, notes: &mut Notes) -> Option<Statement> {
+        let Some(error) = self.error_in(&statement) else { return Some(statement) };
+        // The line number would refer to our own text, which the operator has never seen.
+        let why = error.message().split(" (line ").next().unwrap_or_default();
+        let mut report = |fate: &str| {
+            notes.add(State::Differs, format!("statement {number} {fate} until you change it at the source: {why}"));
+        };
+        if statement.allows() {
+            report("is left out");
+            return None;
+        }
+        statement.remove_conditions();
+        if self.error_in(&statement).is_none() {
+            report("denies without its conditions");
+            return Some(statement);
+        }
+        report("denies everything");
+        Some(self.deny_everything.clone())
+    }
+}
+
+/// Sorts all lists of strings, so that policies can be compared. MinIO sends these lists in a different order each time.
 pub(crate) fn sorted(mut value: Value) -> Value {
     if let Some(list) = value.as_array_mut() {
-        list.iter_mut().for_each(|item| *item = sorted(item.take()));
+        for item in list.iter_mut() {
+            *item = sorted(item.take());
+        }
+        // The sort is stable, so items that are not strings, such as statements, keep their order.
         list.sort_by(|one, other| one.as_str().cmp(&other.as_str()));
+    } else if let Some(members) = value.as_object_mut() {
+        for member in members.values_mut() {
+            *member = sorted(member.take());
+        }
     }
-    value.as_object_mut().into_iter().flatten().for_each(|(_, member)| *member = sorted(member.take()));
     value
 }
 
-/// Adds an item to the list at this path. A statement of another shape stays as it is, and Lode refuses it.
-fn add(statement: &mut Value, path: &[&str], item: Value) {
-    let list = path.iter().try_fold(statement, |at, name| (at.is_object() || at.is_null()).then(|| &mut at[name]));
-    if let Some(list) = list.filter(|list| !items(list).contains(&item)) {
-        *list = items(list).iter().cloned().chain([item]).collect();
-    }
+fn policy_document(statements: &[Statement]) -> Value {
+    sorted(json::to_value(&PolicyDocument { version: "2012-10-17", statement: statements }))
 }
 
-fn document(statements: &[Value]) -> Value {
-    sorted(json!({ "Version": "2012-10-17", "Statement": statements }))
-}
-
-/// The statement, if Lode accepts it. Else an Allow is left out, and a Deny loses its conditions or becomes `last_resort`.
-fn accepted(
-    (number, statement): (usize, Value),
-    check: &dyn Fn(&[u8]) -> Option<S3Error>,
-    last_resort: Value,
-    notes: &mut Notes,
-) -> Option<Value> {
-    let check = |statement: &Value| check(document(core::slice::from_ref(statement)).to_string().as_bytes());
-    let Some(error) = check(&statement) else { return Some(statement) };
-    let mut wider = statement;
-    wider.as_object_mut().map(|members| members.remove("Condition"));
-    let (kept, fate) = match check(&wider) {
-        _ if wider["Effect"] == "Allow" => (None, "is left out"),
-        None => (Some(wider), "denies without its conditions"),
-        Some(_) => (Some(last_resort), "denies everything"),
+/// Translates the policy of a user, a group or a service account.
+pub(crate) fn translate_identity_policy(policy: &Value, notes: &mut Notes) -> Value {
+    let validator = Validator {
+        find_error: &|text| IdentityPolicy::read(text).err(),
+        deny_everything: Statement::deny_everything_to_identity(),
     };
-    let why = error.message().split(" (line ").next().unwrap_or_default();
-    notes.add(State::Differs, format!("statement {number} {fate} until you change it at the source: {why}"));
-    kept
-}
-
-/// The policy of a user, a group or a key.
-pub(crate) fn of_identity(policy: &Value, notes: &mut Notes) -> Value {
-    let check = |text: &[u8]| IdentityPolicy::read(text).err();
-    let nothing = || json!({ "Effect": "Deny", "Action": ["*"], "Resource": ["*"] });
-    let statements = (1..).zip(items(&policy["Statement"]).iter().cloned());
-    let mut kept: Vec<_> = statements.filter_map(|statement| accepted(statement, &check, nothing(), notes)).collect();
-    // The numbers of the statements are those of the imported policy.
-    for warning in IdentityPolicy::warnings(&document(&kept).to_string()) {
+    let mut kept = Vec::new();
+    for (number, statement) in (1..).zip(Statement::all_in(policy)) {
+        if let Some(accepted) = validator.accept_or_restrict(number, statement, notes) {
+            kept.push(accepted);
+        }
+    }
+    // These warnings number the statements as in the imported policy, and not as in the source's.
+    for warning in IdentityPolicy::warnings(&policy_document(&kept).to_string()) {
         notes.add(State::Remark, warning);
     }
+    // A policy needs at least one statement.
     if kept.is_empty() {
-        // A policy needs a statement, and this one has no effect.
-        kept.push(json!({ "Sid": "AllowsNothing", "Effect": "Deny", "Action": ["kms:*"] }));
+        kept.push(Statement::without_effect());
     }
-    document(&kept)
+    policy_document(&kept)
 }
 
-/// The policy of the bucket `old` for the bucket `new`. `None` if nothing is left.
+/// Translates the policy of the source's bucket `old` into one for this store's bucket `new`. Returns `None` if no statement is left.
 ///
 /// # Errors
-/// If it is no policy.
-pub fn of_bucket(text: &str, make: Make, old: &str, new: &Bucket, notes: &mut Notes) -> Result<Option<String>, Error> {
-    let policy =
-        text.trim_start_matches('\u{feff}').parse::<Value>().ok().filter(|policy| policy.get("Statement").is_some());
-    let policy = policy.ok_or_else(|| unusable("the source has sent no valid policy"))?;
-    let (bucket, objects) = (format!("arn:aws:s3:::{new}"), format!("arn:aws:s3:::{new}/*"));
-    let (check, mut kept) = (|text: &[u8]| BucketPolicy::read_new(text, new).err(), Vec::new());
-    for (number, mut statement) in (1..).zip(items(&policy["Statement"]).iter().cloned()) {
-        rename(&mut statement, &format!("arn:aws:s3:::{old}"), &bucket);
-        let (principal, allows) = (&statement["Principal"], statement["Effect"] == "Allow");
-        let is_for_all = principal == "*" || items(&principal["AWS"]).contains(&"*".into());
-        let asks_who = statement["Condition"].to_string().to_ascii_lowercase().contains("\"aws:principal");
-        if make == Make::Minio && !is_for_all {
-            notes.add(State::Remark, format!("statement {number} is left out: it names users, so MinIO ignores it"));
-            continue;
-        }
-        // Here, any account would stand for all keys.
-        if make == Make::Other && allows && (!is_for_all || asks_who) {
-            notes.add(State::Lacking, format!("statement {number} is left out: it is for accounts of the source"));
-            continue;
-        }
-        if make == Make::Minio {
-            let withheld = if allows { "NotAction" } else { "Action" };
-            for (action, included) in INCLUDED {
-                if items(&statement[withheld]).contains(&action.into()) {
-                    included.iter().for_each(|action| add(&mut statement, &[withheld], (*action).into()));
-                }
-            }
-            if !allows && items(&statement["Resource"]).contains(&objects.as_str().into()) {
-                add(&mut statement, &["Resource"], bucket.as_str().into());
-            }
-        }
-        let nothing = json!({ "Effect": "Deny", "Principal": "*", "Action": "s3:*", "Resource": [bucket, objects] });
-        kept.extend(accepted((number, statement), &check, nothing, notes));
+/// If the text is not a policy.
+pub fn translate_bucket_policy(
+    text: &str,
+    make: Make,
+    old: &str,
+    new: &Bucket,
+    notes: &mut Notes,
+) -> Result<Option<String>, Error> {
+    let policy: Value = text.trim_start_matches('\u{feff}').parse().unwrap_or_default();
+    if policy.get("Statement").is_none() {
+        return Err(unusable_document("the source has sent no valid policy"));
     }
-    // MinIO applies a policy only to requests without a key. One that only allows stays as it is, so that `mc anonymous`
-    // still recognizes it: it gives a key nothing that its holder would not get without it.
-    if make == Make::Minio && kept.iter().any(|statement| statement["Effect"] == "Deny") {
-        for statement in &mut kept {
-            // MinIO lacks this condition key, so no statement has it already.
-            add(statement, &["Condition", "StringEquals", "aws:PrincipalAccount"], "anonymous".into());
+    let old_arn = format!("arn:aws:s3:::{old}");
+    let bucket_arn = format!("arn:aws:s3:::{new}");
+    let validator = Validator {
+        find_error: &|text| BucketPolicy::read_new(text, new).err(),
+        deny_everything: Statement::deny_everything_in_bucket(&bucket_arn),
+    };
+    let mut kept = Vec::new();
+    for (number, mut statement) in (1..).zip(Statement::all_in(&policy)) {
+        statement.rename_bucket(&old_arn, &bucket_arn);
+        match make {
+            Make::Minio if !statement.is_for_everyone() => {
+                notes
+                    .add(State::Remark, format!("statement {number} is left out: it names users, so MinIO ignores it"));
+                continue;
+            }
+            Make::Minio => widen_as_in_minio(&mut statement, &bucket_arn),
+            // In Lode, any account would stand for all access keys.
+            Make::Other
+                if statement.allows() && (!statement.is_for_everyone() || statement.has_principal_condition()) =>
+            {
+                notes.add(State::Lacking, format!("statement {number} is left out: it is for accounts of the source"));
+                continue;
+            }
+            Make::Lode | Make::Other => {}
         }
-    } else if make == Make::Minio && !kept.is_empty() {
-        notes.add(State::Remark, "what it allows for unauthenticated clients, Lode also allows for every access key");
+        if let Some(accepted) = validator.accept_or_restrict(number, statement, notes) {
+            kept.push(accepted);
+        }
     }
-    let text = document(&kept).to_string();
+    if make == Make::Minio {
+        limit_to_unauthenticated(&mut kept, notes);
+    }
+    let text = policy_document(&kept).to_string();
     for warning in BucketPolicy::warnings(&text) {
         notes.add(State::Remark, warning);
     }
-    Ok((!kept.is_empty()).then_some(text))
+    Ok(if kept.is_empty() { None } else { Some(text) })
 }
 
-fn rename(statement: &mut Value, old: &str, new: &str) {
-    let renamed = |resource: &Value| {
-        let rest = resource.as_str().and_then(|text| text.strip_prefix(old));
-        let rest = rest.filter(|rest| rest.is_empty() || rest.starts_with(['/', '*']));
-        rest.map_or_else(|| resource.clone(), |rest| format!("{new}{rest}").into())
-    };
-    for name in ["Resource", "NotResource"] {
-        if let Some(resources) = statement.get_mut(name).filter(|_| old != new) {
-            *resources = items(resources).iter().map(renamed).collect();
+#[deprecated(note = "renamed to `translate_bucket_policy`")]
+pub fn of_bucket(text: &str, make: Make, old: &str, new: &Bucket, notes: &mut Notes) -> Result<Option<String>, Error> {
+    translate_bucket_policy(text, make, old, new, notes)
+}
+
+/// Spells out what a statement withholds implicitly in MinIO, so that it withholds no less in Lode.
+fn widen_as_in_minio(statement: &mut Statement, bucket_arn: &str) {
+    let withheld = if statement.allows() { "NotAction" } else { "Action" };
+    for (action, implied_actions) in IMPLIED_IN_MINIO {
+        if statement.lists(withheld, action) {
+            for implied in implied_actions {
+                statement.add_item(&[withheld], (*implied).into());
+            }
         }
     }
+    // A Deny for all objects is extended to the bucket itself.
+    if !statement.allows() && statement.lists("Resource", &format!("{bucket_arn}/*")) {
+        statement.add_item(&["Resource"], bucket_arn.into());
+    }
 }
 
-/// The policy of a bucket, with denials that spare this user or key.
-pub(super) fn sparing(policy: &str, principal: &Value) -> String {
-    let mut statements = items(&policy.parse::<Value>().unwrap_or_default()["Statement"]).to_vec();
-    for statement in statements.iter_mut().filter(|statement| statement["Effect"] == "Deny") {
-        add(statement, &["Condition", "StringNotEquals", "aws:userid"], principal.clone());
+/// MinIO applies a bucket policy only to unauthenticated clients, while Lode applies it to access keys too.
+///
+/// A policy that only allows stays as it is, so that `mc anonymous` still recognizes it. It gives an access key nothing that its
+/// holder would not get without signing.
+fn limit_to_unauthenticated(statements: &mut [Statement], notes: &mut Notes) {
+    if statements.iter().any(Statement::denies) {
+        for statement in statements {
+            // MinIO lacks this condition key, so no statement has it already.
+            statement.add_item(&["Condition", "StringEquals", "aws:PrincipalAccount"], "anonymous".into());
+        }
+    } else if !statements.is_empty() {
+        notes.add(State::Remark, "what it allows for unauthenticated clients, Lode also allows for every access key");
     }
-    document(&statements).to_string()
+}
+
+/// Changes a bucket policy so that its Deny statements do not apply to this user or access key.
+pub(super) fn exempt_from_denials(policy: &str, principal: &Value) -> String {
+    let mut statements = Statement::all_in(&policy.parse().unwrap_or_default());
+    for statement in statements.iter_mut().filter(|statement| statement.denies()) {
+        statement.add_item(&["Condition", "StringNotEquals", "aws:userid"], principal.clone());
+    }
+    policy_document(&statements).to_string()
 }
 
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use serde_json::json;
 
     use super::*;
 
@@ -174,11 +227,11 @@ mod tests {
     fn a_statement_that_lode_refuses_becomes_a_denial_of_everything() {
         let text = r#"{"Statement": {"Effect": "Maybe"}}"#;
         let bucket = "new".parse().unwrap();
-        let translated = of_bucket(text, Make::Lode, "old", &bucket, &mut Notes::default()).unwrap();
+        let translated = translate_bucket_policy(text, Make::Lode, "old", &bucket, &mut Notes::default()).unwrap();
         let expected = r#"{"Statement":[{"Action":"s3:*","Effect":"Deny","Principal":"*","Resource":["arn:aws:s3:::new","arn:aws:s3:::new/*"]}],"Version":"2012-10-17"}"#;
         assert_eq!(translated.as_deref(), Some(expected));
 
-        let translated = of_identity(&text.parse().unwrap(), &mut Notes::default());
+        let translated = translate_identity_policy(&text.parse().unwrap(), &mut Notes::default());
         let expected = r#"{"Statement":[{"Action":["*"],"Effect":"Deny","Resource":["*"]}],"Version":"2012-10-17"}"#;
         assert_eq!(translated.to_string(), expected);
     }
@@ -187,7 +240,7 @@ mod tests {
     fn an_exemption_changes_only_denials_and_keeps_unknown_fields() {
         let policy = r#"{"Statement": [{"Effect": "Allow"}, {"Effect": "Deny", "Unknown": 1}]}"#;
         let expected = r#"{"Statement":[{"Effect":"Allow"},{"Condition":{"StringNotEquals":{"aws:userid":["ada"]}},"Effect":"Deny","Unknown":1}],"Version":"2012-10-17"}"#;
-        assert_eq!(sparing(policy, &"ada".into()), expected);
+        assert_eq!(exempt_from_denials(policy, &"ada".into()), expected);
     }
 
     proptest! {
@@ -196,9 +249,11 @@ mod tests {
             let mut statement = json!({ "Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": "arn:aws:s3:::old/*" });
             let path = if is_condition { &["Condition", "StringEquals", "aws:PrincipalAccount"][..] } else { &["Principal", "AWS"] };
             statement[path[0]].take();
-            add(&mut statement, path, account.into());
-            let (text, bucket) = (document(&[statement]).to_string(), "new".parse().unwrap());
-            let from = |make| of_bucket(&text, make, "old", &bucket, &mut Notes::default()).unwrap();
+            let mut statement = Statement(statement);
+            statement.add_item(path, account.into());
+            let text = policy_document(&[statement]).to_string();
+            let bucket = "new".parse().unwrap();
+            let from = |make| translate_bucket_policy(&text, make, "old", &bucket, &mut Notes::default()).unwrap();
             prop_assert_eq!(from(Make::Other), None);
             prop_assert!(from(Make::Lode).unwrap().contains(":::new/*"));
         }

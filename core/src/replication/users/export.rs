@@ -1,133 +1,264 @@
-//! Reads MinIO's export of its users, as items of a [declared state](crate::s3::declared).
+//! Reads the export of MinIO's users, which `mc admin cluster iam export` also downloads, and turns it into [`Item`]s.
+//!
+//! Nothing here has `Debug`, because the export contains secrets.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::{Map, Value};
 
-use crate::replication::settings::policies::{items, of_identity};
+pub use super::item::Item;
+use super::item::{Declaration, ItemKind};
+use crate::replication::json;
+use crate::replication::settings::policies::translate_identity_policy;
 use crate::replication::settings::{Notes, State};
 
-/// The lists of a declared state, and what its changes call their items. Each depends only on earlier ones.
-pub(super) const LISTS: [(&str, &str); 4] =
-    [("policies", "policy"), ("groups", "group"), ("users", "user"), ("service_accounts", "service account")];
+const REQUIRED_FILES: [&str; 6] = ["policies", "groups", "users", "svcaccts", "group_mappings", "user_mappings"];
 
-/// The files of the export, by their names without folder and ending. There is no `Debug`, because they have secrets.
+const OPTIONAL_FILE: &str = "stsuser_mappings";
+
+/// The claims that show that a service account's owner signs in through LDAP or OpenID.
+const EXTERNAL_CLAIMS: [&str; 3] = ["ldapUser", "sub", "roleArn"];
+
+/// A JSON object with the files of the export, by their names without directory and extension.
 pub struct Export(pub Value);
 
-/// A policy, group, user or service account.
-pub struct Item {
-    pub(super) kind: &'static str,
-    pub(super) name: String,
-    pub(super) declared: Value,
-    /// The subjects of the items without which it could have other rights.
-    pub(super) needs: Vec<String>,
+/// The parts of the export that the import uses. Each field is one file, with its entries by name.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Contents {
+    #[serde(deserialize_with = "json::or_default")]
+    policies: BTreeMap<String, Value>,
+    #[serde(deserialize_with = "json::named_objects")]
+    groups: BTreeMap<String, Group>,
+    #[serde(deserialize_with = "json::named_objects")]
+    users: BTreeMap<String, User>,
+    #[serde(rename = "svcaccts", deserialize_with = "json::named_objects")]
+    service_accounts: BTreeMap<String, ServiceAccount>,
+    #[serde(deserialize_with = "json::named_objects")]
+    group_mappings: BTreeMap<String, PolicyMapping>,
+    #[serde(deserialize_with = "json::named_objects")]
+    user_mappings: BTreeMap<String, PolicyMapping>,
+    #[serde(rename = "stsuser_mappings", deserialize_with = "json::named_objects")]
+    sts_user_mappings: BTreeMap<String, PolicyMapping>,
 }
 
-pub(super) fn subject(kind: &str, name: &str) -> String {
-    format!("the {kind} {name}")
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Group {
+    #[serde(deserialize_with = "json::strings")]
+    members: Vec<String>,
+    #[serde(deserialize_with = "json::or_default")]
+    status: String,
 }
 
-pub(super) fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    object.as_object().into_iter().flatten()
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct User {
+    #[serde(deserialize_with = "json::or_default")]
+    secret_key: String,
+    #[serde(deserialize_with = "json::or_default")]
+    status: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct ServiceAccount {
+    /// The name of its owner.
+    #[serde(deserialize_with = "json::or_default")]
+    parent: String,
+    #[serde(deserialize_with = "json::or_default")]
+    secret_key: String,
+    #[serde(deserialize_with = "json::or_default")]
+    status: String,
+    #[serde(deserialize_with = "json::or_default")]
+    name: String,
+    #[serde(deserialize_with = "json::or_default")]
+    description: String,
+    /// A time that begins with the year.
+    #[serde(deserialize_with = "json::or_default")]
+    expiration: String,
+    #[serde(deserialize_with = "json::or_default")]
+    claims: BTreeMap<String, Value>,
+    session_policy: Value,
+}
+
+/// The policies that are attached to a user or a group.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct PolicyMapping {
+    /// Their names, separated by commas.
+    #[serde(deserialize_with = "json::or_default")]
+    policy: String,
 }
 
 impl Export {
+    /// Reads the unpacked zip file, given the content of each path.
+    ///
     /// # Errors
-    /// If a file is missing or damaged. The message repeats nothing of it.
+    /// If a file is missing or damaged. The message quotes nothing from it.
     pub fn read(files: &BTreeMap<String, Vec<u8>>) -> Result<Self, String> {
-        let read = |name: &str| {
-            let file =
-                files.get(&format!("iam-assets/{name}.json")).and_then(|bytes| serde_json::from_slice(bytes).ok());
-            let file = file.filter(Value::is_object).or_else(|| name.starts_with("sts").then_some(Value::Null));
-            file.map(|file| (String::from(name), file)).ok_or_else(|| format!("{name}.json is missing or damaged"))
+        let read_object = |name: &str| {
+            let bytes = files.get(&format!("iam-assets/{name}.json"))?;
+            serde_json::from_slice(bytes).ok().filter(Value::is_object)
         };
-        let names = ["policies", "groups", "users", "svcaccts", "group_mappings", "user_mappings", "stsuser_mappings"];
-        names.into_iter().map(read).collect::<Result<_, _>>().map(Self)
+        let mut export = Map::new();
+        for name in REQUIRED_FILES {
+            let file = read_object(name).ok_or_else(|| format!("{name}.json is missing or damaged"))?;
+            export.insert(name.into(), file);
+        }
+        export.insert(OPTIONAL_FILE.into(), read_object(OPTIONAL_FILE).unwrap_or_default());
+        Ok(Self(export.into()))
     }
 
-    pub(super) fn has(&self, file: &str, name: &str) -> bool {
-        self.0[file].get(name).is_some()
-    }
-
-    /// All that can come, each behind what it needs. `root` is the id of the source's root key, if that is known.
+    /// Returns everything that can be imported, with each item after those that it needs. The rest gets notes.
+    ///
+    /// `root` is the ID of the source's root key, if that is known.
     pub fn items(&self, root: Option<&str>, notes: &mut Notes) -> Vec<Item> {
-        let (mut all, mut groups_of) = (Vec::new(), BTreeMap::<&str, Vec<&str>>::new());
-        let subjects = |kind, names: &[&str]| names.iter().map(|name| subject(kind, name)).collect::<Vec<_>>();
-        for (name, policy) in members(&self.0["policies"]) {
-            let declared =
-                json!({ "name": name, "document": of_identity(policy, notes.about(subject("policy", name))) });
-            all.push(Item { kind: "policy", name: name.clone(), declared, needs: Vec::new() });
-        }
-        for (name, group) in members(&self.0["groups"]) {
-            for user in items(&group["members"]).iter().filter_map(Value::as_str) {
-                groups_of.entry(user).or_default().push(name);
-            }
-            let policies = self.attached("group_mappings", name);
-            let declared = json!({ "name": name, "enabled": group["status"] == "enabled", "policies": policies });
-            all.push(Item { kind: "group", name: name.clone(), declared, needs: subjects("policy", &policies) });
-        }
-        for (name, user) in members(&self.0["users"]) {
-            let (policies, groups) =
-                (self.attached("user_mappings", name), groups_of.remove(&**name).unwrap_or_default());
-            let declared = json!({
-                "name": name, "secret": user["secretKey"].as_str().unwrap_or_default(),
-                "enabled": user["status"] == "enabled", "policies": policies, "groups": groups,
-            });
-            let needs = [subjects("policy", &policies), subjects("group", &groups)].concat();
-            all.push(Item { kind: "user", name: name.clone(), declared, needs });
-        }
-        all.extend(members(&self.0["svcaccts"]).filter_map(|(id, account)| self.account(id, account, root, notes)));
-        for (file, own, kind) in [("stsuser_mappings", "users", "user"), ("group_mappings", "groups", "group")] {
-            for (name, _) in members(&self.0[file]).filter(|(name, _)| !self.has(own, name)) {
-                notes
-                    .about(subject(kind, name))
-                    .add(State::Lacking, "names from LDAP or OpenID cannot be given policies");
-            }
-        }
-        all
+        self.contents().items(root, notes)
     }
 
-    /// MinIO ignores a policy that no longer exists. One of that name here is another.
-    fn attached(&self, file: &str, name: &str) -> Vec<&str> {
-        let names = self.0[file][name]["policy"].as_str().unwrap_or_default().split(',');
-        names.map(str::trim).filter(|policy| self.has("policies", policy)).collect()
+    pub(super) fn contents(&self) -> Contents {
+        json::object(&self.0)
+    }
+}
+
+impl Contents {
+    pub(super) fn has_policy(&self, name: &str) -> bool {
+        self.policies.contains_key(name)
     }
 
-    fn account(&self, id: &str, account: &Value, root: Option<&str>, notes: &mut Notes) -> Option<Item> {
-        let (kind, text) = ("service account", |name: &str| account[name].as_str().unwrap_or_default());
-        let (notes, parent) = (notes.about(subject(kind, id)), text("parent"));
-        if ["ldapUser", "sub", "roleArn"].iter().any(|claim| account["claims"].get(claim).is_some()) {
-            notes.add(State::Lacking, format!("its owner {parent} is from LDAP or OpenID. Create a new access key"));
-            return None;
-        }
-        let user = self.has("users", parent).then_some(parent);
-        if user.is_none() && root != Some(parent) {
-            let (state, why) = root.map_or((State::Differs, "If that is the root key, import with it"), |_| {
-                (State::Remark, "It has no permissions at the source")
-            });
-            notes.add(state, format!("it is left out, because its owner {parent} is not a user. {why}"));
-            return None;
-        }
-        // Only a wholly blank policy stands for the rights of the owner.
-        let policy = &account["sessionPolicy"];
-        let is_blank =
-            policy.is_null() || (policy.is_object() && members(policy).all(|(_, part)| part.is_null() || part == ""));
-        let declared = json!({
-            "id": id, "secret": text("secretKey"), "user": user, "enabled": matches!(text("status"), "on" | "enabled"),
-            "name": text("name"), "description": text("description").replace(char::is_control, " "),
-            "policy": (!is_blank).then(|| of_identity(policy, notes)),
-            // The years 1 and 1970 stand for no end.
-            "expires": Some(text("expiration")).filter(|end| *end > "1971"),
-        });
-        Some(Item { kind, name: id.into(), declared, needs: user.iter().map(|user| subject("user", user)).collect() })
+    pub(super) fn has_group(&self, name: &str) -> bool {
+        self.groups.contains_key(name)
     }
+
+    /// Whether a user or a service account has this ID.
+    pub(super) fn has_access_key(&self, id: &str) -> bool {
+        self.users.contains_key(id) || self.service_accounts.contains_key(id)
+    }
+
+    /// See [`Export::items`].
+    pub(super) fn items(&self, root: Option<&str>, notes: &mut Notes) -> Vec<Item> {
+        let mut items = Vec::new();
+        for (name, policy) in &self.policies {
+            let document = translate_identity_policy(policy, notes.about(ItemKind::Policy.subject(name)));
+            let declaration = Declaration::Policy { name: name.clone(), document };
+            items.push(Item { name: name.clone(), declaration, needs: Vec::new() });
+        }
+        // MinIO lists the members of each group, while Lode lists the groups of each user.
+        let mut groups_by_user = BTreeMap::<&str, Vec<String>>::new();
+        for (name, group) in &self.groups {
+            for user in &group.members {
+                groups_by_user.entry(user).or_default().push(name.clone());
+            }
+            let policies = self.attached_policies(self.group_mappings.get(name));
+            let needs = subjects(ItemKind::Policy, &policies);
+            let declaration = Declaration::Group { name: name.clone(), enabled: group.status == "enabled", policies };
+            items.push(Item { name: name.clone(), declaration, needs });
+        }
+        for (name, user) in &self.users {
+            let policies = self.attached_policies(self.user_mappings.get(name));
+            let groups = groups_by_user.remove(name.as_str()).unwrap_or_default();
+            let needs = [subjects(ItemKind::Policy, &policies), subjects(ItemKind::Group, &groups)].concat();
+            let declaration = Declaration::User {
+                name: name.clone(),
+                secret: user.secret_key.clone(),
+                enabled: user.status == "enabled",
+                policies,
+                groups,
+            };
+            items.push(Item { name: name.clone(), declaration, needs });
+        }
+        for (id, account) in &self.service_accounts {
+            if let Some(item) = self.service_account_item(id, account, root, notes) {
+                items.push(item);
+            }
+        }
+        self.note_external_names(notes);
+        items
+    }
+
+    /// Leaves out the policies that no longer exist. MinIO ignores those, and a policy of that name in this store would be another.
+    fn attached_policies(&self, mapping: Option<&PolicyMapping>) -> Vec<String> {
+        let names = mapping.map_or("", |mapping| &mapping.policy).split(',');
+        names.map(str::trim).filter(|name| self.has_policy(name)).map(String::from).collect()
+    }
+
+    /// Returns `None`, and adds a note, if the service account's owner cannot be imported.
+    fn service_account_item(
+        &self,
+        id: &str,
+        account: &ServiceAccount,
+        root: Option<&str>,
+        notes: &mut Notes,
+    ) -> Option<Item> {
+        notes.about(ItemKind::ServiceAccount.subject(id));
+        let owner = account.parent.as_str();
+        if EXTERNAL_CLAIMS.iter().any(|claim| account.claims.contains_key(*claim)) {
+            notes.add(State::Lacking, format!("its owner {owner} is from LDAP or OpenID. Create a new access key"));
+            return None;
+        }
+        let is_owned_by_user = self.users.contains_key(owner);
+        // A service account without a user gets the permissions of the root key, so its owner must be known to be the root key.
+        if !is_owned_by_user && root != Some(owner) {
+            let cause = format!("it is left out, because its owner {owner} is not a user");
+            match root {
+                Some(_) => notes.add(State::Remark, format!("{cause}. It has no permissions at the source")),
+                None => notes.add(State::Differs, format!("{cause}. If that is the root key, import with it")),
+            }
+            return None;
+        }
+        // MinIO writes the year 1 or 1970 for a service account that never expires.
+        let has_expiry = account.expiration.as_str() > "1971";
+        let has_own_policy = !is_blank(&account.session_policy);
+        let declaration = Declaration::ServiceAccount {
+            id: id.into(),
+            secret: account.secret_key.clone(),
+            user: is_owned_by_user.then(|| owner.into()),
+            enabled: matches!(account.status.as_str(), "on" | "enabled"),
+            name: account.name.clone(),
+            description: account.description.replace(char::is_control, " "),
+            policy: has_own_policy.then(|| translate_identity_policy(&account.session_policy, notes)),
+            expires: has_expiry.then(|| account.expiration.clone()),
+        };
+        let mut needs = Vec::new();
+        if is_owned_by_user {
+            needs.push(ItemKind::User.subject(owner));
+        }
+        Some(Item { name: id.into(), declaration, needs })
+    }
+
+    /// Reports the names that have policies attached, but are not among MinIO's own users and groups.
+    fn note_external_names(&self, notes: &mut Notes) {
+        let cause = "names from LDAP or OpenID cannot be given policies";
+        for name in self.sts_user_mappings.keys().filter(|name| !self.users.contains_key(*name)) {
+            notes.about(ItemKind::User.subject(name)).add(State::Lacking, cause);
+        }
+        for name in self.group_mappings.keys().filter(|name| !self.has_group(name)) {
+            notes.about(ItemKind::Group.subject(name)).add(State::Lacking, cause);
+        }
+    }
+}
+
+/// Whether a service account's policy has no content at all. Only such a policy stands for all permissions of the owner.
+fn is_blank(policy: &Value) -> bool {
+    match policy.as_object() {
+        Some(fields) => fields.values().all(|field| field.is_null() || field == ""),
+        None => policy.is_null(),
+    }
+}
+
+fn subjects(kind: ItemKind, names: &[String]) -> Vec<String> {
+    names.iter().map(|name| kind.subject(name)).collect()
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

@@ -2,13 +2,13 @@
 
 use alloc::string::String;
 
+use super::declared_state;
 use super::export::Export;
-use super::file_of;
 use crate::replication::settings::Notes;
 
 fn declared(export: &str) -> String {
     let export = Export(export.parse().unwrap());
-    file_of(&export.items(Some("root"), &mut Notes::default()))
+    declared_state(&export.items(Some("root"), &mut Notes::default()))
 }
 
 #[test]

@@ -1,47 +1,68 @@
-//! Tells which users, service accounts, groups and policies were changed here since they were imported.
+//! Tells which users, service accounts, groups and policies were changed in this store since they were imported.
+//!
+//! The server stores a digest of each one as the import has left it, and computes a digest of each one as it is now. If the two
+//! differ, somebody has changed it here. Each is named by its *subject*, such as `the user ada`.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
-use crate::auth::import_record::{Digests, read_digests};
-use crate::replication::local_changes::old_release;
-use crate::replication::settings::{ask, unusable};
+use crate::auth::import_record::Digests;
+use crate::replication::admin::{self, old_release, unusable_document};
+use crate::replication::json;
 use crate::s3::client::{Error, Store};
 
-const CALL: &str = "/-/admin/imported-users";
+const PATH: &str = "/-/admin/imported-users";
 
 /// Stands for the digest of a subject that an earlier release may have imported. It equals no real digest.
 const UNKNOWN: &str = "unknown";
 
-/// Digests by subject, such as `the user ada`.
 pub(super) struct Record<'a> {
     store: &'a Store,
-    /// An empty digest stands for no stored item, as with a built-in policy.
+    /// The digests as the import has left them. An empty digest means that nothing was stored, as with a built-in policy.
     imported: Digests,
     current: Digests,
 }
 
+/// The response to a GET of [`PATH`].
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RecordResponse {
+    #[serde(deserialize_with = "json::or_default")]
+    imported: Option<Digests>,
+    #[serde(deserialize_with = "json::or_default")]
+    current: Option<Digests>,
+}
+
+/// The body of a PUT to [`PATH`].
+#[derive(Serialize)]
+struct RecordUpdate<'a> {
+    imported: &'a Digests,
+}
+
 impl<'a> Record<'a> {
     pub(super) async fn read(store: &'a Store) -> Result<Self, Error> {
-        let answer = ask(store, "GET", CALL, Value::Null).await;
-        let answer = answer.map_err(|error| if error.status == 501 { old_release() } else { error })?;
-        let digests =
-            |name| read_digests(&answer[name]).ok_or_else(|| unusable("this server's record of them is invalid"));
-        Ok(Self { store, imported: digests("imported")?, current: digests("current")? })
+        match admin::get::<RecordResponse>(store, PATH).await {
+            Ok(RecordResponse { imported: Some(imported), current: Some(current) }) => {
+                Ok(Self { store, imported, current })
+            }
+            Ok(_) => Err(unusable_document("this server's record of them is invalid")),
+            Err(error) if error.status == 501 => Err(old_release()),
+            Err(error) => Err(error),
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.imported.is_empty()
     }
 
-    /// Treats these as changed here from now on.
-    pub(super) fn doubt(&mut self, subjects: BTreeSet<String>) {
+    /// Treats these subjects as changed in this store from now on, although that is not certain.
+    pub(super) fn mark_unknown(&mut self, subjects: BTreeSet<String>) {
         self.imported.extend(subjects.into_iter().map(|subject| (subject, UNKNOWN.into())));
     }
 
-    pub(super) fn is_doubtful(&self, subject: &str) -> bool {
+    pub(super) fn is_unknown(&self, subject: &str) -> bool {
         self.imported.get(subject).is_some_and(|digest| digest == UNKNOWN)
     }
 
@@ -50,14 +71,14 @@ impl<'a> Record<'a> {
         self.imported.get(subject).is_some_and(|imported| imported != current)
     }
 
-    /// Call this before changing them. Otherwise, an import that is killed would take its own changes for local ones.
+    /// Call this before changing these subjects. Otherwise, an import that is killed would take its own changes for local ones.
     pub(super) async fn forget(&mut self, subjects: &BTreeSet<String>) -> Result<(), Error> {
         let count = self.imported.len();
         self.imported.retain(|subject, _| !subjects.contains(subject));
         if self.imported.len() == count { Ok(()) } else { self.save().await }
     }
 
-    /// Notes the current state of those that are not known yet.
+    /// Records the current state as the imported one, for those subjects that are not in the record yet.
     pub(super) async fn remember(&mut self, subjects: &BTreeSet<String>) -> Result<(), Error> {
         let count = self.imported.len();
         for subject in subjects {
@@ -68,6 +89,19 @@ impl<'a> Record<'a> {
     }
 
     pub(super) async fn save(&self) -> Result<(), Error> {
-        ask(self.store, "PUT", CALL, json!({ "imported": self.imported })).await.map(drop)
+        let body = json::to_bytes(&RecordUpdate { imported: &self.imported });
+        admin::call(self.store, "PUT", PATH, body).await?;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_update_keeps_its_bytes() {
+        let imported = Digests::from([("the user ada".into(), "0123".into())]);
+        assert_eq!(json::to_bytes(&RecordUpdate { imported: &imported }), br#"{"imported":{"the user ada":"0123"}}"#);
     }
 }

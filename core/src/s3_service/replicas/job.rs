@@ -9,7 +9,7 @@ use super::failures::{HOURLY_REFUSALS, Queued};
 use crate::auth::target::TargetId;
 use crate::base::time::{Instant, WallTime};
 use crate::catalog::outbox::{Change, Lane};
-use crate::replication::{Difference, Kind, Mirror, News};
+use crate::replication::{Difference, KeyEvents, Kind, Mirror};
 use crate::s3::client::{At, Error};
 use crate::s3_service::Service;
 
@@ -109,9 +109,9 @@ impl Job {
         Ok(())
     }
 
-    fn news(&self, link: &Link) -> News {
+    fn news(&self, link: &Link) -> KeyEvents {
         let change = &self.change;
-        let mut news = News {
+        let mut news = KeyEvents {
             time: change.latest,
             is_written: change.is_written,
             refused: change.refused.keys().cloned().collect(),
@@ -120,7 +120,7 @@ impl Job {
             is_absent_at_target: self.absent_until.is_some_and(|until| link.service.host.now() < until),
             // A version that a scan found missing may have been on its way, with its earlier tags.
             may_lack_changes: self.lane == Lane::Found,
-            ..News::default()
+            ..KeyEvents::default()
         };
         if link.is_whole {
             news.changed.extend(change.changed.iter().cloned());

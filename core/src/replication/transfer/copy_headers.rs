@@ -1,0 +1,115 @@
+//! Chooses the headers that give a copy everything that its original has besides the content.
+
+use alloc::boxed::Box;
+use alloc::string::ToString as _;
+use alloc::vec::Vec;
+
+use super::Transfer;
+use crate::object::origin::{Origin, Way};
+use crate::object::s3_properties::STORAGE_CLASSES;
+use crate::object::{MAX_METADATA_BYTES, Properties};
+use crate::replication::headers::{
+    ENCRYPTION, METADATA_PREFIX, ORIGIN_METADATA, PLAIN_METADATA, is_kms, metadata_bytes, needs_encryption,
+    trim_metadata,
+};
+use crate::replication::version_address;
+use crate::s3::client::{Error, Headers};
+use crate::s3::header_text;
+use crate::s3::origin::ORIGIN;
+
+const REENCODED: &str =
+    "it was copied, but its headers or metadata were converted from Latin-1 to UTF-8. Check programs that read them";
+
+const TRIMMED: &str = "it was copied without its largest metadata entries";
+
+const WITHHELD: &str = "it was copied without some metadata entries that the source cannot send";
+
+impl Transfer<'_> {
+    /// Returns the headers for the write of the copy. `head` is the source's response to a GET or HEAD of the original.
+    pub(super) async fn copy_headers(&self, head: &Headers) -> Result<Headers, Error> {
+        let mirror = self.mirror;
+        let mut headers = self.translate_headers(head);
+        if self.trims_metadata {
+            trim_metadata(&mut headers);
+        }
+        self.add_origin(head, &mut headers);
+        // Amazon encrypts every object, so the copy gets a mark if its original is not encrypted.
+        let has_room = metadata_bytes(&headers) + PLAIN_METADATA.len() < MAX_METADATA_BYTES;
+        if mirror.target.is_amazon() && head.get(ENCRYPTION).is_none() && has_room {
+            headers.push(PLAIN_METADATA, "1");
+        }
+        let attributes = mirror.source.attributes(version_address(&mirror.source, self.version), head).await?;
+        match mirror.rules.way {
+            Way::Import => attributes.add_to(&mut headers),
+            Way::Replica => Box::pin(mirror.fit_to_target(&mut headers, attributes)).await?,
+        }
+        Ok(headers)
+    }
+
+    /// Picks the response headers that describe the object, in the form in which the target needs them.
+    fn translate_headers(&self, head: &Headers) -> Headers {
+        let mirror = self.mirror;
+        let is_folder_at_other_store = !mirror.is_target_lode() && self.version.key.ends_with('/');
+        let mut headers = Headers::default();
+        for (name, value) in &head.0 {
+            match name.as_str() {
+                // The original is itself a copy. These entries are ours, and not the user's.
+                ORIGIN_METADATA | PLAIN_METADATA => {}
+                ENCRYPTION if mirror.rules.import.allows_unencrypted => {}
+                ENCRYPTION if mirror.source.is_amazon() && !needs_encryption(head) => {}
+                ENCRYPTION => headers.push(name, "AES256"),
+                // SeaweedFS leaves a folder with a content type out of its listing of versions, and this type says nothing.
+                "content-type" if is_folder_at_other_store && value.ends_with("octet-stream") => {}
+                "content-type" | "x-amz-website-redirect-location" => headers.push(name, value),
+                "x-amz-storage-class" if mirror.is_target_lode() && STORAGE_CLASSES.contains(&value.as_str()) => {
+                    headers.push(name, value);
+                }
+                // Some stores keep the framing of the upload as if it were an encoding of the content.
+                "content-encoding" if value.contains("aws-chunked") => {
+                    let encodings: Vec<_> =
+                        value.split(',').map(str::trim).filter(|encoding| *encoding != "aws-chunked").collect();
+                    if !encodings.is_empty() {
+                        headers.push(name, encodings.join(","));
+                    }
+                }
+                // Amazon would read raw UTF-8 as Latin-1.
+                name if name.starts_with(METADATA_PREFIX) && mirror.target.is_amazon() => {
+                    headers.push(name, header_text::of_metadata(value.clone()));
+                }
+                name if name.starts_with(METADATA_PREFIX) || Properties::HEADERS.contains(&name) => {
+                    headers.push(name, value);
+                }
+                _ => {}
+            }
+        }
+        headers
+    }
+
+    /// Adds the [origin](crate::object::origin), by which later runs recognize the copy. Lode has a header for it. Other stores get
+    /// it as user-defined metadata, if there is room.
+    fn add_origin(&self, head: &Headers, headers: &mut Headers) {
+        let origin = Origin { was_kms: is_kms(head), ..self.origin() }.to_string();
+        if self.mirror.is_target_lode() {
+            headers.push(ORIGIN, origin);
+            return;
+        }
+        let metadata = headers.0.iter().filter(|(name, _)| name.starts_with(METADATA_PREFIX));
+        let bytes_with_prefixes: usize = metadata.map(|(name, value)| name.len() + value.len()).sum();
+        if bytes_with_prefixes + ORIGIN_METADATA.len() + origin.len() <= MAX_METADATA_BYTES {
+            headers.push(ORIGIN_METADATA, origin);
+        }
+    }
+
+    /// Returns a message for the operator if the copy's headers differ from those that the source has stored.
+    pub(super) fn alteration(&self, head: &Headers) -> Option<&'static str> {
+        if self.trims_metadata {
+            Some(TRIMMED)
+        } else if head.get("x-amz-missing-meta").is_some_and(|count| count != "0") {
+            Some(WITHHELD)
+        } else if head.get(Headers::HAD_LATIN1).is_some() {
+            Some(REENCODED)
+        } else {
+            None
+        }
+    }
+}
