@@ -22,3 +22,6 @@ mod send_error;
 pub mod target;
 #[doc(hidden)]
 pub mod token;
+
+#[cfg(test)]
+mod tests;

@@ -149,3 +149,23 @@ fn only_a_key_of_the_right_kind_and_id_is_tried() {
     assert_eq!(keys.fitting(Algorithm::Rs256, Some("a")).collect::<Vec<_>>(), [&expected]);
     assert_eq!(keys.fitting(Algorithm::Rs256, Some("b")).chain(keys.fitting(Algorithm::Es256, None)).count(), 0);
 }
+
+#[test]
+fn members_of_the_wrong_type_in_a_providers_documents_are_ignored() {
+    let read = |document: Value| Metadata::read(document.to_string().as_bytes(), &provider());
+    let least = read(json!({ "issuer": "us", "jwks_uri": "http://login:8080/keys" })).unwrap();
+    assert!(!least.wants_secret_in_form);
+    let odd = read(json!({
+        "issuer": "us", "jwks_uri": "http://login:8080/keys", "authorization_endpoint": 1, "token_endpoint": "nowhere",
+        "userinfo_endpoint": "http://elsewhere/", "scopes_supported": [1, "groups"],
+        "token_endpoint_auth_methods_supported": [1],
+    }));
+    let expected = Metadata { supported_scopes: ["groups".to_owned()].into(), wants_secret_in_form: true, ..least };
+    assert_eq!(odd, Ok(expected));
+    assert!(read(json!(["us", "http://login:8080/keys"])).unwrap_err().contains("is not a discovery document"));
+
+    let key = json!({ "kty": "OKP", "crv": "Ed25519", "x": "AQ==", "use": 1, "kid": 1, "alg": 1, "n": 1 });
+    let keys = SigningKeys::read(json!({ "keys": [7, key] }).to_string().as_bytes()).unwrap();
+    assert_eq!(keys.fitting(Algorithm::Ed25519, Some("a")).collect::<Vec<_>>(), [&PublicKey::Ed25519([1].into())]);
+    assert_eq!(SigningKeys::read(b"[[]]"), None);
+}
