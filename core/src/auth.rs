@@ -1,8 +1,10 @@
-//! Who a client is, whichever interface it uses.
+//! Who a client is, whether it uses S3 or the HTTP API.
 //!
-//! This floor has access keys, users, temporary keys and single sign-on. It decides what a key grants, when failed logins are
-//! slowed down, and which client is served when the server is busy. It may use the floors up to `cluster`. Signatures
+//! This layer has access keys, users, temporary access keys and single sign-on. It decides what an access key grants, when failed
+//! logins are slowed down, and which client is served when the server is busy. It may use the layers up to `cluster`. Signatures
 //! and bucket policies are in [`s3`](crate::s3).
+//!
+//! The records of event targets, replication rules and imports are here too, because they are stored in the same way as users.
 
 pub mod access_key;
 #[doc(hidden)]
@@ -13,15 +15,16 @@ pub mod fair_share;
 pub mod identity;
 #[doc(hidden)]
 pub mod import_record;
+mod json;
 #[doc(hidden)]
 pub mod openid;
 #[doc(hidden)]
 pub mod replica;
-mod send_error;
 #[doc(hidden)]
 pub mod target;
 #[doc(hidden)]
 pub mod token;
+mod variables;
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,6 @@
-//! Access keys, as the catalog stores them. Both interfaces use them; [`crate::s3::access`] decides with them.
+//! Access keys, as the catalog stores them.
+//!
+//! Both S3 and the HTTP API use them. [`crate::s3::access`] decides whether an access key may make a request.
 
 mod access;
 mod metrics;
@@ -14,12 +16,14 @@ pub use self::access::{Access, AccessError, Right, Rights};
 pub use self::metrics::{MetricsScope, MetricsScopeError};
 use crate::base::time::WallTime;
 
-/// The longest name of a key, in characters.
+/// The maximum length of an access key's name.
 pub const MAX_KEY_NAME_CHARACTERS: usize = 100;
 
 /// The ID of an access key, which is not secret: 3 to 128 bytes of letters and digits in any script, single spaces between them,
-/// and the characters `.-_@+`. It has nothing that separates the parts of a signature or an ACL, or that is a wildcard in a
-/// policy. Only the root key of a server may have other characters, because its id is never stored.
+/// and the characters `.-_@+`.
+///
+/// This excludes the characters that separate the parts of a signature or an ACL, and the wildcards of policies. Only the root
+/// key may have other characters, because the catalog never stores its ID.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyId(SmolStr);
 
@@ -28,36 +32,37 @@ pub struct KeyId(SmolStr);
 #[non_exhaustive]
 pub struct AccessKey {
     pub id: KeyId,
-    /// It is stored as it is, because signatures can only be checked with it.
+    /// The secret is stored itself instead of a hash, because checking a signature requires it.
     pub secret: SecretKey,
-    /// For people, to remember what the key is for. It may be empty, and several keys may have the same.
+    /// A reminder of what the access key is for. It may be empty, and need not be unique.
     pub name: String,
     pub access: Access,
     pub metrics: MetricsScope,
     /// Signatures of a disabled key are refused.
     pub is_enabled: bool,
-    /// When the key was added, by the clock of the catalog.
+    /// When the key was added, by the catalog's clock.
     pub created: WallTime,
-    /// Set if the rights come from policies. [`access`](Self::access) then allows nothing.
+    /// This is set for a user, a service account or a temporary access key. Their permissions come from policies, and
+    /// [`access`](Self::access) allows nothing.
     #[doc(hidden)]
     pub holder: Option<Arc<Holder>>,
 }
 
-/// The person behind the key of a user, a service account or a temporary key.
+/// On whose behalf a user, a service account or a temporary access key acts.
 #[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Holder {
-    /// The user or key for whom it acts, as policies name them.
+    /// The ID of that user or access key, by which policies refer to them.
     pub principal: KeyId,
-    /// As people know them.
+    /// Their display name.
     pub name: String,
-    /// For a temporary key: the key with which it ends.
+    /// For a temporary access key or a console session: the access key that it was derived from. Revoking that revokes both.
     pub parent: Option<Arc<AccessKey>>,
-    /// As the history, events and the audit log name them. Unlike `name`, it is unique.
+    /// Their name in the history, in events and in the audit log. Unlike `name`, it is unique.
     pub logged_name: String,
     /// For a console session after single sign-on: the session token that must accompany the access key's ID.
     pub console_token: Option<String>,
-    /// For such a session: the access key that signs its presigned URLs, if that is another one.
+    /// For such a session: the access key that signs its presigned URLs, if that differs from the session's own.
     pub link_key: Option<Arc<AccessKey>>,
 }
 
@@ -90,8 +95,10 @@ impl AccessKey {
         self.holder.as_ref()?.console_token.as_deref()
     }
 
-    /// Whether the other key is this one, whatever has happened to it since it was added. A client that has not
-    /// received an answer adds a key again. So does a setup script after an upgrade, which is why `metrics` may differ.
+    /// Whether both describe the same access key, apart from what can differ after it was added.
+    ///
+    /// This recognizes a repeated request to add an access key, from a client that did not receive the answer. A setup script
+    /// also repeats that request after an upgrade, which is why `metrics` may differ.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         let Self { id, secret, name, access, metrics: _, is_enabled: _, created: _, holder: _ } = self;
@@ -116,8 +123,8 @@ impl SecretKey {
         Self(secret)
     }
 
-    /// Whether clients can use this secret, and nobody can guess it easily: 8 to 1024 bytes without control characters.
-    /// It has no space at its start or end, which people add by mistake and clients drop.
+    /// Whether the secret is acceptable: it must have 8 to 1024 bytes and no control characters. It must not begin or end with a
+    /// space either, because people add those by mistake and clients drop them.
     #[must_use]
     pub fn is_sound(&self) -> bool {
         (8..=1024).contains(&self.0.len()) && !self.0.contains(char::is_control) && self.0.trim() == self.0
@@ -136,7 +143,7 @@ impl fmt::Debug for SecretKey {
     }
 }
 
-/// Why something is not an access key.
+/// Which part of an access key is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AccessKeyError {
     #[error("an access key ID must have 3 to 128 letters, digits, single inner spaces and the characters . - _ @ +")]
@@ -148,7 +155,7 @@ pub enum AccessKeyError {
 }
 
 impl KeyId {
-    /// An id that no key has, and that no list can name.
+    /// An ID that no access key has, and that no ACL can name.
     pub(crate) const UNNAMED: Self = Self(SmolStr::new_static(""));
 
     #[must_use]
@@ -161,8 +168,9 @@ impl FromStr for KeyId {
     type Err = AccessKeyError;
 
     fn from_str(text: &str) -> Result<Self, AccessKeyError> {
-        let is_taken = |character: char| character.is_alphanumeric() || ".-_@+".contains(character);
-        let is_word = |word: &str| !word.is_empty() && word.chars().all(is_taken);
+        let is_allowed = |character: char| character.is_alphanumeric() || ".-_@+".contains(character);
+        // A space at either end, or two spaces in a row, make an empty word.
+        let is_word = |word: &str| !word.is_empty() && word.chars().all(is_allowed);
         if (3..=128).contains(&text.len()) && text.split(' ').all(is_word) {
             Ok(Self(SmolStr::new(text)))
         } else {
@@ -171,7 +179,7 @@ impl FromStr for KeyId {
     }
 }
 
-/// An id that may be the root key's: 3 to 128 bytes, without commas, control characters, and spaces at its ends.
+/// Parses an ID by the looser rules for the root key: 3 to 128 bytes, without commas, control characters, or spaces at its ends.
 #[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AnyKeyId(pub KeyId);
@@ -180,7 +188,7 @@ impl FromStr for AnyKeyId {
     type Err = AccessKeyError;
 
     fn from_str(text: &str) -> Result<Self, AccessKeyError> {
-        // A comma would end the id in the header `Authorization`.
+        // A comma would end the ID in the header `Authorization`.
         let is_signable = !text.contains(|character: char| character == ',' || character.is_control());
         if (3..=128).contains(&text.len()) && is_signable && text.trim() == text {
             Ok(Self(KeyId(SmolStr::new(text))))

@@ -1,8 +1,15 @@
-//! The claims of one single sign-on, as policies see them.
+//! The claims of one sign-in through single sign-on, as policies see them.
 //!
-//! Two tokens of one subject can say different things, such as the event that started a CI job. So claims belong to the console
-//! session or the temporary credentials that a token was exchanged for, and to the service accounts created with these. The user's
-//! record has only the *profile* of the latest sign-in, with which a provider can take permissions away from earlier ones.
+//! A *claim* is a field of the provider's ID token, such as `email`. Two tokens for the same subject can have different claims,
+//! such as the event that started a CI job. Claims therefore belong to the console session or the temporary credentials that a
+//! token was exchanged for, and to the service accounts created with these.
+//!
+//! The user's record has only a *profile*: the standard claims of the latest sign-in. It lets a provider take permissions away
+//! from the credentials of earlier sign-ins.
+//!
+//! A claim without a value is either *absent* or *unknown*. It is absent if the provider did not send it. It is unknown if the
+//! provider may have a value that we lack. Policies must tell these apart, so that a lack of information cannot get around a
+//! Deny.
 
 use alloc::borrow::ToOwned as _;
 use alloc::collections::BTreeMap;
@@ -11,11 +18,14 @@ use alloc::vec::Vec;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use serde_json::{Map, Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
+use super::json;
+
 /// The standard claims that describe a person.
-const ABOUT_PERSON: [&str; 18] = [
+const PERSON_CLAIMS: [&str; 18] = [
     "address",
     "birthdate",
     "email",
@@ -36,20 +46,21 @@ const ABOUT_PERSON: [&str; 18] = [
     "website",
 ];
 
-/// These describe a token. A profile has them only for credentials that lack claims of their own.
-const ABOUT_TOKEN: [&str; 3] = ["aud", "client_id", "scope"];
+/// The standard claims that describe a token. A profile has them only for the sake of credentials without claims of their own.
+const TOKEN_CLAIMS: [&str; 3] = ["aud", "client_id", "scope"];
 
-/// A session token refers to a longer claim of the profile by its digest, because proxies limit the size of headers.
+/// In a session token, a longer claim about the person is replaced by its digest, because proxies limit the size of headers.
 const MAX_INLINE_BYTES: usize = 2048;
 
-/// The text values of the standard claims, by name.
+/// The string values of the standard claims, by name.
 pub type Profile = BTreeMap<String, Vec<String>>;
 
-/// All claims of one sign-in. The default is that of a local user, who has none.
+/// All claims of one sign-in. The default has none, as for a user who does not use single sign-on.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TokenClaims {
+    /// Providers can send any JSON here.
     values: Map<String, Value>,
-    /// The claims whose values must be taken from the profile. They are unknown until then.
+    /// The digests of the [abridged](Self::abridged) claims. These claims are unknown until they are restored from the profile.
     digests: BTreeMap<String, String>,
     /// Whether the provider may have further claims. If so, a missing claim is unknown instead of absent.
     is_partial: bool,
@@ -60,10 +71,15 @@ impl TokenClaims {
         Self { values, ..Self::default() }
     }
 
-    /// The claims of credentials that have none of their own. All but the standard claims are unknown.
+    /// Returns the claims for credentials that have none of their own. All but the standard claims are unknown.
     pub(crate) fn from_profile(profile: &Profile) -> Self {
-        let values = profile_names().map(|name| (name.to_owned(), json!(profile.get(name))));
-        Self::new(values.collect()).into_partial()
+        let mut values = Map::new();
+        for name in profile_claim_names() {
+            // A standard claim that the profile lacks becomes null, so that it counts as absent instead of unknown.
+            let value = profile.get(name).cloned().map_or(Value::Null, Value::from);
+            values.insert(name.to_owned(), value);
+        }
+        Self::new(values).into_partial()
     }
 
     /// Makes the missing claims unknown.
@@ -75,101 +91,123 @@ impl TokenClaims {
         self.is_partial
     }
 
+    /// Returns a hash of all claims, under which policies that depend on them are cached.
     pub(crate) fn digest(&self) -> [u8; 32] {
-        Sha256::digest(self.to_json().to_string()).into()
+        let text = json::to_value(&StoredClaims::new(self)).to_string();
+        Sha256::digest(text).into()
     }
 
+    /// Returns the standard claims that have string values.
     pub(crate) fn profile(&self) -> Profile {
-        let claims = profile_names().map(|name| (name.to_owned(), self.texts(name)));
-        claims.filter(|(_, texts)| !texts.is_empty()).collect()
+        let claims = profile_claim_names().map(|name| (name.to_owned(), self.strings(name)));
+        claims.filter(|(_, strings)| !strings.is_empty()).collect()
     }
 
-    /// The values of a claim as text; none if it is absent. A dot in the name also leads into a nested object.
+    /// Returns the values of a claim as text. The list is empty if the claim is absent. A dot in the name can lead into a nested
+    /// object. The case of the name is ignored unless a claim matches it exactly.
     ///
-    /// Returns `None` if the claim is unknown, is an object, or is ambiguous because names differ only in case.
+    /// Returns `None` if the claim is unknown, is an object, or is ambiguous because several names differ only in case.
     pub(crate) fn values(&self, name: &str) -> Option<Vec<String>> {
-        self.items_of(name)?.map(text_of).collect()
+        self.look_up(name)?.map(scalar_to_text).collect()
     }
 
-    /// The first of the [values](Self::values), or an empty text if there is none.
+    /// Returns the first of the [values](Self::values), or an empty string if the claim is absent.
     pub(crate) fn first_value(&self, name: &str) -> Option<String> {
-        self.items_of(name)?.next().map_or(Some(String::new()), text_of)
+        match self.look_up(name)?.next() {
+            Some(first) => scalar_to_text(first),
+            None => Some(String::new()),
+        }
     }
 
-    fn items_of(&self, name: &str) -> Option<impl Iterator<Item = &Value>> {
-        if self.digests.keys().any(|omitted| omitted.eq_ignore_ascii_case(name)) {
+    /// Returns the claim's JSON values other than null, or `None` if the claim is unknown or ambiguous.
+    fn look_up(&self, name: &str) -> Option<impl Iterator<Item = &Value>> {
+        let is_abridged = self.digests.keys().any(|abridged| abridged.eq_ignore_ascii_case(name));
+        if is_abridged {
             return None;
         }
         let mut found = Vec::new();
-        find(&self.values, name, |one, other| one == other, &mut found);
+        collect_at_path(&self.values, name, |one, other| one == other, &mut found);
         if found.is_empty() {
-            find(&self.values, name, str::eq_ignore_ascii_case, &mut found);
+            collect_at_path(&self.values, name, str::eq_ignore_ascii_case, &mut found);
             let is_ambiguous = found.len() > 1;
-            if is_ambiguous || (found.is_empty() && self.is_partial) {
+            let is_unknown = found.is_empty() && self.is_partial;
+            if is_ambiguous || is_unknown {
                 return None;
             }
         }
-        Some(found.into_iter().flat_map(items).filter(|value| !value.is_null()))
+        Some(found.into_iter().flat_map(as_list).filter(|value| !value.is_null()))
     }
 
-    /// Replaces the long claims of the profile by their digests.
+    /// Replaces long claims about the person by their digests, to keep a session token small.
     pub(crate) fn abridged(mut self) -> Self {
-        for name in ABOUT_PERSON {
+        for name in PERSON_CLAIMS {
             let Some(value) = self.values.get(name) else { continue };
-            if value.to_string().len() > MAX_INLINE_BYTES && items(value).iter().all(Value::is_string) {
-                self.digests.insert(name.to_owned(), digest(&self.texts(name)));
+            let is_long = value.to_string().len() > MAX_INLINE_BYTES;
+            // A profile holds only strings, so other values could not be restored from it.
+            let is_restorable = as_list(value).iter().all(Value::is_string);
+            if is_long && is_restorable {
+                self.digests.insert(name.to_owned(), unordered_digest(&self.strings(name)));
                 self.values.remove(name);
             }
         }
         self
     }
 
-    /// Restores the [abridged](Self::abridged) claims that have not changed since.
+    /// Restores those [abridged](Self::abridged) claims whose values in the profile still match their digests.
     pub(crate) fn completed_from(mut self, profile: &Profile) -> Self {
-        for (name, texts) in profile {
-            if self.digests.get(name).is_some_and(|known| *known == digest(texts)) {
+        for (name, strings) in profile {
+            let is_unchanged = self.digests.get(name).is_some_and(|digest| *digest == unordered_digest(strings));
+            if is_unchanged {
                 self.digests.remove(name);
-                self.values.insert(name.clone(), json!(texts));
+                self.values.insert(name.clone(), strings.clone().into());
             }
         }
         self
     }
 
-    /// These claims, with what the latest sign-in says about the person.
+    /// Returns a copy in which the claims about the person are those of the latest sign-in.
     pub(crate) fn updated_from(&self, latest: &Profile) -> Self {
         let mut updated = self.clone();
-        for name in ABOUT_PERSON {
-            let texts = latest.get(name).cloned().unwrap_or_default();
-            if texts != self.texts(name) {
+        for name in PERSON_CLAIMS {
+            let latest_strings = latest.get(name).cloned().unwrap_or_default();
+            if latest_strings != self.strings(name) {
                 updated.digests.remove(name);
-                updated.values.insert(name.to_owned(), texts.into());
+                updated.values.insert(name.to_owned(), latest_strings.into());
             }
         }
         updated
     }
 
-    pub(super) fn to_json(&self) -> Value {
-        json!({ "values": self.values, "digests": self.digests, "partial": self.is_partial })
-    }
-
-    pub(super) fn from_json(value: &Value) -> Option<Self> {
-        Some(Self {
-            values: value["values"].as_object()?.clone(),
-            digests: serde_json::from_value(value["digests"].clone()).ok()?,
-            is_partial: value["partial"].as_bool()?,
-        })
-    }
-
-    fn texts(&self, name: &str) -> Vec<String> {
-        self.values.get(name).into_iter().flat_map(items).filter_map(Value::as_str).map(String::from).collect()
+    /// Returns the string values of the top-level claim with exactly this name.
+    fn strings(&self, name: &str) -> Vec<String> {
+        self.values.get(name).map(strings_in).unwrap_or_default()
     }
 }
 
-fn profile_names() -> impl Iterator<Item = &'static str> {
-    ABOUT_PERSON.into_iter().chain(ABOUT_TOKEN)
+/// The JSON of [`TokenClaims`], in session tokens and in the records of service accounts.
+#[derive(Serialize, Deserialize)]
+pub(super) struct StoredClaims {
+    values: Map<String, Value>,
+    digests: BTreeMap<String, String>,
+    partial: bool,
 }
 
-fn text_of(value: &Value) -> Option<String> {
+impl StoredClaims {
+    pub(super) fn new(claims: &TokenClaims) -> Self {
+        let TokenClaims { values, digests, is_partial } = claims.clone();
+        Self { values, digests, partial: is_partial }
+    }
+
+    pub(super) fn into_claims(self) -> TokenClaims {
+        TokenClaims { values: self.values, digests: self.digests, is_partial: self.partial }
+    }
+}
+
+fn profile_claim_names() -> impl Iterator<Item = &'static str> {
+    PERSON_CLAIMS.into_iter().chain(TOKEN_CLAIMS)
+}
+
+fn scalar_to_text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
         Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
@@ -177,29 +215,41 @@ fn text_of(value: &Value) -> Option<String> {
     }
 }
 
-fn items(value: &Value) -> &[Value] {
+/// Treats a single value as a list with one item.
+fn as_list(value: &Value) -> &[Value] {
     value.as_array().map_or(core::slice::from_ref(value), Vec::as_slice)
 }
 
-/// Collects the values at this path. The path cannot simply be split, because names such as `kubernetes.io` contain dots.
-fn find<'a>(object: &'a Map<String, Value>, path: &str, is_same: fn(&str, &str) -> bool, found: &mut Vec<&'a Value>) {
+/// Returns the strings in a claim, which may be a single value or a list.
+pub(super) fn strings_in(claim: &Value) -> Vec<String> {
+    as_list(claim).iter().filter_map(Value::as_str).map(String::from).collect()
+}
+
+/// Collects the values at a dotted path. The path cannot simply be split, because names such as `kubernetes.io` contain dots.
+fn collect_at_path<'a>(
+    object: &'a Map<String, Value>,
+    path: &str,
+    names_match: fn(&str, &str) -> bool,
+    found: &mut Vec<&'a Value>,
+) {
     for (name, value) in object {
-        let Some((_, rest)) = path.split_at_checked(name.len()).filter(|(start, _)| is_same(start, name)) else {
+        let Some((start, rest)) = path.split_at_checked(name.len()) else { continue };
+        if !names_match(start, name) {
             continue;
-        };
+        }
         if rest.is_empty() {
             found.push(value);
         } else if let Some(inner_path) = rest.strip_prefix('.') {
-            for inner in items(value).iter().filter_map(Value::as_object) {
-                find(inner, inner_path, is_same, found);
+            for inner in as_list(value).iter().filter_map(Value::as_object) {
+                collect_at_path(inner, inner_path, names_match, found);
             }
         }
     }
 }
 
-/// Providers list the same groups in varying order, so the order does not count.
-fn digest(texts: &[String]) -> String {
-    let mut sorted = texts.to_vec();
+/// Hashes a list regardless of its order, because providers list the same groups in varying order.
+fn unordered_digest(strings: &[String]) -> String {
+    let mut sorted = strings.to_vec();
     sorted.sort_unstable();
     URL_SAFE_NO_PAD.encode(Sha256::digest(Value::from(sorted).to_string()))
 }
@@ -207,6 +257,7 @@ fn digest(texts: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use serde_json::json;
 
     use super::*;
 
@@ -247,9 +298,9 @@ mod tests {
         #[test]
         fn an_abridged_claim_is_its_own_value_or_unknown(groups in prop::collection::vec("[a-z]{30}", 0..200)) {
             let own = claims(json!({ "groups": groups }));
-            let sent = own.clone().abridged().to_json();
+            let sent = json::to_value(&StoredClaims::new(&own.clone().abridged()));
             prop_assert!(sent.to_string().len() < MAX_INLINE_BYTES + 100);
-            let received = TokenClaims::from_json(&sent).unwrap();
+            let received = json::read::<StoredClaims>(&sent).unwrap().into_claims();
             prop_assert_eq!(&received.clone().completed_from(&own.profile()), &own);
             let later = claims(json!({ "groups": ["admins"] })).profile();
             prop_assert!(received.completed_from(&later).values("groups").is_none_or(|found| found == groups));

@@ -1,7 +1,8 @@
-//! Slows down clients that try one secret after the other.
+//! Slows down clients that guess secrets.
 //!
-//! Each failed login costs its address a second. The first ten seconds are free, so a client with a misspelt secret notices
-//! nothing. Above, the refusals wait: for as long as the address is in debt, and for five seconds at most.
+//! Each failed login adds one second to the *debt* of the client's address, and the debt shrinks as time passes. The first ten
+//! seconds of debt have no effect, so a client with a misspelled secret notices nothing. Any further debt delays the refusal, by
+//! five seconds at most.
 
 use alloc::collections::BTreeMap;
 use core::net::IpAddr;
@@ -9,45 +10,52 @@ use core::time::Duration;
 
 use crate::base::time::Instant;
 
-const COST: Duration = Duration::from_secs(1);
+const DEBT_PER_FAILURE: Duration = Duration::from_secs(1);
 
-/// The debt that has no effect.
-const FREE: Duration = Duration::from_secs(10);
+/// This much debt causes no delay.
+const FREE_DEBT: Duration = Duration::from_secs(10);
 
-/// The longest time that a refusal waits.
-const LONGEST: Duration = Duration::from_secs(5);
+const MAX_DELAY: Duration = Duration::from_secs(5);
 
-/// The most addresses that are remembered.
-const MOST: usize = 4096;
+/// Limits the memory that clients with many addresses can take up.
+const MAX_ADDRESSES: usize = 4096;
 
-/// The addresses from which logins have failed a moment ago, and when each is out of debt.
+/// The addresses from which logins have failed recently.
 #[derive(Debug, Default)]
-pub struct FailedLogins(BTreeMap<IpAddr, Instant>);
+pub struct FailedLogins {
+    /// When each address will be out of debt.
+    debt_ends: BTreeMap<IpAddr, Instant>,
+}
 
 impl FailedLogins {
-    /// A login from this address has failed. Returns how long the refusal has to wait.
+    /// Records a failed login from this address, and returns how long to delay the refusal.
     pub fn note(&mut self, now: Instant, from: IpAddr) -> Duration {
-        let from = network(from);
-        if self.0.len() >= MOST && !self.0.contains_key(&from) {
+        let network = client_network(from);
+        if self.debt_ends.len() >= MAX_ADDRESSES && !self.debt_ends.contains_key(&network) {
             self.make_room(now);
         }
-        let free_at = self.0.entry(from).or_insert(now);
-        let debt = (free_at.saturating_since(now) + COST).min(FREE + LONGEST);
-        *free_at = now + debt;
-        debt.saturating_sub(FREE)
+        let debt_end = self.debt_ends.entry(network).or_insert(now);
+        let old_debt = debt_end.saturating_since(now);
+        let debt = (old_debt + DEBT_PER_FAILURE).min(FREE_DEBT + MAX_DELAY);
+        *debt_end = now + debt;
+        debt.saturating_sub(FREE_DEBT)
     }
 
+    /// Forgets the addresses that are out of debt or, if there are none, the one with the least debt.
     fn make_room(&mut self, now: Instant) {
-        self.0.retain(|_, free_at| *free_at > now);
-        if self.0.len() >= MOST {
-            let least = self.0.iter().min_by_key(|(_, free_at)| **free_at).map(|(from, _)| *from);
-            least.map(|from| self.0.remove(&from));
+        self.debt_ends.retain(|_, debt_end| *debt_end > now);
+        if self.debt_ends.len() < MAX_ADDRESSES {
+            return;
+        }
+        if let Some((&network, _)) = self.debt_ends.iter().min_by_key(|(_, debt_end)| **debt_end) {
+            self.debt_ends.remove(&network);
         }
     }
 }
 
-/// The part of an address that a client cannot change as it likes: of version 6, the first 64 bits.
-pub(crate) fn network(address: IpAddr) -> IpAddr {
+/// Returns the part of an address that a client cannot change at will: all of an IPv4 address, or the first 64 bits of an IPv6
+/// address.
+pub(super) fn client_network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(address) => address.into(),
         IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
@@ -66,7 +74,8 @@ mod tests {
 
     #[test]
     fn many_failures_in_a_row_wait() {
-        let (mut failed, from) = (FailedLogins::default(), IpAddr::from([10, 0, 0, 1]));
+        let mut failed = FailedLogins::default();
+        let from = IpAddr::from([10, 0, 0, 1]);
         assert!((0..10).all(|_| failed.note(at(0), from).is_zero()));
         let waits: alloc::vec::Vec<_> = (0..7).map(|_| failed.note(at(0), from).as_secs()).collect();
         assert_eq!(waits, [1, 2, 3, 4, 5, 5, 5]);
@@ -91,6 +100,6 @@ mod tests {
         for number in 0..5_000 {
             failed.note(at(0), Ipv4Addr::from_bits(number).into());
         }
-        assert_eq!(failed.0.len(), MOST);
+        assert_eq!(failed.debt_ends.len(), MAX_ADDRESSES);
     }
 }

@@ -1,63 +1,87 @@
-//! What a store remembers about imports, so that a repeated import reverts no local change.
+//! What a store remembers about imports, so that a repeated import does not revert local changes.
 //!
-//! An import finds its work by comparing two stores, which does not tell on which side something has changed. So the server
-//! notes the object keys that its clients delete or change, and the import notes how it has left each setting and user.
+//! An import finds its work by comparing two stores, and a difference does not show on which side something has changed. So the
+//! server records the object keys that its clients delete or change, and the import records how it has left each setting and
+//! user.
 //!
-//! Object keys are noted only while the bucket has the setting `TRACKING`. Without it, any key may have been changed.
+//! Object keys are recorded only while the bucket has the setting `TRACKING`. Without it, an import must assume that any object
+//! may have been changed.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString as _};
 
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::identity::list;
+use super::json::{self, FieldError};
 use crate::object::origin::Site;
 
-/// The name of a bucket setting. Each write reads its bucket's settings anyway, so other buckets pay nothing.
+/// The name of the bucket setting that turns tracking on. Each write reads its bucket's settings anyway, so the check costs other
+/// buckets nothing.
 pub(crate) const TRACKING: &str = "import-tracking";
 
-/// Tracking ends beyond this many changed keys. The bucket is then in normal use, and its deletions must not stay slower.
+/// Tracking ends when more object keys than this have changed. The bucket is then in normal use, and tracking would keep slowing
+/// down its deletions.
 pub(crate) const MAX_CHANGED_KEYS: usize = 1000;
 
-/// For each name, a digest of the value as the import has left it.
+/// Maps the name of each setting or user to a digest of its value as the import has left it.
 pub type Digests = BTreeMap<String, String>;
 
-/// The record of an imported bucket. It outlives the bucket, because deleting that is a local change too.
+/// The record of an imported bucket. It outlives the bucket, because deleting the bucket is a local change too.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImportedBucket {
-    /// Tells the bucket from a later one of the same name.
+    /// Identifies the local bucket. A later bucket with the same name has a different site.
     pub(crate) site: Site,
+    /// Identifies the bucket in the other store.
     pub(crate) source: Site,
-    /// Digests of the object keys that clients have deleted, retagged or unlocked.
+    /// Digests of the keys of the objects that clients have deleted, retagged or unlocked.
     pub(crate) changed_keys: BTreeSet<String>,
     pub(crate) settings: Digests,
 }
 
+#[derive(Serialize, Deserialize)]
+#[serde(tag = "kind", rename = "imported bucket")]
+struct StoredImportedBucket {
+    site: String,
+    source: String,
+    changed_keys: BTreeSet<String>,
+    settings: Digests,
+}
+
 impl ImportedBucket {
+    /// Returns the stored form, which the admin API also sends to `lode import`.
     pub(crate) fn to_json(&self) -> Value {
-        json!({
-            "kind": "imported bucket", "site": self.site.to_string(), "source": self.source.to_string(),
-            "changed_keys": self.changed_keys, "settings": self.settings,
+        json::to_value(&StoredImportedBucket {
+            site: self.site.to_string(),
+            source: self.source.to_string(),
+            changed_keys: self.changed_keys.clone(),
+            settings: self.settings.clone(),
         })
     }
 
     pub(crate) fn from_json(value: &Value) -> Option<Self> {
-        Some(Self {
-            site: Site::read(value["site"].as_str()?)?,
-            source: Site::read(value["source"].as_str()?)?,
-            changed_keys: list(&value["changed_keys"])?,
-            settings: read_digests(&value["settings"])?,
+        Self::try_from_json(value).ok()
+    }
+
+    pub(super) fn try_from_json(value: &Value) -> Result<Self, FieldError> {
+        let stored: StoredImportedBucket = json::read(value)?;
+        Ok(Self {
+            site: Site::read(&stored.site).ok_or_else(|| FieldError::invalid("site"))?,
+            source: Site::read(&stored.source).ok_or_else(|| FieldError::invalid("source"))?,
+            changed_keys: stored.changed_keys,
+            settings: stored.settings,
         })
     }
 }
 
+/// Returns `None` unless the value is a JSON object of strings.
 pub(crate) fn read_digests(value: &Value) -> Option<Digests> {
-    serde_json::from_value(value.clone()).ok()
+    json::read(value).ok()
 }
 
-/// 16 hexadecimal digits.
+/// Returns the first 16 hexadecimal digits of the text's SHA-256 hash.
 pub(crate) fn digest(text: &str) -> String {
     let mut digits = format!("{:x}", Sha256::digest(text));
     digits.truncate(16);

@@ -32,7 +32,7 @@ pub fn tokens(data: &[u8]) {
 fn provider() -> Provider {
     let settings = [("CONFIG_URL", "http://login:8080/x"), ("CLIENT_ID", "lode"), ("CLAIM_USERINFO", "on")];
     let variables = settings.map(|(name, value)| (format!("LODE_OPENID_{name}"), value.to_owned()));
-    Provider::all_of(&variables.into()).expect("they are valid").remove(0)
+    Provider::from_variables(&variables.into()).expect("they are valid").remove(0)
 }
 
 fn session_token(text: &str) {

@@ -59,7 +59,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     let mut server = ApiServer::builder(address, bus).config(config).limits(args.bounds.limits()).workers(workers);
     server = server
         .providers(providers)
-        .targets(targets::logged(&Target::all_of(Environment::of_process().iter())))
+        .targets(targets::logged(&Target::from_variables(Environment::of_process().iter())))
         .default_undo(args.s3.undo.default_undo);
     if args.require_key {
         server = server.require_key();

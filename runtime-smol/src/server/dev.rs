@@ -110,7 +110,7 @@ impl Cluster {
         let workers = || Arc::clone(&process.workers);
         let providers = providers::of(&Environment::of_process())?;
         providers::log(&providers);
-        let targets = targets::logged(&Target::all_of(Environment::of_process().iter()));
+        let targets = targets::logged(&Target::from_variables(Environment::of_process().iter()));
         let mut s3_addresses = layout.s3();
         let mut console = catalog.and_then(|(_, s3)| s3.console());
         let mut website = catalog.and_then(|(_, s3)| s3.website());

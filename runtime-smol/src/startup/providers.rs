@@ -22,7 +22,7 @@ pub(crate) fn of(environment: &Environment) -> Result<Vec<Provider>, Failure> {
             None => variables.insert(name, value),
         };
     }
-    Provider::all_of(&variables).map_err(Failure::Usage)
+    Provider::from_variables(&variables).map_err(Failure::Usage)
 }
 
 /// Logs what clients and the operator need to know about each.

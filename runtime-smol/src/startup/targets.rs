@@ -2,7 +2,7 @@
 
 use lode_core::auth::target::Target;
 
-/// Logs what [`Target::all_of`] has found. An invalid target does not stop the start, since earlier releases ignored it.
+/// Logs what [`Target::from_variables`] has found. An invalid target does not stop the start, since earlier releases ignored it.
 pub(crate) fn logged(found: &[Result<Target, String>]) -> Vec<Target> {
     for target in found {
         match target {

@@ -8,22 +8,25 @@ use core::str::FromStr;
 use crate::base::name::escape::{escape_except, is_unreserved, unescape};
 use crate::object::{Bucket, Key};
 
-/// What a key may do, and where.
+/// The permissions of an access key: what it may do, and where.
 ///
-/// *Text format*, used in databases and in the queries of Lode's own interface:
-/// `rights=read-only&bucket=photos&bucket=films&prefix=a/`. In the values, everything is escaped except letters, digits
-/// and `-._~/`. A text with anything else in it is refused, so that a release that knows less never allows more.
-/// `rights=metrics` alone is read as access to no bucket, and written in a form that earlier releases understand.
+/// # Text format
+///
+/// The catalog and the queries of the HTTP API use the form `rights=read-only&bucket=photos&bucket=films&prefix=a/`. In the
+/// values, everything except letters, digits and `-._~/` is escaped. Unknown parts are refused instead of ignored, so that an
+/// older release never allows more than a newer one intended.
+///
+/// `rights=metrics` on its own is read as access to no bucket. It is written in a form that earlier releases understand.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Access {
     pub rights: Rights,
-    /// The buckets; if there are none, all.
+    /// The buckets that the access key is limited to. An empty set means all buckets.
     pub buckets: BTreeSet<Bucket>,
-    /// What the keys of objects must begin with; if there are none, anything. They apply to each of the buckets.
+    /// Object keys must begin with one of these, in each of the buckets. An empty set means all objects.
     pub prefixes: BTreeSet<Key>,
 }
 
-/// Whether a key may read, write or both.
+/// Whether an access key may read, write or both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rights {
     ReadOnly,
@@ -31,7 +34,7 @@ pub enum Rights {
     ReadWrite,
 }
 
-/// What a call does with an object.
+/// The permission that a request needs for an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Right {
     Read,
@@ -40,37 +43,40 @@ pub enum Right {
 }
 
 impl Access {
-    /// Everything, everywhere.
+    /// Permission to read and write all objects in all buckets.
     pub const FULL: Self = Self { rights: Rights::ReadWrite, buckets: BTreeSet::new(), prefixes: BTreeSet::new() };
 
-    /// Nothing: no client can use the one bucket that it sees.
+    /// No permissions at all. An empty set of buckets would mean all buckets, so this names an internal bucket that no client can
+    /// use.
     pub(crate) fn none() -> Self {
         Self { rights: Rights::ReadOnly, buckets: [Bucket::uploads()].into(), prefixes: BTreeSet::new() }
     }
 
-    /// Whether the key may create and delete any bucket.
+    /// Whether the access key may create and delete any bucket.
     #[must_use]
     pub fn creates_buckets(&self) -> bool {
         self.rights.include(Right::Write) && self.buckets.is_empty() && self.prefixes.is_empty()
     }
 
-    /// Whether the key may give settings to this bucket when it creates it: locks, tags, an object ownership or an ACL. A key
-    /// for some buckets needs the same rights as to change them later.
+    /// Whether the access key may configure this bucket while creating it, with locks, tags, an object ownership or an ACL. An
+    /// access key that is limited to some buckets needs the same permissions for this as for changing those settings later.
     #[must_use]
     pub fn sets_up(&self, bucket: &Bucket) -> bool {
         self.creates_buckets() || (self.may(Right::Read, bucket, "") && self.may(Right::Write, bucket, ""))
     }
 
-    /// Whether the key may read or write an object; or, with a prefix in place of `key`, all objects that begin with it.
+    /// Whether the access key may read or write the object with this object key. If `key` is a prefix, the answer is about all
+    /// objects whose keys begin with it.
     #[must_use]
     pub fn may(&self, right: Right, bucket: &Bucket, key: &str) -> bool {
-        let is_below = |prefix: &Key| key.starts_with(prefix.as_str());
-        self.rights.include(right)
-            && self.sees(bucket)
-            && (self.prefixes.is_empty() || self.prefixes.iter().any(is_below))
+        self.rights.include(right) && self.sees(bucket) && self.prefixes_allow(key)
     }
 
-    /// Whether the key has any rights in this bucket.
+    fn prefixes_allow(&self, key: &str) -> bool {
+        self.prefixes.is_empty() || self.prefixes.iter().any(|prefix| key.starts_with(prefix.as_str()))
+    }
+
+    /// Whether the access key has any permissions in this bucket.
     #[must_use]
     pub fn sees(&self, bucket: &Bucket) -> bool {
         self.buckets.is_empty() || self.buckets.contains(bucket)
@@ -78,10 +84,11 @@ impl Access {
 }
 
 impl Rights {
+    /// Each variant with its name in the text format.
     pub(crate) const ALL: [(Self, &'static str); 3] =
         [(Self::ReadOnly, "read-only"), (Self::WriteOnly, "write-only"), (Self::ReadWrite, "read-write")];
 
-    /// Whether these rights include that one.
+    /// Whether these permissions include that one.
     #[must_use]
     pub const fn include(self, right: Right) -> bool {
         match self {
@@ -109,8 +116,8 @@ impl fmt::Display for Access {
             write!(f, "&bucket={bucket}")?;
         }
         for prefix in &self.prefixes {
-            let stays = |byte| is_unreserved(byte) || byte == b'/';
-            write!(f, "&prefix={}", escape_except(prefix.as_str().as_bytes(), stays))?;
+            let stays_unescaped = |byte| is_unreserved(byte) || byte == b'/';
+            write!(f, "&prefix={}", escape_except(prefix.as_str().as_bytes(), stays_unescaped))?;
         }
         Ok(())
     }
@@ -123,40 +130,51 @@ impl FromStr for Access {
         if text == "rights=metrics" {
             return Ok(Self::none());
         }
-        let (mut rights, mut buckets, mut prefixes) = (None, BTreeSet::new(), BTreeSet::new());
-        for pair in text.split('&') {
-            let (name, value) = pair.split_once('=').ok_or_else(|| AccessError::unknown(pair))?;
-            let value = unescape(value.as_bytes()).ok().and_then(|bytes| String::from_utf8(bytes.into_owned()).ok());
-            let value = value.ok_or_else(|| AccessError::unknown(pair))?;
-            let invalid = |reason: String| AccessError::Invalid { value: shortened(&value), reason };
+        let mut rights = None;
+        let mut buckets = BTreeSet::new();
+        let mut prefixes = BTreeSet::new();
+        for part in text.split('&') {
+            let (name, escaped_value) = part.split_once('=').ok_or_else(|| AccessError::unknown(part))?;
+            let value = unescape_text(escaped_value).ok_or_else(|| AccessError::unknown(part))?;
             match name {
-                "rights" if value == "metrics" => {
-                    return Err(invalid(
-                        "a metrics-only access key has no buckets, prefixes or other permissions".into(),
-                    ));
-                }
                 "rights" => {
-                    let known = Rights::ALL.iter().find(|(_, name)| *name == value).map(|(rights, _)| *rights);
-                    let known = known
-                        .ok_or_else(|| invalid("permissions must be read-only, write-only or read-write".into()))?;
-                    if rights.replace(known).is_some() {
+                    let parsed = parse_rights(&value)?;
+                    if rights.is_some() {
                         return Err(AccessError::Rights);
                     }
+                    rights = Some(parsed);
                 }
                 "bucket" => {
-                    buckets.insert(value.parse::<Bucket>().map_err(|error| invalid(error.to_string()))?);
+                    buckets.insert(value.parse::<Bucket>().map_err(|error| AccessError::invalid(&value, error))?);
                 }
                 "prefix" => {
-                    prefixes.insert(value.parse::<Key>().map_err(|error| invalid(error.to_string()))?);
+                    prefixes.insert(value.parse::<Key>().map_err(|error| AccessError::invalid(&value, error))?);
                 }
-                _ => return Err(AccessError::unknown(pair)),
+                _ => return Err(AccessError::unknown(part)),
             }
         }
         Ok(Self { rights: rights.ok_or(AccessError::Rights)?, buckets, prefixes })
     }
 }
 
-/// Why a text does not say what a key may do.
+fn unescape_text(escaped: &str) -> Option<String> {
+    let bytes = unescape(escaped.as_bytes()).ok()?;
+    String::from_utf8(bytes.into_owned()).ok()
+}
+
+fn parse_rights(value: &str) -> Result<Rights, AccessError> {
+    if value == "metrics" {
+        // The caller has already handled `rights=metrics` on its own, so here it is combined with other parts.
+        let reason = "a metrics-only access key has no buckets, prefixes or other permissions";
+        return Err(AccessError::invalid(value, reason));
+    }
+    match Rights::ALL.into_iter().find(|(_, name)| *name == value) {
+        Some((rights, _)) => Ok(rights),
+        None => Err(AccessError::invalid(value, "permissions must be read-only, write-only or read-write")),
+    }
+}
+
+/// Why a text is not a valid [`Access`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AccessError {
     #[error("give the access key's permissions exactly once: rights=read-only, rights=write-only or rights=read-write")]
@@ -172,8 +190,13 @@ impl AccessError {
     fn unknown(part: &str) -> Self {
         Self::Unknown { part: shortened(part) }
     }
+
+    fn invalid(value: &str, reason: impl fmt::Display) -> Self {
+        Self::Invalid { value: shortened(value), reason: reason.to_string() }
+    }
 }
 
+/// Limits how much of the input an error message repeats.
 fn shortened(text: &str) -> String {
     text.chars().take(80).collect()
 }

@@ -6,7 +6,8 @@ use core::str::FromStr;
 use super::{Access, AccessKey};
 use crate::object::Bucket;
 
-/// The manual of earlier releases limited Prometheus's access key to this bucket, and setup scripts still do.
+/// The manual of earlier releases limited Prometheus's access key to a bucket with this name, and setup scripts still do that.
+/// Such an access key must go on seeing all metrics.
 const MONITORING_BUCKET: &str = "none-of-ours";
 
 /// Which buckets an access key sees in the metrics.
@@ -19,7 +20,7 @@ pub enum MetricsScope {
     OwnBuckets,
 }
 
-/// A text is not a [`MetricsScope`].
+/// The text is not a [`MetricsScope`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("metrics must be all or own-buckets")]
 pub struct MetricsScopeError;
@@ -28,9 +29,10 @@ impl MetricsScope {
     /// The scope for a new access key with these permissions.
     #[must_use]
     pub fn for_new_key(access: &Access) -> Self {
-        let is_for_monitoring =
-            *access == Access::none() || access.buckets.iter().map(Bucket::as_str).eq([MONITORING_BUCKET]);
-        if is_for_monitoring || access.buckets.is_empty() { Self::All } else { Self::OwnBuckets }
+        let has_only_monitoring_bucket = access.buckets.iter().map(Bucket::as_str).eq([MONITORING_BUCKET]);
+        let is_for_monitoring = *access == Access::none() || has_only_monitoring_bucket;
+        let has_all_buckets = access.buckets.is_empty();
+        if is_for_monitoring || has_all_buckets { Self::All } else { Self::OwnBuckets }
     }
 
     /// Its name in the catalog, in files and in responses.
@@ -52,7 +54,7 @@ impl FromStr for MetricsScope {
 }
 
 impl AccessKey {
-    /// The only buckets about which the metrics may tell this access key, or `None` if there is no such limit.
+    /// The buckets whose metrics this access key may see, or `None` if it may see those of all buckets.
     #[must_use]
     pub fn buckets_in_metrics(&self) -> Option<&BTreeSet<Bucket>> {
         let is_limited = self.metrics == MetricsScope::OwnBuckets && !self.access.buckets.is_empty();

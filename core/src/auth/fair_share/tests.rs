@@ -14,7 +14,7 @@ fn client(number: u8) -> Client {
     Client::of_address(address(number))
 }
 
-/// Drives the shares, and keeps its own books. A request is its client and a number.
+/// Drives the shares, and tracks independently who holds what. A request is its client's number and a serial number.
 struct Bench {
     shares: RequestShares<(u8, usize)>,
     running: BTreeMap<(u8, usize), Ticket>,
@@ -99,7 +99,7 @@ proptest! {
         prop_assert!(limit <= 9 || bench.ask(200));
         bench.let_displaced_end();
         (0..limit).for_each(|_| bench.end(0));
-        prop_assert!(bench.shares.taken() == 0 && bench.shares.holdings.clients.is_empty());
+        prop_assert!(bench.shares.taken() == 0 && bench.shares.slots.clients.is_empty());
     }
 
     #[test]
@@ -116,7 +116,8 @@ proptest! {
 
     #[test]
     fn memory_is_bounded_and_all_comes_back(asks in vec((0..4_u8, 1..300_usize, any::<bool>()), 0..100)) {
-        let (mut memory, mut granted) = (MemoryShares::new(2000), Vec::new());
+        let mut memory = MemoryShares::new(2000);
+        let mut granted = Vec::new();
         for (by, bytes, gives_back) in asks {
             let is_plenty = memory.taken_bytes() + bytes <= 1750;
             if memory.take(Some(&client(by)), bytes) {
@@ -148,8 +149,8 @@ fn one_client_gets_nearly_all_and_a_few_requests_of_others_cost_it_nothing() {
 
 #[test]
 fn a_network_of_version_6_is_one_client() {
-    let of = |network, host| Client::of_address([0x2001, 0xdb8, 0, network, 0, 0, 0, host].into());
-    assert_eq!(BTreeSet::from([of(0, 1), of(0, 2), of(1, 1)]).len(), 2);
+    let client_at = |network, host| Client::of_address([0x2001, 0xdb8, 0, network, 0, 0, 0, host].into());
+    assert_eq!(BTreeSet::from([client_at(0, 1), client_at(0, 2), client_at(1, 1)]).len(), 2);
 }
 
 #[test]

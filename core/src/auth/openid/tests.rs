@@ -14,7 +14,7 @@ use crate::base::time::WallTime;
 const NOW: WallTime = WallTime::from_millis(1_000_000);
 
 fn providers(variables: &[(&str, &str)]) -> Result<Vec<Provider>, String> {
-    Provider::all_of(&variables.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect())
+    Provider::from_variables(&variables.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect())
 }
 
 fn provider() -> Provider {
@@ -26,7 +26,9 @@ fn provider() -> Provider {
 fn token(algorithm: &str, changes: &Value) -> String {
     let mut claims =
         json!({ "iss": "us", "aud": ["lode"], "sub": "7", "exp": 1001, "iat": 990, "nonce": "n", "policy": "a, b" });
-    changes.as_object().unwrap().iter().for_each(|(name, value)| claims[name] = value.clone());
+    for (name, value) in changes.as_object().unwrap() {
+        claims[name] = value.clone();
+    }
     let [header, claims] = [json!({ "alg": algorithm }), claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
     format!("{header}.{claims}.AAAA")
 }

@@ -110,7 +110,7 @@ fn minios_variables_become_these_settings() {
         Ok(target) => Identity::Target(Arc::new(target)).to_json().to_string(),
         Err(message) => message,
     };
-    let found: Vec<_> = Target::all_of(variables.into_iter()).into_iter().map(describe).collect();
+    let found: Vec<_> = Target::from_variables(variables.into_iter()).into_iter().map(describe).collect();
     let expected = [
         r#"{"kind":"target","settings":{"auto_deleted":false,"durable":true,"enable":true,"exchange":"e","exchange_type":"topic","routing_key":"r","url":"amqp://host"}}"#,
         "the target C of MINIO_NOTIFY_WEBHOOK_* is ignored: ENABLE is not on",

@@ -239,7 +239,7 @@ impl Change {
 
 impl Sight {
     pub(crate) fn standing(&self) -> Option<Standing> {
-        Standing::of_json(&self.record.as_ref()?.parse().ok()?)
+        Standing::from_json(&self.record.as_ref()?.parse().ok()?).ok()
     }
 }
 

@@ -67,7 +67,7 @@ impl Admin<'_> {
         let (service, bucket, mut settings) = (self.service, self.bucket()?, self.json()?);
         let (record, catalog) = (service.bucket_record(&bucket).await?, service.current_catalog().await?);
         let url = url_of(&member::<String>(&settings, "url")?.unwrap_or_default(), &bucket).map_err(invalid)?;
-        let (id, others) = (TargetId::of_replica(&bucket, &url), self.replicas().await?);
+        let (id, others) = (TargetId::for_replica(&bucket, &url), self.replicas().await?);
         settings["bucket"] = bucket.as_str().into();
         settings["site"] = site_of(&record).to_string().into();
         settings["url"] = url.as_str().into();

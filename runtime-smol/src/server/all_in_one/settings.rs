@@ -150,7 +150,7 @@ impl Settings {
             cluster,
             is_cors_of_minio,
             tls_key: certificates.map(|found| found.key),
-            targets: Target::all_of(minio.environment.iter()),
+            targets: Target::from_variables(minio.environment.iter()),
             leftovers: minio.finish(!providers.is_empty()),
             providers,
         })
