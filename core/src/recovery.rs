@@ -1,6 +1,6 @@
 //! Recovers a catalog that is lost, restored from a backup, or behind: one procedure for all three.
 //!
-//! This is the top floor, and may use all others.
+//! This is the top layer, and may use all others.
 //!
 //! It takes what the catalog has, adopts the blobs on the data servers that it lacks, and applies the [change
 //! log](crate::catalog::changes). Of two statements about the same thing, the later one counts, so a backup only saves work.
@@ -13,18 +13,28 @@
 //! | [`preview`](Survey::preview)                 | reports what would be done                                             |
 //! | [`mend`](Survey::mend), or [`accept`](Survey::accept) | changes the catalog, or keeps it as it is; gives it a new id  |
 //!
-//! The [`Driver`] sorts. In memory there are only the buckets, the access keys, the users, and the versions of a few keys. The catalog is
-//! stale until the last request, and the data servers only get labels. So a recovery can be interrupted and begun again.
+//! The [`Driver`] sorts the findings in a temporary file. Only the buckets, the access keys, the users, and the versions of a few
+//! object keys are in memory. The catalog stays stale until the last request, and nothing but labels is written to the data
+//! servers. So a recovery can be interrupted and begun again.
 //!
-//! [`rebuild`](crate::catalog::rebuild) says which versions the blobs of a key become.
+//! A *run* is the life of one API server process, and each blob ID names the run that uploaded the blob. A *holder* is a data
+//! server with a copy or a shard of a blob.
+//!
+//! To read the source, begin with `survey.rs`, which gathers the evidence. `buckets.rs` and `key.rs` make plans from it, and
+//! `mend.rs` carries them out. [`rebuild`](crate::catalog::rebuild) says which versions the blobs of a key become.
 
+mod access_keys;
 mod buckets;
+mod clue;
 mod displaced;
+mod evidence;
 mod finding;
 mod history;
 mod holders;
 mod identities;
+mod io;
 mod key;
+mod log;
 mod mend;
 mod parts;
 mod placeholder;
@@ -32,6 +42,7 @@ mod proof;
 mod revival;
 mod secrets;
 mod sharing;
+mod sort_file;
 mod survey;
 
 #[cfg(test)]
@@ -46,14 +57,16 @@ use core::time::Duration;
 
 pub use futures_util::future::BoxFuture;
 
-use self::finding::Clue;
+use self::clue::Clue;
+use self::io::Io;
+use self::log::Log;
+use self::revival::LastWrites;
 pub use self::survey::Survey;
 use crate::auth::access_key::{AccessKey, KeyId};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{self, ChangeRequest};
-use crate::catalog::query::{self, Query};
+use crate::catalog::query;
 use crate::catalog::rebuild::{FoundCopy, Rebuild};
 use crate::catalog::settings_copy::{self, FoundSettings, Series};
 pub use crate::catalog::stale::UNFINISHED;
@@ -100,7 +113,7 @@ pub trait Driver: Sync {
         Box::pin(core::future::ready(()))
     }
 
-    /// Tells the operator.
+    /// Reports progress and results to the operator.
     fn report(&self, event: Event<'_>);
 }
 
@@ -178,7 +191,7 @@ pub enum Event<'a> {
     Restored { held: &'a HeldBlob, is_guessed: bool },
     /// This version was overwritten or removed.
     Removed { path: &'a ObjectPath, version: Version },
-    /// The catalog took writes after it was set back, and older versions come back below them.
+    /// The catalog took writes after it was restored from a backup, and older versions come back below them.
     Renumbered { path: &'a ObjectPath, from: Version, to: Version },
     /// The tags, the ACL or the lock of a version were changed.
     Changed { path: &'a ObjectPath, from: &'a VersionRecord, to: &'a VersionRecord },
@@ -188,7 +201,7 @@ pub enum Event<'a> {
     LeftOut(BlobId),
     /// A bucket is created, changed or deleted.
     Bucket { from: Option<&'a BucketSettings>, to: Option<&'a BucketSettings> },
-    /// Nothing tells the settings of this bucket.
+    /// The settings of this bucket were not found anywhere.
     SettingsUnknown(&'a Bucket),
     /// An access key, a user or a service account is added, changed or deleted.
     Key(&'a KeyId),
@@ -229,15 +242,16 @@ pub enum RecoveryError {
 
 /// A recovery that collects what the data servers hold.
 pub struct Recovery<'a> {
-    outside: Outside<'a>,
+    io: Io<'a>,
     options: Options,
     is_lost: bool,
-    log: survey::Log,
-    /// The copies of the settings that were found, and the one that the catalog has.
-    settings: (Rebuild, Option<VersionRecord>),
-    /// When each run has last stored something.
-    ends: BTreeMap<Incarnation, WallTime>,
-    last_writes: revival::LastWrites,
+    log: Log,
+    /// The [copies of the settings](settings_copy) that the data servers hold.
+    found_settings: Rebuild,
+    /// The copy of the settings that the catalog has.
+    catalog_settings: Option<VersionRecord>,
+    last_write_by_run: BTreeMap<Incarnation, WallTime>,
+    last_write_by_bucket: LastWrites,
 }
 
 impl<'a> Recovery<'a> {
@@ -246,10 +260,14 @@ impl<'a> Recovery<'a> {
     /// # Errors
     /// If the catalog fails.
     pub async fn is_lost(driver: &dyn Driver) -> Result<bool, RecoveryError> {
-        let outside = Outside(driver);
-        Ok(outside.fetch(query::catalog_status()).await?.id == UNFINISHED
-            || (outside.fetch(query::uploaders()).await?.is_empty()
-                && outside.fetch(query::blobs(None, None, 1)).await?.is_empty()))
+        let io = Io::new(driver);
+        if io.fetch(query::catalog_status()).await?.id == UNFINISHED {
+            return Ok(true);
+        }
+        if !io.fetch(query::uploaders()).await?.is_empty() {
+            return Ok(false);
+        }
+        Ok(io.fetch(query::blobs(None, None, 1)).await?.is_empty())
     }
 
     /// Reads the catalog. No client may write to it until the recovery ends, unless that only [adds
@@ -258,32 +276,40 @@ impl<'a> Recovery<'a> {
     /// # Errors
     /// If the catalog or the driver fails.
     pub async fn begin(driver: &'a dyn Driver, options: Options) -> Result<Self, RecoveryError> {
-        let (outside, is_lost) = (Outside(driver), Self::is_lost(driver).await?);
-        let (log, settings, ends) = (survey::Log::default(), (Rebuild::default(), None), BTreeMap::new());
-        let mut recovery =
-            Self { outside, options, is_lost, log, settings, ends, last_writes: revival::LastWrites::default() };
-        recovery.options.runs.extend(outside.fetch(query::uploaders()).await?);
+        let io = Io::new(driver);
+        let is_lost = Self::is_lost(driver).await?;
+        let mut recovery = Self {
+            io,
+            options,
+            is_lost,
+            log: Log::default(),
+            found_settings: Rebuild::default(),
+            catalog_settings: None,
+            last_write_by_run: BTreeMap::new(),
+            last_write_by_bucket: LastWrites::default(),
+        };
+        recovery.options.runs.extend(io.fetch(query::uploaders()).await?);
         recovery.read_versions().await?;
         recovery.read_garbage().await?;
-        recovery.log.read_catalog(outside).await?;
+        recovery.log.read_catalog(io).await?;
         Ok(recovery)
     }
 
     async fn read_versions(&mut self) -> Result<(), RecoveryError> {
         let mut after = None;
-        while let page @ [.., last] = &*self.outside.fetch(query::blobs(None, after, PAGE)).await? {
+        while let page @ [.., last] = &*self.io.fetch(query::blobs(None, after, PAGE)).await? {
             after = Some(last.record.blob);
-            let kept = self.outside.kept_among(page.iter().map(|held| held.record.blob).collect()).await?;
+            let kept = self.io.kept_among(page.iter().map(|held| held.record.blob).collect()).await?;
             for held in page {
                 self.options.runs.insert(held.record.blob.uploader());
                 if held.path.bucket.is_hidden() && held.path == settings_copy::path() {
-                    self.settings.1 = Some(held.record.clone());
+                    self.catalog_settings = Some(held.record.clone());
                 }
                 if !kept.contains(&held.record.blob) {
-                    self.outside.file(held.record.blob, "held", &Clue::Held(held.clone()))?;
+                    self.io.put_clue(held.record.blob, "held", &Clue::Held(held.clone()))?;
                 }
             }
-            self.outside.0.report(Event::Progress { pass: Pass::ReadingCatalog, blobs: page.len() });
+            self.io.report(Event::Progress { pass: Pass::ReadingCatalog, blobs: page.len() });
         }
         Ok(())
     }
@@ -291,13 +317,12 @@ impl<'a> Recovery<'a> {
     /// Notes the blobs of versions that the catalog has removed. Other garbage may be of a commit that it lacks.
     async fn read_garbage(&self) -> Result<(), RecoveryError> {
         let mut after = None;
-        while let page @ [.., last] = &*self.outside.fetch(query::garbage(after, PAGE)).await? {
+        while let page @ [.., last] = &*self.io.fetch(query::garbage(after, PAGE)).await? {
             after = Some(last.blob);
-            for (blob, outcome) in
-                self.outside.fetch(query::settle(page.iter().map(|garbage| garbage.blob).collect())).await?
-            {
+            let blobs = page.iter().map(|garbage| garbage.blob).collect();
+            for (blob, outcome) in self.io.fetch(query::settle(blobs)).await? {
                 if matches!(outcome, BlobOutcome::Gone(_)) {
-                    self.outside.file(blob, "gone", &Clue::Gone)?;
+                    self.io.put_clue(blob, "gone", &Clue::Gone)?;
                 }
             }
         }
@@ -311,22 +336,23 @@ impl<'a> Recovery<'a> {
     pub fn add(&mut self, copy: FoundCopy) -> Result<(), RecoveryError> {
         let Some(copy) = copy.into_whole() else { return Ok(()) };
         let run = copy.blob.uploader();
-        if !self.is_lost && !self.options.is_of_one_server && !self.options.runs.contains(&run) {
+        let belongs_to_catalog = self.is_lost || self.options.is_of_one_server || self.options.runs.contains(&run);
+        if !belongs_to_catalog {
             return Ok(());
         }
         let time = copy.label.map_or(copy.stored, |label| label.written);
-        let end = self.ends.entry(run).or_insert(time);
-        *end = time.max(*end);
-        self.last_writes.add(&copy);
+        let last_write = self.last_write_by_run.entry(run).or_insert(time);
+        *last_write = time.max(*last_write);
+        self.last_write_by_bucket.add(&copy);
         let path = &copy.description.path;
         if is_log(path) {
-            self.outside.keep(&format!("log {}\0{}", copy.blob, copy.on), copy.on.as_str())?;
+            self.io.put_line(&format!("log {}\0{}", copy.blob, copy.on), copy.on.as_str())?;
         } else if path.bucket.is_hidden() && *path == settings_copy::path() {
-            self.settings.0.add(copy.clone());
-        } else if let Some((about, note)) = Clue::of_note(&copy) {
-            self.outside.file(about, &format!("note {:020} {}", time.as_millis(), copy.blob), &note)?;
+            self.found_settings.add(copy.clone());
+        } else if let Some((about, note)) = Clue::from_note(&copy) {
+            self.io.put_clue(about, &format!("note {:020} {}", time.as_millis(), copy.blob), &note)?;
         }
-        self.outside.file(copy.blob, &format!("copy {}", copy.on), &Clue::Copy(copy))
+        self.io.put_clue(copy.blob, &format!("copy {}", copy.on), &Clue::Copy(copy))
     }
 
     /// Notes that an [added](Self::add) copy or shard had a label, which is damaged. So its blob was committed. If no other copy tells
@@ -335,95 +361,21 @@ impl<'a> Recovery<'a> {
     /// # Errors
     /// If the driver fails.
     pub fn note_damaged_label(&mut self, blob: BlobId) -> Result<(), RecoveryError> {
-        self.outside.file(blob.split_shard().0, "damaged label", &Clue::DamagedLabel)
+        self.io.put_clue(blob.split_shard().0, "damaged label", &Clue::DamagedLabel)
     }
 
     /// The copies of the settings that are later than the one that the catalog has, oldest first: one of each series, if it has
     /// none.
     #[must_use]
     pub fn later_settings(&self) -> Vec<FoundSettings> {
-        let (found, known) = &self.settings;
-        let is_later = |copy: &FoundSettings| {
-            known.as_ref().is_none_or(|known| {
+        let mut copies = self.found_settings.settings();
+        if let Some(known) = &self.catalog_settings {
+            copies.retain(|copy| {
                 // An interrupted recovery may have restored the copy, and not what it says.
                 let is_new = copy.blob != known.blob || self.is_lost;
                 Series::of_version(known) == Some(copy.series) && is_new && copy.written >= known.written
-            })
-        };
-        found.settings().into_iter().filter(is_later).collect()
-    }
-}
-
-/// The driver, with what all steps need from it.
-#[derive(Clone, Copy)]
-struct Outside<'a>(&'a dyn Driver);
-
-impl<'a> Outside<'a> {
-    fn keep(self, name: &str, line: &str) -> Result<(), RecoveryError> {
-        self.0.keep(name, line).map_err(RecoveryError::Sorting)
-    }
-
-    /// Keeps a clue with the others about this blob.
-    fn file(self, blob: BlobId, name: &str, clue: &Clue) -> Result<(), RecoveryError> {
-        self.keep(&format!("blob {blob}\0{name}"), &clue.to_line())
-    }
-
-    /// The lines whose names begin with this word. Those whose names are the same up to a NUL come together.
-    fn groups(self, word: &str) -> Groups<'a> {
-        let prefix = format!("{word} ");
-        Groups { driver: self.0, after: prefix.clone(), prefix, page: Vec::new() }
-    }
-
-    /// Changes the catalog without a mark for the log.
-    async fn write(self, request: CatalogRequest) -> Result<CatalogAnswer, RecoveryError> {
-        Ok(self.0.ask(CatalogRequest::Changes(ChangeRequest::Unmarked(request.into()))).await?)
-    }
-
-    async fn fetch<T>(self, query: Query<T>) -> Result<T, RecoveryError> {
-        Ok(changes::fetch(&self, query).await?)
-    }
-}
-
-impl changes::Source for Outside<'_> {
-    fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
-        self.0.ask(request)
-    }
-
-    /// The catalog has its keys itself.
-    fn seal(&self, _: AccessKey) -> BoxFuture<'_, Option<String>> {
-        Box::pin(core::future::ready(None))
-    }
-}
-
-/// Reads sorted lines, a group at a time.
-struct Groups<'a> {
-    driver: &'a dyn Driver,
-    prefix: String,
-    after: String,
-    /// Lines that were read ahead, last first.
-    page: Vec<(String, String)>,
-}
-
-impl Groups<'_> {
-    /// The name of the next group, without its first word, and its lines.
-    fn next(&mut self) -> Result<Option<(String, Vec<String>)>, RecoveryError> {
-        let mut group: Option<(String, Vec<String>)> = None;
-        loop {
-            if self.page.is_empty() {
-                self.page = self.driver.kept(&self.after, PAGE).map_err(RecoveryError::Sorting)?;
-                self.page.reverse();
-                self.page.first().into_iter().for_each(|(last, _)| self.after.clone_from(last));
-            }
-            let next = self.page.last().and_then(|(name, _)| name.strip_prefix(&self.prefix)?.split('\0').next());
-            let Some(next) = next.filter(|next| group.as_ref().is_none_or(|(name, _)| name == next)) else {
-                return Ok(group);
-            };
-            let (_, lines) = group.get_or_insert_with(|| (next.into(), Vec::new()));
-            lines.extend(self.page.pop().map(|(_, line)| line));
+            });
         }
+        copies
     }
-}
-
-fn garbled() -> RecoveryError {
-    RecoveryError::Sorting("it has not returned what was written to it".into())
 }

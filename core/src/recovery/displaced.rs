@@ -1,5 +1,8 @@
-//! Finds versions that a write has displaced from below later ones. The log has no entry about that, nor does the
-//! [gap](crate::catalog::changes::Fact::GoneAfter) below a removal reach them.
+//! Finds versions that later writes have replaced, although the change log has no entry about that and no
+//! [gap](crate::catalog::changes::Fact::GoneAfter) below a removal covers them. Their blobs may still be on a disk.
+//!
+//! As in S3, a key has at most one version with the ID `null`: what was written before versioning was first set, or while it was
+//! suspended. An object's *mark* records the versioning at the time of its write. Tombstones have no mark.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -7,58 +10,60 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::time::Duration;
 
-use super::finding::{Finding, ONE_TRANSACTION_MILLIS};
+use super::finding::{Finding, ONE_TRANSACTION_MILLIS, WriteOrder};
 use super::history::Moves;
+use super::log::LoggedRemoval;
 use super::placeholder;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Entry, Subject};
 use crate::catalog::{VersionRules, Versioning};
 use crate::object::{BlobId, Version, s3_properties};
 
-/// The writes to one key that can have displaced earlier versions.
-#[derive(Default)]
+/// The blobs of a key that may still become live versions.
+type Candidates<'a> = BTreeMap<BlobId, &'a Finding>;
+
+/// The writes to one key that can have replaced earlier versions.
 pub(super) struct Writes {
     /// Versions that were removed again, and that the catalog has never seen. The lowest comes first.
     unseen: Vec<Version>,
-    /// The last delete marker `null`, and the last object that was written while the versioning was suspended.
-    null_marker: Option<(WallTime, Version)>,
-    null_object: Option<(WallTime, Version)>,
-    /// The writes without a mark of versioning, in order. Those from before it was set are the version `null`, too.
-    unmarked: Vec<(WallTime, Version)>,
+    last_null_marker: Option<WriteOrder>,
+    last_suspended_object: Option<WriteOrder>,
+    /// The writes without a mark, in order. Those from before the versioning was set are the version `null`, too.
+    unmarked: Vec<WriteOrder>,
 }
 
 impl Writes {
-    /// `seen` are the versions that the catalog has removed itself.
-    pub(super) fn of(blobs: &[Finding], removals: &[Entry], mut seen: BTreeSet<Version>) -> Self {
+    pub(super) fn new(blobs: &[Finding], removals: &[LoggedRemoval], removed_by_catalog: BTreeSet<Version>) -> Self {
+        let mut seen = removed_by_catalog;
         seen.extend(blobs.iter().filter_map(|finding| Some(finding.held.as_ref()?.record.version)));
-        let removed = removals.iter().filter_map(|Entry { change, .. }| {
-            if let Subject::Removal { version, .. } = change.subject { Some(version) } else { None }
-        });
-        let last = |is_one: fn(&&Finding) -> bool| blobs.iter().filter(is_one).filter_map(place).max();
-        let unmarked: BTreeSet<_> = blobs.iter().filter(|finding| mark(finding).is_none()).filter_map(place).collect();
+        let removed: BTreeSet<_> = removals.iter().map(|removal| removal.version).collect();
+        let writes = |is_wanted: fn(&&Finding) -> bool| blobs.iter().filter(is_wanted).filter_map(Finding::write_order);
+        let unmarked: BTreeSet<_> = writes(|finding| mark(finding).is_none()).collect();
         Self {
+            unseen: removed.difference(&seen).copied().collect(),
+            last_null_marker: writes(|finding| finding.is_null_marker).max(),
+            last_suspended_object: writes(|finding| mark(finding) == Some(Versioning::Suspended)).max(),
             unmarked: unmarked.into_iter().collect(),
-            unseen: removed.collect::<BTreeSet<_>>().difference(&seen).copied().collect(),
-            null_marker: last(|finding| finding.is_null_marker),
-            null_object: last(|finding| mark(finding) == Some(Versioning::Suspended)),
         }
     }
 
-    /// Whether a delete marker `null`, or a write from before the versioning, has replaced this version; or it is such a marker
-    /// and was replaced.
-    pub(super) fn is_replaced(&self, finding: &Finding, rules: VersionRules) -> bool {
-        let last = if finding.is_null_marker { self.null_marker.max(self.null_object) } else { self.null_marker };
-        let early =
-            self.unmarked.partition_point(|(written, _)| rules.versioning.is_some() && rules.is_null(None, *written));
-        let last = last.max(self.unmarked[..early].last().copied());
-        place(finding).is_some_and(|place| Some(place) < last) && is_null(finding, rules)
+    /// Whether this is a version `null` that a delete marker `null`, or a write from before the versioning, has replaced. If it is
+    /// such a marker itself, an object that was written while the versioning was suspended replaces it, too.
+    pub(super) fn is_replaced_null(&self, finding: &Finding, rules: VersionRules) -> bool {
+        let Some(own) = finding.write_order() else { return false };
+        let before_versioning =
+            self.unmarked.partition_point(|write| rules.versioning.is_some() && rules.is_null(None, write.written));
+        let mut last_null = self.last_null_marker.max(self.unmarked[..before_versioning].last().copied());
+        if finding.is_null_marker {
+            last_null = last_null.max(self.last_suspended_object);
+        }
+        Some(own) < last_null && is_null(finding, rules)
     }
 
-    /// Whether writes that the catalog has never seen explain why this version is gone. `later` versions follow it.
-    pub(super) fn explain(&self, finding: &Finding, later: usize, rules: VersionRules) -> bool {
+    /// Whether writes that the catalog has never seen explain why the data of this version is gone.
+    pub(super) fn explain_absence(&self, finding: &Finding, later_versions: usize, rules: VersionRules) -> bool {
         let Some(label) = finding.label() else { return false };
-        let unseen = self.unseen.len() - self.unseen.partition_point(|version| *version <= label.version);
-        unseen > 0 && (is_null(finding, rules) || !rules.retention.keeps(later + unseen))
+        let later_unseen = self.unseen.len() - self.unseen.partition_point(|version| *version <= label.version);
+        later_unseen > 0 && (is_null(finding, rules) || !rules.retention.keeps(later_versions + later_unseen))
     }
 }
 
@@ -76,11 +81,11 @@ pub(super) fn flag_replaced_markers(blobs: &mut [Finding], vanished: &BTreeSet<V
         return;
     }
     let replacing = blobs.iter().filter(|one| one.is_null_marker || mark(one) == Some(Versioning::Suspended));
-    let last_null = replacing.filter_map(place).max();
+    let last_null = replacing.filter_map(Finding::write_order).max();
     let is_bare_tombstone =
         |one: &Finding| one.properties().is_none() && one.held.is_none() && one.revisions.is_empty();
-    for finding in blobs.iter_mut().filter(|one| is_bare_tombstone(one) && place(one) < last_null) {
-        let Some((written, version)) = place(finding) else { continue };
+    for finding in blobs.iter_mut().filter(|one| is_bare_tombstone(one) && one.write_order() < last_null) {
+        let Some(WriteOrder { written, version }) = finding.write_order() else { continue };
         // Another bucket with this name may have used the same number at another time.
         let commit_end = written + Duration::from_millis(ONE_TRANSACTION_MILLIS);
         let of_commit = Vanished { version, marked: written }..Vanished { version, marked: commit_end };
@@ -88,73 +93,79 @@ pub(super) fn flag_replaced_markers(blobs: &mut [Finding], vanished: &BTreeSet<V
     }
 }
 
-/// The versions `null` that a later one of these has replaced: objects from before the versioning, and what an undo has returned.
-pub(super) fn replaced_nulls(living: &BTreeMap<BlobId, &Finding>, moves: &Moves, rules: VersionRules) -> Vec<BlobId> {
-    let suspended = living.values().filter(|one| mark(one) == Some(Versioning::Suspended) && one.is_readable());
-    let last = suspended.map(|one| one.time()).max();
-    let is_replaced = |blob: BlobId, one: &Finding| match moves.time_of(blob) {
-        Some(returned) => Some(returned.max(one.time())) < last,
-        None => Some(one.time()) < last && one.properties().is_some() && mark(one).is_none(),
+/// The versions `null` that a later candidate, written while the versioning was suspended, has replaced. They are objects from
+/// before the versioning, or versions that an undo has brought back.
+pub(super) fn replaced_nulls(candidates: &Candidates<'_>, moves: &Moves, rules: VersionRules) -> Vec<BlobId> {
+    let suspended = candidates.values().filter(|one| mark(one) == Some(Versioning::Suspended) && one.is_readable());
+    let Some(last_suspended) = suspended.map(|one| one.time()).max() else { return Vec::new() };
+    let is_replaced = |blob: BlobId, one: &Finding| match moves.last_moved(blob) {
+        Some(returned) => returned.max(one.time()) < last_suspended,
+        None => one.time() < last_suspended && one.properties().is_some() && mark(one).is_none(),
     };
-    living.iter().filter(|(blob, one)| is_null(one, rules) && is_replaced(**blob, one)).map(|(blob, _)| *blob).collect()
+    let replaced = candidates.iter().filter(|(blob, one)| is_null(one, rules) && is_replaced(**blob, one));
+    replaced.map(|(blob, _)| *blob).collect()
 }
 
-/// The old versions that had no room in a bucket when a version was written that is removed by now. A disk has missed their removal.
-/// The bucket has had its rules `since` this time.
+/// The old versions that a write pushed out of the bucket's retention, where that write was itself removed later. They would fit
+/// now, but they were deleted then, and a disk has missed that. The bucket has had its rules `since` this time.
 pub(super) fn beyond_retention(
-    living: &BTreeMap<BlobId, &Finding>,
-    removals: &[Entry],
+    candidates: &Candidates<'_>,
+    removals: &[LoggedRemoval],
     rules: VersionRules,
     since: WallTime,
 ) -> Vec<BlobId> {
-    let removed = || {
-        removals.iter().filter_map(|Entry { change, .. }| {
-            let Subject::Removal { version, written: Some(written), .. } = change.subject else { return None };
-            Some(((written, version), WallTime::from_millis(change.revision)))
-        })
-    };
-    let Some((last @ (written, _), _)) = removed().max() else { return Vec::new() };
-    if written <= since || rules.replaces_null() {
+    let Some(last_removed) = removals.iter().filter_map(LoggedRemoval::write_order).max() else { return Vec::new() };
+    if last_removed.written <= since || rules.replaces_null() {
         return Vec::new();
     }
-    let removed_later = removed().filter(|(_, gone)| *gone > written).map(|(place, _)| (place, None));
-    let mut present_then: BTreeMap<_, Option<BlobId>> = removed_later.collect();
-    present_then.extend(living.iter().filter_map(|(blob, one)| Some((place(one)?, Some(*blob)))));
-    let older = (1..).zip(present_then.range(..last).rev());
-    older.filter(|(later, _)| !rules.retention.keeps(*later)).filter_map(|(_, (_, blob))| *blob).collect()
+    // Versions that were removed after that write took up room, too. They have no blob to return.
+    let removed_later = removals.iter().filter(|removal| removal.removed_at() > last_removed.written);
+    let mut present_then: BTreeMap<WriteOrder, Option<BlobId>> =
+        removed_later.filter_map(LoggedRemoval::write_order).map(|write| (write, None)).collect();
+    present_then.extend(candidates.iter().filter_map(|(blob, one)| Some((one.write_order()?, Some(*blob)))));
+    let older_blobs = present_then.range(..last_removed).rev().map(|(_, blob)| *blob);
+    let pushed_out = (1..).zip(older_blobs).filter(|(later_versions, _)| !rules.retention.keeps(*later_versions));
+    pushed_out.filter_map(|(_, blob)| blob).collect()
 }
 
-/// The blobs that have the id of their origin in common with another one. A copier repeats a write that has failed, or that a
-/// catalog has lost. Such a write is acknowledged only with its label, so one without a label replaces no version `null`, either.
-pub(super) fn twins(living: &BTreeMap<BlobId, &Finding>, rules: VersionRules) -> Vec<BlobId> {
-    let has_null = living.values().any(|one| {
-        place(one).is_some()
+/// The surplus blobs among those that were copied from the same version in another store. An import or a replication repeats a
+/// write that has failed, or that a catalog has lost. The last readable attempt stays.
+pub(super) fn duplicate_imports(candidates: &Candidates<'_>, rules: VersionRules) -> Vec<BlobId> {
+    let has_labelled_null = candidates.values().any(|one| {
+        one.label().is_some()
             && one.is_readable()
             && (one.is_null_marker || (one.properties().is_some() && is_null(one, rules)))
     });
-    let id = |one: &Finding| one.marker_origin.clone().or_else(|| one.properties()?.origin())?.id;
-    let mut all: Vec<_> = living.iter().filter_map(|(blob, one)| Some((*blob, *one, id(one)?))).collect();
-    all.sort_by_key(|(_, one, _)| Reverse((one.is_readable(), place(one))));
+    let origin_id = |one: &Finding| one.marker_origin.clone().or_else(|| one.properties()?.origin())?.id;
+    let mut imported: Vec<_> =
+        candidates.iter().filter_map(|(blob, one)| Some((*blob, *one, origin_id(one)?))).collect();
+    imported.sort_by_key(|(_, one, _)| Reverse((one.is_readable(), one.write_order())));
     let mut seen = BTreeSet::new();
-    all.retain(|(_, one, id)| {
-        if id.is_null() { has_null && place(one).is_none() && mark(one).is_some() } else { !seen.insert(id.clone()) }
-    });
-    all.into_iter().map(|(blob, ..)| blob).collect()
+    let mut duplicates = Vec::new();
+    for (blob, finding, id) in imported {
+        let is_duplicate = if id.is_null() {
+            // Such a write is acknowledged only with its label, so one without a label must not replace a version `null`.
+            has_labelled_null && finding.label().is_none() && mark(finding).is_some()
+        } else {
+            !seen.insert(id)
+        };
+        if is_duplicate {
+            duplicates.push(blob);
+        }
+    }
+    duplicates
 }
 
 /// The completions of uploads that an earlier recovery has set aside, and that the client has repeated since. Their labels arrived
 /// after that recovery had read the disks. The number that it skipped lies between the two attempts.
-pub(super) fn completed_again(living: &BTreeMap<BlobId, &Finding>, removals: &[Entry]) -> Vec<BlobId> {
-    let skipped = removals.iter().filter_map(|Entry { change, .. }| {
-        let Subject::Removal { version, blob, .. } = change.subject else { return None };
-        placeholder::is_one(blob).then_some(version)
-    });
-    let skipped: BTreeSet<Version> = skipped.collect();
+pub(super) fn repeated_completions(candidates: &Candidates<'_>, removals: &[LoggedRemoval]) -> Vec<BlobId> {
+    let placeholders = removals.iter().filter(|removal| placeholder::is_placeholder(removal.blob));
+    let skipped: BTreeSet<Version> = placeholders.map(|removal| removal.version).collect();
     if skipped.is_empty() {
         return Vec::new();
     }
     let mut attempts: BTreeMap<String, BTreeMap<Version, BlobId>> = BTreeMap::new();
-    for (blob, finding) in living.iter().filter(|(_, finding)| finding.is_readable()) {
+    for (blob, finding) in candidates.iter().filter(|(_, finding)| finding.is_readable()) {
         if let Some(label) = finding.label()
             && let Some(properties) = finding.properties()
             && let Some(upload) = s3_properties::upload(&properties)
@@ -170,12 +181,8 @@ pub(super) fn completed_again(living: &BTreeMap<BlobId, &Finding>, removals: &[E
             repeated.extend(of_upload.range(..number).map(|(_, blob)| *blob));
         }
     }
-    repeated.retain(|blob| living[blob].held.is_none());
+    repeated.retain(|blob| candidates[blob].held.is_none());
     repeated
-}
-
-fn place(finding: &Finding) -> Option<(WallTime, Version)> {
-    finding.label().map(|label| (label.written, label.version))
 }
 
 fn mark(finding: &Finding) -> Option<Versioning> {

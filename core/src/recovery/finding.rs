@@ -1,167 +1,80 @@
-//! What the data servers, the catalog and the log say about one blob, and the lines in which it waits to be sorted.
+//! Combines all [clues](Clue) about one blob into a *finding*: which version the blob is, and what state that version has now.
 
 use alloc::collections::BTreeMap;
-use alloc::format;
-use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use serde_json::{Value, json};
-
+use super::clue::Clue;
 use super::parts::upload_of;
 use super::placeholder;
-use crate::base::address::ServerAddress;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Entry, Fact, Subject, VersionField, record_of, record_to_json};
+use crate::catalog::changes::{Entry, Fact, Subject, VersionField};
 use crate::catalog::rebuild::{FoundCopy, is_readable};
 use crate::catalog::share::SHARES;
 use crate::catalog::{BucketVersioning, HeldBlob, Lock, LockChange, State, VersionRecord, Versioning, lock, tagging};
-use crate::cluster::inventory::{FullEntry, FullPage};
 use crate::object::origin::Origin;
-use crate::object::{BlobId, Described, ObjectPath, Properties, VersionLabel};
-use crate::redundancy::erasure::Holder;
+use crate::object::{BlobId, Described, ObjectPath, Properties, Version, VersionLabel};
 use crate::s3::kept::{ACL, ACL_IS_LOGGED, TAGGING};
-
-/// Separates the lines about one blob. No line contains it.
-pub(super) const SEPARATOR: &str = "\u{1e}";
 
 /// The revisions that one transaction gives differ by less than this.
 pub(super) const ONE_TRANSACTION_MILLIS: u64 = 1000;
 
-/// One statement about a blob.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Clue {
-    /// A copy, or a shard that is [described as the whole](FoundCopy::into_whole).
-    Copy(FoundCopy),
-    /// The catalog has it as this version.
-    Held(HeldBlob),
-    /// It was shared, and is this part.
-    Part(HeldBlob),
-    /// It is the manifest that took the place of a shared blob in this version, at this revision.
-    Manifest(VersionLabel, u64),
-    /// An entry about its version, or about a field of that.
-    Logged(Entry),
-    /// The log has its label.
-    Label(VersionLabel),
-    /// A copy had a label, which can no longer be read.
-    DamagedLabel,
-    /// Its version was removed.
-    Gone,
-    /// Releases before the log stored a changed lock, or changed tags, as an empty object with these properties.
-    Note(Properties),
+/// Orders the writes to a key. Time comes first, because a catalog that was restored from a backup uses numbers again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct WriteOrder {
+    pub(super) written: WallTime,
+    pub(super) version: Version,
 }
 
-impl Clue {
-    /// The blob that this copy is a note about, and the note.
-    pub(super) fn of_note(copy: &FoundCopy) -> Option<(BlobId, Self)> {
-        let path = &copy.description.path;
-        let about = lock::version_of_note(path).or_else(|| tagging::version_of_note(path))?;
-        Some((about, Self::Note(copy.description.properties().clone())))
-    }
-
-    pub(super) fn to_line(&self) -> String {
-        match self {
-            Self::Copy(FoundCopy { on, blob, size_bytes, checksum, description, label, stored }) => {
-                let (blob, size_bytes, checksum, label, stored) = (*blob, *size_bytes, *checksum, *label, *stored);
-                let entry = FullEntry { blob, size_bytes, checksum, stored, label, description: description.clone() };
-                format!("copy {on} {}", FullPage { blobs: alloc::vec![entry], next: None }.to_text_with_properties())
-            }
-            Self::Held(HeldBlob { path, record, holders, retired })
-            | Self::Part(HeldBlob { path, record, holders, retired }) => {
-                let kind = if matches!(self, Self::Held(_)) { "held" } else { "part" };
-                let [holders, retired] =
-                    [holders, retired].map(|all| Vec::from_iter(all.iter().map(ServerAddress::as_str)));
-                format!("{kind} {}", json!([path.to_string(), record_to_json(record), holders, retired]))
-            }
-            Self::Logged(entry) => format!("logged {entry}"),
-            Self::Manifest(VersionLabel { version, written }, revision) => {
-                format!("manifest {revision} {version} {}", written.as_millis())
-            }
-            Self::Label(label) => format!("label {label}"),
-            Self::DamagedLabel => "damaged-label ".into(),
-            Self::Gone => "gone ".into(),
-            Self::Note(properties) => format!("note {properties}"),
-        }
-    }
-
-    pub(super) fn of_line(line: &str) -> Option<Self> {
-        let (kind, rest) = line.split_once(' ')?;
-        Some(match kind {
-            "copy" => {
-                let (on, page) = rest.split_once(' ')?;
-                let FullEntry { blob, size_bytes, checksum, stored, label, description } =
-                    FullPage::from_text(page.as_bytes()).ok()?.blobs.pop()?;
-                let on = Holder::parse_entry(on).ok()?;
-                Self::Copy(FoundCopy { on, blob, size_bytes, checksum, description, label, stored })
-            }
-            "held" | "part" => {
-                let (path, record, holders, retired): (String, Value, Vec<String>, Vec<String>) =
-                    serde_json::from_str(rest).ok()?;
-                let entries =
-                    |texts: &[String]| texts.iter().map(|text| Holder::parse_entry(text).ok()).collect::<Option<_>>();
-                let (holders, retired) = (entries(&holders)?, entries(&retired)?);
-                let held = HeldBlob { path: path_of(&path)?, record: record_of(&record)?, holders, retired };
-                if kind == "held" { Self::Held(held) } else { Self::Part(held) }
-            }
-            "logged" => Self::Logged(rest.parse().ok()?),
-            "manifest" => {
-                let (revision, label) = rest.split_once(' ')?;
-                let (version, written) = label.split_once(' ')?;
-                let (version, written) = (version.parse().ok()?, WallTime::from_millis(written.parse().ok()?));
-                Self::Manifest(VersionLabel { version, written }, revision.parse().ok()?)
-            }
-            "label" => Self::Label(rest.parse().ok()?),
-            "damaged-label" => Self::DamagedLabel,
-            "gone" => Self::Gone,
-            "note" => Self::Note(rest.parse().ok()?),
-            _ => return None,
-        })
-    }
-}
-
-/// Reads `BUCKET/KEY`.
-pub(super) fn path_of(text: &str) -> Option<ObjectPath> {
-    let (bucket, key) = text.split_once('/')?;
-    Some(ObjectPath { bucket: bucket.parse().ok()?, key: key.parse().ok()? })
+#[derive(Debug, Clone)]
+struct LoggedVersion {
+    path: ObjectPath,
+    record: VersionRecord,
 }
 
 /// All statements about one blob.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Finding {
     pub(super) copies: Vec<FoundCopy>,
+    /// Its version in the catalog that is being recovered.
     pub(super) held: Option<HeldBlob>,
     /// Its version by the latest entry.
-    logged: Option<(ObjectPath, VersionRecord)>,
+    logged: Option<LoggedVersion>,
     /// The latest revision of each field that has entries; under `None`, that of the whole version.
     pub(super) revisions: BTreeMap<Option<VersionField>, u64>,
     /// The properties in the entries that count for these fields; under `None`, for all others.
     fields: BTreeMap<Option<VersionField>, Properties>,
+    /// Whether the log or the catalog says that its version was removed.
     pub(super) is_gone: bool,
+    /// Whether it is a delete marker with the version ID `null`.
     pub(super) is_null_marker: bool,
+    /// Where it comes from, if it is a delete marker that was copied from another store.
     pub(super) marker_origin: Option<Origin>,
     logged_label: Option<VersionLabel>,
     pub(super) has_damaged_label: bool,
     /// The mark of versioning that it gets [instead of the one on its disks](Self::follow_versioning).
     pub(super) corrected_mark: Option<Versioning>,
+    /// The part of an upload that it became when it was [shared](super::sharing).
     part: Option<HeldBlob>,
+    /// The version in which it took the place of a shared blob, if it is such a manifest.
     manifest_of: Option<VersionLabel>,
     /// The revisions of the sharings that this manifest stands for.
-    shared: Vec<u64>,
-    /// Oldest first.
+    sharing_revisions: Vec<u64>,
+    /// The [notes](Clue::Note) about it, oldest first.
     notes: Vec<Properties>,
 }
 
 impl Finding {
     /// `None` if a line is no clue.
-    pub(super) fn of_lines<'a>(lines: impl IntoIterator<Item = &'a str>) -> Option<Self> {
+    pub(super) fn from_lines<'a>(lines: impl IntoIterator<Item = &'a str>) -> Option<Self> {
         let mut finding = Self::default();
         for line in lines {
-            match Clue::of_line(line)? {
+            match Clue::from_line(line)? {
                 Clue::Copy(copy) => finding.copies.push(copy),
                 Clue::Held(held) => finding.held = Some(held),
                 Clue::Part(part) => finding.part = Some(part),
-                Clue::Manifest(label, revision) => {
+                Clue::Manifest { label, revision } => {
                     finding.manifest_of = Some(label);
-                    finding.shared.push(revision);
+                    finding.sharing_revisions.push(revision);
                 }
                 Clue::Label(label) => finding.logged_label = Some(label),
                 Clue::DamagedLabel => finding.has_damaged_label = true,
@@ -170,13 +83,20 @@ impl Finding {
                 Clue::Logged(entry) => finding.add_entry(entry)?,
             }
         }
-        // These are about the version that the blob has left.
+        // A shared blob has left its version. Removals, entries and notes are about that version, and not about the part.
         let is_held_as_part = finding.held.as_ref().is_some_and(|held| upload_of(&held.path).is_some());
-        finding.is_gone &= !is_held_as_part;
-        // An interrupted recovery has left this.
-        finding.is_gone |= finding.held.as_ref().is_some_and(|held| placeholder::is_one(held.record.blob));
-        if finding.part.is_some() || is_held_as_part {
-            (finding.logged, finding.revisions, finding.fields, finding.notes) = Default::default();
+        if is_held_as_part {
+            finding.is_gone = false;
+        }
+        if is_held_as_part || finding.part.is_some() {
+            finding.logged = None;
+            finding.revisions.clear();
+            finding.fields.clear();
+            finding.notes.clear();
+        }
+        // A placeholder is in the catalog only if a recovery was interrupted before it could remove it.
+        if finding.held.as_ref().is_some_and(|held| placeholder::is_placeholder(held.record.blob)) {
+            finding.is_gone = true;
         }
         Some(finding)
     }
@@ -193,26 +113,33 @@ impl Finding {
             return None;
         };
         if let State::Object(stored) = &record.state {
-            let new = stored.metadata.properties();
-            // A catalog that lacked a retention in compliance mode has allowed what that forbids.
-            let earlier = self
-                .fields
-                .get(&field)
-                .or_else(|| self.fields.get(&None))
-                .filter(|_| field == Some(VersionField::Retention));
-            let (wanted, now) =
-                (LockChange::Retention(Lock::of(new).retention), WallTime::from_millis(change.revision));
-            if earlier.is_none_or(|earlier| Lock::of(earlier).allows(wanted, record.written, now, true)) {
-                // A sharing logs the whole version and changes no field. Its catalog may have lacked such changes.
-                let is_of_sharing = self.shared.iter().any(|at| at.abs_diff(change.revision) < ONE_TRANSACTION_MILLIS);
-                self.fields.retain(|_, _| field.is_some() || is_of_sharing);
-                self.fields.insert(field, new.clone());
-                self.fields.entry(None).or_insert_with(|| new.clone());
-            }
+            self.set_field(field, stored.metadata.properties(), record.written, change.revision);
         }
         self.revisions.insert(field, change.revision);
-        self.logged = Some((path, record));
+        self.logged = Some(LoggedVersion { path, record });
         Some(())
+    }
+
+    /// Applies the properties of an entry to one field, or to the whole version if `field` is `None`.
+    fn set_field(&mut self, field: Option<VersionField>, new: &Properties, written: WallTime, revision: u64) {
+        // A restored catalog that lacked a retention in compliance mode may have allowed what that forbids.
+        if field == Some(VersionField::Retention)
+            && let Some(earlier) = self.fields.get(&field).or_else(|| self.fields.get(&None))
+        {
+            let change = LockChange::Retention(Lock::of(new).retention);
+            let bypasses_governance = true;
+            if !Lock::of(earlier).allows(change, written, WallTime::from_millis(revision), bypasses_governance) {
+                return;
+            }
+        }
+        // An entry about the whole version replaces those about its fields. But a sharing logs the whole version without changing
+        // any field, and its catalog may have lacked such changes.
+        let is_of_sharing = self.sharing_revisions.iter().any(|at| at.abs_diff(revision) < ONE_TRANSACTION_MILLIS);
+        if field.is_none() && !is_of_sharing {
+            self.fields.clear();
+        }
+        self.fields.insert(field, new.clone());
+        self.fields.entry(None).or_insert_with(|| new.clone());
     }
 
     /// Corrects an object whose bucket changed its versioning while the object arrived. The disks have the mark from the start of
@@ -265,8 +192,11 @@ impl Finding {
 
     /// The version as the log or the catalog has it. That counts more than what data servers were told.
     fn known(&self) -> Option<(&ObjectPath, &VersionRecord)> {
-        let logged = self.logged.as_ref().map(|(path, record)| (path, record));
-        logged.or_else(|| self.part.as_ref().or(self.held.as_ref()).map(|held| (&held.path, &held.record)))
+        if let Some(logged) = &self.logged {
+            return Some((&logged.path, &logged.record));
+        }
+        let held = self.part.as_ref().or(self.held.as_ref())?;
+        Some((&held.path, &held.record))
     }
 
     /// Whether the log or the catalog has its version.
@@ -278,16 +208,20 @@ impl Finding {
         self.known().map(|(path, _)| path).or_else(|| self.copies.first().map(|copy| &copy.description.path))
     }
 
+    /// The number and time of its version, from the most reliable source that has them.
     pub(super) fn label(&self) -> Option<VersionLabel> {
-        let of = |record: &VersionRecord| VersionLabel { version: record.version, written: record.written };
-        // A recovery may have given it another number since its entry was written.
+        // The catalog comes before the log here, because a recovery may have renumbered the version since its entry was written.
         let held = self.held.as_ref().filter(|held| Some(&held.path) == self.path());
         let known = held.map(|held| &held.record).or_else(|| self.known().map(|(_, record)| record));
-        known
-            .map(of)
-            .or_else(|| self.copies.iter().find_map(|copy| copy.label))
-            .or(self.manifest_of)
-            .or(self.logged_label)
+        if let Some(record) = known {
+            return Some(VersionLabel { version: record.version, written: record.written });
+        }
+        self.copies.iter().find_map(|copy| copy.label).or(self.manifest_of).or(self.logged_label)
+    }
+
+    /// `None` if it has no label.
+    pub(super) fn write_order(&self) -> Option<WriteOrder> {
+        self.label().map(|label| WriteOrder { written: label.written, version: label.version })
     }
 
     /// When its version was written; when it was stored, if that is not known.
@@ -298,7 +232,8 @@ impl Finding {
 
     /// The latest state of its version, if more than its description is known.
     pub(super) fn state(&self) -> Option<State> {
-        let mut state = self.known()?.1.state.clone();
+        let (_, record) = self.known()?;
+        let mut state = record.state.clone();
         if let (State::Object(stored), Some(properties)) = (&mut state, self.properties()) {
             stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
         }
@@ -313,7 +248,7 @@ impl Finding {
         let mut properties = match self.known() {
             Some((_, VersionRecord { state: State::Tombstone, .. })) => return None,
             Some((_, VersionRecord { state: State::Object(stored), .. })) => stored.metadata.properties().clone(),
-            None => self.described()?,
+            None => self.properties_on_disk()?,
         };
         for note in &self.notes {
             let _has_room = if tagging::is_marked(note) {
@@ -325,12 +260,14 @@ impl Finding {
         Some(properties)
     }
 
-    fn described(&self) -> Option<Properties> {
+    /// The properties that its copies were stored with.
+    fn properties_on_disk(&self) -> Option<Properties> {
         let descriptions = self.copies.iter().map(|copy| &copy.description);
         let objects = descriptions.filter(|description| description.what != Described::Tombstone);
-        // Data servers of older releases drop properties.
+        // Data servers of older releases drop properties, so the copy with the most counts.
         let mut properties = objects.map(|object| object.properties()).max_by_key(|all| all.iter().count())?.clone();
         let _is_smaller = properties.change(SHARES, None);
+        // Unless changes of its ACL are logged, an object that was public once could become public again.
         if properties.get(ACL_IS_LOGGED).is_none() {
             let _is_smaller = properties.change(ACL, None);
         }

@@ -1,8 +1,9 @@
-//! Corrects the holders of blobs that were moved or converted after the backup. The log does not tell of that, and a reader
-//! cannot ask for the shards of a code that it does not know.
+//! Corrects the catalog's list of holders for blobs that have moved since the backup, or were converted to another redundancy.
+//! The change log does not record that, and a reader cannot ask for shards of an erasure coding that it does not know about.
 //!
-//! A blob has moved if a holder that counts was not found, and another one was. In a backup from the middle of a conversion,
-//! that other one may be listed already.
+//! Each *entry* in the list names a data server, and for a shard also which shard it has. A *retired* entry no longer counts, and
+//! waits for its removal. A blob has moved if an entry that counts was not found, and another one was. In a backup from the middle
+//! of a conversion, that other one may be listed already.
 //!
 //! | an entry of such a blob that is      | in a stale catalog | in one that is in use         |
 //! |--------------------------------------|--------------------|-------------------------------|
@@ -14,8 +15,10 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::finding::{Finding, SEPARATOR};
-use super::{Outside, PAGE, Recovery, RecoveryError, Survey, garbled};
+use super::clue::SEPARATOR;
+use super::finding::Finding;
+use super::sort_file::corrupt_sort_file;
+use super::{Io, PAGE, Recovery, RecoveryError, Survey};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::catalog::rebuild::FoundCopy;
@@ -27,24 +30,29 @@ use crate::redundancy::erasure::{Holder, Shard};
 /// How the holders of a blob differ from those in the catalog.
 pub(super) struct Moved {
     blob: BlobId,
-    /// The entries that were found and do not count.
+    /// The entries that were found, but that the catalog does not list, or has retired.
     found: Vec<ServerAddress>,
+    /// The listed entries that were not found, although their data servers were read.
     missing: Vec<ServerAddress>,
 }
 
 impl Moved {
     /// `None` unless the catalog has the blob, and it has moved.
-    pub(super) fn of(finding: &Finding, read: &BTreeSet<ServerAddress>) -> Option<Self> {
+    pub(super) fn detect(finding: &Finding, read: &BTreeSet<ServerAddress>) -> Option<Self> {
         let HeldBlob { record, holders, retired, .. } = finding.held.as_ref()?;
-        let is_right = |copy: &&FoundCopy| match &record.state {
+        let has_right_content = |copy: &&FoundCopy| match &record.state {
             State::Object(stored) => (copy.size_bytes, copy.checksum) == (stored.blob_bytes(), stored.blob_checksum()),
             State::Tombstone => true,
         };
         let is_found = |entry: &ServerAddress| finding.copies.iter().any(|copy| copy.on == *entry);
         let others = finding.copies.iter().filter(|copy| !holders.contains(&copy.on));
-        let found: Vec<_> = others.filter(is_right).map(|copy| copy.on.clone()).collect();
-        let is_moved = !found.is_empty() || (finding.is_readable() && has_lost_a_form(holders, &finding.copies));
-        if !is_moved || (!holders.is_empty() && holders.iter().all(is_found)) {
+        let found: Vec<_> = others.filter(has_right_content).map(|copy| copy.on.clone()).collect();
+        let is_moved = !found.is_empty() || (finding.is_readable() && has_lost_a_layout(holders, &finding.copies));
+        if !is_moved {
+            return None;
+        }
+        let are_all_listed_found = !holders.is_empty() && holders.iter().all(is_found);
+        if are_all_listed_found {
             return None;
         }
         let is_missing = |entry: &&ServerAddress| !is_found(entry) && read.contains(&Holder::of(entry).server);
@@ -56,8 +64,8 @@ impl Moved {
     }
 }
 
-/// Whether nothing at all was found of one listed form: of the copies, or of the shards of one code.
-fn has_lost_a_form(holders: &[ServerAddress], copies: &[FoundCopy]) -> bool {
+/// Whether nothing at all was found of one listed layout: of the full copies, or of the shards of one erasure coding.
+fn has_lost_a_layout(holders: &[ServerAddress], copies: &[FoundCopy]) -> bool {
     let code_of = |entry: &ServerAddress| Holder::of(entry).shard.map(Shard::code);
     holders.iter().any(|entry| copies.iter().all(|copy| code_of(&copy.on) != code_of(entry)))
 }
@@ -69,12 +77,17 @@ impl Recovery<'_> {
     /// # Errors
     /// If the catalog or the driver fails.
     pub async fn add_holders(self, is_dry_run: bool) -> Result<usize, RecoveryError> {
-        let step = |moved: Moved| {
-            let is_new = !moved.found.is_empty();
-            let note = RepairStep::Note { held: moved.found, gone: Vec::new() };
-            is_new.then_some((!is_dry_run).then_some(note))
-        };
-        self.outside.note_moves("blob", &self.options.read, step).await
+        self.io
+            .update_holders("blob", &self.options.read, |moved| {
+                if moved.found.is_empty() {
+                    None
+                } else if is_dry_run {
+                    Some(Vec::new())
+                } else {
+                    Some(alloc::vec![RepairStep::Note { held: moved.found, gone: Vec::new() }])
+                }
+            })
+            .await
     }
 }
 
@@ -82,32 +95,35 @@ impl Survey<'_> {
     /// Gives a stale catalog the holders that were found.
     pub(super) async fn correct_holders(&self) -> Result<(), RecoveryError> {
         let steps = |Moved { found, missing, .. }| {
-            // A retired entry counts again only after it was gone.
-            let gone = [missing, found.clone()].concat();
-            Some([RepairStep::Note { held: Vec::new(), gone }, RepairStep::Note { held: found, gone: Vec::new() }])
+            // A retired entry counts again only after it was gone, so the found entries are removed before they are added.
+            let remove = RepairStep::Note { held: Vec::new(), gone: [missing, found.clone()].concat() };
+            let add = RepairStep::Note { held: found, gone: Vec::new() };
+            Some(alloc::vec![remove, add])
         };
-        self.outside.note_moves("moved", &self.options.read, steps).await.map(drop)
+        self.io.update_holders("moved", &self.options.read, steps).await?;
+        Ok(())
     }
 }
 
-impl Outside<'_> {
-    /// Carries out the steps for each blob that has moved, of those whose clues are kept under this word. Returns their number,
-    /// without those for which `steps_of` returns `None`.
-    async fn note_moves<S: IntoIterator<Item = RepairStep>>(
+impl Io<'_> {
+    /// Sends the catalog the steps for each moved blob in this section of the sort file. Returns the number of these blobs,
+    /// without those for which `steps_for` returns `None`.
+    async fn update_holders(
         self,
-        word: &str,
+        section: &str,
         read: &BTreeSet<ServerAddress>,
-        steps_of: impl Fn(Moved) -> Option<S>,
+        steps_for: impl Fn(Moved) -> Option<Vec<RepairStep>>,
     ) -> Result<usize, RecoveryError> {
-        let (mut blobs, mut count) = (self.groups(word), 0);
+        let mut blobs = self.groups(section);
+        let mut count = 0;
         loop {
             let mut steps = Vec::new();
             while steps.len() < PAGE
-                && let Some((_, lines)) = blobs.next()?
+                && let Some(group) = blobs.next()?
             {
-                if let Some(moved @ Moved { blob, .. }) = Moved::of(&finding_in(&lines)?, read)
-                    && let Some(of_blob) = steps_of(moved)
-                {
+                let Some(moved) = Moved::detect(&finding_in(&group.lines)?, read) else { continue };
+                let blob = moved.blob;
+                if let Some(of_blob) = steps_for(moved) {
                     count += 1;
                     steps.extend(of_blob.into_iter().map(|step| (blob, step)));
                 }
@@ -115,12 +131,12 @@ impl Outside<'_> {
             if steps.is_empty() {
                 return Ok(count);
             }
-            // Notes need no claim, so it does not matter who asks.
-            self.0.ask(CatalogRequest::Upkeep(UpkeepRequest::Repairs { by: Incarnation::new(0), steps })).await?;
+            // Unlike a repair, a note about holders needs no claim on the blob. So it does not matter who asks.
+            self.driver.ask(CatalogRequest::Upkeep(UpkeepRequest::Repairs { by: Incarnation::new(0), steps })).await?;
         }
     }
 }
 
 fn finding_in(lines: &[String]) -> Result<Finding, RecoveryError> {
-    Finding::of_lines(lines.iter().flat_map(|line| line.split(SEPARATOR))).ok_or_else(garbled)
+    Finding::from_lines(lines.iter().flat_map(|line| line.split(SEPARATOR))).ok_or_else(corrupt_sort_file)
 }

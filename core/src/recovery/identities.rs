@@ -1,9 +1,10 @@
-//! Gives the catalog the users, groups, policies, service accounts and targets of the log.
+//! Plans how the catalog gets the *identities* in the change log: users, groups, policies and service accounts. Targets and the
+//! progress of replication and imports are stored in the same way, and are recovered with them.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use super::survey::Origin;
+use super::log::{EntrySource, SourcedEntry};
 use super::{Event, RecoveryError, SettingsSource, Survey};
 use crate::auth::identity::{Identity, Name};
 use crate::catalog::changes::{Change, Fact, LoggedIdentity};
@@ -12,7 +13,7 @@ use crate::catalog::records::IdentityRequest;
 
 /// What a recovery does about identities.
 #[derive(Default)]
-pub(super) struct Plan {
+pub(super) struct IdentityPlan {
     pub(super) requests: Vec<IdentityRequest>,
     /// The subjects that the next checkpoint must have. One that could not be decrypted is not deleted from the log.
     pub(super) logged: Vec<Change>,
@@ -20,49 +21,44 @@ pub(super) struct Plan {
 
 impl Survey<'_> {
     /// Reports each user and service account that the plan changes.
-    pub(super) async fn plan_identities(&self) -> Result<Plan, RecoveryError> {
-        let (driver, mut plan) = (self.outside.0, Plan::default());
-        let mut present: BTreeMap<_, _> = self.outside.fetch(query::identities(None)).await?.into_iter().collect();
-        present.extend(self.outside.fetch(query::outbox::targets()).await?);
-        present.extend(self.outside.fetch(query::import_records()).await?);
-        for (name, (entry, origin)) in &self.log.identities {
+    pub(super) async fn plan_identities(&self) -> Result<IdentityPlan, RecoveryError> {
+        let mut plan = IdentityPlan::default();
+        let are_settings_given_up = matches!(self.source, SettingsSource::None);
+        let mut present: BTreeMap<_, _> = self.io.fetch(query::identities(None)).await?.into_iter().collect();
+        present.extend(self.io.fetch(query::outbox::targets()).await?);
+        present.extend(self.io.fetch(query::import_records()).await?);
+        for (name, SourcedEntry { entry, source }) in &self.log.identities {
             let old = present.remove(name);
-            let is_given_up = matches!(self.source, SettingsSource::None);
-            let new = match &entry.fact {
-                _ if is_given_up || *origin != Origin::DataServers => old.clone(),
-                Fact::Identity(LoggedIdentity::Plain(identity)) => Some(Identity::clone(identity)),
-                // What cannot be decrypted may have taken rights away, so the older record must go.
-                Fact::Identity(LoggedIdentity::Sealed(sealed)) => {
-                    let text = sealed.as_ref().and_then(|sealed| driver.open_text(sealed));
-                    text.and_then(|text| Identity::of_json(name, &text.parse().ok()?))
+            let keeps_old = are_settings_given_up || *source != EntrySource::DataServers;
+            // An entry that cannot be decrypted may have taken permissions away, so the older record must go.
+            let new = if keeps_old { old.clone() } else { self.logged_identity(name, &entry.fact) };
+            let is_unreadable = new.is_none() && entry.fact != Fact::Gone;
+            if let Name::Key(id) = name {
+                if is_unreadable && !are_settings_given_up {
+                    self.io.report(Event::KeyUnreadable(id));
+                } else if old != new {
+                    self.io.report(Event::Key(id));
                 }
-                Fact::Gone
-                | Fact::GoneAfter(_)
-                | Fact::Bucket(_)
-                | Fact::Key(_)
-                | Fact::Version(_)
-                | Fact::NullMarker(_)
-                | Fact::ForeignMarker { .. }
-                | Fact::Kept(_)
-                | Fact::Upload(_)
-                | Fact::Completion(_) => None,
-            };
-            let is_missing = new.is_none() && entry.fact != Fact::Gone;
-            match name {
-                Name::Key(id) if is_missing && !is_given_up => driver.report(Event::KeyUnreadable(id)),
-                Name::Key(id) if old != new => driver.report(Event::Key(id)),
-                Name::Key(_)
-                | Name::Group(_)
-                | Name::Policy(_)
-                | Name::Tokens
-                | Name::Target(_)
-                | Name::Progress(_)
-                | Name::ImportedBucket(_)
-                | Name::ImportedUsers => {}
             }
-            plan.logged.extend((!is_missing).then(|| entry.change.clone()));
-            plan.requests.extend((old != new).then(|| IdentityRequest::swap(name.clone(), old, new)));
+            if !is_unreadable {
+                plan.logged.push(entry.change.clone());
+            }
+            if old != new {
+                plan.requests.push(IdentityRequest::swap(name.clone(), old, new));
+            }
         }
         Ok(plan)
+    }
+
+    /// `None` if the identity was deleted, or cannot be decrypted.
+    fn logged_identity(&self, name: &Name, fact: &Fact) -> Option<Identity> {
+        let Fact::Identity(logged) = fact else { return None };
+        match logged {
+            LoggedIdentity::Plain(identity) => Some(Identity::clone(identity)),
+            LoggedIdentity::Sealed(sealed) => {
+                let text = self.io.driver.open_text(sealed.as_ref()?)?;
+                Identity::of_json(name, &text.parse().ok()?)
+            }
+        }
     }
 }

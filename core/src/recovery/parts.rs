@@ -3,7 +3,7 @@
 //!
 //! | a part that                                | if it is needed | otherwise   |
 //! |--------------------------------------------|-----------------|-------------|
-//! | has no copy, or too few shards             | is listed       | is removed  |
+//! | has no copy, or too few shards             | is reported     | is removed  |
 //! | can be read, but the catalog has dropped   | is restored     | is left out |
 //!
 //! A part without a label was never acknowledged, but a client can list it and complete the upload with it. So it is restored if a
@@ -11,31 +11,80 @@
 //!
 //! A part is needed while its upload is open, or the manifest of a version names it. A manifest that cannot be read may name any
 //! part, and so may those on data servers that were not read. If the only part of a single upload is nowhere, the objects that
-//! refer to it are listed.
+//! refer to it are reported as having no copy. (A *single* upload stands for one blob: see [`sharing`](super::sharing).)
+//!
+//! A part and the objects that need it have different keys. So the first pass over the keys collects both by upload in the sort
+//! file, and the decisions follow at the end.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::finding::{Clue, Finding};
-use super::key::{Findings, KeyPlan};
-use super::{Event, Pass, RecoveryError, Survey, garbled};
+use super::clue::Clue;
+use super::finding::Finding;
+use super::key::{KeyFindings, KeyPlan, RebuildOptions};
+use super::sort_file::corrupt_sort_file;
+use super::{Event, Pass, RecoveryError, Survey};
 use crate::catalog::changes::{Entry, Fact, Subject};
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::is_single;
 use crate::catalog::uploads::{OfUpload, upload_path};
 use crate::catalog::{CatalogRequest, HeldBlob, State, Upload, query};
-use crate::object::{Bucket, ObjectPath, Retention};
+use crate::object::{Bucket, ObjectPath};
 use crate::redundancy::erasure::Holder;
 use crate::s3::manifest::Manifest;
 
-// What a version is to an upload. A line has one of these words, and the version with the holders that were found.
-const LOST: &str = "lost";
-const DROPPED: &str = "dropped";
-const UNLABELLED: &str = "unlabelled";
-const WHOLE: &str = "whole";
-const REFERS: &str = "refers";
+/// Whether decisions are carried out, or only reported.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    Preview,
+    Apply,
+}
+
+/// What a version is to an upload.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    /// A part whose data cannot be read.
+    Lost,
+    /// A readable part that the catalog has dropped.
+    Dropped,
+    /// A readable part without proof of its commit.
+    Unlabelled,
+    /// The part of a single upload, if it is not in doubt.
+    Whole,
+    /// A version whose manifest refers to the upload.
+    Refers,
+}
+
+impl Role {
+    const ALL: [Self; 5] = [Self::Lost, Self::Dropped, Self::Unlabelled, Self::Whole, Self::Refers];
+
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Lost => "lost",
+            Self::Dropped => "dropped",
+            Self::Unlabelled => "unlabelled",
+            Self::Whole => "whole",
+            Self::Refers => "refers",
+        }
+    }
+}
+
+/// A version that matters to an upload, with the holders that were found.
+struct Related {
+    role: Role,
+    held: HeldBlob,
+}
+
+impl Related {
+    fn from_line(line: &str) -> Option<Self> {
+        let (word, clue) = line.split_once(' ')?;
+        let role = Role::ALL.into_iter().find(|role| role.as_str() == word)?;
+        let Clue::Held(held) = Clue::from_line(clue)? else { return None };
+        Some(Self { role, held })
+    }
+}
 
 /// The upload, if this is one of its parts.
 pub(super) fn upload_of(path: &ObjectPath) -> Option<UploadId> {
@@ -44,92 +93,118 @@ pub(super) fn upload_of(path: &ObjectPath) -> Option<UploadId> {
 }
 
 impl Survey<'_> {
-    /// Takes the parts in doubt out of what a plan reports. The first pass keeps them by upload, with what refers to these.
-    pub(super) fn set_parts_aside(&self, of: &Findings, plan: &mut KeyPlan, pass: Pass) -> Result<(), RecoveryError> {
-        let own = upload_of(&plan.path);
-        let lost: BTreeSet<_> = plan.without_copy.extract_if(.., |_| own.is_some()).collect();
-        let keep = |upload: &UploadId, role: &str, held: HeldBlob| {
-            let name = format!("parts {}\0{}", upload.as_str(), held.record.blob);
-            let line = format!("{role} {}", Clue::Held(held).to_line());
-            if pass == Pass::Comparing { self.outside.keep(&name, &line) } else { Ok(()) }
-        };
-        for held in core::mem::take(&mut plan.of_uploads) {
-            let is_lost = lost.contains(&held.record.version);
-            // What a lost part refers to does not matter: it is removed, or listed itself.
-            if let (State::Object(stored), false) = (&held.record.state, is_lost) {
-                let extents = stored.metadata.properties().pieces();
-                let mut uploads = extents.iter().flat_map(|extents| extents.uploads());
-                uploads.try_for_each(|upload| keep(upload, REFERS, held.clone()))?;
+    /// Takes the parts in doubt out of what a plan reports. The first pass stores them by upload, with the versions that refer to it.
+    pub(super) fn defer_doubtful_parts(
+        &self,
+        findings: &KeyFindings,
+        plan: &mut KeyPlan,
+        pass: Pass,
+    ) -> Result<(), RecoveryError> {
+        let own_upload = upload_of(&plan.path);
+        let mut lost = BTreeSet::new();
+        if own_upload.is_some() {
+            lost.extend(core::mem::take(&mut plan.without_copy));
+        }
+        let store = |upload: &UploadId, role: Role, held: HeldBlob| {
+            if pass != Pass::Comparing {
+                return Ok(());
             }
-            if let Some(own) = own.as_ref().filter(|own| is_lost || is_single(own)) {
-                keep(own, if is_lost { LOST } else { WHOLE }, held)?;
+            let name = format!("parts {}\0{}", upload.as_str(), held.record.blob);
+            self.io.put_line(&name, &format!("{} {}", role.as_str(), Clue::Held(held).to_line()))
+        };
+        for held in core::mem::take(&mut plan.upload_related) {
+            let is_lost = lost.contains(&held.record.version);
+            // What a lost part refers to does not matter: it is removed, or reported itself.
+            if !is_lost
+                && let Some(extents) = held.record.stored().and_then(|stored| stored.metadata.properties().pieces())
+            {
+                for upload in extents.uploads() {
+                    store(upload, Role::Refers, held.clone())?;
+                }
+            }
+            let Some(upload) = &own_upload else { continue };
+            if is_lost {
+                store(upload, Role::Lost, held)?;
+            } else if is_single(upload) {
+                store(upload, Role::Whole, held)?;
             }
         }
-        let Some(own) = own else { return Ok(()) };
-        let is_unlabelled = |finding: &Finding| plan.versions == 0 && self.is_set_aside(finding);
-        let readable = of.blobs.iter().filter(|finding| finding.is_readable());
+
+        let Some(upload) = own_upload else { return Ok(()) };
+        let is_unlabelled = |finding: &Finding| plan.version_count == 0 && self.is_set_aside(finding);
+        let readable = findings.blobs.iter().filter(|finding| finding.is_readable());
         let doubtful = readable.filter(|finding| finding.is_gone || is_unlabelled(finding));
         let doubtful: BTreeMap<_, &Finding> = doubtful.filter_map(|finding| Some((finding.blob()?, finding))).collect();
-        for mut held in self.versions_of(of, &doubtful, (Retention::Unlimited, None), false) {
+        for mut held in self.rebuild_versions(findings, &doubtful, RebuildOptions::UNLIMITED_RETENTION) {
             let Some(finding) = doubtful.get(&held.record.blob) else { continue };
             plan.left_out.retain(|blob| *blob != held.record.blob);
             held.record.state = finding.state().unwrap_or(held.record.state);
-            keep(&own, if finding.is_gone { DROPPED } else { UNLABELLED }, held)?;
+            let role = if finding.is_gone { Role::Dropped } else { Role::Unlabelled };
+            store(&upload, role, held)?;
         }
         Ok(())
     }
 
-    /// Reports what becomes of the parts in doubt, and does it unless this is a preview. All else must be restored already.
-    pub(super) async fn settle_parts(&self, is_preview: bool) -> Result<(), RecoveryError> {
-        let (outside, mut uploads) = (self.outside, self.outside.groups("parts"));
-        while let Some((upload, lines)) = uploads.next()? {
-            let upload = UploadId::new(&upload).ok_or_else(garbled)?;
-            let versions = lines.iter().map(|line| version_in(line)).collect::<Option<Vec<_>>>().ok_or_else(garbled)?;
-            let with = |role| versions.iter().filter(move |(of, _)| *of == role).map(|(_, held)| held);
-            let referring: Vec<_> = with(REFERS).collect();
-            if is_single(&upload) && referring.len() == versions.len() && !self.options.lacks_servers {
-                // An object without its manifest is listed already.
-                let objects = referring.iter().filter(|held| !held.path.bucket.is_hidden() && !held.holders.is_empty());
-                objects.for_each(|held| outside.0.report(without_copy(held)));
+    /// Decides about the parts in doubt, and reports the decisions. Everything else must be restored already.
+    pub(super) async fn resolve_doubtful_parts(&self, mode: Mode) -> Result<(), RecoveryError> {
+        let mut uploads = self.io.groups("parts");
+        while let Some(group) = uploads.next()? {
+            let upload = UploadId::new(&group.name).ok_or_else(corrupt_sort_file)?;
+            let related: Option<Vec<_>> = group.lines.iter().map(|line| Related::from_line(line)).collect();
+            self.resolve_upload(&upload, &related.ok_or_else(corrupt_sort_file)?, mode).await?;
+        }
+        Ok(())
+    }
+
+    async fn resolve_upload(&self, upload: &UploadId, related: &[Related], mode: Mode) -> Result<(), RecoveryError> {
+        let io = self.io;
+        let with_role = |role| related.iter().filter(move |one| one.role == role).map(|one| &one.held);
+        let referring: Vec<_> = with_role(Role::Refers).collect();
+        let has_no_part = referring.len() == related.len();
+        if is_single(upload) && has_no_part && !self.options.lacks_servers {
+            // An object whose manifest is missing too has been reported already.
+            for held in referring.iter().filter(|held| !held.path.bucket.is_hidden() && !held.holders.is_empty()) {
+                io.report(without_copy(held));
             }
-            let mut restorable: Vec<_> = with(DROPPED).collect();
+        }
+        let mut restorable: Vec<_> = with_role(Role::Dropped).collect();
+        for held in with_role(Role::Unlabelled) {
             if referring.is_empty() {
-                with(UNLABELLED).for_each(|held| outside.0.report(Event::LeftOut(held.record.blob)));
+                io.report(Event::LeftOut(held.record.blob));
             } else {
-                restorable.extend(with(UNLABELLED));
+                restorable.push(held);
             }
-            let doubtful: BTreeSet<_> = with(LOST).chain(restorable.iter().copied()).map(|held| &held.path).collect();
-            let unneeded = self.unneeded(&upload, doubtful, &referring).await?;
-            for held @ HeldBlob { path, record, .. } in with(LOST) {
-                if !unneeded.contains(path) {
-                    outside.0.report(without_copy(held));
-                    continue;
-                }
-                if !is_preview {
-                    outside
-                        .write(CatalogRequest::RemoveVersion { path: path.clone(), version: record.version })
-                        .await?;
-                }
-                outside.0.report(Event::Removed { path, version: record.version });
+        }
+        let doubtful = with_role(Role::Lost).chain(restorable.iter().copied()).map(|held| &held.path).collect();
+        let unneeded = self.unneeded_parts(upload, doubtful, &referring).await?;
+        for held in with_role(Role::Lost) {
+            if !unneeded.contains(&held.path) {
+                io.report(without_copy(held));
+                continue;
             }
-            for held in restorable {
-                if unneeded.contains(&held.path) {
-                    outside.0.report(Event::LeftOut(held.record.blob));
-                    continue;
-                }
-                if !is_preview {
-                    outside.write(CatalogRequest::RestoreBucket { bucket: Bucket::uploads(), created: None }).await?;
-                    outside.forget_garbage([held.record.blob]).await?;
-                    outside.restore(core::slice::from_ref(held)).await?;
-                }
-                outside.0.report(Event::Restored { held, is_guessed: false });
+            let version = held.record.version;
+            if mode == Mode::Apply {
+                io.write(CatalogRequest::RemoveVersion { path: held.path.clone(), version }).await?;
             }
+            io.report(Event::Removed { path: &held.path, version });
+        }
+        for held in restorable {
+            if unneeded.contains(&held.path) {
+                io.report(Event::LeftOut(held.record.blob));
+                continue;
+            }
+            if mode == Mode::Apply {
+                io.write(CatalogRequest::RestoreBucket { bucket: Bucket::uploads(), created: None }).await?;
+                io.forget_garbage([held.record.blob]).await?;
+                io.restore(core::slice::from_ref(held)).await?;
+            }
+            io.report(Event::Restored { held, is_guessed: false });
         }
         Ok(())
     }
 
-    /// Those of these parts that nothing can need.
-    async fn unneeded<'p>(
+    /// Returns those of `parts` that nothing can need. `referring` are the versions that refer to the upload.
+    async fn unneeded_parts<'p>(
         &self,
         upload: &UploadId,
         mut parts: BTreeSet<&'p ObjectPath>,
@@ -140,12 +215,14 @@ impl Survey<'_> {
         }
         for held in referring {
             let copies = held.holders.iter().filter(|entry| Holder::of(entry).shard.is_none()).cloned().collect();
-            let text = self.outside.0.read(held.record.blob, copies).await.unwrap_or_default();
+            let text = self.io.driver.read(held.record.blob, copies).await.unwrap_or_default();
             match String::from_utf8_lossy(&text).parse::<Manifest>() {
                 Ok(manifest) => {
-                    let named = manifest.names_of(upload).into_iter().filter_map(|name| name.path(upload));
-                    named.for_each(|path| _ = parts.remove(&path));
+                    for path in manifest.names_of(upload).into_iter().filter_map(|name| name.path(upload)) {
+                        parts.remove(&path);
+                    }
                 }
+                // A manifest that cannot be read may name any part.
                 Err(_) => parts.clear(),
             }
             if parts.is_empty() {
@@ -155,22 +232,18 @@ impl Survey<'_> {
         Ok(parts)
     }
 
+    /// The log decides, or else the catalog. Earlier releases recorded an open upload only as a marker object.
     async fn is_open(&self, upload: &UploadId) -> Result<bool, RecoveryError> {
-        let logged = self.outside.lines(&format!("upload {}\0", Subject::Upload(upload.clone())))?;
-        if let Some((_, line)) = logged.last() {
-            return Ok(matches!(line.parse::<Entry>().map_err(|_| garbled())?.fact, Fact::Upload(_)));
+        let logged = self.io.lines_with_prefix(&format!("upload {}\0", Subject::Upload(upload.clone())))?;
+        if let Some(latest) = logged.last() {
+            let entry: Entry = latest.line.parse().map_err(|_| corrupt_sort_file())?;
+            return Ok(matches!(entry.fact, Fact::Upload(_)));
         }
-        let row = self.outside.fetch(query::upload(upload.clone())).await?;
-        let marker = self.outside.fetch(query::version(upload_path(upload).ok_or_else(garbled)?, None)).await?;
+        let row = self.io.fetch(query::upload(upload.clone())).await?;
+        let marker = self.io.fetch(query::version(upload_path(upload).ok_or_else(corrupt_sort_file)?, None)).await?;
         let has_marker = marker.is_some_and(|marker| marker.record.state != State::Tombstone);
         Ok(row.as_ref().map_or(has_marker, Upload::is_open))
     }
-}
-
-fn version_in(line: &str) -> Option<(&str, HeldBlob)> {
-    let (role, clue) = line.split_once(' ')?;
-    let Clue::Held(held) = Clue::of_line(clue)? else { return None };
-    Some((role, held))
 }
 
 const fn without_copy(held: &HeldBlob) -> Event<'_> {

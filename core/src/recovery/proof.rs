@@ -1,14 +1,15 @@
 //! Decides whether a blob was committed.
 //!
 //! A write is acknowledged only when its [proof](CommitProof) is durable. A blob without one is *set aside*: it becomes no version,
-//! and the sweep keeps it for a while. It may be from a refused write, so it must not replace anything.
+//! and its data is kept for a while. It may be from a refused write, so it must not replace anything.
 //!
 //! Earlier releases acknowledged writes before that. For their blobs, [`rebuild`](crate::catalog::rebuild) has to guess.
 
 use super::finding::Finding;
+use super::key::ReservedNumber;
 use super::{Survey, placeholder};
 use crate::catalog::rebuild::{LATE, above_all};
-use crate::object::{BlobId, CommitProof, Version};
+use crate::object::{BlobId, CommitProof};
 
 impl Survey<'_> {
     /// Whether this blob needs a proof, and has none.
@@ -17,22 +18,30 @@ impl Survey<'_> {
         let has_label = finding.label().is_some() || finding.has_damaged_label;
         match finding.blob().and_then(BlobId::commit_proof) {
             None => false,
+            // If the entry may have been in a damaged batch of the log, the label has to do.
             Some(CommitProof::LogEntry) if !self.log.lacks_batches => !finding.is_known(),
             Some(CommitProof::LogEntry | CommitProof::Label) => !has_label,
         }
     }
 
     /// Whether this blob was committed, or may have been.
-    pub(super) fn is_believed(&self, finding: &Finding) -> bool {
+    pub(super) fn may_be_committed(&self, finding: &Finding) -> bool {
         let Some(blob) = finding.blob() else { return false };
         if blob.commit_proof().is_some() {
             return !self.is_set_aside(finding);
         }
-        // A server that was killed has left its last blobs without numbers, however long ago that was.
-        let end_of_run = self.ends.get(&blob.uploader()).copied().filter(|_| self.options.is_of_one_server);
-        let is_recent = finding.time() + self.options.believed_for >= end_of_run.unwrap_or_else(|| self.end());
+        if finding.label().is_some() {
+            return true;
+        }
+        // An earlier release sent labels late, so only its most recent blobs can be versions without one. A server that was killed
+        // has left its last blobs without labels, however long ago that was.
+        let end = match self.last_write_by_run.get(&blob.uploader()) {
+            Some(&end_of_run) if self.options.is_of_one_server => end_of_run,
+            Some(_) | None => self.last_write_time(),
+        };
+        let is_recent = finding.time() + self.options.believed_for >= end;
         let is_void = !self.options.believes_void_blobs && self.log.is_void(blob);
-        finding.label().is_some() || (is_recent && !is_void)
+        is_recent && !is_void
     }
 
     /// A number above all that the set-aside blobs of a key may have had, with a placeholder to use it up. A client may have read
@@ -40,14 +49,20 @@ impl Survey<'_> {
     /// find two blobs with one number.
     ///
     /// While data servers are missing, no number is skipped: one that the catalog has not given shows that they have more.
-    pub(super) fn number_to_skip(&self, blobs: &[Finding]) -> Option<(Version, BlobId)> {
+    pub(super) fn number_to_skip(&self, blobs: &[Finding]) -> Option<ReservedNumber> {
+        if self.options.lacks_servers {
+            return None;
+        }
         let last_commit = blobs.iter().filter_map(|finding| Some(finding.label()?.written)).max();
-        let may_be_last = |finding: &&Finding| Some(finding.time() + LATE) >= last_commit;
-        let set_aside =
-            blobs.iter().filter(|finding| self.is_set_aside(finding) && !finding.is_gone).filter(may_be_last);
-        let blobs = set_aside.filter(|finding| !finding.is_unused_manifest()).filter_map(Finding::blob);
-        let blob = blobs.filter(|blob| !self.log.is_void(*blob)).max()?;
-        let version = above_all(self.end());
-        (!self.options.lacks_servers).then(|| (version, placeholder::of(blob, version)))
+        let may_be_last_commit = |finding: &Finding| Some(finding.time() + LATE) >= last_commit;
+        let blob = blobs
+            .iter()
+            .filter(|finding| self.is_set_aside(finding) && !finding.is_gone)
+            .filter(|finding| may_be_last_commit(finding) && !finding.is_unused_manifest())
+            .filter_map(Finding::blob)
+            .filter(|blob| !self.log.is_void(*blob))
+            .max()?;
+        let version = above_all(self.last_write_time());
+        Some(ReservedNumber { version, blob: placeholder::blob_id(blob, version) })
     }
 }

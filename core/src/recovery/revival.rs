@@ -1,4 +1,4 @@
-//! Finds the deleted buckets that an undo has brought back, although the log does not tell of it yet.
+//! Finds the deleted buckets that an undo has brought back, although the change log has no entry about this *revival* yet.
 //!
 //! Other clients can write to such a bucket at once. Their writes are acknowledged, so the bucket must stay.
 
@@ -6,7 +6,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::finding::Finding;
-use super::survey::Log;
+use super::log::{Log, SourcedEntry};
 use crate::base::time::WallTime;
 use crate::catalog::BucketSettings;
 use crate::catalog::changes::{Change, Entry, Fact, Subject};
@@ -31,13 +31,15 @@ impl LastWrites {
 
 impl Log {
     /// Whether the bucket of this object was deleted and brought back after it was written. False if the log may be incomplete.
-    pub(super) fn revival_after(&self, bucket: &Bucket, finding: &Finding) -> bool {
+    pub(super) fn was_revived_after(&self, bucket: &Bucket, finding: &Finding) -> bool {
         if self.lacks_batches || self.deleted_buckets.is_empty() {
             return false;
         }
         let Some(created) = finding.properties().and_then(|all| all.bucket_created()) else { return false };
-        let entry = self.deleted_buckets.get(&BucketId { bucket: bucket.clone(), created });
-        entry.is_some_and(|(entry, _)| entry.fact == Fact::Gone && finding.time().as_millis() < entry.change.revision)
+        let id = BucketId { bucket: bucket.clone(), created };
+        let Some(logged) = self.deleted_buckets.get(&id) else { return false };
+        // The bucket has stopped being a deleted bucket, and yet it has this object. So it was brought back.
+        logged.entry.fact == Fact::Gone && finding.time().as_millis() < logged.revision()
     }
 
     /// Makes up the missing entries for each bucket that was written to after its deletion.
@@ -52,36 +54,39 @@ impl Log {
     }
 
     fn last_deletion(&self, id: &BucketId) -> Option<WallTime> {
-        let of_name = self.deletions.get(&id.bucket).into_iter().flatten();
-        let logged = of_name.filter(|(created, _)| *created == Some(id.created)).map(|(_, time)| *time).max();
-        let (entry, _) = self.deleted_buckets.get(id)?;
-        let Fact::Bucket(settings) = &entry.fact else { return logged };
-        let deleted = Window::of(settings)?.deleted?;
-        logged.max(Some(deleted.time.max(WallTime::from_millis(entry.change.revision))))
+        let deletions = self.deletions_of(&id.bucket).filter(|deletion| deletion.created == Some(id.created));
+        let last_logged = deletions.map(|deletion| deletion.deleted).max();
+        let deleted_bucket = self.deleted_buckets.get(id)?;
+        let Some(settings) = deleted_bucket.bucket_settings() else { return last_logged };
+        let deleted = Window::of(settings)?.deleted?.time.max(WallTime::from_millis(deleted_bucket.revision()));
+        last_logged.max(Some(deleted))
     }
 
+    /// Changes the entries as an undo at this revision would have: the bucket is live, and no longer among the deleted ones.
     fn add_revival(&mut self, id: &BucketId, mut revision: u64) {
-        let Some((deletion, origin)) = self.deleted_buckets.get_mut(id) else { return };
-        let mut settings = if let Fact::Bucket(deleted) = &deletion.fact { revived(deleted) } else { None };
-        if let Some((of_name, _)) = self.buckets.get(&id.bucket) {
-            if let Fact::Bucket(live) = &of_name.fact {
-                if BucketId::of(&live.record) != *id || of_name.change.revision > revision {
+        let Some(deleted_bucket) = self.deleted_buckets.get_mut(id) else { return };
+        let mut settings = deleted_bucket.bucket_settings().and_then(settings_after_revival);
+        if let Some(under_name) = self.buckets.get(&id.bucket) {
+            if let Some(live) = under_name.bucket_settings() {
+                // Another bucket has the name, or the log knows of the revival already.
+                if BucketId::of(&live.record) != *id || under_name.revision() > revision {
                     return;
                 }
                 // A checkpoint has read the bucket after its return, but under the revision of its deletion.
                 settings = settings.or_else(|| Some(live.clone()));
             }
-            revision = revision.max(of_name.change.revision + 1);
+            revision = revision.max(under_name.revision() + 1);
         }
         let Some(settings) = settings else { return };
         let change = Change { subject: Subject::Bucket(id.bucket.clone()), revision };
-        self.buckets.insert(id.bucket.clone(), (Entry::new(change, Fact::Bucket(settings)), *origin));
-        deletion.change.revision = revision.max(deletion.change.revision);
-        deletion.fact = Fact::Gone;
+        let entry = Entry::new(change, Fact::Bucket(settings));
+        self.buckets.insert(id.bucket.clone(), SourcedEntry { entry, source: deleted_bucket.source });
+        deleted_bucket.entry.change.revision = revision.max(deleted_bucket.revision());
+        deleted_bucket.entry.fact = Fact::Gone;
     }
 }
 
-fn revived(deleted: &BucketSettings) -> Option<BucketSettings> {
+fn settings_after_revival(deleted: &BucketSettings) -> Option<BucketSettings> {
     let mut window = Window::of(deleted)?;
     window.deleted = None;
     let mut settings = deleted.clone();
@@ -91,6 +96,10 @@ fn revived(deleted: &BucketSettings) -> Option<BucketSettings> {
             None => settings.values.remove(&name),
         };
     }
-    settings.values.extend(history::SETTING.parse().ok().zip(window.text().parse().ok()));
+    if let Ok(name) = history::SETTING.parse()
+        && let Ok(value) = window.text().parse()
+    {
+        settings.values.insert(name, value);
+    }
     Some(settings)
 }

@@ -1,9 +1,11 @@
-//! Finds out what a recovery would lose because its driver lacks a secret.
+//! Finds out what a recovery would lose because its driver cannot decrypt it, for example after a change of the root
+//! secret.
 
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString as _};
 
-use super::{Outside, RecoveryError, SettingsSource, Survey};
+use super::log::SourcedEntry;
+use super::{Io, RecoveryError, SettingsSource, Survey};
 use crate::catalog::changes::Fact;
 use crate::catalog::query;
 
@@ -16,19 +18,19 @@ impl Survey<'_> {
     pub async fn undecryptable(&self) -> Result<BTreeSet<String>, RecoveryError> {
         let known_keys = match &self.source {
             SettingsSource::None => return Ok(BTreeSet::new()),
-            SettingsSource::Log => self.outside.fetch(query::access_keys(None)).await?,
+            SettingsSource::Log => self.io.fetch(query::access_keys(None)).await?,
             SettingsSource::Copy { keys, .. } => keys.clone(),
         };
         let known_keys: BTreeSet<_> = known_keys.iter().map(|key| &key.id).collect();
         // No secret would help with an entry that has no ciphertext.
-        let needs_secret = |fact: &Fact| fact.ciphertext().is_some() && !self.outside.can_read(fact);
+        let needs_secret = |fact: &Fact| fact.ciphertext().is_some() && !self.io.can_read(fact);
         let mut names = BTreeSet::new();
-        for (id, (entry, _)) in &self.log.keys {
+        for (id, SourcedEntry { entry, .. }) in &self.log.keys {
             if !known_keys.contains(id) && needs_secret(&entry.fact) {
                 names.insert(entry.change.subject.to_string());
             }
         }
-        for (name, (entry, _)) in &self.log.identities {
+        for (name, SourcedEntry { entry, .. }) in &self.log.identities {
             if needs_secret(&entry.fact) {
                 names.insert(name.to_string());
             }
@@ -37,13 +39,13 @@ impl Survey<'_> {
     }
 }
 
-impl Outside<'_> {
+impl Io<'_> {
     /// Whether the fact has no secret, or one that the driver decrypts.
     pub(super) fn can_read(self, fact: &Fact) -> bool {
         match fact.ciphertext() {
             None => !fact.has_secret(),
-            Some(sealed) if matches!(fact, Fact::Key(_)) => self.0.open(sealed).is_some(),
-            Some(sealed) => self.0.open_text(sealed).is_some(),
+            Some(sealed) if matches!(fact, Fact::Key(_)) => self.driver.open(sealed).is_some(),
+            Some(sealed) => self.driver.open_text(sealed).is_some(),
         }
     }
 }

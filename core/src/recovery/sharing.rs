@@ -1,4 +1,8 @@
-//! Recovers [shared](crate::catalog::share) blobs. Their copies still describe the version that they have left.
+//! Recovers [shared](crate::catalog::share) blobs.
+//!
+//! A server-side copy moves no data. The source's blob becomes the only *part* of a hidden upload, and the source version gets a
+//! new blob: a *manifest* that refers to this part. But on the data servers, the shared blob still describes the version that it
+//! has left. So before any key is planned, this file adds clues that say what both blobs are now.
 //!
 //! | the catalog has the blob | what happens                                                          |
 //! |--------------------------|-----------------------------------------------------------------------|
@@ -18,8 +22,9 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-use super::finding::Clue;
-use super::{Outside, RecoveryError, Survey, garbled};
+use super::clue::Clue;
+use super::sort_file::{NamedLine, corrupt_sort_file};
+use super::{Io, RecoveryError, Survey};
 use crate::base::address::ServerAddress;
 use crate::catalog::changes::{Entry, Fact, Subject};
 use crate::catalog::extents::Extents;
@@ -29,11 +34,9 @@ use crate::http::conditions::Conditions;
 use crate::object::{BlobId, Bucket, ObjectPath, VersionLabel};
 use crate::redundancy::erasure::Holder;
 
-/// How many clues about one blob are read at a time. Most blobs have fewer.
-const CLUES: usize = 32;
-
 /// What the log says about one sharing.
 struct Sharing {
+    /// The key of the version whose blob was shared.
     path: ObjectPath,
     manifest: BlobId,
     pieces: Extents,
@@ -43,106 +46,135 @@ struct Sharing {
 
 impl Sharing {
     /// `None` if its part is gone.
-    fn of(Entry { change, fact, .. }: Entry) -> Option<Self> {
-        let (Subject::Sharing { path, manifest, pieces, .. }, Fact::Version(record)) = (change.subject, fact) else {
-            return None;
-        };
+    fn from_entry(Entry { change, fact, .. }: Entry) -> Option<Self> {
+        let Subject::Sharing { path, manifest, pieces, .. } = change.subject else { return None };
+        let Fact::Version(record) = fact else { return None };
         let part = HeldBlob { path: share::part_in(&pieces)?, record, holders: Vec::new(), retired: Vec::new() };
         Some(Self { path, manifest, pieces, part, revision: change.revision })
     }
 }
 
+/// Decides between the sharings of one blob. The fields are compared in this order, and the greatest wins.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// Earlier releases have named parts at random, and a part in the catalog keeps its name.
+    catalog_has_part: bool,
+    /// An earlier recovery may have had the manifest deleted that the catalog has.
+    manifest_may_exist: bool,
+    catalog_has_manifest: bool,
+    revision: u64,
+}
+
 impl Survey<'_> {
-    /// Tells the findings about the blobs of each sharing what they are now.
+    /// Adds the clues that say what the blobs of each sharing are now.
     pub(super) async fn follow_sharings(&self) -> Result<(), RecoveryError> {
-        let (outside, mut logged) = (self.outside, self.outside.groups("sharing"));
-        while let Some((_, lines)) = logged.next()? {
-            let entries = lines.iter().map(|line| line.parse().map_err(|_| garbled()));
-            let entries = entries.collect::<Result<Vec<Entry>, _>>()?;
-            // The revision does not rise when the catalog drops the part.
-            let latest = entries.last().map(|entry| entry.change.revision);
-            let mut counting = entries.iter().rev().take_while(|entry| Some(entry.change.revision) == latest);
-            if let Some((of, entry)) = counting.find_map(|entry| Some((Sharing::of(entry.clone())?, entry))) {
-                outside.keep(&format!("shared {}\0{}", of.part.record.blob, of.manifest), &entry.to_string())?;
+        self.io.group_sharings_by_blob()?;
+        let mut by_blob = self.io.groups("shared");
+        while let Some(group) = by_blob.next()? {
+            let parse = |line: &String| line.parse().ok().and_then(Sharing::from_entry).ok_or_else(corrupt_sort_file);
+            let (first, rest) = group.lines.split_first().ok_or_else(corrupt_sort_file)?;
+            let mut winner = parse(first)?;
+            let mut losers = Vec::new();
+            for line in rest {
+                let mut other = parse(line)?;
+                if self.rank(&other).await? > self.rank(&winner).await? {
+                    core::mem::swap(&mut winner, &mut other);
+                }
+                losers.push(other);
             }
-        }
-        let mut by_blob = outside.groups("shared");
-        while let Some((_, lines)) = by_blob.next()? {
-            let mut sharings = lines.iter().map(|line| line.parse().ok().and_then(Sharing::of).ok_or_else(garbled));
-            let (mut best, mut others) = (sharings.next().ok_or_else(garbled)??, Vec::new());
-            for sharing in sharings {
-                let sharing = sharing?;
-                let is_better = self.rank(&sharing).await? > self.rank(&best).await?;
-                others.push(if is_better { core::mem::replace(&mut best, sharing) } else { sharing });
+            for loser in &losers {
+                self.io.replace_manifest(loser, &winner)?;
+                self.io.plan_exchange(loser, &winner).await?;
             }
-            for other in &others {
-                outside.replace_manifest(other, &best)?;
-                outside.plan_exchange(other, &best).await?;
-            }
-            outside.follow(best).await?;
+            self.io.follow_sharing(winner).await?;
         }
         Ok(())
     }
 
-    /// The manifest that the catalog has comes first, unless an earlier recovery has had it deleted. Earlier releases
-    /// have named parts at random, and a part in the catalog keeps its name.
-    async fn rank(&self, sharing: &Sharing) -> Result<(bool, bool, bool, u64), RecoveryError> {
-        let is_part = self.outside.held_at(&sharing.part.path, sharing.part.record.blob).await?.is_some();
-        let is_held = self.outside.held_at(&sharing.path, sharing.manifest).await?.is_some();
-        let is_found = !self.outside.holders_of(sharing.manifest)?.is_empty();
-        Ok((is_part, is_found || (is_held && self.options.lacks_servers), is_held, sharing.revision))
+    async fn rank(&self, sharing: &Sharing) -> Result<Rank, RecoveryError> {
+        let catalog_has_part = self.io.live_version(&sharing.part.path, sharing.part.record.blob).await?.is_some();
+        let catalog_has_manifest = self.io.live_version(&sharing.path, sharing.manifest).await?.is_some();
+        let is_manifest_found = !self.io.holders_of(sharing.manifest)?.is_empty();
+        let manifest_may_exist = is_manifest_found || (catalog_has_manifest && self.options.lacks_servers);
+        Ok(Rank { catalog_has_part, manifest_may_exist, catalog_has_manifest, revision: sharing.revision })
     }
 }
 
-impl Outside<'_> {
-    /// The version of this key that has this blob in the catalog.
-    async fn held_at(self, path: &ObjectPath, blob: BlobId) -> Result<Option<HeldBlob>, RecoveryError> {
+impl Io<'_> {
+    /// Copies the entry that counts for each sharing from the section `sharing` of the sort file to the section `shared`.
+    fn group_sharings_by_blob(self) -> Result<(), RecoveryError> {
+        let mut logged = self.groups("sharing");
+        while let Some(group) = logged.next()? {
+            let entries = group.lines.iter().map(|line| line.parse().map_err(|_| corrupt_sort_file()));
+            let entries = entries.collect::<Result<Vec<Entry>, _>>()?;
+            // The revision does not rise when the catalog drops the part, so an entry of the same revision may still describe it.
+            let latest = entries.last().map(|entry| entry.change.revision);
+            for entry in entries.iter().rev().take_while(|entry| Some(entry.change.revision) == latest) {
+                if let Some(sharing) = Sharing::from_entry(entry.clone()) {
+                    let name = format!("shared {}\0{}", sharing.part.record.blob, sharing.manifest);
+                    self.put_line(&name, &entry.to_string())?;
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The live version of this key that has this blob in the catalog.
+    async fn live_version(self, path: &ObjectPath, blob: BlobId) -> Result<Option<HeldBlob>, RecoveryError> {
         let next = self.fetch(query::blobs(None, blob.before(), 1)).await?.pop();
         let is_live = self.kept_among(alloc::vec![blob]).await?.is_empty();
         Ok(next.filter(|held| is_live && held.record.blob == blob && held.path == *path))
     }
 
     /// Notes that this manifest stands for the version that was shared.
-    fn file_manifest(self, manifest: BlobId, Sharing { part, revision, .. }: &Sharing) -> Result<(), RecoveryError> {
+    fn put_manifest_clue(
+        self,
+        manifest: BlobId,
+        Sharing { part, revision, .. }: &Sharing,
+    ) -> Result<(), RecoveryError> {
         let label = VersionLabel { version: part.record.version, written: part.record.written };
         // By its name, this clue is read before the logged entries.
-        self.file(manifest, &format!("is manifest {revision:020}"), &Clue::Manifest(label, *revision))
+        self.put_clue(manifest, &format!("is manifest {revision:020}"), &Clue::Manifest { label, revision: *revision })
     }
 
-    fn replace_manifest(self, of: &Sharing, by: &Sharing) -> Result<(), RecoveryError> {
-        self.file_manifest(by.manifest, of)?;
-        self.hand_over_entries(of.manifest, by.manifest, &by.pieces)?;
-        self.file(of.manifest, "gone", &Clue::Gone)
+    /// Gives the winner's manifest all that was logged about the loser's, which is then gone.
+    fn replace_manifest(self, loser: &Sharing, winner: &Sharing) -> Result<(), RecoveryError> {
+        self.put_manifest_clue(winner.manifest, loser)?;
+        self.hand_over_entries(loser.manifest, winner.manifest, &winner.pieces)?;
+        self.put_clue(loser.manifest, "gone", &Clue::Gone)
     }
 
     /// A locked version cannot be removed and restored with another blob. So it gets the other manifest where it is.
-    async fn plan_exchange(self, of: &Sharing, by: &Sharing) -> Result<(), RecoveryError> {
-        let Some(held) = self.held_at(&of.path, of.manifest).await? else { return Ok(()) };
-        let Some(path) = share::place_of_exchanged(by.manifest) else { return Ok(()) };
-        if of.pieces != by.pieces || self.held_at(&by.path, by.manifest).await?.is_some() {
+    async fn plan_exchange(self, loser: &Sharing, winner: &Sharing) -> Result<(), RecoveryError> {
+        let Some(held) = self.live_version(&loser.path, loser.manifest).await? else { return Ok(()) };
+        let Some(path) = share::place_of_exchanged(winner.manifest) else { return Ok(()) };
+        if loser.pieces != winner.pieces || self.live_version(&winner.path, winner.manifest).await?.is_some() {
             return Ok(());
         }
-        let (record, holders) =
-            (VersionRecord { blob: by.manifest, ..held.record.clone() }, self.holders_of(by.manifest)?);
+        let record = VersionRecord { blob: winner.manifest, ..held.record.clone() };
+        let holders = self.holders_of(winner.manifest)?;
         let source = Clue::Held(HeldBlob { path: held.path, record, holders, retired: Vec::new() });
-        self.keep(&format!("exchanged {}", by.manifest), &source.to_line())?;
-        self.file(by.manifest, "held", &source)?;
+        self.put_line(&format!("exchanged {}", winner.manifest), &source.to_line())?;
+        self.put_clue(winner.manifest, "held", &source)?;
         let part = HeldBlob { path, record: held.record, holders: Vec::new(), retired: Vec::new() };
-        self.file(of.manifest, "held", &Clue::Held(part))
+        self.put_clue(loser.manifest, "held", &Clue::Held(part))
     }
 
-    async fn follow(self, sharing: Sharing) -> Result<(), RecoveryError> {
-        self.file_manifest(sharing.manifest, &sharing)?;
+    /// Adds the clues about the part and the manifest, and notes what [`share_again`](Self::share_again) must do for them.
+    async fn follow_sharing(self, sharing: Sharing) -> Result<(), RecoveryError> {
+        self.put_manifest_clue(sharing.manifest, &sharing)?;
         let Sharing { path, manifest, pieces, part, .. } = sharing;
         let blob = part.record.blob;
-        self.file(blob, "part", &Clue::Part(part.clone()))?;
+        self.put_clue(blob, "part", &Clue::Part(part.clone()))?;
         self.hand_over_entries(blob, manifest, &pieces)?;
         // The catalog may keep a version that has returned since, and was shared then.
         if !self.kept_among(alloc::vec![blob]).await?.is_empty() {
-            self.keep(&format!("returned {blob}"), "")?;
+            self.put_line(&format!("returned {blob}"), "")?;
         }
 
-        let Some(held) = self.held_at(&path, blob).await? else { return Ok(()) };
+        // If the catalog still has the blob as the version, the plans must see it as it will be after it is shared again.
+        let Some(held) = self.live_version(&path, blob).await? else { return Ok(()) };
         let refused = || RecoveryError::Refused { path: path.clone(), version: held.record.version };
         let source = Clue::Held(HeldBlob {
             path: held.path,
@@ -150,23 +182,23 @@ impl Outside<'_> {
             holders: self.holders_of(manifest)?,
             retired: Vec::new(),
         });
-        self.keep(&format!("unshared {manifest}"), &source.to_line())?;
-        self.file(manifest, "held", &source)?;
-        self.file(blob, "held", &Clue::Held(HeldBlob { holders: held.holders, retired: held.retired, ..part }))
+        self.put_line(&format!("unshared {manifest}"), &source.to_line())?;
+        self.put_clue(manifest, "held", &source)?;
+        self.put_clue(blob, "held", &Clue::Held(HeldBlob { holders: held.holders, retired: held.retired, ..part }))
     }
 
     /// Gives the manifest the entries that were logged while its version had this other blob.
     fn hand_over_entries(self, other: BlobId, manifest: BlobId, extents: &Extents) -> Result<(), RecoveryError> {
         // Only the log tells that a client has removed it. The garbage of the catalog may be from a recovery.
         if !self.clues(other, "gone by")?.is_empty() {
-            self.file(manifest, "gone", &Clue::Gone)?;
+            self.put_clue(manifest, "gone", &Clue::Gone)?;
         }
-        for (name, line) in self.clues(other, "logged")? {
-            let Some(Clue::Logged(Entry { change, fact: Fact::Version(record), .. })) = Clue::of_line(&line) else {
-                return Err(garbled());
+        for NamedLine { name, line } in self.clues(other, "logged")? {
+            let Some(Clue::Logged(Entry { change, fact: Fact::Version(record), .. })) = Clue::from_line(&line) else {
+                return Err(corrupt_sort_file());
             };
             if let Some(fact) = with_manifest(&record, manifest, extents).map(Fact::Version) {
-                self.file(manifest, &format!("logged {name}"), &Clue::Logged(Entry::new(change, fact)))?;
+                self.put_clue(manifest, &format!("logged {name}"), &Clue::Logged(Entry::new(change, fact)))?;
             }
         }
         Ok(())
@@ -174,41 +206,33 @@ impl Outside<'_> {
 
     /// The entries of the copies and shards of this blob that were found.
     fn holders_of(self, blob: BlobId) -> Result<Vec<ServerAddress>, RecoveryError> {
-        self.clues(blob, "copy")?.iter().map(|(entry, _)| Holder::parse_entry(entry).map_err(|_| garbled())).collect()
+        let copies = self.clues(blob, "copy")?;
+        copies.iter().map(|copy| Holder::parse_entry(&copy.name).map_err(|_| corrupt_sort_file())).collect()
     }
 
     /// The lines about a blob whose names begin with this word, each with the rest of its name.
-    fn clues(self, blob: BlobId, word: &str) -> Result<Vec<(String, String)>, RecoveryError> {
-        self.lines(&format!("blob {blob}\0{word} "))
-    }
-
-    /// The lines whose names begin like this, each with the rest of its name.
-    pub(super) fn lines(self, prefix: &str) -> Result<Vec<(String, String)>, RecoveryError> {
-        let mut clues = Vec::<(String, String)>::new();
-        loop {
-            let (before, last) = (clues.len(), clues.last().map_or("", |(name, _)| name));
-            let page = self.0.kept(&format!("{prefix}{last}"), CLUES).map_err(RecoveryError::Sorting)?;
-            clues.extend(page.into_iter().map_while(|(name, line)| Some((name.strip_prefix(prefix)?.into(), line))));
-            if clues.len() < before + CLUES {
-                return Ok(clues);
-            }
-        }
+    fn clues(self, blob: BlobId, word: &str) -> Result<Vec<NamedLine>, RecoveryError> {
+        self.lines_with_prefix(&format!("blob {blob}\0{word} "))
     }
 
     /// Shares the blobs that the catalog still has as versions, and exchanges manifests.
     pub(super) async fn share_again(self) -> Result<(), RecoveryError> {
         let mut returned = self.groups("returned");
-        while let Some((blob, _)) = returned.next()? {
-            self.recover_history(alloc::vec![Recovered::Returned(blob.parse().map_err(|_| garbled())?)]).await?;
+        while let Some(group) = returned.next()? {
+            let blob = group.name.parse().map_err(|_| corrupt_sort_file())?;
+            self.recover_history(alloc::vec![Recovered::Returned(blob)]).await?;
         }
-        for (word, conditions) in [("unshared", Conditions::default()), ("exchanged", share::exchanging())] {
-            let mut sources = self.groups(word);
-            while let Some((_, lines)) = sources.next()? {
-                let Some(Clue::Held(source)) = lines.first().and_then(|line| Clue::of_line(line)) else {
-                    return Err(garbled());
-                };
-                self.share(source, conditions.clone()).await?;
-            }
+        self.share_section("unshared", Conditions::default()).await?;
+        self.share_section("exchanged", share::exchanging()).await
+    }
+
+    async fn share_section(self, section: &str, conditions: Conditions) -> Result<(), RecoveryError> {
+        let mut sources = self.groups(section);
+        while let Some(group) = sources.next()? {
+            let Some(Clue::Held(source)) = group.lines.first().and_then(|line| Clue::from_line(line)) else {
+                return Err(corrupt_sort_file());
+            };
+            self.share(source, conditions.clone()).await?;
         }
         Ok(())
     }
@@ -219,6 +243,7 @@ impl Outside<'_> {
         let request = CatalogRequest::ShareBlob { manifest, version };
         let mut answer = self.write(request.clone()).await?;
         if !matches!(answer, CatalogAnswer::Written(_)) {
+            // The catalog may lack the hidden bucket for parts, or take the manifest for garbage.
             self.write(CatalogRequest::RestoreBucket { bucket: Bucket::uploads(), created: None }).await?;
             self.forget_garbage([blob]).await?;
             answer = self.write(request).await?;

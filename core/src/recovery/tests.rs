@@ -20,7 +20,7 @@ use super::*;
 use crate::auth::access_key::{Access, SecretKey};
 use crate::base::checksum::Checksum;
 use crate::base::id::OperationIds;
-use crate::catalog::changes::{Batch, Subject};
+use crate::catalog::changes::{self, Batch, ChangeRequest, Subject};
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::CatalogId;
 use crate::catalog::uploads::id::UploadId;
@@ -128,7 +128,7 @@ impl Store {
         self.answer(request);
         let marked = ChangeRequest::List { only_marked: true, after: None, limit: PAGE };
         let CatalogAnswer::Changes(page) = self.answer(CatalogRequest::Changes(marked)) else { panic!() };
-        let mut entries = at_once(changes::entries_of(&page, &Outside(self))).unwrap();
+        let mut entries = at_once(changes::entries_of(&page, &Io::new(self))).unwrap();
         if let Some(subject) = subject {
             assert_eq!(entries.len(), 1);
             entries[0].change.subject = subject;
@@ -146,13 +146,13 @@ impl Store {
 
     /// Removes the garbage of the catalog from the data servers.
     fn collect(&self) {
-        let garbage = at_once(Outside(self).fetch(query::garbage(None, PAGE))).unwrap();
+        let garbage = at_once(Io::new(self).fetch(query::garbage(None, PAGE))).unwrap();
         self.converted.lock().unwrap().extend(garbage.into_iter().map(|garbage| (garbage.blob, Vec::new())));
     }
 
     /// Latest first.
     fn versions_of(&self, path: ObjectPath) -> Vec<VersionRecord> {
-        at_once(Outside(self).fetch(query::versions(path, None, 9))).unwrap()
+        at_once(Io::new(self).fetch(query::versions(path, None, 9))).unwrap()
     }
 
     fn lose_catalog(&self) {
@@ -185,7 +185,7 @@ impl Store {
     }
 
     fn found(&self, path: ObjectPath) -> Found {
-        at_once(Outside(self).fetch(query::version(path, None))).unwrap().unwrap()
+        at_once(Io::new(self).fetch(query::version(path, None))).unwrap().unwrap()
     }
 
     fn object(&self) -> Stored {
@@ -462,7 +462,7 @@ fn the_upload_of_an_earlier_release_brings_its_bucket_back_only_if_nothing_else_
         store.put_with(marker, "films/a".into(), " s3-upload-bucket=7:films");
         store.lose_catalog();
         store.recover();
-        let films = at_once(Outside(&store).fetch(query::bucket_records("films".parse().ok()))).unwrap();
+        let films = at_once(Io::new(&store).fetch(query::bucket_records("films".parse().ok()))).unwrap();
         assert_eq!(films.is_empty(), has_log);
     }
 }
@@ -473,7 +473,7 @@ fn the_answer_to_a_completed_upload_outlives_its_version_and_the_catalog() {
     let (begun, metadata) = (WallTime::EPOCH, Metadata::default());
     let record =
         UploadRecord { id: id.clone(), path: path(), begun, bucket_created: None, content_type: None, metadata };
-    let (row, mut completed) = (|| at_once(Outside(&store).fetch(query::upload(id.clone()))).unwrap(), None);
+    let (row, mut completed) = (|| at_once(Io::new(&store).fetch(query::upload(id.clone()))).unwrap(), None);
     store.logged(UploadRequest::Begin(record.into()).into());
     store.set_back(|| {
         let version = store.put_with(path(), "body".into(), &format!(" s3-completed={}", id.as_str()));

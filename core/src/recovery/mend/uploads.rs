@@ -1,22 +1,22 @@
-//! Opens and ends multipart uploads as the log says.
+//! Opens and ends multipart uploads as the change log says.
 
 use alloc::boxed::Box;
 
 use futures_util::future::try_join_all;
 
-use super::AT_A_TIME;
+use super::CONCURRENT_WRITES;
 use crate::catalog::changes::{Entry, Fact, Subject};
 use crate::catalog::{CompletedUpload, Completion, UploadRecord, UploadRequest, query};
-use crate::recovery::{Outside, PAGE, RecoveryError};
+use crate::recovery::{Io, PAGE, RecoveryError};
 use crate::s3::completion::is_made_by;
 
-impl Outside<'_> {
-    /// Their parts and the objects that refer to them must be there already.
+impl Io<'_> {
+    /// Call this after the parts of the uploads, and the objects that refer to them, have been restored.
     pub(super) async fn restore_uploads(self) -> Result<(), RecoveryError> {
         let mut uploads = self.groups("upload");
-        while let entries @ [_, ..] = &*uploads.next_states()? {
-            for some in entries.chunks(AT_A_TIME) {
-                try_join_all(some.iter().map(|entry| self.restore_upload(entry))).await?;
+        while let entries @ [_, ..] = &*uploads.next_latest_entries()? {
+            for chunk in entries.chunks(CONCURRENT_WRITES) {
+                try_join_all(chunk.iter().map(|entry| self.restore_upload(entry))).await?;
             }
         }
         Ok(())
@@ -34,10 +34,12 @@ impl Outside<'_> {
         } else {
             UploadRequest::End { id: id.clone() }
         };
-        self.write(request.into()).await.map(drop)
+        self.write(request.into()).await?;
+        Ok(())
     }
 
-    /// An object gets its label before the log tells that its upload has ended. A client that repeats the request must not create it again.
+    /// Finds the object that completed an upload which the log still shows as open. The object gets its label before the log
+    /// records the end of the upload, and a client that repeats the request must not create it again.
     async fn unlogged_completion(self, upload: &UploadRecord) -> Result<Option<Completion>, RecoveryError> {
         let latest = self.fetch(query::versions(upload.path.clone(), None, PAGE)).await?;
         let Some(record) = latest.iter().find(|record| is_made_by(record, &upload.id)) else { return Ok(None) };

@@ -27,7 +27,7 @@ impl Store {
     fn ids(&self) -> Vec<(u64, bool)> {
         let id = |record: VersionRecord| {
             let listed = query::listed_version(path(), WhichVersion::Number(record.version));
-            (record.version.number(), at_once(Outside(self).fetch(listed)).unwrap().unwrap().is_null)
+            (record.version.number(), at_once(Io::new(self).fetch(listed)).unwrap().unwrap().is_null)
         };
         self.versions_of(path()).into_iter().map(id).collect()
     }

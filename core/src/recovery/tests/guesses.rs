@@ -45,7 +45,7 @@ impl Store {
 
     /// The numbers and contents of the versions, oldest first.
     fn history(&self) -> Vec<(u64, String)> {
-        let versions = at_once(Outside(self).fetch(query::versions(path(), None, PAGE))).unwrap();
+        let versions = at_once(Io::new(self).fetch(query::versions(path(), None, PAGE))).unwrap();
         let content = |record: &VersionRecord| self.blobs.lock().unwrap()[&record.blob].1.clone();
         versions.iter().rev().map(|record| (record.version.number(), content(record))).collect()
     }
@@ -61,7 +61,7 @@ fn a_void_blob_stays_out_after_every_recovery_unless_the_operator_asks_for_it() 
     store.lose_catalog();
     store.recover();
     assert_eq!(store.history(), [(1, "acknowledged".into())]);
-    let subjects = at_once(Outside(&store).fetch(query::changes(false, None, PAGE))).unwrap().changes;
+    let subjects = at_once(Io::new(&store).fetch(query::changes(false, None, PAGE))).unwrap().changes;
     assert!(subjects.iter().any(|change| matches!(change.subject, Subject::Void(_))), "the next checkpoint has it");
     let mut recovery = store.begin(false).unwrap();
     recovery.options.believes_void_blobs = true;

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::catalog::history::{Action, BucketId, History, HistoryRequest, Keys, MAX_TICK, Undo};
 use crate::catalog::listing::ListQuery;
-use crate::catalog::query::history as ask;
+use crate::catalog::query::{Query, history as ask};
 use crate::object::event::{Cause, Source};
 use crate::object::s3_properties::TAGGING;
 
@@ -35,7 +35,7 @@ impl Store {
     }
 
     pub(super) fn fetch<T>(&self, query: Query<T>) -> T {
-        at_once(Outside(self).fetch(query)).unwrap()
+        at_once(Io::new(self).fetch(query)).unwrap()
     }
 
     fn histories(&self) -> (WallTime, Vec<History>) {

@@ -140,6 +140,6 @@ fn an_upload_stays_completed_if_its_version_is_restored_before_the_log_tells_of_
     let version = store.put_with(path(), "body".into(), &format!(" s3-completed={}", id().as_str()));
     store.lose_catalog();
     store.recover();
-    let upload = at_once(Outside(&store).fetch(query::upload(id()))).unwrap().unwrap();
+    let upload = at_once(Io::new(&store).fetch(query::upload(id()))).unwrap().unwrap();
     assert_eq!(upload.completed.map(|made| made.version), Some(version));
 }

@@ -183,7 +183,7 @@ fn a_locked_version_gets_its_other_manifest_if_its_own_is_gone() {
         }
         assert_eq!((store.versions(), store.found(path()).record.blob), (versions.clone(), manifest));
         assert_eq!(store.answer(removal.clone()), CatalogAnswer::Locked);
-        let all = at_once(Outside(&store).fetch(query::blobs(None, None, PAGE))).unwrap();
+        let all = at_once(Io::new(&store).fetch(query::blobs(None, None, PAGE))).unwrap();
         let parts = all.into_iter().map(|held| held.path).filter(|path| path.bucket == part.bucket);
         assert_eq!((parts.collect(), store.without_copy.lock().unwrap().len()), (vec![part.clone()], 0));
         if is_done {

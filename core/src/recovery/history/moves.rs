@@ -1,0 +1,172 @@
+//! Reads what the change log says about the undo history of one key.
+//!
+//! A version *moves* when it stops being live and is kept, and again when an undo brings it back. The log has an entry about the
+//! last move of each such version. That entry also names the live versions right below and above it at the time.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+
+use crate::base::time::WallTime;
+use crate::catalog::changes::{Entry, Fact, Subject};
+use crate::catalog::history::{BucketId, Neighbours, Whereabouts};
+use crate::catalog::{VersionRecord, VersionRules};
+use crate::object::{BlobId, Version};
+use crate::recovery::finding::Finding;
+
+/// The last entry about a version that is or was kept.
+pub(in crate::recovery) struct Move {
+    pub(super) bucket: BucketId,
+    pub(super) revision: u64,
+    pub(super) to: Whereabouts,
+}
+
+impl Move {
+    pub(in crate::recovery) fn from_entry(Entry { change, fact, .. }: Entry) -> Option<Self> {
+        let Subject::Kept { id, .. } = change.subject else { return None };
+        let Fact::Kept(to) = fact else { return None };
+        Some(Self { bucket: id, revision: change.revision, to: *to })
+    }
+
+    pub(super) fn time(&self) -> WallTime {
+        self.to.gone.or(self.last_return()).unwrap_or(WallTime::from_millis(self.revision))
+    }
+
+    const fn is_live(&self) -> bool {
+        self.to.gone.is_none()
+    }
+
+    fn last_return(&self) -> Option<WallTime> {
+        self.to.absences.last().map(|&(_, returned)| returned)
+    }
+
+    /// When the version last became live.
+    fn arrival(&self) -> WallTime {
+        if self.is_live() { self.time() } else { self.last_return().unwrap_or(self.to.record.written) }
+    }
+}
+
+/// Identifies a version even if its number was used twice. Ordered by number.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct VersionKey {
+    version: Version,
+    written: WallTime,
+}
+
+/// The moves of the versions of one key.
+#[derive(Default)]
+pub(in crate::recovery) struct Moves {
+    pub(super) by_blob: BTreeMap<BlobId, Move>,
+    /// Blobs without an entry that were not live when another version moved.
+    passed_over: BTreeSet<BlobId>,
+}
+
+impl Moves {
+    pub(in crate::recovery) fn new(mut all: Vec<Move>, blobs: &[Finding]) -> Self {
+        let mut moves = Self::default();
+        if all.is_empty() {
+            return moves;
+        }
+        let mut labelled = BTreeMap::new();
+        for finding in blobs.iter().filter(|finding| !finding.is_gone && !finding.is_unused_manifest()) {
+            if let Some(label) = finding.label()
+                && let Some(blob) = finding.blob()
+            {
+                labelled.insert(VersionKey { version: label.version, written: label.written }, blob);
+            }
+        }
+        all.sort_by_key(|one| (one.revision, one.time()));
+        for one in all {
+            let VersionRecord { version, written, blob, .. } = one.to.record;
+            // Sharing gives a version another blob than the one in its entry, so we look it up by its label.
+            let current_blob = labelled.get(&VersionKey { version, written }).copied().unwrap_or(blob);
+            moves.by_blob.insert(current_blob, one);
+        }
+        moves.pass_over_between_neighbours(labelled, blobs);
+        moves.pass_over_unlabelled_tombstones(blobs);
+        moves
+    }
+
+    /// A version that lies between the live neighbours of a moved one, and was written before that move, was no longer live then.
+    fn pass_over_between_neighbours(&mut self, mut labelled: BTreeMap<VersionKey, BlobId>, blobs: &[Finding]) {
+        let moved_numbers: BTreeSet<_> = self.by_blob.values().map(|one| one.to.record.version).collect();
+        let tombstones: BTreeSet<_> =
+            blobs.iter().filter(|finding| finding.properties().is_none()).filter_map(Finding::blob).collect();
+        labelled.retain(|key, blob| {
+            // A restored catalog that has used a number again knows nothing about the other version that has it. But a recovered
+            // one may reuse the number of a tombstone that has gone with its bucket.
+            let is_unknown_to_catalog = moved_numbers.contains(&key.version) && !tombstones.contains(blob);
+            !is_unknown_to_catalog && !self.by_blob.contains_key(blob)
+        });
+        for one in self.by_blob.values() {
+            let Neighbours { below, above, last } = one.to.neighbours;
+            let start = VersionKey { version: below.unwrap_or(Version::FIRST), written: WallTime::EPOCH };
+            let passed: Vec<_> = labelled
+                .range(start..)
+                .map(|(key, _)| *key)
+                .filter(|key| Some(key.version) > below)
+                .take_while(|key| above.map_or(Some(key.version) <= last, |above| key.version < above))
+                .filter(|key| key.written < one.time())
+                .collect();
+            // Removing them spares the following moves from visiting them again.
+            self.passed_over.extend(passed.iter().filter_map(|key| labelled.remove(key)));
+        }
+    }
+
+    /// A tombstone may have gone with its bucket before it got its label. It must not hide a version that became current later.
+    fn pass_over_unlabelled_tombstones(&mut self, blobs: &[Finding]) {
+        let returned_as_current =
+            self.by_blob.values().filter(|one| one.is_live() && one.to.neighbours.above.is_none());
+        let last_return = returned_as_current.map(Move::time).max();
+        let withdrawn = blobs.iter().filter(|finding| {
+            finding.label().is_none() && finding.properties().is_none() && Some(finding.time()) < last_return
+        });
+        self.passed_over.extend(withdrawn.filter_map(Finding::blob));
+    }
+
+    pub(in crate::recovery) fn is_empty(&self) -> bool {
+        self.by_blob.is_empty()
+    }
+
+    /// The number that was live right below each of these versions, with the time of the version.
+    pub(in crate::recovery) fn live_below(&self) -> BTreeSet<(Version, WallTime)> {
+        self.by_blob.values().filter_map(|one| Some((one.to.neighbours.below?, one.to.record.written))).collect()
+    }
+
+    /// The bucket of this version, if the log tells of it.
+    pub(in crate::recovery) fn bucket_of(&self, blob: BlobId) -> Option<&BucketId> {
+        self.by_blob.get(&blob).map(|one| &one.bucket)
+    }
+
+    /// When this version has last moved, if the log tells of it.
+    pub(in crate::recovery) fn last_moved(&self, blob: BlobId) -> Option<WallTime> {
+        self.by_blob.get(&blob).map(Move::time)
+    }
+
+    /// Whether this is a tombstone that clients do not see, and that has gone with a bucket which an undo has then `revived`. If the
+    /// log has forgotten that time, a version below the tombstone that became live later shows the same.
+    pub(in crate::recovery) fn is_obsolete_tombstone(
+        &self,
+        finding: &Finding,
+        rules: VersionRules,
+        revived: Option<WallTime>,
+    ) -> bool {
+        let time = finding.time();
+        if finding.properties().is_some() || rules.is_delete_marker(time) {
+            return false;
+        }
+        if Some(time) < revived {
+            return true;
+        }
+        let Some(label) = finding.label() else { return false };
+        self.by_blob.values().any(|one| one.arrival() > time && one.to.record.version <= label.version)
+    }
+
+    /// Whether the version was live when the log last told of it. `None` if the log does not tell.
+    pub(in crate::recovery) fn is_live(&self, blob: BlobId) -> Option<bool> {
+        match self.by_blob.get(&blob) {
+            Some(last_move) => Some(last_move.is_live()),
+            None if self.passed_over.contains(&blob) => Some(false),
+            None => None,
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! Collects what the data servers, the catalog and the change log say about one object key.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use crate::base::time::WallTime;
+use crate::catalog::changes::Fact;
+use crate::object::{BlobId, ObjectPath, Version};
+use crate::recovery::buckets::BucketPlan;
+use crate::recovery::clue::SEPARATOR;
+use crate::recovery::displaced::{Vanished, Writes, flag_replaced_markers};
+use crate::recovery::finding::{Finding, WriteOrder};
+use crate::recovery::history::{Move, Moves};
+use crate::recovery::log::LoggedRemoval;
+
+/// What is known about one key.
+pub(in crate::recovery) struct KeyFindings {
+    pub(super) path: ObjectPath,
+    pub(in crate::recovery) blobs: Vec<Finding>,
+    pub(super) writes: Writes,
+    pub(super) moves: Moves,
+    pub(super) removals: Vec<LoggedRemoval>,
+    /// Ordered by the number of the removed version.
+    gaps: Vec<Gap>,
+    /// When the removed versions of each number were written. A catalog that was restored from a backup uses numbers again.
+    removed_times: BTreeMap<Version, Vec<WallTime>>,
+}
+
+/// The entry about a removal also names the next lower version that existed then. All numbers between the two were gone by then.
+struct Gap {
+    /// The next lower version, or `None` if there was none.
+    after: Option<Version>,
+    removed: Version,
+    /// The time of the removal, in milliseconds.
+    revision: u64,
+    /// The lowest `after` of this gap and the following ones. It lets a search stop early.
+    lowest_after: Option<Version>,
+}
+
+impl KeyFindings {
+    /// Reads a `key` group of the [sort file](crate::recovery::sort_file). Returns `None` if a line is malformed.
+    pub(in crate::recovery) fn from_lines(path: ObjectPath, lines: &[String], bucket: &BucketPlan) -> Option<Self> {
+        let mut blobs = Vec::new();
+        let mut removals = Vec::new();
+        let mut moves = Vec::new();
+        let mut removed_by_catalog = BTreeSet::new();
+        let mut vanished = BTreeSet::new();
+        for line in lines {
+            if line.starts_with('{') {
+                removals.push(LoggedRemoval::from_entry(line.parse().ok()?)?);
+            } else if let Some(entry) = line.strip_prefix("kept ") {
+                moves.push(Move::from_entry(entry.parse().ok()?)?);
+            } else if let Some(version) = line.strip_prefix("seen ") {
+                removed_by_catalog.insert(version.parse().ok()?);
+            } else if let Some(entry) = line.strip_prefix("vanished ") {
+                let (version, revision) = entry.split_once(' ')?;
+                let marked = WallTime::from_millis(revision.parse().ok()?);
+                vanished.insert(Vanished { version: version.parse().ok()?, marked });
+            } else {
+                blobs.push(Finding::from_lines(line.split(SEPARATOR))?);
+            }
+        }
+        if let Some(versioning) = bucket.logged_versioning() {
+            for finding in &mut blobs {
+                finding.follow_versioning(versioning);
+            }
+        }
+        flag_replaced_markers(&mut blobs, &vanished);
+        Some(Self {
+            path,
+            writes: Writes::new(&blobs, &removals, removed_by_catalog),
+            moves: Moves::new(moves, &blobs),
+            gaps: gaps_below(&removals),
+            removed_times: write_times_by_number(&removals),
+            blobs,
+            removals,
+        })
+    }
+
+    pub(super) fn by_blob(&self) -> impl Iterator<Item = (BlobId, &Finding)> {
+        self.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding)))
+    }
+
+    /// Whether later writes have higher numbers. That is not so if the catalog took writes after it was restored from a backup.
+    pub(super) fn has_ascending_numbers(&self) -> bool {
+        let found = self.blobs.iter().filter_map(Finding::write_order);
+        let removed = self.removals.iter().filter_map(LoggedRemoval::write_order);
+        let writes: BTreeSet<WriteOrder> = found.chain(removed).collect();
+        writes.iter().is_sorted_by(|earlier, later| earlier.version < later.version)
+    }
+
+    /// Whether the log has the removal of this version. This compares labels, because the entry names another blob if this one
+    /// was [shared](crate::recovery::sharing) first.
+    pub(super) fn was_removed(&self, finding: &Finding) -> bool {
+        let Some(label) = finding.label() else { return false };
+        self.removed_times.get(&label.version).is_some_and(|times| times.contains(&label.written))
+    }
+
+    /// Whether this version lies in a [`Gap`], so that it was already gone when a later one was removed.
+    pub(super) fn is_in_gap(&self, finding: &Finding) -> bool {
+        let Some(label) = finding.label() else { return false };
+        // A restored catalog has used this number again, so its gaps say nothing about this version.
+        if self.removed_times.get(&label.version).is_some_and(|times| !times.contains(&label.written)) {
+            return false;
+        }
+        let first_above = self.gaps.partition_point(|gap| gap.removed < label.version);
+        self.gaps[first_above..]
+            .iter()
+            .take_while(|gap| gap.lowest_after < Some(label.version))
+            .any(|gap| gap.after < Some(label.version) && label.written.as_millis() <= gap.revision)
+    }
+}
+
+fn gaps_below(removals: &[LoggedRemoval]) -> Vec<Gap> {
+    let mut gaps = Vec::new();
+    for removal in removals {
+        if let Fact::GoneAfter(after) = removal.fact {
+            gaps.push(Gap { after, removed: removal.version, revision: removal.change.revision, lowest_after: after });
+        }
+    }
+    gaps.sort_by_key(|gap| gap.removed);
+    for index in (1..gaps.len()).rev() {
+        gaps[index - 1].lowest_after = gaps[index - 1].lowest_after.min(gaps[index].lowest_after);
+    }
+    gaps
+}
+
+fn write_times_by_number(removals: &[LoggedRemoval]) -> BTreeMap<Version, Vec<WallTime>> {
+    let mut times: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for write in removals.iter().filter_map(LoggedRemoval::write_order) {
+        times.entry(write.version).or_default().push(write.written);
+    }
+    times
+}

@@ -1,0 +1,409 @@
+//! Chooses the live versions of one key, and plans the changes that give the catalog exactly these.
+//!
+//! Each blob of the key starts as a *candidate*. Candidates that are known to be gone, or that later writes have replaced, drop
+//! out. The rest are put in order and numbered. Then each of them is restored, updated, or removed after all.
+
+use alloc::borrow::Cow;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use super::{KeyFindings, KeyPlan, RebuildOptions, Removal, Renumbering, ReservedNumber, Restoration, Update};
+use crate::base::address::ServerAddress;
+use crate::base::time::WallTime;
+use crate::catalog::changes::{Change, Subject};
+use crate::catalog::history::BucketId;
+use crate::catalog::rebuild::LATE;
+use crate::catalog::settings_copy::{self, Series};
+use crate::catalog::{
+    BucketRecord, Found, HeldBlob, Lock, State, VersionRecord, VersionRules, lock, origins, tombstones, uploads,
+};
+use crate::object::{BlobId, Described, Retention, Version, is_log};
+use crate::recovery::buckets::{BucketPlan, Certainty};
+use crate::recovery::displaced::{beyond_retention, duplicate_imports, repeated_completions, replaced_nulls};
+use crate::recovery::finding::{Finding, WriteOrder};
+use crate::recovery::history::FoundVersion;
+use crate::recovery::{Choices, Survey};
+use crate::redundancy::erasure::Holder;
+
+impl Survey<'_> {
+    /// Returns the plan without its undo history, and the live versions, oldest first.
+    pub(super) fn plan_live_versions<'f>(
+        &self,
+        findings: &'f KeyFindings,
+        bucket: &BucketPlan,
+        choices: Choices,
+    ) -> (KeyPlan, Vec<FoundVersion<'f>>) {
+        let mut planner = Planner {
+            survey: self,
+            findings,
+            bucket,
+            choices,
+            rules: bucket.wanted.as_ref().map(|wanted| wanted.record.rules()).unwrap_or_default(),
+            candidates: BTreeMap::new(),
+            plan: KeyPlan::new(findings.path.clone()),
+            live: Vec::new(),
+        };
+        planner.plan.logged.extend(findings.removals.iter().map(|removal| removal.change.clone()));
+        planner.plan.deduplicate_logged();
+        planner.select_candidates();
+        planner.drop_superseded_candidates();
+        if let Some(wanted) = &bucket.wanted {
+            let highest_removed = planner.plan.removed.iter().map(|removal| removal.version).max();
+            planner.plan_candidates(&wanted.record);
+            let highest_live = planner.live.last().map(|found| found.record.version);
+            planner.reserve_number(&wanted.record, highest_removed.max(highest_live));
+        }
+        (planner.plan, planner.live)
+    }
+}
+
+struct Planner<'s, 'f> {
+    survey: &'s Survey<'s>,
+    findings: &'f KeyFindings,
+    bucket: &'s BucketPlan,
+    choices: Choices,
+    /// The versioning and retention that the bucket has after the recovery.
+    rules: VersionRules,
+    candidates: BTreeMap<BlobId, &'f Finding>,
+    plan: KeyPlan,
+    live: Vec<FoundVersion<'f>>,
+}
+
+/// A version, and the number that it has after the recovery.
+struct Numbered {
+    held: HeldBlob,
+    number: Version,
+}
+
+/// How a version in the catalog relates to the other candidates.
+struct Position {
+    later_versions: usize,
+    /// Whether a later version is restored, which the catalog has never seen.
+    precedes_restored: bool,
+    /// Whether a rebuild from the copies alone leaves it out, although the bucket's retention is known.
+    is_surplus: bool,
+}
+
+impl<'f> Planner<'_, 'f> {
+    /// Judges each blob by itself.
+    fn select_candidates(&mut self) {
+        let findings = self.findings;
+        let wanted_id = self.bucket.wanted.as_ref().map(|wanted| BucketId::of(&wanted.record));
+        let revived = wanted_id.as_ref().and_then(|id| self.revival_time(id));
+        for (blob, finding) in findings.by_blob() {
+            // What the undo history says about a version overrides what removals and later writes suggest.
+            let mut is_live = findings.moves.is_live(blob);
+            if is_live.is_none() && findings.moves.is_obsolete_tombstone(finding, self.rules, revived) {
+                is_live = Some(false);
+            }
+            // If two buckets have taken turns under one name, the time of a delete marker can fit both.
+            let is_in_wanted_bucket = wanted_id.is_some() && findings.moves.bucket_of(blob) == wanted_id.as_ref();
+            let is_gone = finding.is_gone
+                || is_live == Some(false)
+                || (is_live.is_none() && findings.is_in_gap(finding))
+                || (!is_in_wanted_bucket && self.survey.log.is_of_deleted_bucket(&findings.path.bucket, finding));
+            let is_replaced = is_live.is_none()
+                && self.bucket.certainty == Certainty::Logged
+                && findings.writes.is_replaced_null(finding, self.rules);
+            if !is_gone && !is_replaced && self.may_be_version(finding) {
+                self.candidates.insert(blob, finding);
+            } else if let Some(held) = &finding.held {
+                self.plan.removed.push(Removal { version: held.record.version, is_logged: is_gone });
+            } else {
+                self.plan.left_out.push(blob);
+            }
+        }
+    }
+
+    /// When an undo brought this bucket back, if the key's tombstones from before that may be dropped.
+    fn revival_time(&self, bucket: &BucketId) -> Option<WallTime> {
+        let logged = self.survey.log.deleted_buckets.get(bucket)?;
+        // A tombstone stays if nothing else tells that an object of its key is gone.
+        let has_object = || self.findings.blobs.iter().any(|finding| finding.properties().is_some());
+        if self.findings.moves.is_empty() && has_object() {
+            return None;
+        }
+        Some(WallTime::from_millis(logged.revision()))
+    }
+
+    /// Whether a blob that is not known to be gone may be a version of the bucket that the catalog gets.
+    fn may_be_version(&self, finding: &Finding) -> bool {
+        let Some(wanted) = &self.bucket.wanted else { return false };
+        if finding.is_unused_manifest() {
+            return false;
+        }
+        let time = finding.time();
+        let properties = finding.properties();
+        let own_bucket_created = properties.as_ref().and_then(|all| all.bucket_created());
+        // No client can have deleted a bucket with a version that is still locked.
+        let newest = self.survey.last_write_by_run.values().max().copied().unwrap_or(time);
+        let locked_until = properties.as_ref().and_then(|all| Lock::of(all).until(time));
+        let is_locked = locked_until.is_some_and(|until| until > newest);
+        let outlives_its_bucket = !finding.copies.is_empty() && (self.choices.keeps_earlier_buckets || is_locked);
+        if finding.held.is_some() {
+            // What was written to the earlier bucket after a restore was never deleted.
+            let is_earlier = Some(time) < wanted.record.created && own_bucket_created != wanted.record.created;
+            return outlives_its_bucket || !(self.bucket.is_deleted() && is_earlier);
+        }
+        let evidence = self.survey.evidence.get(&self.findings.path.bucket);
+        let is_in_newest_bucket = match (evidence.and_then(|evidence| evidence.created()), own_bucket_created) {
+            (None, _) => true,
+            (Some(created), Some(own)) => own == created,
+            (Some(created), None) if finding.label().is_some() => time >= created,
+            // Without a label, we only know when it was stored. Its commit may have been later.
+            (Some(created), None) => time + LATE >= created,
+        };
+        (is_in_newest_bucket || outlives_its_bucket)
+            && self.survey.may_be_committed(finding)
+            && !self.is_foreign_settings_copy(finding)
+    }
+
+    /// Whether this is a [copy of the settings](settings_copy) that another catalog has written.
+    fn is_foreign_settings_copy(&self, finding: &Finding) -> bool {
+        let path = &self.findings.path;
+        let series = finding.copies.first().and_then(|copy| match &copy.description.what {
+            Described::Object { metadata, .. } => Series::of(metadata),
+            Described::Tombstone => None,
+        });
+        path.bucket.is_hidden() && *path == settings_copy::path() && series.is_some() && series != self.survey.series
+    }
+
+    /// Judges the candidates against each other. Each rule sees only those that the previous rules have left.
+    fn drop_superseded_candidates(&mut self) {
+        let findings = self.findings;
+        self.drop_candidates(duplicate_imports(&self.candidates, self.rules));
+        self.drop_candidates(repeated_completions(&self.candidates, &findings.removals));
+        if self.bucket.certainty != Certainty::Logged {
+            return;
+        }
+        // Their copies may not be removed yet, or an undo window keeps them and the log has not told of that.
+        self.drop_candidates(replaced_nulls(&self.candidates, &findings.moves, self.rules));
+        // A restored catalog may have removed a version without knowing the earlier ones, and an undo returns versions. In both
+        // cases, counting the versions below a removed one proves nothing.
+        if let Some(since) = self.bucket.settings_since
+            && !findings.removals.is_empty()
+            && findings.moves.is_empty()
+            && findings.has_ascending_numbers()
+        {
+            self.drop_candidates(beyond_retention(&self.candidates, &findings.removals, self.rules, since));
+        }
+    }
+
+    fn drop_candidates(&mut self, blobs: Vec<BlobId>) {
+        for blob in blobs {
+            match self.candidates.remove(&blob).and_then(|finding| finding.held.as_ref()) {
+                Some(held) => self.plan.removed.push(Removal { version: held.record.version, is_logged: false }),
+                None => self.plan.left_out.push(blob),
+            }
+        }
+    }
+
+    /// Orders and numbers the candidates, and plans what happens to each.
+    fn plan_candidates(&mut self, bucket: &BucketRecord) {
+        let retention = uploads::retention_of(&self.findings.path, bucket.retention);
+        let expects_more_shards = self.expects_more_shards(retention);
+        let options = RebuildOptions { retention, bucket_created: bucket.created, expects_more_shards };
+        let rebuilt = self.survey.rebuild_versions(self.findings, &self.candidates, options);
+        let is_rebuilt = |blob: BlobId| rebuilt.binary_search_by_key(&blob, |held| held.record.blob).is_ok();
+        for (&blob, finding) in &self.candidates {
+            if finding.held.is_none() && !is_rebuilt(blob) {
+                self.plan.left_out.push(blob);
+            }
+        }
+
+        let is_missing = |held: &HeldBlob| self.candidates.get(&held.record.blob).is_some_and(|one| one.held.is_none());
+        let in_catalog = self.candidates.values().filter_map(|finding| finding.held.clone()).collect();
+        let missing = rebuilt.iter().filter(|held| is_missing(held)).cloned().collect();
+        let versions = number_in_write_order(in_catalog, missing);
+        let last_restored = versions.iter().rposition(|version| is_missing(&version.held));
+        let knows_retention = self.knows_retention(last_restored.map(|index| versions[index].held.record.blob));
+
+        let count = versions.len();
+        for (index, Numbered { held, number }) in versions.into_iter().enumerate() {
+            let finding = self.candidates[&held.record.blob];
+            let position = Position {
+                later_versions: count - 1 - index,
+                precedes_restored: Some(index) < last_restored,
+                is_surplus: knows_retention && !is_rebuilt(held.record.blob),
+            };
+            if finding.held.is_none() {
+                self.restore(finding, held, number);
+            } else if self.was_displaced(finding, &held, &position, retention) {
+                self.plan.removed.push(Removal { version: held.record.version, is_logged: false });
+            } else {
+                self.keep(finding, held, number);
+            }
+        }
+        self.plan.renumbered.reverse();
+    }
+
+    /// If some data servers were not read, too few shards do not show that an upload has failed. Its shards would be deleted if it
+    /// was left out. So it is restored, unless that could cost another version.
+    fn expects_more_shards(&self, retention: Retention) -> bool {
+        if !self.survey.options.lacks_servers {
+            return false;
+        }
+        let may_have_data = |finding: &Finding| {
+            let mut listed = finding.held.iter().flat_map(|held| &held.holders);
+            !finding.copies.is_empty() || !listed.any(|holder| self.was_read(holder))
+        };
+        let keeps_all = retention == Retention::Unlimited && !self.rules.replaces_null();
+        keeps_all || self.candidates.values().filter(|finding| may_have_data(finding)).count() == 1
+    }
+
+    fn was_read(&self, holder: &ServerAddress) -> bool {
+        self.survey.options.read.contains(&Holder::of(holder).server)
+    }
+
+    fn were_all_holders_read(&self, held: &HeldBlob) -> bool {
+        held.holders.iter().chain(&held.retired).all(|holder| self.was_read(holder))
+    }
+
+    /// Without a log, the bucket may keep more old versions by now than the catalog knows.
+    fn knows_retention(&self, last_restored: Option<BlobId>) -> bool {
+        let log = &self.survey.log;
+        // A release that writes commit proofs also logs each change of the retention. So for its writes, even an empty log tells
+        // that there was none.
+        let writer_keeps_log = last_restored.is_some_and(|blob| blob.commit_proof().is_some());
+        let log_is_known =
+            log.has_batches || (writer_keeps_log && !log.lacks_batches && !self.survey.options.lacks_servers);
+        log_is_known && self.bucket.certainty != Certainty::Unknown
+    }
+
+    /// Whether writes that the catalog has missed have pushed out a version that it still has.
+    fn was_displaced(&self, finding: &Finding, held: &HeldBlob, position: &Position, retention: Retention) -> bool {
+        if !finding.copies.is_empty() {
+            return position.precedes_restored && position.is_surplus;
+        }
+        // Its data is gone. If no later write explains that, the version stays, and the operator hears of the loss.
+        // A checkpoint removes the earlier batches of the log without an entry.
+        let is_old_batch = is_log(&self.findings.path) && position.later_versions > 0;
+        let is_explained = is_old_batch
+            || position.precedes_restored
+            || !retention.keeps(position.later_versions)
+            || self.findings.writes.explain_absence(finding, position.later_versions, self.rules);
+        is_explained && self.were_all_holders_read(held)
+    }
+
+    /// Plans for a version that the catalog has, and keeps.
+    fn keep(&mut self, finding: &'f Finding, held: HeldBlob, number: Version) {
+        if self.were_all_holders_read(&held) && !finding.is_readable() && !tombstones::may_expire(&held) {
+            self.plan.without_copy.push(number);
+        }
+        if held.record.version != number {
+            self.plan.renumbered.push(Renumbering { from: held.record.version, to: number });
+        }
+        let from = VersionRecord { version: number, ..held.record.clone() };
+        let to = self.add_live_version(finding, held, number).record;
+        if to.state != from.state {
+            self.plan.changed.push(Update { from, to });
+        }
+    }
+
+    /// Plans for a version that the catalog lacks.
+    fn restore(&mut self, finding: &'f Finding, held: HeldBlob, number: Version) {
+        if !finding.is_readable() {
+            self.plan.without_copy.push(number);
+        }
+        let held = self.add_live_version(finding, held, number);
+        let is_guessed = finding.label().is_none_or(|label| label.version != number);
+        self.plan.restored.push(Restoration { held, is_guessed });
+    }
+
+    /// Plans what every live version needs. Returns the version with its final number and state.
+    fn add_live_version(&mut self, finding: &'f Finding, mut held: HeldBlob, number: Version) -> HeldBlob {
+        let path = &self.findings.path;
+        let plan = &mut self.plan;
+        held.record.state = latest_state(finding, &held.record, self.bucket);
+        held.record.version = number;
+        plan.version_count += 1;
+        self.live.push(FoundVersion { finding, record: held.record.clone() });
+        for (&field, &revision) in &finding.revisions {
+            plan.logged.push(Change { subject: Subject::of_version(path.clone(), number, field), revision });
+        }
+
+        let unlabelled = finding.copies.iter().filter(|copy| copy.label.is_none());
+        let holders: Vec<_> = unlabelled.map(|copy| copy.on.clone()).collect();
+        // A disk that was not read may know the true number of a guessed version.
+        let is_number_final = finding.label().is_some() || !self.survey.options.lacks_servers;
+        if !holders.is_empty() && is_number_final {
+            plan.unlabelled.push(Found { record: held.record.clone(), holders });
+        }
+        if let Some(properties) = origins::of_marker(finding.is_null_marker, finding.marker_origin.as_ref()) {
+            plan.markers.insert(number, properties);
+        }
+        if let Some(mark) = finding.corrected_mark {
+            plan.corrected_marks.insert(number, mark);
+        }
+        let refers_to_parts =
+            held.record.stored().is_some_and(|stored| stored.metadata.properties().pieces().is_some());
+        if refers_to_parts || path.bucket.is_hidden() {
+            let holders = finding.copies.iter().map(|copy| copy.on.clone()).collect();
+            plan.upload_related.push(HeldBlob { holders, ..held.clone() });
+        }
+        held
+    }
+
+    /// Keeps later writes from reusing a version ID. `highest` is the highest number that the catalog will know of anyway.
+    fn reserve_number(&mut self, bucket: &BucketRecord, highest: Option<Version>) {
+        let path = &self.findings.path;
+        let removals = self.findings.removals.iter().filter(|removal| bucket.created <= Some(removal.removed_at()));
+        let last_removed =
+            removals.map(|removal| ReservedNumber { version: removal.version, blob: removal.blob }).max();
+        self.plan.reserved_number = last_removed.filter(|removed| Some(removed.version) > highest);
+
+        let highest = highest.max(last_removed.map(|removed| removed.version));
+        if !path.bucket.is_hidden()
+            && let Some(skipped) = self.survey.number_to_skip(&self.findings.blobs)
+            && Some(skipped.version) > highest
+        {
+            self.plan.reserved_number = Some(skipped);
+            // The next recovery must know of it, too.
+            let ReservedNumber { version, blob } = skipped;
+            let subject = Subject::Removal { path: path.clone(), version, blob, written: None };
+            self.plan.logged.push(Change { subject, revision: self.survey.last_write_time().as_millis() });
+        }
+    }
+}
+
+/// The state of a version with all later changes.
+fn latest_state(finding: &Finding, record: &VersionRecord, bucket: &BucketPlan) -> State {
+    if let Some(state) = finding.state() {
+        return state;
+    }
+    let mut state = record.state.clone();
+    if let (State::Object(stored), Some(properties)) = (&mut state, finding.properties()) {
+        stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
+    }
+    // If the default retention was set while the object arrived, only the catalog has added it.
+    let had_settings_at_commit =
+        bucket.settings_since.is_some_and(|since| since < record.written && record.bucket_created() <= Some(since));
+    let bucket_lock = match &bucket.wanted {
+        Some(wanted) if had_settings_at_commit => wanted.record.lock,
+        Some(_) | None => None,
+    };
+    lock::with_default(Cow::Owned(state), bucket_lock).into_owned()
+}
+
+/// Merges the missing versions into those of the catalog, in the order in which they were written. A catalog that took writes after
+/// it was restored from a backup has used numbers again. These writes get higher ones, so that the last write remains current.
+fn number_in_write_order(mut in_catalog: Vec<HeldBlob>, mut missing: Vec<HeldBlob>) -> Vec<Numbered> {
+    let order = |held: &HeldBlob| WriteOrder { written: held.record.written, version: held.record.version };
+    in_catalog.sort_by_key(|held| held.record.version);
+    missing.sort_by_key(order);
+    let mut missing = missing.into_iter().peekable();
+    let mut numbered: Vec<Numbered> = Vec::new();
+    let mut append = |held: HeldBlob| {
+        let previous = numbered.last().map(|last| last.number);
+        let number = held.record.version.max(Version::after(previous));
+        numbered.push(Numbered { held, number });
+    };
+    for present in in_catalog {
+        while let Some(earlier) = missing.next_if(|held| order(held) <= order(&present)) {
+            append(earlier);
+        }
+        append(present);
+    }
+    missing.for_each(append);
+    numbered
+}
