@@ -1,6 +1,7 @@
-//! The layout of the crates: their floors, and the paths that programs rely on.
+//! The layout of the crates: their layers, and the released API that programs rely on.
 
 mod public_paths;
+mod released_api;
 mod source;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,8 +70,8 @@ fn the_files_of_the_api_server_form_no_circle() {
 #[test]
 fn our_own_code_uses_no_old_path() {
     let all = ["core", "runtime-smol", "sim", "tests", "fuzz"].into_iter().flat_map(files);
-    let all: Vec<_> =
-        all.filter(|file| !file.name.ends_with("_paths.rs")).map(|file| (file.paths(), file.name)).collect();
+    let may_use_old_paths = |file: &File| file.name.ends_with("_paths.rs") || file.name.contains("/released_api/");
+    let all: Vec<_> = all.filter(|file| !may_use_old_paths(file)).map(|file| (file.paths(), file.name)).collect();
     for (library, folder) in LIBRARIES {
         let old = old_names(&read(&format!("{folder}/old_paths.rs")));
         assert!(!old.is_empty());
