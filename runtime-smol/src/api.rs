@@ -1,7 +1,7 @@
 //! The API server. It serves clients over HTTP and talks to data servers over the bus and HTTP. The core's state
 //! machine makes the decisions.
 //!
-//! This is the top floor of the library, and may use all others.
+//! This layer may use all others, except `embedded`.
 
 mod ask;
 mod auth;

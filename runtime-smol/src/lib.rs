@@ -3,21 +3,24 @@
 //! The crate has two servers that can run in any smol program, [`api::ApiServer`] and [`data::DataServer`]. Each feeds events
 //! to its state machine in the core, and does what the machine asks for. Nothing here makes decisions about the cluster.
 //!
-//! From the bottom up. Each floor imports only from those before it.
+//! If you only need an S3 store in your program or test, use [`embedded::EmbeddedStore`].
 //!
-//! | floor | what it has |
+//! The layers, from the bottom up. Each imports only from those before it.
+//!
+//! | layer | what it has |
 //! |---|---|
 //! | [`base`] | threads, clocks, buffers, parity, encryption |
 //! | [`tls`] | certificates and encrypted connections |
 //! | [`http`] | the server and the client |
 //! | `outbound` | requests to other S3 stores |
 //! | [`bus`] | RabbitMQ, or a broker in the process |
-//! | [`disk`] | the blobs in one folder |
+//! | [`disk`] | the blobs in one directory |
 //! | [`catalog`] | SQLite and PostgreSQL |
 //! | [`node`] | what both kinds of server share |
 //! | [`data`] | the data server |
-//! | [`recovery`] | reads data servers to mend a catalog |
+//! | [`recovery`] | reads data servers to repair a catalog |
 //! | [`api`] | the API server, with S3 and the console |
+//! | [`embedded`] | a whole S3 store inside your own program or test |
 //!
 //! A whole cluster in one future:
 //!
@@ -57,6 +60,7 @@ pub mod bus;
 pub mod catalog;
 pub mod data;
 pub mod disk;
+pub mod embedded;
 pub mod http;
 pub mod node;
 #[doc(hidden)]

@@ -9,6 +9,7 @@
 mod dev;
 mod discovery;
 mod durability;
+mod embedded;
 mod s3;
 mod store;
 mod undo;
