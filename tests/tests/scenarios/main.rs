@@ -34,6 +34,7 @@ mod http_surface;
 mod machines;
 mod minio;
 mod monitoring;
+mod own_node;
 mod placement;
 mod plain_keys;
 mod programs;
