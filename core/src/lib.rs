@@ -1,26 +1,63 @@
-//! # lode-core: the decisions of a distributed object store, without any I/O
+//! # lode-core: the logic of a distributed object store, without any I/O
 //!
 //! API servers talk to clients and store nothing. Data servers store the bytes. They find each other over a message
-//! bus. This crate makes every decision in such a cluster. Each decision is a state machine that takes events and the
-//! current time, and returns effects. Begin with these three; each can be used on its own:
+//! bus. This crate has the logic of such a cluster. It is `no_std`, and uses no clock, socket, file, thread, environment
+//! variable or random number. A *driver* provides all of these: the crate `lode-smol`, the simulator, or your own code.
 //!
-//! - [`cluster::heartbeat`]: a data server says every 5 s that it lives.
-//! - [`cluster::membership`]: an API server lets it expire after 10 s of silence.
-//! - [`cluster::locate`]: whoever has an object answers when asked.
+//! ## Where to begin
 //!
-//! [`api_server::ApiServer`] and [`data_server::DataServer`] are the two machines composed from such parts.
+//! Most of this crate is public only because Lode's runtime and simulator need it. You need a small part.
 //!
-//! The crate is `no_std` and uses no clock, socket, file, thread, environment variable or random number. A driver (the
-//! crate `lode-smol`, the simulator, or your own) carries out the effects and reports their results.
+//! **To run an S3 store in your program or test,** use `EmbeddedStore` from the crate `lode-smol`. See the example
+//! `runtime-smol/examples/s3_store.rs`.
 //!
-//! Many comments mention "the seed". This is an earlier object store, written in Go. Its servers and Lode's can run in
-//! the same cluster. core/docs/seed.md describes its protocol.
+//! **To build your own cluster node,** use these types. Each works on its own. The example
+//! `runtime-smol/examples/own_node` combines them with RabbitMQ and HTTP.
 //!
-//! ## The floors
+//! - [`HeartbeatSender`](cluster::heartbeat::HeartbeatSender) decides when a data server announces itself: every 5 s by
+//!   default.
+//! - [`Membership`](cluster::membership::Membership) tracks which data servers are alive. By default, a server expires
+//!   after 10 s of silence.
+//! - [`Locate`](cluster::locate::Locate) combines the answers to the question of who holds an object.
+//! - [`cluster::wire`] encodes and parses their messages.
+//! - [`Instant`](base::time::Instant) is the time that you pass to them, and [`Timing`](cluster::config::Timing) has the
+//!   default periods.
 //!
-//! From the bottom up. Each floor imports only from those before it.
+//! **To test timing or failures,** call the same types with times of your choice, or run a whole cluster in the
+//! simulator, `lode-sim`. The example `sim/examples/timing.rs` does both.
 //!
-//! | floor | what it has |
+//! **To run Lode on another runtime,** drive [`api_server::ApiServer`] and [`data_server::DataServer`], and implement the
+//! traits of [`s3_service`]. The next section explains how they work.
+//!
+//! ## Two forms of logic
+//!
+//! **State machines** take an event and the current time, and return at once. They tell the driver what to do, and when
+//! to call them again. The three small ones above have ordinary methods. The two servers are composed of such parts, and
+//! implement [`Machine`](base::machine::Machine): they return *effects*, and the driver reports each result as a new event.
+//! This form suits logic in which events arrive in any order and compete with deadlines: membership, locate queries,
+//! writing copies, and background repair.
+//!
+//! **Async functions over traits** await each result where they need it. The driver implements a trait, and polls the
+//! future on any executor. This form suits a sequence of steps in which each depends on the previous one, and which would
+//! need a state for every step as a machine.
+//!
+//! - [`s3_service::Service`] handles an S3 request. It calls a [`Host`](s3_service::Host) for the server and an
+//!   [`Exchange`](s3_service::Exchange) for the client's connection. The host passes reads and writes of objects on to the
+//!   API server's state machine.
+//! - [`recovery::Recovery`] repairs a catalog. It calls a [`recovery::Driver`].
+//! - Import and replication call other S3 stores through a trait for HTTP requests. They are not part of the public API.
+//!
+//! These functions wait only for their traits, and get the time from them, too. So both forms are deterministic: the
+//! same inputs in the same order give the same results, and the simulator can run both.
+//!
+//! When you add logic, write an async function if you would describe it as "first this, then that". Write a state
+//! machine if you would describe it as "whenever this happens".
+//!
+//! ## The layers
+//!
+//! From the bottom up. Each layer imports only from those before it.
+//!
+//! | layer | what it has |
 //! |---|---|
 //! | [`base`] | time, ids, addresses, names, and the [`Machine`](base::machine::Machine) trait |
 //! | [`object`] | buckets, keys, versions, blobs and their metadata |
@@ -35,11 +72,15 @@
 //! | [`api_server`] | the machine that serves requests, and its background tasks |
 //! | [`routes`] | Lode's own HTTP routes, and who may use them |
 //! | [`s3_service`] | each S3 call from its request to its response |
-//! | [`recovery`] | mends a catalog from the data servers |
+//! | [`recovery`] | repairs a catalog from the data servers |
 //!
-//! ## The contract, on one page
+//! Many comments mention "the seed". This is an earlier object store, written in Go. Its servers and Lode's can run in
+//! the same cluster. `core/docs/seed.md` describes its protocol.
 //!
-//! *Between a [`Machine`](base::machine::Machine) and its driver:*
+//! ## The contract between a state machine and its driver
+//!
+//! These rules apply to each [`Machine`](base::machine::Machine). The async functions have their rules in the
+//! documentation of their traits.
 //!
 //! 1. **One way in.** [`handle(now, input, effects)`](base::machine::Machine::handle) is the only call that changes the
 //!    machine.
@@ -78,11 +119,11 @@
 //! let mut membership = Membership::new(Duration::from_secs(10), 1000);
 //! membership.bus_up(Instant::START);
 //!
-//! // A seed node sends a heartbeat. The driver has received and decoded it.
+//! // A data server sends a heartbeat. The driver has received and decoded it.
 //! let heartbeat = Heartbeat { address: "127.29.1.1:22345".parse()?, details: None };
 //! assert_eq!(membership.heard(Instant::START + Duration::from_secs(1), heartbeat), Heard::Joined);
 //!
-//! // The node expires exactly ten seconds after its last heartbeat.
+//! // The server expires exactly ten seconds after its last heartbeat.
 //! let deadline = membership.next_deadline().unwrap();
 //! assert_eq!(deadline, Instant::START + Duration::from_secs(11));
 //! assert_eq!(membership.expire(deadline).len(), 1);
