@@ -183,7 +183,7 @@ impl Service {
     }
 
     /// The store of a target, and the name of its bucket.
-    pub(super) fn far_store(&self, rule: &Replica) -> Result<(Store, String), String> {
+    pub(super) fn target_store(&self, rule: &Replica) -> Result<(Store, String), String> {
         let (mut endpoint, bucket) = Endpoint::read(&rule.url)?;
         endpoint.region = rule.text("region").or(endpoint.region);
         if let Some(addressing) = rule.text("addressing") {

@@ -77,7 +77,7 @@ impl Admin<'_> {
                 "a store can have at most {MAX_TARGETS} replication rules, so remove one first"
             )));
         }
-        let (store, name) = service.far_store(&rule).map_err(invalid)?;
+        let (store, name) = service.target_store(&rule).map_err(invalid)?;
         let probed = service.host.within(PROBE_TIMEOUT, Box::pin(self.probe(&store, &name, &rule, &record))).await;
         let late = || failed(&rule, "does not answer", "check its address, and any firewalls in between");
         let Probed { target, is_created, has_objects, mut warnings } = probed.ok_or_else(late)??;
@@ -210,7 +210,7 @@ impl Admin<'_> {
         pass.max_bytes = pass.compares_content.then_some(CONTENT_BYTES_PER_PAGE);
         let only_removals = self.optional("removals")? == Some(true);
         pass.max_keys = Some(if pass.is_thorough { 100 } else { 1000 });
-        let ((store, name), mut named) = (self.service.far_store(&rule).map_err(invalid)?, Vec::new());
+        let ((store, name), mut named) = (self.service.target_store(&rule).map_err(invalid)?, Vec::new());
         let cannot = |error| failed(&rule, "cannot be compared", error);
         let (mirror, _) =
             self.service.mirror(&id, &rule, store.open(&name).await.map_err(cannot)?).await.map_err(cannot)?;

@@ -64,7 +64,7 @@ impl Service {
     }
 
     async fn sites_behind(&self, rule: &Replica, via: &[Site]) -> Option<Vec<Site>> {
-        let (store, name) = self.far_store(rule).ok()?;
+        let (store, name) = self.target_store(rule).ok()?;
         store.open(&name).await.ok()?.downstream_sites(via).await.ok()
     }
 }

@@ -239,7 +239,7 @@ impl<'a> Dispatcher<'a> {
         service.align_feeds(&rule.bucket).await?;
         let (store, name) = match self.far.take() {
             Some((known, store, name)) if known == rule => (store, name),
-            Some(_) | None => service.far_store(&rule).map_err(Error::broken)?,
+            Some(_) | None => service.target_store(&rule).map_err(Error::broken)?,
         };
         let (rule, store, name) = self.far.insert((rule, store, name));
         let target = store.open(name).await?;

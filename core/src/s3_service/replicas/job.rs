@@ -84,7 +84,7 @@ impl Job {
         if !self.change.refused.is_empty() {
             mirror.features.forget_missing_encryption();
         }
-        let (tally, differences) = match mirror.key(&self.change.key, &self.news(link)).await {
+        let (tally, differences) = match mirror.key(&self.change.key, &self.events(link)).await {
             Ok(outcome) => outcome,
             Err(error) => {
                 // A full target may still take smaller objects, and deletions.
@@ -109,9 +109,9 @@ impl Job {
         Ok(())
     }
 
-    fn news(&self, link: &Link) -> KeyEvents {
+    fn events(&self, link: &Link) -> KeyEvents {
         let change = &self.change;
-        let mut news = KeyEvents {
+        let mut events = KeyEvents {
             time: change.latest,
             is_written: change.is_written,
             refused: change.refused.keys().cloned().collect(),
@@ -123,13 +123,13 @@ impl Job {
             ..KeyEvents::default()
         };
         if link.is_whole {
-            news.changed.extend(change.changed.iter().cloned());
-            news.removed.clone_from(&change.removed);
-            news.is_deleted = change.is_deleted;
-            news.was_imported = change.was_imported;
-            news.is_confirmed = change.is_confirmed;
+            events.changed.extend(change.changed.iter().cloned());
+            events.removed.clone_from(&change.removed);
+            events.is_deleted = change.is_deleted;
+            events.was_imported = change.was_imported;
+            events.is_confirmed = change.is_confirmed;
         }
-        news
+        events
     }
 
     /// A removal that is left usually has a later event of its own, and a recheck makes sure of that. `unexplained` counts the
