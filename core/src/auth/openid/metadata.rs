@@ -3,7 +3,6 @@
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::net::IpAddr;
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -103,13 +102,18 @@ impl Metadata {
 /// document's own origin, or use HTTPS with a domain name, so that whoever answers needs a certificate for that name.
 fn url_to_call(document_url: &WebUrl, field: &str, text: &str) -> Result<Option<WebUrl>, String> {
     let Some(url) = WebUrl::read(text) else { return Ok(None) };
-    let host = url.host().trim_matches(['[', ']']);
-    let is_domain_name = host.parse::<IpAddr>().is_err() && host.trim_end_matches('.').contains('.');
-    if document_url.has_same_origin(&url) || (url.is_secure && is_domain_name) {
+    if document_url.has_same_origin(&url) || (url.is_secure && is_domain_name(url.host())) {
         Ok(Some(url))
     } else {
         Err(format!(
             "{document_url} names {url} as its {field}. On another host or port, Lode calls only https:// with a domain name"
         ))
     }
+}
+
+/// Whether this host has a top-level domain. Those begin with a letter, unlike the last part of an IP address in any notation that
+/// resolvers accept, such as `127.1` or `127.0x1`.
+fn is_domain_name(host: &str) -> bool {
+    let Some((_, top_level)) = host.trim_end_matches('.').rsplit_once('.') else { return false };
+    top_level.starts_with(|first: char| first.is_ascii_alphabetic())
 }

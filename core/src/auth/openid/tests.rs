@@ -81,7 +81,10 @@ fn a_discovery_document_leads_to_no_inner_address() {
         ("http://keys.example.org/keys", false),
         ("http://login:5432/", false),
         ("https://10.0.0.1/", false),
+        ("https://127.1/", false),
+        ("https://127.0x1/", false),
         ("https://[::1]/", false),
+        ("https://[::ffff:10.0.0.1]/", false),
         ("https://localhost/", false),
         ("file:///etc/passwd", false),
     ] {
