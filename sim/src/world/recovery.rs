@@ -28,7 +28,7 @@ use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, State, Version
 use lode_core::object::{BlobId, Bucket, Described, Description, ObjectPath};
 
 use self::content::Content;
-use self::exemptions::Exempt;
+use self::exemptions::{Exempt, Exemption};
 use self::ledger::Ledger;
 use super::exchange::Ask;
 use super::process::End;
@@ -66,8 +66,8 @@ pub(crate) struct Recoveries {
     pub(super) removals: BTreeSet<(Node, u32, NameId)>,
     /// The blobs of which a copy was removed while a disk was full.
     pub(super) freed_for_space: BTreeSet<NameId>,
-    /// Those of them that a backup has brought back, because the log lacked their removal.
-    back_without_data: BTreeSet<NameId>,
+    /// The removed blobs that a recovery has brought back, with the exemption that allowed it.
+    brought_back: BTreeMap<NameId, Exemption>,
     /// The time of the last expired tombstone of each key.
     pub(super) expired: BTreeMap<ObjectPath, WallTime>,
     /// What was exempt in the recoveries that the servers went on with.
@@ -262,9 +262,9 @@ impl World<'_> {
         } else {
             InnerPoint::CheckedSecondRecovery
         });
-        let freed = self.freed_before_the_log(real, &back);
+        let brought_back = self.blobs_brought_back(truth, &back);
         let all = &mut self.recoveries;
-        all.back_without_data.extend(freed);
+        all.brought_back.extend(brought_back);
         all.count += 1;
         all.damaged = None;
         all.exempt = exempt.clone();

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use lode_core::catalog::changes::{self, Subject};
 use lode_core::object::{BlobId, ObjectPath};
 
-use super::Disks;
 use super::content::Content;
+use super::{Disks, Truth};
 use crate::base::coverage::InnerPoint;
 use crate::base::node::Node;
 use crate::history::survival::is_readable;
@@ -106,21 +106,26 @@ impl World<'_> {
         exempt
     }
 
-    /// The blobs that a recovery has brought back from a backup, although their data was deleted to free a full disk while the log
-    /// could not be written.
-    pub(super) fn freed_before_the_log(&self, real: &Content, recovered: &Content) -> Vec<NameId> {
-        if real.marked.is_empty() {
-            return Vec::new();
+    /// The blobs that the real catalog had removed, and that a recovery has brought back under one of the exemptions. If they come
+    /// from a backup, their data may be gone.
+    pub(super) fn blobs_brought_back(&self, truth: &Truth, recovered: &Content) -> Vec<(NameId, Exemption)> {
+        let live: BTreeSet<BlobId> = truth.real.all().map(|(_, record)| record.blob).collect();
+        let is_log_behind = !truth.real.marked.is_empty();
+        let mut back = Vec::new();
+        for (path, record) in recovered.all().filter(|(_, record)| !live.contains(&record.blob)) {
+            let Some(name) = self.known_blob(&record.blob.name()) else { continue };
+            if let Some(exemption) = truth.exempt.of_key(path) {
+                back.push((name, exemption));
+            } else if is_log_behind && self.recoveries.freed_for_space.contains(&name) {
+                back.push((name, Exemption::FullDisk));
+            }
         }
-        let live: BTreeSet<BlobId> = real.all().map(|(_, record)| record.blob).collect();
-        let back = recovered.all().map(|(_, record)| record.blob).filter(|blob| !live.contains(blob));
-        let names = back.filter_map(|blob| self.known_blob(&blob.name()));
-        names.filter(|name| self.recoveries.freed_for_space.contains(name)).collect()
+        back
     }
 
     /// Why the catalog may list this blob although no disk has it, if it may.
     pub(in crate::world) fn exemption_of_missing_blob(&self, name: NameId) -> Option<Exemption> {
-        self.recoveries.back_without_data.contains(&name).then_some(Exemption::FullDisk)
+        self.recoveries.brought_back.get(&name).copied()
     }
 
     /// Whether a fault has struck this blob, and what is left cannot be read or has no label. The second can happen to a write that was
