@@ -15,7 +15,6 @@ pub mod fair_share;
 pub mod identity;
 #[doc(hidden)]
 pub mod import_record;
-mod json;
 #[doc(hidden)]
 pub mod openid;
 #[doc(hidden)]

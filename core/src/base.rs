@@ -8,6 +8,7 @@ pub(crate) mod code;
 pub(crate) mod decimal;
 pub(crate) mod hex;
 pub mod id;
+pub(crate) mod json;
 #[doc(hidden)]
 pub mod load;
 pub mod machine;

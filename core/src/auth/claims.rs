@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
-use super::json;
+use crate::base::json;
 
 /// The standard claims that describe a person.
 const PERSON_CLAIMS: [&str; 18] = [

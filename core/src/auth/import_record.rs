@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::json::{self, FieldError};
+use crate::base::json::{self, FieldError};
 use crate::object::origin::Site;
 
 /// The name of the bucket setting that turns tracking on. Each write reads its bucket's settings anyway, so the check costs other

@@ -21,7 +21,7 @@ use sha2::Sha256;
 
 use super::access_key::{AnyKeyId, KeyId, SecretKey};
 use super::identity::{SignIn, StoredSignIn};
-use super::json::{self, FieldError, or_default};
+use crate::base::json::{self, FieldError, or_default};
 use crate::base::time::WallTime;
 
 /// The maximum length of a token. It must fit into the head of a request together with a long object key.

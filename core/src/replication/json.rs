@@ -12,11 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize as _, Deserializer, Serialize};
 use serde_json::Value;
 
-/// Converts one of our structs. Its fields end up sorted by name, so their order in Rust does not affect what is sent.
-pub(super) fn to_value(fields: &impl Serialize) -> Value {
-    // This could fail only for a map whose keys are not strings, and we have none.
-    serde_json::to_value(fields).unwrap_or_default()
-}
+pub(super) use crate::base::json::{or_default, to_value};
 
 pub(super) fn to_bytes(fields: &impl Serialize) -> Vec<u8> {
     to_value(fields).to_string().into_bytes()
@@ -45,12 +41,6 @@ pub(super) fn string_items(value: &Value) -> Vec<String> {
 pub(super) fn object_members<T: DeserializeOwned + Default>(value: &Value) -> BTreeMap<String, T> {
     let members = value.as_object().into_iter().flatten();
     members.map(|(name, member)| (name.clone(), object(member))).collect()
-}
-
-/// For a field that is a string, a number, or a map of strings or plain values.
-pub(super) fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(field: D) -> Result<T, D::Error> {
-    let value = Value::deserialize(field)?;
-    Ok(T::deserialize(&value).unwrap_or_default())
 }
 
 /// For a field that is a struct.

@@ -34,9 +34,9 @@ use super::{Group, Identity, Label, Name, NamedPolicy, Owner, ServiceAccount, Si
 use crate::auth::access_key::SecretKey;
 use crate::auth::claims::{Profile, StoredClaims};
 use crate::auth::import_record::{Digests, ImportedBucket};
-use crate::auth::json::{self, FieldError, or_default};
 use crate::auth::replica::{Replica, Standing};
 use crate::auth::target::{Progress, Target};
+use crate::base::json::{self, FieldError, or_default};
 use crate::base::time::WallTime;
 
 /// The stored form of [`Owner::Root`].

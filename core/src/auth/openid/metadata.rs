@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Provider, WebUrl};
-use crate::auth::json::{self, or_default};
+use crate::base::json::{self, or_default};
 
 /// What Lode uses from a discovery document.
 ///

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::auth::json::{self, or_default};
+use crate::base::json::{self, or_default};
 
 /// Further keys of a provider are ignored.
 const MAX_KEYS: usize = 100;

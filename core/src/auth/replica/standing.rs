@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::Replica;
-use crate::auth::json::{self, FieldError, or_default};
+use crate::base::json::{self, FieldError, or_default};
 use crate::base::time::WallTime;
 use crate::object::Bucket;
 

@@ -9,7 +9,7 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::auth::json::{self, FieldError};
+use crate::base::json::{self, FieldError};
 use crate::base::time::WallTime;
 
 /// The progress of one event target. It is also in the change log, so it survives the loss of the catalog and its queues.

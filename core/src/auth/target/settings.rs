@@ -12,8 +12,8 @@ use serde_json::Value;
 
 use super::id::{AMQP, WEBHOOK};
 use super::{DEFAULT_QUEUE_LIMIT, Endpoint, Exchange, MAX_QUEUE_LIMIT, Target, TargetId};
-use crate::auth::json::{self, Setting, or_default};
 use crate::auth::openid::WebUrl;
+use crate::base::json::{self, Setting, or_default};
 use crate::base::name::escape::unescape;
 
 const INVALID_URL: &str =

@@ -10,8 +10,8 @@ use serde_json::Value;
 
 use super::id::{AMQP, WEBHOOK};
 use super::{MAX_QUEUE_LIMIT, Target};
-use crate::auth::json;
 use crate::auth::variables::{SettingAndName, parse_switch};
+use crate::base::json;
 
 /// What can follow `MINIO_NOTIFY_WEBHOOK_` or `MINIO_NOTIFY_AMQP_`. The order matters to [`SettingAndName::split`].
 const SETTINGS: [&str; 10] = [

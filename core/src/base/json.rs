@@ -25,7 +25,7 @@ use serde::{Deserialize, Deserializer, Serialize, forward_to_deserialize_any};
 use serde_json::{Map, Value};
 
 /// Reads a struct from a JSON value.
-pub(super) fn read<T: DeserializeOwned>(value: &Value) -> Result<T, FieldError> {
+pub(crate) fn read<T: DeserializeOwned>(value: &Value) -> Result<T, FieldError> {
     T::deserialize(Reader(value))
 }
 
@@ -33,25 +33,25 @@ pub(super) fn read<T: DeserializeOwned>(value: &Value) -> Result<T, FieldError> 
 ///
 /// Always make JSON text from this value, and not directly from the struct. A value sorts its fields by name, and signatures and
 /// digests depend on that order.
-pub(super) fn to_value(fields: &impl Serialize) -> Value {
+pub(crate) fn to_value(fields: &impl Serialize) -> Value {
     let Ok(value) = serde_json::to_value(fields) else { unreachable!("all of our maps have strings as keys") };
     value
 }
 
 /// Parses the text of the field with this name.
-pub(super) fn parse_field<T: FromStr>(name: &'static str, text: &str) -> Result<T, FieldError> {
+pub(crate) fn parse_field<T: FromStr>(name: &'static str, text: &str) -> Result<T, FieldError> {
     text.parse().map_err(|_| FieldError::invalid(name))
 }
 
 /// For `deserialize_with`: reads a field of the wrong type as its default.
-pub(super) fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(field: D) -> Result<T, D::Error> {
+pub(crate) fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(field: D) -> Result<T, D::Error> {
     Ok(T::deserialize(field).unwrap_or_default())
 }
 
 /// An optional field that an administrator has written. Reading it never fails, so that the caller can report a wrong type in
 /// its own words.
 #[derive(Default)]
-pub(super) enum Setting<T> {
+pub(crate) enum Setting<T> {
     /// The field is missing or null.
     #[default]
     Unset,
@@ -86,7 +86,7 @@ enum Problem {
 impl FieldError {
     const INVALID_VALUE: Self = Self { path: Vec::new(), problem: Problem::Invalid };
 
-    pub(super) fn invalid(name: &'static str) -> Self {
+    pub(crate) fn invalid(name: &'static str) -> Self {
         Self::INVALID_VALUE.inside(name)
     }
 
