@@ -54,7 +54,7 @@ pub const LASTING_SEEDS: Range<u64> = 1_000_000_000_000..2_000_000_000_000;
 /// The plans of these seeds all have an undo window or events.
 pub const UNDO_SEEDS: Range<u64> = 2_000_000_000_000..3_000_000_000_000;
 
-/// The plans of these seeds all have an import or a replica. Only their far stores have quirks.
+/// The plans of these seeds all have an import or a replica. Only their remote stores have quirks.
 pub const COPY_SEEDS: Range<u64> = 3_000_000_000_000..4_000_000_000_000;
 
 /// In the plans of these seeds, a client with the stolen root key attacks a bucket that has an undo window.

@@ -1,4 +1,4 @@
-//! Gives some plans an import from the far store, or a replica in it. These plans have upkeep, and had no clients of S3.
+//! Gives some plans an import from the remote store, or a replica in it. These plans have upkeep, and had no clients of S3.
 
 use super::s3::{MOST_OPERATIONS, Theme, draw_action, small};
 use super::{Source, recoveries, undo};
@@ -49,7 +49,7 @@ pub(super) fn add_to(plan: &mut Plan, source: &mut impl Source) {
     }
 }
 
-/// Two of three far stores behave like one of the real providers.
+/// Two of three remote stores behave like one of the real providers.
 pub(super) fn add_quirks(plan: &mut Plan, source: &mut impl Source) {
     let providers = Quirk::of_providers(source.chance(500));
     let mut quirks = providers.into_iter().nth(small(source.below(9)).into()).unwrap_or_default();

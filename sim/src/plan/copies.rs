@@ -1,26 +1,26 @@
-//! What happens with the far store: an S3 store of another make. One of its buckets is imported, and another one is a replica of
+//! What happens with the remote store: an S3 store of another make. One of its buckets is imported, and another one is a replica of
 //! our first bucket.
 
 use serde::{Deserialize, Serialize};
 
 use super::{Action, BucketChange, Plan, S3Action};
 
-/// An action of the far store, or about it.
+/// An action of the remote store, or about it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum CopyAction {
-    /// A client of the far store changes the bucket that is imported.
+    /// A client of the remote store changes the bucket that is imported.
     WriteThere(FarWrite),
     /// A client of ours writes to the bucket that the import fills.
     WriteHere,
-    /// So many requests to the far store go wrong for a while.
+    /// So many requests to the remote store go wrong for a while.
     Trouble { seconds: u8, percent: u8, how: Trouble },
     /// Runs an import, which may remove any number of versions. It is killed after so many steps, or by the next one.
     Import { killed_after: Option<u16> },
     /// Adds the replica; only the first of these in a plan counts. Without `has_bucket`, the server creates the bucket there.
     Replicate { has_bucket: bool, deletes: bool, removes_versions: bool, queue_limit: u16 },
-    /// The far store behaves like this during the whole run, whatever the time of this action.
+    /// The remote store behaves like this during the whole run, whatever the time of this action.
     Quirk(Quirk),
 }
 
@@ -80,7 +80,7 @@ impl Quirk {
     }
 }
 
-/// What a client of the far store does with an object.
+/// What a client of the remote store does with an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -94,7 +94,7 @@ pub enum FarWrite {
     SuspendVersions,
 }
 
-/// How a request to the far store goes wrong.
+/// How a request to the remote store goes wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -166,10 +166,10 @@ impl Plan {
 impl std::fmt::Display for CopyAction {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::WriteThere(_) => f.write_str("changes, in the far store,"),
+            Self::WriteThere(_) => f.write_str("changes, in the remote store,"),
             Self::WriteHere => f.write_str("stores, beside the import,"),
-            Self::Trouble { seconds, .. } => write!(f, "breaks the far store for {seconds} s, which has"),
-            Self::Quirk(quirk) => write!(f, "meets the quirk {quirk:?} in the far store, which has"),
+            Self::Trouble { seconds, .. } => write!(f, "breaks the remote store for {seconds} s, which has"),
+            Self::Quirk(quirk) => write!(f, "meets the quirk {quirk:?} in the remote store, which has"),
             Self::Import { .. } => f.write_str("imports the bucket of"),
             Self::Replicate { .. } => f.write_str("replicates the bucket of"),
         }

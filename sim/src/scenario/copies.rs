@@ -1,4 +1,4 @@
-//! Imports from the far store, and replicas in it.
+//! Imports from the remote store, and replicas in it.
 
 use super::{Scenario, Seen, Story};
 use crate::base::coverage::{InnerPoint, Point};
@@ -13,13 +13,13 @@ fn then(story: Story, from: u8, actions: impl IntoIterator<Item = impl Into<S3Ac
     actions.into_iter().zip(from..).fold(story, |story, (action, at)| story.at(at.into()).s3(Api(1), 1, action.into()))
 }
 
-/// From 9 s on, the far store has versions of each kind.
+/// From 9 s on, the remote store has versions of each kind.
 fn source() -> Story {
     let story = Story::of(1, 3).with_catalog(CatalogSetup::kept_up());
     then(story, 1, [KeepVersions, Put, Upload, Tag, Delete, SuspendVersions, Put, KeepVersions])
 }
 
-/// Two objects are replicated. The far store is down from 15 s to 45 s. Meanwhile one is deleted, and the other one written.
+/// Two objects are replicated. The remote store is down from 15 s to 45 s. Meanwhile one is deleted, and the other one written.
 fn outage(queue_limit: u16) -> Story {
     let replicate = CopyAction::Replicate { has_bucket: true, deletes: true, removes_versions: false, queue_limit };
     let story = Story::of(2, 3).with_catalog(CatalogSetup::kept_up()).at(7.0).s3(Api(1), 2, S3Action::Put);

@@ -69,11 +69,11 @@ inner_points! {
         EventGivenUp = "an event missed in the gap of a full queue",
         EventLostWithCatalog = "an event missed in a gap, with a recovery",
     }
-    "far store": {
-        FarFails = "the far store is down, fails or says SlowDown",
-        FarLosesAnswer = "an answer of the far store lost",
+    "remote store": {
+        FarFails = "the remote store is down, fails or says SlowDown",
+        FarLosesAnswer = "an answer of the remote store lost",
         FarErrorInBody = "an error in the body of a 200",
-        FarShortBody = "a body of the far store cut short",
+        FarShortBody = "a body of the remote store cut short",
         FarCorruptBody = "an object corrupted between the stores",
         FarEmptyPage = "an empty page that is truncated",
         FarEmptyListing = "a listing that is wrongly empty",

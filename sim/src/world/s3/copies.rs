@@ -1,4 +1,4 @@
-//! Judges each change that an import makes here, and each that a courier makes in the [far store](super::far).
+//! Judges each change that an import makes here, and each that a courier makes in the [remote store](super::far).
 //!
 //! | checker | the rule |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! The far store: a small S3 store that shares no code with ours. It checks no signatures, and has no locks and no settings.
+//! The remote store: a small S3 store that shares no code with ours. It checks no signatures, and has no locks and no settings.
 
 mod calls;
 mod listing;
@@ -106,7 +106,7 @@ impl Quirks {
         if self.has(Quirk::RawMarkers) { format!("k%3A{number}") } else { name_of(number) }
     }
 
-    /// Whether the far store's own clients make this change.
+    /// Whether the remote store's own clients make this change.
     fn permit(&self, write: FarWrite) -> bool {
         match write {
             FarWrite::Put | FarWrite::Upload => true,

@@ -1,4 +1,4 @@
-//! An operator imports from the far store and replicates to it, and compares both stores.
+//! An operator imports from the remote store and replicates to it, and compares both stores.
 //!
 //! | checker | the rule |
 //! |---|---|
@@ -209,7 +209,7 @@ impl Client {
         unequal
     }
 
-    /// Whether this key's objects must not be sent, because the far store would not encrypt them.
+    /// Whether this key's objects must not be sent, because the remote store would not encrypt them.
     fn is_withheld(&self, key: u16) -> bool {
         let quirks = self.far_quirks();
         Protection::of(self.seed, key) == Protection::Operator
@@ -217,7 +217,7 @@ impl Client {
             && !quirks.allows_unencrypted()
     }
 
-    /// The stamps of this key's versions that the far store has refused.
+    /// The stamps of this key's versions that the remote store has refused.
     fn refused(&self, key: u16) -> BTreeSet<u64> {
         locked(&self.records.copies.borrow().far).refused.get(&name_of(key)).cloned().unwrap_or_default()
     }

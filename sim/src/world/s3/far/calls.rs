@@ -1,4 +1,4 @@
-//! The far store answers requests. No key, id or tag of a run needs escaping in XML.
+//! The remote store answers requests. No key, id or tag of a run needs escaping in XML.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! The far store's listings.
+//! The remote store's listings.
 
 use lode_core::base::time::WallTime;
 

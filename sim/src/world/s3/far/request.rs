@@ -1,4 +1,4 @@
-//! A request as the far store understands it.
+//! A request as the remote store understands it.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The transports of the core's client: to the far store, with its [troubles](Trouble), and to our API servers.
+//! The transports of the core's client: to the remote store, with its [troubles](Trouble), and to our API servers.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 pub(in crate::world::s3) struct Wire {
     desk: Desk,
     far: Arc<Mutex<Far>>,
-    /// `None` for the far store.
+    /// `None` for the remote store.
     server: Option<Node>,
     /// The method and the key of each request, and its status once an API server has answered it.
     pub(in crate::world::s3) sent: Mutex<Vec<(&'static str, String, Option<u16>)>>,
