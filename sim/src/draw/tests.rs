@@ -299,7 +299,7 @@ fn no_part_needs_more_bytes_than_it_is_given() {
 }
 
 #[test]
-fn some_seeds_always_have_a_far_store() {
+fn some_seeds_always_have_a_remote_store() {
     for plan in COPY_SEEDS.take(50).map(from_seed) {
         check(&plan).unwrap();
         assert!(plan.copy_actions().next().is_some(), "{}", plan.seed);

@@ -117,7 +117,7 @@ impl World<'_> {
     /// A client begins what the plan wants it to do through S3.
     pub(crate) fn s3_client_acts(&mut self, operation: &Operation, mut action: S3Action) {
         if let S3Action::Configure(BucketChange::Copies(whole)) = action {
-            let Some(rest) = self.far_store_acts(operation, whole) else { return };
+            let Some(rest) = self.remote_store_acts(operation, whole) else { return };
             action = rest.into();
         }
         if let S3Action::Configure(BucketChange::History(action)) = action {
@@ -397,7 +397,7 @@ impl World<'_> {
             let (local, wall) = (self.local_now(node), wall_time(self.wall_us(node)));
             self.s3.tasks.poll(task, Clocks { node, world: self.now, local, wall });
         }
-        self.hear_of_far_store();
+        self.hear_of_remote_store();
         for point in self.s3.records.points.take() {
             self.hit(point);
         }

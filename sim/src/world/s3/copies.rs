@@ -65,7 +65,7 @@ pub(in crate::world) fn imported(catalog: &mut Catalog) -> Vec<(ListedVersion, O
 
 impl World<'_> {
     /// Does the part of an action that needs no client of ours. Returns what is left for one.
-    pub(super) fn far_store_acts(&mut self, operation: &Operation, action: CopyAction) -> Option<CopyAction> {
+    pub(super) fn remote_store_acts(&mut self, operation: &Operation, action: CopyAction) -> Option<CopyAction> {
         let records = std::rc::Rc::clone(&self.s3.records);
         let copies = &mut *records.copies.borrow_mut();
         let far = &mut *locked(&copies.far);
@@ -143,7 +143,7 @@ impl World<'_> {
         }
     }
 
-    pub(super) fn hear_of_far_store(&mut self) {
+    pub(super) fn hear_of_remote_store(&mut self) {
         let news = std::mem::take(&mut locked(&self.s3.records.copies.borrow().far).news);
         for news in news {
             match &news {
