@@ -1,6 +1,7 @@
-//! The calls of administration: users, groups, policies, service accounts, quotas.
+//! The admin API, which manages users, groups, policies, service accounts, quotas, undo windows, event targets and replication.
 //!
-//! They are MinIO's, so that `mc admin` works. One [table](table::CALLS) has them all with their rights, at two paths:
+//! It follows MinIO's admin API, so that `mc admin` works. This file routes a request, authenticates it and checks its permission.
+//! One [table](table::CALLS) lists each call with its permission and its handler. Every call is available at two paths:
 //!
 //! | path | for | bodies with secrets |
 //! |---|---|---|
@@ -32,14 +33,17 @@ use alloc::vec::Vec;
 use core::fmt::Display;
 use core::str::FromStr;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
-use self::table::{CALLS, Call, Right};
+use self::table::{CALLS, Call, Permission};
 use super::auth::Client;
 use super::members::Kind;
 use super::{Entrance, Exchange, Head, Login, Note, Proof, ReceivedBody, Reply, Request, Service, answer};
 use crate::auth::access_key::KeyId;
 use crate::auth::identity::Label;
+use crate::base::json::{self, Setting, to_value};
 use crate::base::time::WallTime;
 use crate::routes::console::QUIET_HEADER;
 use crate::s3::access::denied;
@@ -52,10 +56,10 @@ use crate::s3::time::XmlTime;
 const MINIO_PATH: &str = "/minio/admin/v";
 const OWN_PATH: &str = "/-/admin/";
 
-/// Why a call of administration or of STS fails.
+/// The error response of an admin call or an STS call.
 #[derive(Debug, Clone)]
 pub(super) struct Failure {
-    /// The code that clients get, if it is not that of the error.
+    /// The error code to send instead of the S3 error code, such as `XMinioAdminNoSuchUser`.
     pub(super) name: Option<&'static str>,
     pub(super) status: u16,
     pub(super) error: S3Error,
@@ -82,36 +86,54 @@ impl Failure {
     }
 }
 
-/// A call whose client is known.
+/// An authenticated request to the admin API. The handlers in the submodules are its methods.
 struct Admin<'a> {
     service: &'a Service,
     request: &'a Request<'a>,
     login: &'a Login,
     call: &'static Call,
-    /// It is decrypted.
+    /// The request body, after decryption.
     body: Vec<u8>,
 }
 
-/// Whether the path is one of administration. An object may have such a name, too.
+/// The body of an error response, in MinIO's format.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct ErrorResponse<'a> {
+    code: &'a str,
+    message: &'a str,
+    request_id: &'a str,
+}
+
+/// The path at which a call has arrived.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Api {
+    Minio,
+    Lode,
+}
+
+/// Whether the path looks like that of an admin call. It may still turn out to name an object.
 pub(super) fn may_be_meant(head: &RequestHead<'_>) -> bool {
     [MINIO_PATH, OWN_PATH].iter().any(|start| head.target.starts_with(start.as_bytes()))
 }
 
 impl Service {
-    /// Answers a call of administration. `None` if the request is about an object.
+    /// Answers an admin call. Returns `None` if the request is an ordinary S3 request after all.
     pub(super) async fn administer(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Option<Reply> {
-        let (head, domains) = (&request.head, self.domains_of(request));
-        let (path, bucket) =
-            (str::from_utf8(head.path()).ok()?, S3Call::bucket_named_in(head, &domains).ok().flatten());
+        let head = &request.head;
+        let domains = self.domains_of(request);
+        let path = str::from_utf8(head.path()).ok()?;
+        let bucket = S3Call::bucket_named_in(head, &domains).ok().flatten();
         let claim = Claim::read_beside_token(head, &domains, self.host.time_of_day());
         let (name, version) = match (path.strip_prefix(MINIO_PATH), bucket) {
             (None, None) => (path.strip_prefix(OWN_PATH)?, None),
             (Some(rest), Some(bucket)) if request.is_at_s3_address() && bucket.as_str() == "minio" => {
-                // A store may have a bucket `minio`. MinIO's clients then tell their calls by their name or an empty region.
-                let is_of_minio = request.header("user-agent").is_some_and(|agent| agent.contains("madmin-go"))
+                // A store may have a bucket named `minio`. Then the request is an admin call only if it comes from one of
+                // MinIO's admin clients, which we recognize by the user agent or by the empty region in the signature.
+                let is_minio_client = request.header("user-agent").is_some_and(|agent| agent.contains("madmin-go"))
                     || request.authorization().is_some_and(|signature| signature.contains("//s3/aws4_request"));
                 let (version, name) = rest.split_once('/')?;
-                if !is_of_minio && !matches!(self.learn_settings(&bucket).await, Ok(None)) {
+                if !is_minio_client && !matches!(self.learn_settings(&bucket).await, Ok(None)) {
                     return None;
                 }
                 (name, Some(version))
@@ -141,10 +163,11 @@ impl Service {
             };
             let admin =
                 Admin { service: self, request, login: &login, call: call.ok_or_else(unknown)?, body: Vec::new() };
-            admin.answer(exchange, version.is_some()).await
+            let api = if version.is_some() { Api::Minio } else { Api::Lode };
+            admin.answer(exchange, api).await
         };
-        let to_json = |code: &str, message: &str, id: &str| {
-            json!({ "Code": code, "Message": message, "RequestId": id }).to_string()
+        let to_json = |code: &str, message: &str, request_id: &str| {
+            to_value(&ErrorResponse { code, message, request_id }).to_string()
         };
         Some(match answered.await {
             Ok(reply) => reply.header("cache-control", "no-store"),
@@ -158,13 +181,14 @@ impl Service {
             login.payload = Payload::anonymous(&request.head)?;
             return Ok(login);
         }
-        // Version 2 does not cover the parameters, and a link may be in the hands of anybody.
+        // Signature Version 2 does not cover the query parameters, and anybody may have obtained a presigned URL.
         let refused = || denied("Administration needs Signature Version 4 in the Authorization header.");
         let login = self.authenticate(request, Proof::Signature(claim.ok_or_else(refused)?)).await?;
-        Some(login).filter(Login::is_direct).ok_or_else(refused)
+        if login.is_direct() { Ok(login) } else { Err(refused()) }
     }
 
-    /// `document` takes the code, the message and the id of the request. After many failed logins, this waits first.
+    /// Builds an error response. `document` formats its body from the error code, the message and the request ID.
+    /// After many failed logins, the response is delayed.
     pub(super) async fn reply_of_failure(
         &self,
         request: &Request<'_>,
@@ -187,24 +211,33 @@ impl Service {
 }
 
 impl Admin<'_> {
-    async fn answer(mut self, exchange: &mut dyn Exchange, is_of_minio: bool) -> Result<Reply, Failure> {
-        let (call, host, secret) = (self.call, &self.service.host, &self.login.key.secret);
-        match call.right {
-            Right::Action(action) => self.require(action)?,
-            Right::OnBucket(action) => {
-                // Without the right, a client does not hear what else is wrong.
+    /// Checks what the table requires. For some permissions, the handler has to complete the check.
+    async fn check_permission(&self) -> Result<(), Failure> {
+        let call = self.call;
+        match call.permission {
+            Permission::Action(action) => self.require(action)?,
+            Permission::OnBucket(action) => {
+                // A client without the permission must not learn what else is wrong with its request.
                 let bucket = self.bucket().or_else(|failure| self.require(action).and(Err(failure)))?;
                 self.service.check_right_on(self.request, self.client(), &bucket, action)?;
             }
-            Right::OwnOr(action) if self.own_name().is_none() && !call.is_read() => self.require(action)?,
-            Right::Importer => self.require_importer().await?,
-            Right::Everything => self.require_everything("this")?,
-            Right::OwnOr(_) | Right::PerBucket(_) | Right::Login => {}
+            Permission::OwnOr(action) if self.own_name().is_none() && !call.is_read() => self.require(action)?,
+            Permission::Importer => self.require_importer().await?,
+            Permission::Everything => self.require_all_permissions("this")?,
+            Permission::OwnOr(_) | Permission::PerBucket(_) | Permission::Login => {}
         }
+        Ok(())
+    }
+
+    async fn answer(mut self, exchange: &mut dyn Exchange, api: Api) -> Result<Reply, Failure> {
+        let call = self.call;
+        let host = &self.service.host;
+        let secret = &self.login.key.secret;
+        self.check_permission().await?;
         exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
         let body = ReceivedBody::new(&self.request.head, self.login.payload.clone(), self.request.body_bytes, false)?;
-        self.body = body.whole_of_any_length(exchange, call.most_bytes()).await?;
-        if is_of_minio && call.has_sealed_request() {
+        self.body = body.whole_of_any_length(exchange, call.max_body_bytes()).await?;
+        if api == Api::Minio && call.has_encrypted_request() {
             let opened = host.open_admin_body(secret.clone(), core::mem::take(&mut self.body)).await;
             self.body = opened
                 .ok_or_else(|| bad_json("The body is not encrypted with the secret key that signed the request."))?;
@@ -213,8 +246,9 @@ impl Admin<'_> {
         if answer.is_null() {
             return Ok(answer::empty(call.empty_status()));
         }
-        let (body, head) = (answer.to_string().into_bytes(), Head::new(200));
-        Ok(if is_of_minio && call.has_sealed_answer() {
+        let body = answer.to_string().into_bytes();
+        let head = Head::new(200);
+        Ok(if api == Api::Minio && call.has_encrypted_response() {
             let body = host.seal_admin_body(secret.clone(), body).await.ok_or_else(answer::unexpected)?;
             Reply { head: head.header("content-type", "application/octet-stream"), body }
         } else {
@@ -226,35 +260,39 @@ impl Admin<'_> {
         Client(Some(self.login))
     }
 
+    /// Requires an action that does not refer to a bucket.
     fn require(&self, action: &'static str) -> Result<(), Failure> {
         self.service.decide_globally(self.request, self.client(), action).map(drop).map_err(|why| denied(why).into())
     }
 
-    fn may_everything(&self) -> bool {
+    fn has_all_permissions(&self) -> bool {
         self.client().as_grants().is_some_and(|grants| grants.is_unlimited())
     }
 
-    fn require_everything(&self, what: &str) -> Result<(), Failure> {
+    fn require_all_permissions(&self, what: &str) -> Result<(), Failure> {
         let why = || {
             format!(
                 "Only an access key or user with all permissions, such as those of the policy consoleAdmin, may \
                  do {what}."
             )
         };
-        if self.may_everything() { Ok(()) } else { Err(denied(why()).into()) }
+        if self.has_all_permissions() { Ok(()) } else { Err(denied(why()).into()) }
     }
 
-    /// Requires the action of the call, unless the client acts for themselves. Then it is enough that nothing denies it.
+    /// Requires the call's action. A client that acts on its own user or access keys needs no Allow, but a Deny still applies.
     fn require_unless_own(&self, is_own: bool) -> Result<(), Failure> {
-        let Right::OwnOr(action) = self.call.right else { unreachable!("the table says which calls can be one's own") };
-        let Some(grants) = self.client().grants().filter(|_| is_own) else { return self.require(action) };
+        let Permission::OwnOr(action) = self.call.permission else {
+            unreachable!("the table says which calls can be one's own")
+        };
+        let own_grants = if is_own { self.client().grants() } else { None };
+        let Some(grants) = own_grants else { return self.require(action) };
         let forbidden = self
             .service
             .with_global_need(self.request, self.client(), action, |need, context| grants.forbids(need, context));
         forbidden.map_or(Ok(()), |why| Err(denied(why).into()))
     }
 
-    /// The name of the client, if that is a user in person and not one of their keys.
+    /// The client's user name, if the client is the user themselves and not one of their service accounts or temporary keys.
     fn own_name(&self) -> Option<&KeyId> {
         self.login
             .member
@@ -268,7 +306,7 @@ impl Admin<'_> {
         self.client().grants().map_or(&self.login.key.id, |grants| &grants.principal)
     }
 
-    /// A parameter of the query that is not empty.
+    /// Parses a query parameter. An empty parameter counts as missing.
     fn optional<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>, Failure> {
         self.request.head.parameter(name)?.filter(|text| !text.is_empty()).map(|text| parsed(name, &text)).transpose()
     }
@@ -277,7 +315,7 @@ impl Admin<'_> {
         self.optional(name)?.ok_or_else(|| Failure::invalid(format!("The parameter {name} is missing.")))
     }
 
-    /// The message does not repeat the body, which may have a secret.
+    /// Parses the body as a JSON object. The error does not quote the body, which may contain a secret.
     fn json(&self) -> Result<Value, Failure> {
         serde_json::from_slice(&self.body)
             .ok()
@@ -298,24 +336,43 @@ fn parsed<T: FromStr<Err: Display>>(name: &str, text: &str) -> Result<T, Failure
     text.parse().map_err(|error| Failure::invalid(format!("The {name} is invalid: {error}.")))
 }
 
-/// A member of a body. Go's clients send an empty text or null for what is not set.
-fn member<T: FromStr<Err: Display>>(body: &Value, name: &str) -> Result<Option<T>, Failure> {
-    let value = Some(&body[name]).filter(|value| !value.is_null() && *value != "");
-    value
-        .map(|value| {
-            parsed(name, value.as_str().ok_or_else(|| Failure::invalid(format!("The {name} must be a string.")))?)
-        })
-        .transpose()
+/// Reads the fields of a request body. Our request structs accept any JSON object, so that each handler can report invalid fields
+/// in its own words, and at the right point between its permission checks.
+fn read_fields<T: DeserializeOwned>(object: &Value) -> Result<T, Failure> {
+    json::read(object).map_err(|error| Failure::invalid(format!("The body is invalid: {error}.")))
 }
 
-/// The texts of a member that is a list.
-fn members<T: FromStr<Err: Display>>(body: &Value, name: &str) -> Result<Vec<T>, Failure> {
+/// A field of a request body that should be a string.
+type TextField = Setting<String>;
+
+/// A field of a request body that should be a list of strings.
+type ListField = Setting<Vec<TextField>>;
+
+/// Parses an optional field. Clients written in Go send an empty string or null for a field that is not set.
+fn parse_text<T: FromStr<Err: Display>>(name: &str, field: &TextField) -> Result<Option<T>, Failure> {
+    match field {
+        Setting::Unset => Ok(None),
+        Setting::Set(text) if text.is_empty() => Ok(None),
+        Setting::Set(text) => parsed(name, text).map(Some),
+        Setting::WrongType => Err(Failure::invalid(format!("The {name} must be a string."))),
+    }
+}
+
+/// Parses each item of a list. A missing list counts as empty.
+fn parse_list<T: FromStr<Err: Display>>(name: &str, field: &ListField) -> Result<Vec<T>, Failure> {
     let invalid = || Failure::invalid(format!("The {name} must be a list of strings."));
-    let all = if body[name].is_null() { &[][..] } else { body[name].as_array().ok_or_else(invalid)? };
-    all.iter().map(|item| parsed(name, item.as_str().ok_or_else(invalid)?)).collect()
+    let parse_item = |item: &TextField| match item {
+        Setting::Set(text) => parsed(name, text),
+        Setting::Unset | Setting::WrongType => Err(invalid()),
+    };
+    match field {
+        Setting::Unset => Ok(Vec::new()),
+        Setting::Set(items) => items.iter().map(parse_item).collect(),
+        Setting::WrongType => Err(invalid()),
+    }
 }
 
-/// Whether a status means enabled.
+/// Parses the status of a user, group or access key, and returns whether it means enabled.
 fn read_status(text: &str) -> Result<bool, Failure> {
     match text {
         "enabled" | "on" => Ok(true),
@@ -332,10 +389,10 @@ fn time(time: WallTime) -> String {
     XmlTime(time).to_string()
 }
 
-fn texts<'a>(labels: impl IntoIterator<Item = &'a Label>) -> Vec<String> {
+fn label_names<'a>(labels: impl IntoIterator<Item = &'a Label>) -> Vec<String> {
     labels.into_iter().map(|label| label.as_str().to_owned()).collect()
 }
 
-fn joined(labels: &BTreeSet<Label>) -> String {
-    texts(labels).join(",")
+fn comma_separated(labels: &BTreeSet<Label>) -> String {
+    label_names(labels).join(",")
 }

@@ -1,4 +1,4 @@
-//! Makes a store as a [file](crate::s3::declared) declares it. All is checked and planned first, and only then changed.
+//! Applies a [configuration file](crate::s3::declared) to the store. The whole file is checked and planned before anything changes.
 //!
 //! No step deletes a bucket, an object, a version or a user. An access key is deleted only if a user has
 //! [taken its ID](crate::auth::identity::ServiceAccount::is_self_named) from the file. Each step can be repeated, so an interrupted
@@ -16,11 +16,13 @@ use core::mem::discriminant;
 use core::net::Ipv4Addr;
 
 use futures_util::future::join_all;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::table::CALLS;
-use super::{Admin, Failure};
+use super::{Admin, Failure, TextField, read_fields};
 use crate::auth::identity::{Identity, Name};
+use crate::base::json::{Setting, or_default, to_value};
 use crate::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer};
 use crate::s3::declared::{Declared, Mistake, SecretSource};
 use crate::s3::error::{ErrorCode, S3Error};
@@ -30,9 +32,47 @@ use crate::s3_service::{Request, Service, answer};
 
 const STEPS_AT_A_TIME: usize = 32;
 
-/// What to change, with a line for people about each.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ApplyRequest {
+    /// The text of the file.
+    #[serde(deserialize_with = "or_default")]
+    text: String,
+    /// The secrets that the file refers to, by the name of their environment variable.
+    #[serde(deserialize_with = "or_default")]
+    variables: BTreeMap<String, TextField>,
+    /// The secrets that the file refers to, by the name of their file.
+    #[serde(deserialize_with = "or_default")]
+    files: BTreeMap<String, TextField>,
+    #[serde(deserialize_with = "or_default")]
+    dry_run: bool,
+    #[serde(deserialize_with = "or_default")]
+    keep_self_named: bool,
+}
+
+#[derive(Serialize)]
+struct ApplyResponse {
+    changes: Vec<String>,
+    warnings: Vec<String>,
+}
+
+/// The changes to make, in order.
 #[derive(Default)]
-struct Plan(Vec<(String, Step)>);
+struct Plan {
+    steps: Vec<PlannedStep>,
+}
+
+struct PlannedStep {
+    /// The line that tells the operator about this change.
+    description: String,
+    step: Step,
+}
+
+impl Plan {
+    fn push(&mut self, description: String, step: Step) {
+        self.steps.push(PlannedStep { description, step });
+    }
+}
 
 #[derive(Clone, Copy, Default)]
 struct Options {
@@ -60,7 +100,7 @@ impl From<Mistake> for Failure {
     }
 }
 
-/// The failure as a mistake in this line. One of the server is not the file's.
+/// Returns a function that reports a failure as a mistake in this line of the file. Server errors pass through unchanged.
 fn at_line(line: usize) -> impl Fn(Failure) -> Failure {
     move |failure| {
         if failure.status >= 500 { failure } else { Mistake { line, what: failure.error.message().into() }.into() }
@@ -89,18 +129,22 @@ impl Service {
 }
 
 impl Admin<'_> {
-    /// The body has the `text` of the file, and the secrets that it names as `variables` and `files`.
     pub(super) async fn apply(&self) -> Result<Value, Failure> {
-        let body = self.json()?;
-        let mut find = |source: &SecretSource| {
-            let (SecretSource::Variable(name) | SecretSource::File(name)) = source;
-            let all = &body[if matches!(source, SecretSource::File(_)) { "files" } else { "variables" }];
-            all[name].as_str().map(String::from).ok_or_else(|| format!("the secret in {name} was not sent"))
+        let body: ApplyRequest = read_fields(&self.json()?)?;
+        let mut find_secret = |source: &SecretSource| {
+            let (name, secrets) = match source {
+                SecretSource::Variable(name) => (name, &body.variables),
+                SecretSource::File(name) => (name, &body.files),
+            };
+            let Some(Setting::Set(secret)) = secrets.get(name) else {
+                return Err(format!("the secret in {name} was not sent"));
+            };
+            Ok(secret.clone())
         };
-        let declared = Declared::read(body["text"].as_str().unwrap_or_default(), &mut find)?;
-        let options =
-            Options { is_dry_run: body["dry_run"] == true, keeps_self_named: body["keep_self_named"] == true };
-        Ok(json!({ "changes": self.apply_declared(&declared, options).await?, "warnings": declared.warnings() }))
+        let declared = Declared::read(&body.text, &mut find_secret)?;
+        let options = Options { is_dry_run: body.dry_run, keeps_self_named: body.keep_self_named };
+        let changes = self.apply_declared(&declared, options).await?;
+        Ok(to_value(&ApplyResponse { changes, warnings: declared.warnings() }))
     }
 
     async fn apply_declared(&self, declared: &Declared, options: Options) -> Result<Vec<String>, Failure> {
@@ -117,14 +161,14 @@ impl Admin<'_> {
         }
         if !options.is_dry_run {
             let steps = self.service.in_steps();
-            let alike = plan.0.chunk_by(|(_, one), (_, next)| one.is_like(next));
+            let alike = plan.steps.chunk_by(|one, next| one.step.is_like(&next.step));
             for some in alike.flat_map(|alike| alike.chunks(STEPS_AT_A_TIME)) {
-                let outcomes = join_all(some.iter().map(|(_, step)| steps.take_step(step))).await;
-                for ((what, _), outcome) in some.iter().zip(outcomes) {
+                let outcomes = join_all(some.iter().map(|planned| steps.take_step(&planned.step))).await;
+                for (PlannedStep { description, .. }, outcome) in some.iter().zip(outcomes) {
                     outcome.map_err(|error| {
                         let why = error.message();
                         let message = format!(
-                            "Stopped at \"{what}\": {why} The file was only partly applied; apply the file again."
+                            "Stopped at \"{description}\": {why} The file was only partly applied; apply the file again."
                         );
                         S3Error::new(ErrorCode::ServiceUnavailable).with_message(message)
                     })?;
@@ -132,11 +176,12 @@ impl Admin<'_> {
             }
             self.service.after_steps(Ok(())).await?;
         }
-        Ok(plan.0.into_iter().map(|(what, _)| what).collect())
+        Ok(plan.steps.into_iter().map(|planned| planned.description).collect())
     }
 }
 
 impl Service {
+    /// Carries out one step. It fails if another request has changed the record since the step was planned.
     async fn take_step(&self, step: &Step) -> Result<(), S3Error> {
         let overtaken =
             || S3Error::new(ErrorCode::OperationAborted).with_message("Another request changed it at the same time.");
@@ -153,7 +198,9 @@ impl Service {
             }
             Step::Catalog(request) => {
                 let answer = self.ask_machine(request.clone()).await;
-                buckets::bucket_of(request).into_iter().for_each(|bucket| self.forget_settings(bucket));
+                if let Some(bucket) = buckets::bucket_of(request) {
+                    self.forget_settings(bucket);
+                }
                 let is_refused = matches!(
                     answer?,
                     CatalogAnswer::AccessKeys(KeyAnswer::IsTaken | KeyAnswer::NoSuchKey)

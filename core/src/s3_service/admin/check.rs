@@ -1,11 +1,13 @@
-//! Answers "why 403?": whether somebody may do something, and by which statement.
+//! The admin call behind `lode access check`. It explains whether a client may perform an action, and which statement decides that.
 
 use alloc::format;
 use alloc::string::String;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 use super::{Admin, Failure};
+use crate::base::json::to_value;
 use crate::base::name::escape::{escape_except, is_unreserved};
 use crate::object::event::SSO_PREFIX;
 use crate::object::{Bucket, Key};
@@ -19,10 +21,10 @@ use crate::s3_service::auth::Client;
 use crate::s3_service::members::Kind;
 use crate::s3_service::{Action, Denial, Request, Service};
 
-/// Whether it is allowed. Both results are sentences that say why.
-type Decided = Result<String, String>;
+/// `Ok` if the action is allowed, and `Err` if it is denied. Both hold a sentence that says why.
+type Decision = Result<String, String>;
 
-/// A request that somebody might send.
+/// The hypothetical request that is being checked.
 struct Trial<'a> {
     service: &'a Service,
     request: &'a Request<'a>,
@@ -30,8 +32,15 @@ struct Trial<'a> {
     action: &'static str,
 }
 
+#[derive(Serialize)]
+struct CheckResponse {
+    allowed: bool,
+    reason: String,
+}
+
 impl Admin<'_> {
-    /// The request is taken to come from where this one comes, without further headers. With `http=true`, it goes to the HTTP API.
+    /// Checks a hypothetical request that comes from the same address as this call, and has no headers. With `http=true`, it
+    /// checks a request to the HTTP API instead of S3.
     pub(super) async fn check_access(&self) -> Result<Value, Failure> {
         let service = self.service;
         let mut who: String = self.parameter("who")?;
@@ -39,7 +48,8 @@ impl Admin<'_> {
             self.require_unless_own(false)?;
             who = self.user_id(&who).await?.as_str().into();
         }
-        let token = self.login.key.console_token().filter(|_| who == self.login.key.id.as_str());
+        let is_caller = who == self.login.key.id.as_str();
+        let token = if is_caller { self.login.key.console_token() } else { None };
         let found = match (service.find(&who, token).await, &service.config.root) {
             (Err(error), _) if error.code() != ErrorCode::InvalidAccessKeyId => return Err(error.into()),
             (Err(_), Some(root)) if who == "root" => service.find(root.id.as_str(), None).await.ok(),
@@ -51,6 +61,7 @@ impl Admin<'_> {
                 && login.member.as_ref().is_some_and(|member| member.owner.as_ref() == self.own_owner());
             login.key.id == self.login.key.id || is_own_key
         });
+        // The permission is checked first, so that a client without it does not learn which users exist.
         if !is_own {
             self.require_unless_own(false)?;
         }
@@ -73,18 +84,19 @@ impl Admin<'_> {
         let is_allowed = decided.is_ok();
         let mut reason = decided.unwrap_or_else(|why| why);
         let member = login.as_ref().and_then(|login| login.member.as_ref());
-        if member.is_some_and(|member| {
+        let lacks_claims = member.is_some_and(|member| {
             member.kind == Kind::Person && member.sign_in.is_none() && member.grants.depend_on_claims()
-        }) {
+        });
+        if lacks_claims {
             reason += " This check knows only the standard claims of the latest sign-in, so a session may get another answer.";
         }
         if is_allowed && action == "AbortMultipartUpload" && client.grants().is_some_and(|grants| grants.adds_only) {
             reason += " A backup key can abort only its own uploads.";
         }
-        Ok(json!({ "allowed": is_allowed, "reason": reason }))
+        Ok(to_value(&CheckResponse { allowed: is_allowed, reason }))
     }
 
-    async fn decide_trial(&self, trial: &Trial<'_>) -> Result<Decided, Failure> {
+    async fn decide_trial(&self, trial: &Trial<'_>) -> Result<Decision, Failure> {
         let Trial { service, request, client, action } = *trial;
         if self.optional("http")? == Some(true) {
             let decided = trial.over_http_api(&self.bucket()?, self.optional("key")?.as_ref()).await?;
@@ -121,7 +133,7 @@ impl Trial<'_> {
     }
 
     /// Users manage their own service accounts without an Allow, and creating one for others needs more than an Allow.
-    fn on_service_accounts(&self) -> Decided {
+    fn on_service_accounts(&self) -> Decision {
         let Self { service, request, client, action } = *self;
         let may_everything = client.as_grants().as_deref().is_some_and(Grants::is_unlimited);
         let for_others = match service.decide_globally(request, client, action) {
@@ -131,7 +143,10 @@ impl Trial<'_> {
             decided => decided,
         };
         let has_own = matches!(self.kind(), Some(Kind::User | Kind::Person)) || action == "admin:ListServiceAccounts";
-        let Some(grants) = client.grants().filter(|_| has_own && for_others.is_err()) else { return for_others };
+        if !has_own || for_others.is_ok() {
+            return for_others;
+        }
+        let Some(grants) = client.grants() else { return for_others };
         let forbidden =
             service.with_global_need(request, client, action, |need, context| grants.forbids(need, context));
         forbidden.map_or_else(
@@ -140,7 +155,7 @@ impl Trial<'_> {
         )
     }
 
-    fn on_sts(&self) -> Decided {
+    fn on_sts(&self) -> Decision {
         if self.action == ASSUME_ROLE && (self.client.0.is_none() || self.kind().is_some_and(|kind| kind != Kind::User))
         {
             return Err("Only local users and access keys without an owner can call AssumeRole.".into());
@@ -154,7 +169,8 @@ impl Trial<'_> {
         }
     }
 
-    async fn in_bucket(&self, bucket: &Bucket, key: Option<&Key>) -> Result<Decided, Failure> {
+    /// Checks an action on a bucket or object. If the HTTP API would decide differently, the reason says so.
+    async fn in_bucket(&self, bucket: &Bucket, key: Option<&Key>) -> Result<Decision, Failure> {
         let Self { service, request, client, action } = *self;
         let is_bypass = action == "BypassGovernanceRetention";
         let call =
@@ -179,7 +195,8 @@ impl Trial<'_> {
         })
     }
 
-    async fn in_view(&self, name: &Bucket, mut call: S3Call) -> Result<Decided, S3Error> {
+    /// Checks a call on a view, a read-only bucket that shows another bucket as it was at an earlier time.
+    async fn in_view(&self, name: &Bucket, mut call: S3Call) -> Result<Decision, S3Error> {
         if call.writes()
             && let Some(why) = refusal_in(self.service.refuse_view(self.client, name).await)?
         {
@@ -196,7 +213,8 @@ impl Trial<'_> {
         ))
     }
 
-    async fn bypass(&self, call: &S3Call) -> Result<Decided, S3Error> {
+    /// Checks whether the client may bypass governance retention when it deletes a version.
+    async fn bypass(&self, call: &S3Call) -> Result<Decision, S3Error> {
         let headers = [("x-amz-bypass-governance-retention", &b"true"[..])];
         let request = Request { head: RequestHead { headers: &headers, ..self.request.head }, ..*self.request };
         if self.service.bypasses(&request, self.client, call).await? {
@@ -207,8 +225,8 @@ impl Trial<'_> {
         Ok(Err(forbidden.unwrap_or_else(|| "No policy allows it, or the bucket's policy denies it.".into())))
     }
 
-    /// `None` if the HTTP API has no such request.
-    async fn over_http_api(&self, bucket: &Bucket, key: Option<&Key>) -> Result<Option<Decided>, S3Error> {
+    /// Checks the equivalent request to the HTTP API. Returns `None` if there is none.
+    async fn over_http_api(&self, bucket: &Bucket, key: Option<&Key>) -> Result<Option<Decision>, S3Error> {
         let name = escape_except(key.map_or("", Key::as_str).as_bytes(), |byte| is_unreserved(byte) || byte == b'/');
         let (method, target) = match (self.action, key) {
             _ if *bucket != Bucket::objects() => return Ok(None),

@@ -2,14 +2,16 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
-use alloc::string::ToString as _;
+use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::{Admin, Failure};
+use super::{Admin, Failure, read_fields};
 use crate::auth::identity::{Identity, Name};
 use crate::auth::import_record::{Digests, ImportedBucket, TRACKING, digest, read_digests};
+use crate::base::json::{or_default, to_value};
 use crate::catalog::{BucketRecord, BucketSettings, query};
 use crate::object::origin::Site;
 use crate::object::{ObjectPath, Retention};
@@ -17,9 +19,47 @@ use crate::s3::access::{BucketGuard, Need, denied};
 use crate::s3::call::{ObjectCall, S3Call};
 use crate::s3_service::answer;
 
+/// The body of `PUT imported-bucket`, except for the digests in `settings`, which are read separately.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct SetImportedBucketRequest {
+    #[serde(deserialize_with = "or_default")]
+    source: Option<String>,
+    #[serde(deserialize_with = "or_default")]
+    restart: bool,
+}
+
+#[derive(Serialize)]
+struct ImportedBucketInfo {
+    state: ImportState,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    record: Option<Value>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "lowercase")]
+enum ImportState {
+    /// No import has recorded this bucket.
+    New,
+    /// The bucket was deleted after the import.
+    Deleted,
+    /// The bucket was deleted, and another one of the same name was created.
+    Replaced,
+    /// Local changes to the bucket are being recorded.
+    Tracked,
+    Untracked,
+}
+
+#[derive(Serialize)]
+struct ImportedUsersInfo {
+    imported: Digests,
+    current: Digests,
+}
+
 impl Admin<'_> {
+    /// Requires `s3:ReplicateObject` on all objects of the bucket, which need not exist yet.
     pub(super) async fn require_importer(&self) -> Result<(), Failure> {
-        if self.may_everything() {
+        if self.has_all_permissions() {
             return Ok(());
         }
         let refusal = || denied("An import needs the permission s3:ReplicateObject on all objects of the bucket.");
@@ -45,24 +85,27 @@ impl Admin<'_> {
         let bucket = self.bucket()?;
         self.service.rely_on_catalog().await?;
         let stored = self.service.identity(&Name::ImportedBucket(bucket.clone())).await?;
-        let Some(Identity::ImportedBucket(record)) = stored else { return Ok(json!({ "state": "new" })) };
-        let state = match self.service.query(query::bucket_configuration(bucket)).await? {
-            None => "deleted",
-            Some(settings) if site_of(&settings) != record.site => "replaced",
-            Some(settings) if settings.get(TRACKING).is_some() => "tracked",
-            Some(_) => "untracked",
+        let Some(Identity::ImportedBucket(record)) = stored else {
+            return Ok(to_value(&ImportedBucketInfo { state: ImportState::New, record: None }));
         };
-        Ok(json!({ "state": state, "record": record.to_json() }))
+        let state = match self.service.query(query::bucket_configuration(bucket)).await? {
+            None => ImportState::Deleted,
+            Some(settings) if site_of(&settings) != record.site => ImportState::Replaced,
+            Some(settings) if settings.get(TRACKING).is_some() => ImportState::Tracked,
+            Some(_) => ImportState::Untracked,
+        };
+        Ok(to_value(&ImportedBucketInfo { state, record: Some(record.to_json()) }))
     }
 
     /// Stores the digests of the settings. With `restart`, it also forgets the changed keys, and tracks new changes.
     pub(super) async fn set_imported_bucket(&self) -> Result<Value, Failure> {
         let bucket = self.bucket()?;
         let body = self.json()?;
-        let source = body["source"].as_str().and_then(Site::read);
+        let fields: SetImportedBucketRequest = read_fields(&body)?;
+        let source = fields.source.as_deref().and_then(Site::read);
         let source = source.ok_or_else(|| Failure::invalid("The source must be 16 hexadecimal digits."))?;
-        let settings = digests_in(&body, "settings")?;
-        let restarts = body["restart"] == true;
+        let settings = parse_digests(&body, "settings")?;
+        let restarts = fields.restart;
         self.service.rely_on_catalog().await?;
         let site = site_of(&self.service.current_settings(&bucket).await?);
         if restarts {
@@ -88,7 +131,7 @@ impl Admin<'_> {
                 continue;
             };
             let mut stored = identity.to_json();
-            // A change that was taken back does not count.
+            // The digest leaves out the time of the last update, so that a change which was reverted does not count.
             stored["updated"] = Value::Null;
             let kind = stored["kind"].as_str().unwrap_or_default();
             current.insert(format!("the {kind} {name}"), digest(&stored.to_string()));
@@ -97,11 +140,11 @@ impl Admin<'_> {
             Some(Identity::ImportedUsers(digests)) => digests,
             Some(_) | None => Digests::new(),
         };
-        Ok(json!({ "imported": imported, "current": current }))
+        Ok(to_value(&ImportedUsersInfo { imported, current }))
     }
 
     pub(super) async fn set_imported_users(&self) -> Result<Value, Failure> {
-        let record = Identity::ImportedUsers(digests_in(&self.json()?, "imported")?);
+        let record = Identity::ImportedUsers(parse_digests(&self.json()?, "imported")?);
         self.service.change_identity(&Name::ImportedUsers, |_| Ok::<_, Failure>(Some(record.clone()))).await?;
         Ok(Value::Null)
     }
@@ -111,6 +154,6 @@ fn site_of(settings: &BucketSettings) -> Site {
     Site::own(settings.record.bucket.as_str(), settings.record.created)
 }
 
-fn digests_in(body: &Value, name: &str) -> Result<Digests, Failure> {
+fn parse_digests(body: &Value, name: &str) -> Result<Digests, Failure> {
     read_digests(&body[name]).ok_or_else(|| Failure::invalid(format!("The member {name} must map names to strings.")))
 }

@@ -1,27 +1,31 @@
-//! The calls about service accounts.
+//! The admin calls that manage service accounts, which are access keys that act for a user or for the root key.
 //!
-//! A key never has more rights than the one that has made it, nor outlives what should have stopped that one. So only a user in
-//! person makes and changes their own keys, and those of others only somebody with all rights.
+//! A new access key must not have more permissions than its creator, and must not keep working after its creator was stopped. So
+//! users must sign the request themselves to create or change their own access keys. Doing so for somebody else needs all permissions.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-use serde_json::{Map, Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::policies::{accept, shown};
-use super::users::secret_in;
-use super::{Admin, Failure, MINIO_PATH, member, members, parsed, read_status, time};
+use super::policies::{policy_document, validate_policy};
+use super::users::parse_secret;
+use super::{
+    Admin, Failure, ListField, MINIO_PATH, TextField, parse_list, parse_text, parsed, read_fields, read_status, time,
+};
 use crate::auth::access_key::{AnyKeyId, KeyId};
 use crate::auth::identity::{Identity, Name, Owner, ServiceAccount, SignIn};
+use crate::base::json::to_value;
 use crate::base::time::WallTime;
 use crate::catalog::query;
 use crate::http::conditions::date;
 use crate::s3::access::{EVERYTHING, IdentityPolicy, denied};
 use crate::s3_service::Request;
 
-/// The most keys that a user can make for themselves.
+/// The most service accounts that a user can create for themselves.
 const MAX_OWN_KEYS: usize = 1000;
 
 /// The longest name, and the longest description, in bytes.
@@ -31,6 +35,99 @@ const MAX_TEXT_BYTES: usize = 256;
 const RESERVED_IDS: [&str; 3] = ["anonymous", "lifecycle", "root"];
 
 type Accounts = BTreeMap<KeyId, ServiceAccount>;
+
+/// The body of `add-service-account`, except for `policy` and `backup`, which are read separately.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct AddKeyRequest {
+    target_user: TextField,
+    access_key: TextField,
+    secret_key: TextField,
+    name: TextField,
+    description: TextField,
+    expiration: TextField,
+}
+
+/// Where a backup key may write.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct BackupScope {
+    buckets: ListField,
+    prefixes: ListField,
+}
+
+/// The body of `update-service-account`, except for `newPolicy`, which is read separately.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct UpdateKeyRequest {
+    new_secret_key: TextField,
+    new_status: TextField,
+    new_name: TextField,
+    new_description: TextField,
+    new_expiration: TextField,
+}
+
+#[derive(Serialize)]
+struct AddKeyResponse<'a> {
+    credentials: Credentials<'a>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Credentials<'a> {
+    access_key: &'a str,
+    secret_key: &'a str,
+    expiration: String,
+}
+
+/// A service account, as lists show it.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct KeySummary {
+    access_key: String,
+    parent_user: Option<String>,
+    account_status: &'static str,
+    /// Whether it has no policy of its own, and so has all of its owner's permissions.
+    implied_policy: bool,
+    name: String,
+    description: String,
+    /// The start of 1970 means that it never expires.
+    expiration: String,
+    backup: bool,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct KeyInfo {
+    #[serde(flatten)]
+    summary: KeySummary,
+    /// The policy document as JSON text.
+    policy: String,
+    user_type: &'static str,
+    user_provider: &'static str,
+}
+
+#[derive(Serialize)]
+struct KeyList {
+    accounts: Vec<KeySummary>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct KeysOfUser {
+    service_accounts: Vec<KeySummary>,
+    /// Always null, because temporary keys are not stored.
+    sts_keys: (),
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct PolicyDocument {
+    version: &'static str,
+    statement: Vec<Value>,
+}
 
 fn no_such_key(id: &KeyId) -> Failure {
     Failure::named("XMinioInvalidIAMCredentials", 404, format!("The specified service account is not found: {id}."))
@@ -47,9 +144,11 @@ pub(super) fn check_text(text: &str) -> Result<(), Failure> {
     }
 }
 
-/// The policy in a member of a body, which is a document or its text. An empty text stands for none. So does a document
-/// without statements, but only from MinIO's clients: others would be surprised that it allows everything.
-fn policy_in(request: &Request<'_>, value: &Value) -> Result<Option<String>, Failure> {
+/// Validates the policy in a field of a request body, which is either a document or a string that contains one.
+///
+/// An empty string means that the access key has no policy of its own. So does a document without statements, but only from MinIO's
+/// clients. Other clients would be surprised that an empty policy allows everything.
+fn parse_policy(request: &Request<'_>, value: &Value) -> Result<Option<String>, Failure> {
     let text = value.as_str().map_or_else(|| value.to_string(), String::from);
     let is_empty = |document: Value| {
         let is_blank = |(name, value): (&String, &Value)| {
@@ -58,30 +157,37 @@ fn policy_in(request: &Request<'_>, value: &Value) -> Result<Option<String>, Fai
         };
         document.is_null() || document.as_object().is_some_and(|elements| elements.iter().all(is_blank))
     };
-    if value.is_null()
-        || text.is_empty()
-        || (request.head.target.starts_with(MINIO_PATH.as_bytes()) && text.parse().is_ok_and(is_empty))
-    {
-        Ok(None)
-    } else {
-        accept(text.as_bytes()).map(Some)
+    let is_minio_client = request.head.target.starts_with(MINIO_PATH.as_bytes());
+    let has_no_policy = value.is_null() || text.is_empty() || (is_minio_client && text.parse().is_ok_and(is_empty));
+    if has_no_policy { Ok(None) } else { validate_policy(text.as_bytes()).map(Some) }
+}
+
+/// Overwrites the name or description with the field of the request, unless that is missing or empty.
+fn update_text(text: &mut String, name: &str, field: &TextField) -> Result<(), Failure> {
+    if let Some(new) = parse_text::<String>(name, field)? {
+        check_text(&new)?;
+        *text = new;
     }
+    Ok(())
 }
 
 impl Admin<'_> {
-    /// Adds a key. With `backup`, which has lists of `buckets` and `prefixes`, it cannot destroy anything.
+    /// Adds a service account. The field `backup` makes it a backup key, which can add objects but cannot destroy any.
     pub(super) async fn add_key(&self) -> Result<Value, Failure> {
         let body = self.json()?;
-        let target = member::<AnyKeyId>(&body, "targetUser")?.map(|id| id.0);
+        let fields: AddKeyRequest = read_fields(&body)?;
+        let target = parse_text::<AnyKeyId>("targetUser", &fields.target_user)?.map(|id| id.0);
         let is_own = self.own_name().is_some_and(|own| target.as_ref().is_none_or(|target| target == own));
         self.require_unless_own(is_own)?;
         if !is_own {
-            self.require_everything("this, because the new access key could have more permissions than its creator")?;
+            self.require_all_permissions(
+                "this, because the new access key could have more permissions than its creator",
+            )?;
         }
         let owner = self.owner_named(target.as_ref()).await?;
-        self.check_root(&owner)?;
-        let chosen_id: Option<KeyId> = member(&body, "accessKey")?;
-        let is_self_named = chosen_id.is_some() && !self.may_everything();
+        self.refuse_root_owner(&owner)?;
+        let chosen_id: Option<KeyId> = parse_text("accessKey", &fields.access_key)?;
+        let is_self_named = chosen_id.is_some() && !self.has_all_permissions();
         let id = chosen_id.map_or_else(|| self.service.random_id(), Ok)?;
         if self.login.member.is_some() && RESERVED_IDS.iter().any(|reserved| id.as_str().eq_ignore_ascii_case(reserved))
         {
@@ -91,26 +197,31 @@ impl Admin<'_> {
                 format!("The access key ID {id} is reserved: choose another."),
             ));
         }
-        let secret = secret_in(&body, "secretKey")?.map_or_else(|| self.service.random_secret(), Ok)?;
+        let secret = parse_secret("secretKey", &fields.secret_key)?.map_or_else(|| self.service.random_secret(), Ok)?;
         let mut account = ServiceAccount {
-            policy: policy_in(self.request, &body["policy"])?,
+            policy: parse_policy(self.request, &body["policy"])?,
             sign_in: self.sign_in_as(&owner),
             is_self_named,
             ..ServiceAccount::new(secret, owner, self.now())
         };
-        self.describe_by(&mut account, &body, ["name", "description", "expiration"])?;
+        update_text(&mut account.name, "name", &fields.name)?;
+        update_text(&mut account.description, "description", &fields.description)?;
+        self.update_expiration(&mut account, "expiration", &fields.expiration)?;
         if let Some(places) = body.get("backup").filter(|places| !places.is_null()) {
             if !places.is_object() {
                 return Err(Failure::invalid("The field backup must be an object with lists of buckets and prefixes."));
             }
-            let policy = IdentityPolicy::for_backups(&members(places, "buckets")?, &members(places, "prefixes")?)?;
+            let scope: BackupScope = read_fields(places)?;
+            let buckets = parse_list("buckets", &scope.buckets)?;
+            let prefixes = parse_list("prefixes", &scope.prefixes)?;
+            let policy = IdentityPolicy::for_backups(&buckets, &prefixes)?;
             account.adds_only = true;
             if account.policy.replace(policy).is_some() {
                 return Err(Failure::invalid("A backup key cannot have its own policy."));
             }
         }
         self.check_unused(&id).await?;
-        if !self.may_everything() && self.accounts_of(&account.owner).await?.len() >= MAX_OWN_KEYS {
+        if !self.has_all_permissions() && self.accounts_of(&account.owner).await?.len() >= MAX_OWN_KEYS {
             return Err(Failure::invalid(format!(
                 "A user can create at most {MAX_OWN_KEYS} access keys: delete some."
             )));
@@ -122,43 +233,51 @@ impl Admin<'_> {
             .change_identity(&Name::Key(id.clone()), |old| old.map_or(Ok(Some(new.clone())), |_| Err(taken())))
             .await?;
         let expiration = time(account.expires.unwrap_or(WallTime::EPOCH));
-        let credentials =
-            json!({ "accessKey": id.as_str(), "secretKey": account.secret.expose(), "expiration": expiration });
-        let mut answer = json!({ "credentials": credentials });
+        let credentials = Credentials { access_key: id.as_str(), secret_key: account.secret.expose(), expiration };
         let warnings = self.warn_about(&format!("the policy of the service account {id}"), account.policy.as_deref());
-        if !warnings.is_empty() {
-            answer["warnings"] = warnings.into();
-        }
-        Ok(answer)
+        Ok(to_value(&AddKeyResponse { credentials, warnings }))
     }
 
     /// The client's single sign-on, if the client acts for this owner.
     fn sign_in_as(&self, owner: &Owner) -> Option<SignIn> {
-        self.login.member.as_ref().filter(|_| self.own_owner() == Some(owner))?.sign_in.clone()
+        if self.own_owner() != Some(owner) {
+            return None;
+        }
+        self.login.member.as_ref()?.sign_in.clone()
     }
 
     pub(super) async fn update_key(&self) -> Result<Value, Failure> {
         let body = self.json()?;
-        let (secret, policy) = (secret_in(&body, "newSecretKey")?, policy_in(self.request, &body["newPolicy"])?);
-        let is_enabled = member::<String>(&body, "newStatus")?.map(|text| read_status(&text)).transpose()?;
+        let fields: UpdateKeyRequest = read_fields(&body)?;
+        let secret = parse_secret("newSecretKey", &fields.new_secret_key)?;
+        let sent_policy = &body["newPolicy"];
+        let sets_policy = !sent_policy.is_null();
+        let policy = parse_policy(self.request, sent_policy)?;
+        let new_status = parse_text::<String>("newStatus", &fields.new_status)?;
+        let is_enabled = new_status.as_deref().map(read_status).transpose()?;
         self.change_key(|old, is_own| {
             let mut new = old.clone();
-            self.describe_by(&mut new, &body, ["newName", "newDescription", "newExpiration"])?;
+            update_text(&mut new.name, "newName", &fields.new_name)?;
+            update_text(&mut new.description, "newDescription", &fields.new_description)?;
+            self.update_expiration(&mut new, "newExpiration", &fields.new_expiration)?;
             new.secret = secret.clone().unwrap_or(new.secret);
             // Otherwise a session could take over or widen an access key that a sign-in with more permissions has created.
-            if is_own && (secret.is_some() || (!body["newPolicy"].is_null() && policy != old.policy)) {
+            if is_own && (secret.is_some() || (sets_policy && policy != old.policy)) {
                 new.sign_in = self.sign_in_as(&old.owner);
             }
             new.is_enabled = is_enabled.unwrap_or(new.is_enabled);
-            if !body["newPolicy"].is_null() {
+            if sets_policy {
                 new.policy.clone_from(&policy);
             }
             if new.adds_only && new.policy != old.policy {
                 return Err(Failure::invalid("A backup key's policy cannot be changed: create another access key."));
             }
-            if !is_own && (secret.is_some() || (&new.policy, new.expires) != (&old.policy, old.expires)) {
-                self.require_everything("this, because the access key could get more permissions than the caller has")?;
-                self.check_root(&old.owner)?;
+            let may_widen_access = secret.is_some() || new.policy != old.policy || new.expires != old.expires;
+            if !is_own && may_widen_access {
+                self.require_all_permissions(
+                    "this, because the access key could get more permissions than the caller has",
+                )?;
+                self.refuse_root_owner(&old.owner)?;
                 if self.parameter::<KeyId>("accessKey")? == self.login.key.id {
                     return Err(denied("An access key cannot change its own secret, policy or expiration.").into());
                 }
@@ -175,7 +294,8 @@ impl Admin<'_> {
         self.change_key(|_, _| Ok(None)).await
     }
 
-    /// `edit` is told whether the key is the client's own. Who may not change it does not learn whether it exists.
+    /// Changes the service account, or deletes it if `edit` returns `None`. `edit` is told whether it belongs to the client.
+    /// The permission is checked first, so that a client without it does not learn whether the access key exists.
     async fn change_key(
         &self,
         edit: impl Fn(&ServiceAccount, bool) -> Result<Option<ServiceAccount>, Failure>,
@@ -198,14 +318,17 @@ impl Admin<'_> {
         let account = found.as_ref().and_then(Identity::as_service_account);
         self.require_unless_own(account.is_some_and(|account| Some(&account.owner) == self.own_owner()))?;
         let account = account.ok_or_else(|| no_such_key(&id))?;
-        let mut described = self.row(&id, account);
+        let summary = self.summarize_key(&id, account);
         let policy = match &account.policy {
-            Some(text) => shown(text),
+            Some(text) => policy_document(text),
             None => self.policy_of(&account.owner).await?,
         };
-        described["policy"] = policy.to_string().into();
-        (described["userType"], described["userProvider"]) = ("Service Account".into(), "builtin".into());
-        Ok(described)
+        Ok(to_value(&KeyInfo {
+            summary,
+            policy: policy.to_string(),
+            user_type: "Service Account",
+            user_provider: "builtin",
+        }))
     }
 
     pub(super) async fn list_keys(&self) -> Result<Value, Failure> {
@@ -213,11 +336,11 @@ impl Admin<'_> {
         self.require_unless_own(user.as_ref().is_none_or(|user| user == self.principal()))?;
         let owner = self.owner_named(user.as_ref()).await?;
         let accounts = self.accounts_of(&owner).await?;
-        let rows = accounts.iter().map(|(id, account)| self.row(id, account));
-        Ok(json!({ "accounts": rows.collect::<Vec<_>>() }))
+        let rows = accounts.iter().map(|(id, account)| self.summarize_key(id, account));
+        Ok(to_value(&KeyList { accounts: rows.collect() }))
     }
 
-    /// The keys of the named users, of all, or else the client's own. Temporary keys are not stored, so none is listed.
+    /// Lists the service accounts of the named users, of all users, or else of the client.
     pub(super) async fn list_keys_of_users(&self) -> Result<Value, Failure> {
         let named = self.request.head.parameters("users")?;
         let mut users = named
@@ -228,25 +351,29 @@ impl Admin<'_> {
         let is_own = !asks_for_all && users.iter().all(|user| user == self.principal());
         self.require_unless_own(is_own)?;
         if users.is_empty() && !asks_for_all {
-            users.extend(self.name_of(&self.owner_named(None).await?));
+            users.extend(self.owner_name(&self.owner_named(None).await?));
         }
         let list_type = self.optional::<String>("listType")?.unwrap_or_default();
-        let mut lists: BTreeMap<KeyId, Vec<Value>> = users.into_iter().map(|user| (user, Vec::new())).collect();
+        let lists_accounts = !matches!(&*list_type, "users-only" | "sts-only");
+        let mut lists: BTreeMap<KeyId, Vec<KeySummary>> = users.into_iter().map(|user| (user, Vec::new())).collect();
         let accounts = if is_own { self.own_accounts().await? } else { self.all_accounts().await? };
         for (id, account) in accounts {
-            let Some(user) = self.name_of(&account.owner) else { continue };
+            let Some(user) = self.owner_name(&account.owner) else { continue };
             if asks_for_all || lists.contains_key(&user) {
-                let row = (!matches!(&*list_type, "users-only" | "sts-only")).then(|| self.row(&id, &account));
-                lists.entry(user).or_default().extend(row);
+                let list = lists.entry(user).or_default();
+                if lists_accounts {
+                    list.push(self.summarize_key(&id, &account));
+                }
             }
         }
-        let lists = lists
+        let by_user: BTreeMap<_, _> = lists
             .into_iter()
-            .map(|(user, rows)| (user.to_string(), json!({ "serviceAccounts": rows, "stsKeys": null })));
-        Ok(lists.collect::<Map<_, _>>().into())
+            .map(|(user, service_accounts)| (user.to_string(), KeysOfUser { service_accounts, sts_keys: () }))
+            .collect();
+        Ok(to_value(&by_user))
     }
 
-    /// Any user can cause this call, so it reads no other records.
+    /// The service accounts of one owner. Any user can trigger this query, so it does not read the other owners' records.
     async fn accounts_of(&self, owner: &Owner) -> Result<Accounts, Failure> {
         self.service.rely_on_catalog().await?;
         let owned = self.service.query(query::service_accounts(owner)).await?;
@@ -256,11 +383,11 @@ impl Admin<'_> {
         Ok(owned.iter().filter_map(account).collect())
     }
 
-    /// An access key with limited permissions has none.
+    /// The client's own service accounts. An ordinary access key with limited permissions has none.
     async fn own_accounts(&self) -> Result<Accounts, Failure> {
         match self.own_owner() {
             Some(owner) => self.accounts_of(owner).await,
-            None if self.may_everything() => self.accounts_of(&Owner::Root).await,
+            None if self.has_all_permissions() => self.accounts_of(&Owner::Root).await,
             None => Ok(Accounts::new()),
         }
     }
@@ -285,12 +412,12 @@ impl Admin<'_> {
         self.login.member.as_ref()?.owner.as_ref()
     }
 
-    /// Without a name, it is the client's own. An access key with all rights has those of the root key.
+    /// The owner with this name, or else the client's own. An ordinary access key with all permissions counts as the root key.
     async fn owner_named(&self, name: Option<&KeyId>) -> Result<Owner, Failure> {
         match (name.filter(|name| *name != self.principal()), self.own_owner()) {
             (None, Some(own)) => Ok(own.clone()),
             (Some(name), _) if !self.service.is_root(name.as_str()) => Ok(self.user(name).await?.as_owner(name)),
-            (_, _) if self.may_everything() || name.is_some_and(|name| self.service.is_root(name.as_str())) => {
+            (_, _) if self.has_all_permissions() || name.is_some_and(|name| self.service.is_root(name.as_str())) => {
                 Ok(Owner::Root)
             }
             (_, _) => {
@@ -300,8 +427,9 @@ impl Admin<'_> {
         }
     }
 
-    /// A key of the root key would outlive the user or key that has made it.
-    pub(super) fn check_root(&self, owner: &Owner) -> Result<(), Failure> {
+    /// Refuses to let users and their access keys manage the root key's service accounts. Such a service account would keep
+    /// working after its creator was removed.
+    pub(super) fn refuse_root_owner(&self, owner: &Owner) -> Result<(), Failure> {
         if *owner == Owner::Root && self.login.member.is_some() {
             Err(denied(
                 "A user, a service account or a temporary access key cannot create or change the root key's \
@@ -313,27 +441,16 @@ impl Admin<'_> {
         }
     }
 
-    fn name_of(&self, owner: &Owner) -> Option<KeyId> {
+    fn owner_name(&self, owner: &Owner) -> Option<KeyId> {
         match owner {
             Owner::Root => self.service.config.root.as_ref().map(|root| root.id.clone()),
             Owner::User { name, .. } => Some(name.clone()),
         }
     }
 
-    /// Sets the name, the description and the end from the members of a body with these names. 1970 stands for no end.
-    fn describe_by(
-        &self,
-        account: &mut ServiceAccount,
-        body: &Value,
-        [name, description, end]: [&str; 3],
-    ) -> Result<(), Failure> {
-        for (member_name, field) in [(name, &mut account.name), (description, &mut account.description)] {
-            if let Some(text) = member::<String>(body, member_name)? {
-                check_text(&text)?;
-                *field = text;
-            }
-        }
-        if let Some(text) = member::<String>(body, end)? {
+    /// Sets the expiration from the field of the request, unless that is missing or empty. The start of 1970 means never.
+    fn update_expiration(&self, account: &mut ServiceAccount, name: &str, field: &TextField) -> Result<(), Failure> {
+        if let Some(text) = parse_text::<String>(name, field)? {
             let end = date::read(&text).filter(|end| *end == WallTime::EPOCH || *end > self.now());
             let end = end.ok_or_else(|| {
                 Failure::invalid("The expiration must be a time in the future, such as 2030-01-31T00:00:00Z.")
@@ -343,34 +460,35 @@ impl Admin<'_> {
         Ok(())
     }
 
-    fn row(&self, id: &KeyId, account: &ServiceAccount) -> Value {
-        json!({
-            "accessKey": id.as_str(),
-            "parentUser": self.name_of(&account.owner).as_ref().map(KeyId::as_str),
-            "accountStatus": if account.is_enabled { "on" } else { "off" },
-            "impliedPolicy": account.policy.is_none(),
-            "name": account.name,
-            "description": account.description,
-            "expiration": time(account.expires.unwrap_or(WallTime::EPOCH)),
-            "backup": account.adds_only,
-        })
+    fn summarize_key(&self, id: &KeyId, account: &ServiceAccount) -> KeySummary {
+        KeySummary {
+            access_key: id.as_str().into(),
+            parent_user: self.owner_name(&account.owner).map(|owner| owner.as_str().into()),
+            account_status: if account.is_enabled { "on" } else { "off" },
+            implied_policy: account.policy.is_none(),
+            name: account.name.clone(),
+            description: account.description.clone(),
+            expiration: time(account.expires.unwrap_or(WallTime::EPOCH)),
+            backup: account.adds_only,
+        }
     }
 
     /// The statements of all policies that an owner has, as one policy.
     pub(super) async fn policy_of(&self, owner: &Owner) -> Result<Value, Failure> {
-        let Owner::User { name, .. } = owner else { return Ok(shown(EVERYTHING)) };
+        let Owner::User { name, .. } = owner else { return Ok(policy_document(EVERYTHING)) };
         let user = self.user(name).await?;
-        let (mut names, mut statements) = (user.policies, Vec::new());
+        let mut names = user.policies;
         for group in user.groups {
             let found = self.service.identity(&Name::Group(group)).await?;
             names.extend(
                 found.as_ref().and_then(Identity::as_group).into_iter().flat_map(|group| group.policies.clone()),
             );
         }
+        let mut statements = Vec::new();
         for name in &names {
-            statements
-                .extend(shown(&self.policy(name).await?.text)["Statement"].as_array().cloned().unwrap_or_default());
+            let document = policy_document(&self.policy(name).await?.text);
+            statements.extend(document["Statement"].as_array().cloned().unwrap_or_default());
         }
-        Ok(json!({ "Version": "2012-10-17", "Statement": statements }))
+        Ok(to_value(&PolicyDocument { version: "2012-10-17", statement: statements }))
     }
 }

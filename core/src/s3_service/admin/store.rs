@@ -1,31 +1,125 @@
-//! The calls about the store as a whole, about quotas, and about the client.
+//! The admin calls that describe the store, its usage and the client, and those that manage bucket quotas.
+
+mod server_info;
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-use serde_json::{Map, Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::{Admin, Failure, time};
+use super::{Admin, Failure, read_fields, time};
 use crate::auth::identity::Owner;
-use crate::base::time::{Instant, WallTime};
+use crate::base::json::{Setting, to_value};
+use crate::base::time::WallTime;
 use crate::catalog::{QUOTA, query};
-use crate::cluster::wire::SoftwareVersion;
 use crate::object::{Bucket, BucketSize};
 use crate::s3::access::{ADMIN_ACTIONS, ON_BUCKETS};
 use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3_service::is_reserved;
 use crate::s3_service::members::Kind;
-use crate::s3_service::{DiskFacts, StoreFacts, is_reserved};
+
+/// Clients give the quota in bytes either as `size` or as `quota`. Lode accepts only zero for the other two limits.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct SetQuotaRequest {
+    size: Setting<i64>,
+    quota: Setting<i64>,
+    rate: Setting<i64>,
+    requests: Setting<i64>,
+}
+
+#[derive(Serialize)]
+struct QuotaInfo {
+    quota: u64,
+    size: u64,
+    rate: u64,
+    requests: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    quotatype: Option<&'static str>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct DataUsage {
+    last_update: String,
+    objects_count: u64,
+    objects_total_size: u64,
+    buckets_count: usize,
+    buckets_usage_info: BTreeMap<String, BucketUsage>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct BucketUsage {
+    size: u64,
+    objects_count: u64,
+    versions_count: u64,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct AccountInfo<'a> {
+    account_name: &'a str,
+    policy: Value,
+    buckets: Vec<AccountBucket<'a>>,
+}
+
+#[derive(Serialize)]
+struct AccountBucket<'a> {
+    name: &'a str,
+    created: String,
+    size: Option<u64>,
+    objects: Option<u64>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct RestartResponse {
+    action: &'static str,
+    dry_run: bool,
+    results: [RestartedServer; 1],
+}
+
+#[derive(Serialize)]
+struct RestartedServer {
+    host: Option<String>,
+}
+
+#[derive(Serialize)]
+struct ClientInfo<'a> {
+    id: &'a str,
+    kind: &'static str,
+    principal: &'a str,
+    name: &'a str,
+    may_everything: bool,
+    actions: Vec<&'static str>,
+}
+
+/// The sums over all buckets.
+struct Totals {
+    objects: u64,
+    bytes: u64,
+}
 
 impl Admin<'_> {
-    /// 0 removes it.
+    /// Sets a bucket's quota. A quota of zero removes it.
     pub(super) async fn set_quota(&self) -> Result<Value, Failure> {
-        let (bucket, body) = (self.bucket()?, self.json()?);
-        let number =
-            |name| if body[name].is_null() { Some(0) } else { body[name].as_i64().filter(|number| *number >= 0) };
-        let [Some(size), Some(quota), Some(0), Some(0)] = ["size", "quota", "rate", "requests"].map(number) else {
-            return Err(Failure::invalid("A quota is a number of bytes. Lode limits neither rates nor requests."));
+        let bucket = self.bucket()?;
+        let body: SetQuotaRequest = read_fields(&self.json()?)?;
+        let number = |field: Setting<i64>| match field {
+            Setting::Unset => Some(0),
+            Setting::Set(number) => u64::try_from(number).ok(),
+            Setting::WrongType => None,
         };
+        let has_other_limits = number(body.rate) != Some(0) || number(body.requests) != Some(0);
+        let invalid = || Failure::invalid("A quota is a number of bytes. Lode limits neither rates nor requests.");
+        if has_other_limits {
+            return Err(invalid());
+        }
+        let size = number(body.size).ok_or_else(invalid)?;
+        let quota = number(body.quota).ok_or_else(invalid)?;
         let bytes = [size, quota].into_iter().find(|bytes| *bytes > 0).map(|bytes| bytes.to_string());
         self.service.rely_on_catalog().await?;
         self.service.set_setting_named(&bucket, QUOTA, bytes.as_deref()).await?;
@@ -34,16 +128,19 @@ impl Admin<'_> {
 
     pub(super) async fn describe_quota(&self) -> Result<Value, Failure> {
         let settings = self.service.current_settings(&self.bucket()?).await?;
-        Ok(match settings.get(QUOTA).and_then(|bytes| bytes.parse::<u64>().ok()) {
-            Some(bytes) => json!({ "quota": bytes, "size": bytes, "rate": 0, "requests": 0, "quotatype": "hard" }),
-            None => json!({ "quota": 0, "size": 0, "rate": 0, "requests": 0 }),
-        })
+        let quota = settings.get(QUOTA).and_then(|bytes| bytes.parse::<u64>().ok());
+        let bytes = quota.unwrap_or(0);
+        let quotatype = quota.is_some().then_some("hard");
+        Ok(to_value(&QuotaInfo { quota: bytes, size: bytes, rate: 0, requests: 0, quotatype }))
     }
 
+    /// The bucket that the query names. Lode's internal buckets are refused.
     pub(super) fn bucket(&self) -> Result<Bucket, Failure> {
-        Some(self.parameter("bucket")?)
-            .filter(|bucket| !is_reserved(bucket))
-            .ok_or_else(|| S3Error::from(ErrorCode::AccessDenied).into())
+        let bucket = self.parameter("bucket")?;
+        if is_reserved(&bucket) {
+            return Err(S3Error::from(ErrorCode::AccessDenied).into());
+        }
+        Ok(bucket)
     }
 
     /// The buckets that S3 lists to the root key, with their sizes.
@@ -57,57 +154,24 @@ impl Admin<'_> {
         Ok(sizes)
     }
 
-    /// The store appears as one server with one set of drives. Each version counts as an object.
-    pub(super) async fn describe_store(&self) -> Result<Value, Failure> {
-        let (sizes, StoreFacts { parity, disks }) = (self.sizes().await?, self.service.host.store_facts());
-        let (objects, bytes) = totals(&sizes);
-        let sum = |of: fn(&DiskFacts) -> u64| disks.iter().map(of).fold(0, u64::saturating_add);
-        let (capacity, free, online) =
-            (sum(|disk| disk.total_bytes), sum(|disk| disk.free_bytes), sum(|disk| disk.is_online.into()));
-        let drive = |(index, disk): (usize, &DiskFacts)| {
-            json!({
-                "endpoint": disk.path, "path": disk.path, "uuid": disk.id, "state": if disk.is_online { "ok" } else { "offline" },
-                "totalspace": disk.total_bytes, "usedspace": disk.total_bytes.saturating_sub(disk.free_bytes), "availspace": disk.free_bytes,
-                "pool_index": 0, "set_index": 0, "disk_index": index,
-            })
-        };
-        let endpoint = self.request.authority().unwrap_or_default();
-        Ok(json!({
-            "mode": "online",
-            "deploymentID": self.service.query(query::catalog_status()).await?.id.to_string(),
-            "buckets": { "count": sizes.len() }, "objects": { "count": objects }, "versions": { "count": objects }, "usage": { "size": bytes },
-            "backend": {
-                "backendType": "Erasure", "onlineDisks": online, "offlineDisks": sum(|disk| (!disk.is_online).into()),
-                "standardSCParity": parity, "totalSets": [1], "totalDrivesPerSet": [disks.len()],
-            },
-            "servers": [{
-                "state": "online", "endpoint": endpoint, "uptime": (self.service.host.now() - Instant::START).as_secs(),
-                "version": SoftwareVersion::of_this_crate().to_string(), "edition": "", "network": { &endpoint: "online" },
-                "poolNumber": 1, "poolNumbers": [1], "drives": disks.iter().enumerate().map(drive).collect::<Vec<_>>(),
-            }],
-            "pools": { "0": { "0": {
-                "id": 0, "rawUsage": capacity.saturating_sub(free), "rawCapacity": capacity, "usage": bytes,
-                "objectsCount": objects, "versionsCount": objects,
-            } } },
-        }))
-    }
-
     pub(super) async fn describe_usage(&self) -> Result<Value, Failure> {
         let sizes = self.sizes().await?;
-        let (objects, bytes) = totals(&sizes);
-        let usage = |(bucket, size): (&Bucket, &BucketSize)| {
-            (
-                bucket.to_string(),
-                json!({ "size": size.bytes, "objectsCount": size.objects, "versionsCount": size.objects }),
-            )
+        let total = totals(&sizes);
+        let usage = |size: &BucketSize| BucketUsage {
+            size: size.bytes,
+            objects_count: size.objects,
+            versions_count: size.objects,
         };
-        Ok(json!({
-            "lastUpdate": time(self.now()), "objectsCount": objects, "objectsTotalSize": bytes, "bucketsCount": sizes.len(),
-            "bucketsUsageInfo": sizes.iter().map(usage).collect::<Map<_, _>>(),
+        Ok(to_value(&DataUsage {
+            last_update: time(self.now()),
+            objects_count: total.objects,
+            objects_total_size: total.bytes,
+            buckets_count: sizes.len(),
+            buckets_usage_info: sizes.iter().map(|(bucket, size)| (bucket.to_string(), usage(size))).collect(),
         }))
     }
 
-    /// The buckets that the client sees. Their sizes are only for those who may see the sizes of all.
+    /// Lists the buckets that the client can see. Their sizes are included only if the client may see the usage of the whole store.
     pub(super) async fn describe_account(&self) -> Result<Value, Failure> {
         let sizes = if self.require("admin:DataUsageInfo").is_ok() { self.sizes().await? } else { BTreeMap::new() };
         let visible = match self.service.visible_buckets(self.request, self.client()).await {
@@ -115,26 +179,32 @@ impl Admin<'_> {
             visible => visible?,
         };
         let buckets = visible.iter().map(|record| {
-            let (size, created) = (sizes.get(&record.bucket), time(record.created.unwrap_or(WallTime::EPOCH)));
-            json!({ "name": record.bucket.as_str(), "created": created, "size": size.map(|size| size.bytes), "objects": size.map(|size| size.objects) })
+            let size = sizes.get(&record.bucket);
+            AccountBucket {
+                name: record.bucket.as_str(),
+                created: time(record.created.unwrap_or(WallTime::EPOCH)),
+                size: size.map(|size| size.bytes),
+                objects: size.map(|size| size.objects),
+            }
         });
-        let policy = match self.own_owner().or(Some(&Owner::Root).filter(|_| self.may_everything())) {
+        let policy = match self.own_owner() {
             Some(owner) => self.policy_of(owner).await?,
+            None if self.has_all_permissions() => self.policy_of(&Owner::Root).await?,
             None => Value::Null,
         };
-        Ok(
-            json!({ "AccountName": self.principal().as_str(), "Policy": policy, "Buckets": buckets.collect::<Vec<_>>() }),
-        )
+        Ok(to_value(&AccountInfo { account_name: self.principal().as_str(), policy, buckets: buckets.collect() }))
     }
 
-    /// Scripts restart MinIO so that their changes take effect. Here these are in effect already, so no client is interrupted.
+    /// Reports success without restarting. Scripts restart MinIO so that their changes take effect, but Lode applies changes
+    /// immediately, so there is no reason to interrupt clients.
     pub(super) async fn restart(&self) -> Result<Value, Failure> {
         if self.parameter::<String>("action")? != "restart" {
             let message = "Lode is stopped by a signal or by its service manager, not by a client.";
             return Err(S3Error::new(ErrorCode::NotImplemented).with_message(message).into());
         }
         let is_dry_run = self.optional("dry-run")? == Some(true);
-        Ok(json!({ "action": "restart", "dryRun": is_dry_run, "results": [{ "host": self.request.authority() }] }))
+        let results = [RestartedServer { host: self.request.authority() }];
+        Ok(to_value(&RestartResponse { action: "restart", dry_run: is_dry_run, results }))
     }
 
     /// Who the client is, and what they may administer.
@@ -148,17 +218,17 @@ impl Admin<'_> {
             Some(Kind::Temporary) => "temporary key",
         };
         let key = &self.login.key;
-        Ok(json!({
-            "id": key.id.as_str(),
-            "kind": kind,
-            "principal": self.principal().as_str(),
-            "name": key.holder.as_ref().map_or(key.id.as_str(), |holder| &holder.name),
-            "may_everything": self.may_everything(),
-            "actions": ADMIN_ACTIONS.into_iter().filter(|action| self.may_use(action)).collect::<Vec<_>>(),
+        Ok(to_value(&ClientInfo {
+            id: key.id.as_str(),
+            kind,
+            principal: self.principal().as_str(),
+            name: key.holder.as_ref().map_or(key.id.as_str(), |holder| &holder.name),
+            may_everything: self.has_all_permissions(),
+            actions: ADMIN_ACTIONS.into_iter().filter(|action| self.may_use(action)).collect(),
         }))
     }
 
-    /// Whether the console offers what needs this action.
+    /// Whether the client has this action, at least on some bucket. The console uses this to decide which features it offers.
     fn may_use(&self, action: &'static str) -> bool {
         self.require(action).is_ok()
             || (ON_BUCKETS.contains(&action)
@@ -166,8 +236,11 @@ impl Admin<'_> {
     }
 }
 
-fn totals(sizes: &BTreeMap<Bucket, BucketSize>) -> (u64, u64) {
-    sizes
-        .values()
-        .fold((0, 0), |(objects, bytes), size| (size.objects.saturating_add(objects), size.bytes.saturating_add(bytes)))
+fn totals(sizes: &BTreeMap<Bucket, BucketSize>) -> Totals {
+    let mut total = Totals { objects: 0, bytes: 0 };
+    for size in sizes.values() {
+        total.objects = total.objects.saturating_add(size.objects);
+        total.bytes = total.bytes.saturating_add(size.bytes);
+    }
+    total
 }

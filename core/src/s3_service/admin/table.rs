@@ -1,19 +1,21 @@
-//! All calls of administration, with the right that each needs.
+//! The table of all admin calls. Each row has the method, the name, the permission, the encrypted bodies and the handler.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
-use self::Right::{Action, Everything, Importer, Login, OnBucket, OwnOr, PerBucket};
-use self::Sealed::{Answer, Both, Nothing, Request};
+use self::Encrypted::{Answer, Both, Nothing, Request};
+use self::Permission::{Action, Everything, Importer, Login, OnBucket, OwnOr, PerBucket};
 use super::{Admin, Failure};
+use crate::base::json::to_value;
 use crate::s3::declared::MAX_DECLARED_BYTES;
 use crate::s3_service::BoxFuture;
 
-/// What a client needs. An access key has the actions of administration if it may do everything.
+/// The permission that a call requires. An access key with all permissions also has all admin actions.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Right {
+pub(super) enum Permission {
     /// Any user or key.
     Login,
     /// This action, unless a user asks about themselves or their own keys.
@@ -25,33 +27,33 @@ pub(super) enum Right {
     PerBucket(&'static str),
     /// `s3:ReplicateObject` on all objects of the bucket that the call names.
     Importer,
-    /// All rights, because the call can hand out any, or decides where events and objects go.
+    /// All permissions, because the call can grant any permission, or decides where events and objects are sent.
     Everything,
 }
 
 /// Which bodies MinIO's clients encrypt.
 #[derive(Clone, Copy)]
-enum Sealed {
+enum Encrypted {
     Nothing,
     Request,
     Answer,
     Both,
 }
 
-/// `Null` stands for an empty answer.
+/// A handler. It returns the response body, or `Null` for a response without a body.
 type Run = for<'a> fn(&'a Admin<'a>) -> BoxFuture<'a, Result<Value, Failure>>;
 
 pub(super) struct Call {
     pub(super) method: &'static str,
     pub(super) name: &'static str,
-    pub(super) right: Right,
-    sealed: Sealed,
+    pub(super) permission: Permission,
+    encrypted: Encrypted,
     pub(super) run: Run,
 }
 
 macro_rules! calls {
-    ($($method:literal $name:literal $right:expr, $sealed:ident => $run:ident;)*) => {
-        &[$(Call { method: $method, name: $name, right: $right, sealed: $sealed, run: |admin| Box::pin(admin.$run()) }),*]
+    ($($method:literal $name:literal $permission:expr, $encrypted:ident => $run:ident;)*) => {
+        &[$(Call { method: $method, name: $name, permission: $permission, encrypted: $encrypted, run: |admin| Box::pin(admin.$run()) }),*]
     };
 }
 
@@ -134,38 +136,48 @@ impl Call {
         self.method == "GET"
     }
 
-    pub(super) const fn has_sealed_request(&self) -> bool {
-        matches!(self.sealed, Request | Both)
+    pub(super) const fn has_encrypted_request(&self) -> bool {
+        matches!(self.encrypted, Request | Both)
     }
 
-    pub(super) const fn has_sealed_answer(&self) -> bool {
-        matches!(self.sealed, Answer | Both)
+    pub(super) const fn has_encrypted_response(&self) -> bool {
+        matches!(self.encrypted, Answer | Both)
     }
 
-    /// The longest body. That of `apply` has a file as a text of JSON, and its secrets.
-    pub(super) fn most_bytes(&self) -> usize {
+    /// The size limit of the request body. The body of `apply` holds a whole file as a JSON string, and the secrets that it names.
+    pub(super) fn max_body_bytes(&self) -> usize {
         if matches!(self.name, "apply" | "imported-users") { 3 * MAX_DECLARED_BYTES } else { 256 * 1024 }
     }
 
-    /// MinIO's clients insist on the status.
+    /// The status of a response without a body. MinIO's clients treat any other status as an error.
     pub(super) fn empty_status(&self) -> u16 {
         if matches!(self.name, "update-service-account" | "delete-service-account") { 204 } else { 200 }
     }
 }
 
+/// One row of the table, as the call `calls` lists it.
+#[derive(Serialize)]
+struct CallInfo {
+    method: &'static str,
+    name: &'static str,
+    needs: &'static str,
+    /// Whether users may make the call about themselves without the permission.
+    or_own: bool,
+}
+
 impl Admin<'_> {
     async fn list_calls(&self) -> Result<Value, Failure> {
         let row = |call: &Call| {
-            let (needs, own) = match call.right {
-                Login => ("login", false),
-                OwnOr(action) => (action, true),
-                Action(action) | OnBucket(action) | PerBucket(action) => (action, false),
-                Importer => ("s3:ReplicateObject", false),
-                Everything => ("everything", false),
+            let needs = match call.permission {
+                Login => "login",
+                OwnOr(action) | Action(action) | OnBucket(action) | PerBucket(action) => action,
+                Importer => "s3:ReplicateObject",
+                Everything => "everything",
             };
-            json!({ "method": call.method, "name": call.name, "needs": needs, "or_own": own })
+            CallInfo { method: call.method, name: call.name, needs, or_own: matches!(call.permission, OwnOr(_)) }
         };
-        Ok(CALLS.iter().map(row).collect::<Vec<_>>().into())
+        let rows: Vec<_> = CALLS.iter().map(row).collect();
+        Ok(to_value(&rows))
     }
 }
 
@@ -177,7 +189,7 @@ mod tests {
     #[test]
     fn policies_know_each_action_of_the_table() {
         for call in CALLS {
-            if let OwnOr(action) | Action(action) | OnBucket(action) | PerBucket(action) = call.right {
+            if let OwnOr(action) | Action(action) | OnBucket(action) | PerBucket(action) = call.permission {
                 assert!(ADMIN_ACTIONS.contains(&action), "{}", call.name);
             }
         }

@@ -1,17 +1,49 @@
-//! The calls about the events that a target has refused. The parameter `key`, as `BUCKET/KEY`, limits each to one object.
+//! The admin calls that list, retry and drop the events that a target has refused.
+//! The parameter `key`, written as `BUCKET/KEY`, limits each call to one object.
 
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 use super::{Admin, Failure, parsed, time};
 use crate::auth::target::TargetId;
+use crate::base::json::to_value;
 use crate::catalog::outbox::{HeldEvent, Notice};
 use crate::catalog::query::{Query, outbox};
 use crate::object::ObjectPath;
 
 const PAGE: usize = 1000;
+
+#[derive(Serialize)]
+struct FailurePage {
+    failures: Vec<HeldEventInfo>,
+    next: Option<String>,
+}
+
+/// An event that the target has refused, or one without an `error` that waits behind a refused event.
+#[derive(Serialize)]
+struct HeldEventInfo {
+    bucket: String,
+    key: String,
+    version_id: Option<String>,
+    event: String,
+    time: String,
+    attempts: u32,
+    error: Option<String>,
+    retry_at: Option<String>,
+}
+
+#[derive(Serialize)]
+struct RetryResponse {
+    retried: usize,
+}
+
+#[derive(Serialize)]
+struct DropResponse {
+    dropped: usize,
+}
 
 impl Admin<'_> {
     /// One page of held events, oldest first. Its `next` is the parameter `from` for the next page.
@@ -23,12 +55,12 @@ impl Admin<'_> {
             self.service.query_directly(outbox::held_events(&id, self.failed_object()?, from, limit + 1)).await?;
         let next = events.get(limit).map(|event| event.entry.sequence.to_string());
         let failures: Vec<_> = events.iter().take(limit).filter_map(|event| self.describe_held(event)).collect();
-        Ok(json!({ "failures": failures, "next": next }))
+        Ok(to_value(&FailurePage { failures, next }))
     }
 
     pub(super) async fn retry_target_failures(&self) -> Result<Value, Failure> {
         let retried = self.change_refused_events(outbox::retry_events).await?;
-        Ok(json!({ "retried": retried }))
+        Ok(to_value(&RetryResponse { retried }))
     }
 
     /// The events that wait behind the dropped ones stay, because the target has not seen them yet.
@@ -41,7 +73,7 @@ impl Admin<'_> {
         let dropped =
             self.change_refused_events(|id, sequences| outbox::settle_events(id, sequences, Vec::new())).await?;
         self.service.read_targets().await?;
-        Ok(json!({ "dropped": dropped }))
+        Ok(to_value(&DropResponse { dropped }))
     }
 
     /// Applies a change to the sequences of the refused events, page by page, and counts them.
@@ -76,17 +108,17 @@ impl Admin<'_> {
         Ok(Some(ObjectPath { bucket: parsed("key", bucket)?, key: parsed("key", key)? }))
     }
 
-    fn describe_held(&self, HeldEvent { entry, hold }: &HeldEvent) -> Option<Value> {
+    fn describe_held(&self, HeldEvent { entry, hold }: &HeldEvent) -> Option<HeldEventInfo> {
         let notice = Notice::of(entry)?;
-        Some(json!({
-            "bucket": notice.path.bucket.as_str(),
-            "key": notice.path.key.as_str(),
-            "version_id": notice.version_id,
-            "event": notice.name,
-            "time": time(notice.time),
-            "attempts": hold.attempts,
-            "error": hold.error,
-            "retry_at": hold.retry_at.map(|retry_at| time(retry_at.max(self.now()))),
-        }))
+        Some(HeldEventInfo {
+            bucket: notice.path.bucket.as_str().into(),
+            key: notice.path.key.as_str().into(),
+            version_id: notice.version_id,
+            event: notice.name,
+            time: time(notice.time),
+            attempts: hold.attempts,
+            error: hold.error.clone(),
+            retry_at: hold.retry_at.map(|retry_at| time(retry_at.max(self.now()))),
+        })
     }
 }

@@ -1,46 +1,76 @@
-//! The calls about the targets of events. They name one by its name, its id or its ARN.
+//! The admin calls that manage event targets, the webhooks and AMQP brokers that receive bucket notifications.
+//! A request names a target by its name, its ID or its ARN.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 use super::{Admin, Failure, time};
 use crate::auth::identity::{Identity, Name};
 use crate::auth::target::{Progress, SendErrorKind, Target, TargetId};
+use crate::base::json::to_value;
 use crate::catalog::outbox::{Queue, TargetReport};
 use crate::catalog::query::outbox;
 use crate::catalog::records::CourierStep;
 use crate::s3_service::targets::{SEND_TIMEOUT, no_answer};
 
-/// Each target has a courier on each server, and a series in the metrics.
+/// The number of targets is limited, because each has a sending task on every server, and its own series in the metrics.
 pub(super) const MAX_TARGETS: usize = 100;
+
+#[derive(Serialize)]
+struct TargetList {
+    targets: Vec<Value>,
+}
+
+#[derive(Serialize)]
+struct AddTargetResponse {
+    id: String,
+    arn: String,
+}
+
+/// The message that tests a target. It has the fields of an ordinary event, and also those of Amazon's test event.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct TestEvent {
+    event_name: &'static str,
+    key: &'static str,
+    /// It is empty, so that no receiver looks for an object.
+    records: [Value; 0],
+    service: &'static str,
+    event: &'static str,
+    time: String,
+}
 
 impl Admin<'_> {
     pub(super) async fn list_targets(&self) -> Result<Value, Failure> {
         let (reports, _) = self.service.read_targets().await?;
-        Ok(json!({ "targets": reports.iter().map(TargetReport::to_json).collect::<Vec<_>>() }))
+        Ok(to_value(&TargetList { targets: reports.iter().map(TargetReport::to_json).collect() }))
     }
 
-    /// A target that exists gets the new address, and keeps its backlog.
+    /// Adds a target. An existing target gets the new address, and keeps its undelivered events.
     pub(super) async fn add_target(&self) -> Result<Value, Failure> {
         let target = Target::new(&self.parameter::<String>("name")?, &self.json()?);
         let target = target.map_err(|why| Failure::invalid(format!("The target is invalid: {why}.")))?;
-        let (id, record) = (target.id.clone(), Identity::Target(Arc::new(target)));
-        self.refuse_variables(&id)?;
-        if self.service.read_targets().await?.0.iter().filter(|other| other.id != id).count() >= MAX_TARGETS {
+        let id = target.id.clone();
+        let record = Identity::Target(Arc::new(target));
+        self.refuse_environment_target(&id)?;
+        let (existing, _) = self.service.read_targets().await?;
+        if existing.iter().filter(|other| other.id != id).count() >= MAX_TARGETS {
             return Err(Failure::invalid(format!("A store can have at most {MAX_TARGETS} targets. Remove one first.")));
         }
         self.service.change_identity(&Name::Target(id.clone()), |_| Ok::<_, Failure>(Some(record.clone()))).await?;
-        Ok(json!({ "id": id.to_string(), "arn": id.arn() }))
+        Ok(to_value(&AddTargetResponse { id: id.to_string(), arn: id.arn() }))
     }
 
-    /// Its backlog goes with it.
+    /// Removes a target, and drops its undelivered events.
     pub(super) async fn remove_target(&self) -> Result<Value, Failure> {
-        let (service, id) = (self.service, self.named_target().await?.id);
-        self.refuse_variables(&id)?;
+        let service = self.service;
+        let id = self.named_target().await?.id;
+        self.refuse_environment_target(&id)?;
         if let Some(bucket) = service.buckets_sending_to(&id).await?.first() {
             let message =
                 format!("The bucket {bucket} sends events to {id}. Remove its rule first, as with `mc event rm`.");
@@ -60,11 +90,19 @@ impl Admin<'_> {
         Ok(Value::Null)
     }
 
-    /// The message has no record, so that no receiver looks for an object. It has the members of Amazon's test event, too.
+    /// Sends a test event directly to the target, without queueing it.
     pub(super) async fn test_target(&self) -> Result<Value, Failure> {
         const NAME: &str = "s3:TestEvent";
-        let (host, TargetReport { id, target, .. }) = (&self.service.host, self.named_target().await?);
-        let body = json!({ "EventName": NAME, "Key": "", "Records": [], "Service": "Lode", "Event": NAME, "Time": time(self.now()) });
+        let host = &self.service.host;
+        let TargetReport { id, target, .. } = self.named_target().await?;
+        let body = to_value(&TestEvent {
+            event_name: NAME,
+            key: "",
+            records: [],
+            service: "Lode",
+            event: NAME,
+            time: time(self.now()),
+        });
         let sent = match &target {
             Some(target) => host.within(SEND_TIMEOUT, host.send_event(target, body.to_string())).await,
             None => Some(Err(SendErrorKind::Unavailable.because("this server does not have its address"))),
@@ -74,6 +112,7 @@ impl Admin<'_> {
         sent.unwrap_or_else(|| Err(SendErrorKind::Unclear.because(no_answer()))).map(|()| Value::Null).map_err(failed)
     }
 
+    /// Clears the record that the target has missed events.
     pub(super) async fn clear_target_gap(&self) -> Result<Value, Failure> {
         let name = Name::Progress(self.named_target().await?.id);
         let cleared = |old| Identity::Progress(Progress { gap: None, ..old });
@@ -86,8 +125,8 @@ impl Admin<'_> {
 
     pub(super) async fn named_target(&self) -> Result<TargetReport, Failure> {
         let name: String = self.parameter("name")?;
-        let (id, (mut found, _)) =
-            (TargetId::of_arn(&name).or_else(|| TargetId::read(&name)), self.service.read_targets().await?);
+        let id = TargetId::of_arn(&name).or_else(|| TargetId::read(&name));
+        let (mut found, _) = self.service.read_targets().await?;
         found.retain(|report| id.as_ref() == Some(&report.id) || report.id.name_and_kind().0 == name);
         if found.len() > 1 {
             return Err(Failure::invalid(format!("Two targets have this name. Write {name}:webhook or {name}:amqp.")));
@@ -97,7 +136,7 @@ impl Admin<'_> {
         })
     }
 
-    fn refuse_variables(&self, id: &TargetId) -> Result<(), Failure> {
+    fn refuse_environment_target(&self, id: &TargetId) -> Result<(), Failure> {
         if self.service.config.targets.iter().any(|target| target.id == *id) {
             return Err(Failure::invalid(format!(
                 "The target {id} is defined by the server's MINIO_NOTIFY_* environment variables. Change it there."

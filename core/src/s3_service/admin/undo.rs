@@ -1,15 +1,19 @@
-//! The call that plans an undo, or applies it. Each request does a stretch of keys, so a server keeps nothing between them.
+//! The admin call that plans an undo (GET) or applies it (POST).
+//!
+//! Each request handles a limited range of object keys and returns a cursor, so the server keeps no state between requests.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
-use super::history::{Meant, exact};
+use super::history::{BucketHistory, exact_time};
 use super::{Admin, Failure};
 use crate::auth::import_record::TRACKING;
+use crate::base::json::to_value;
 use crate::base::time::WallTime;
 use crate::catalog::State;
 use crate::catalog::changes::{Change, Subject};
@@ -24,21 +28,24 @@ use crate::s3::revival::{LEFT_OUT, changed_settings, is_left_out, rest_of};
 use crate::s3::view::view_name;
 use crate::s3_service::cause::cause_of;
 
-/// How many keys one transaction looks at. Writers of the bucket wait for it.
+/// How many object keys one transaction looks at. Writes to the bucket have to wait for that transaction.
 const PAGE: usize = 200;
 
-/// A request ends after so many pages, or with the page in which this time has passed.
-const MOST_PAGES: usize = 10;
-pub(super) const STRETCH: Duration = Duration::from_secs(1);
+/// The most pages that one request handles.
+const MAX_PAGES: usize = 10;
 
-/// In how many keys a request looks for signs of a recovery.
+/// A request starts no further work after this time.
+pub(super) const TIME_PER_REQUEST: Duration = Duration::from_secs(1);
+
+/// For how many object keys a request checks whether a recovery has changed their history.
 const SAMPLE: usize = 32;
 
-/// A key that changes several times in a millisecond runs a little ahead of the clock.
+/// How far events may be ahead of the clock without a warning. The events of an object that changes several times in one
+/// millisecond get times that are slightly in the future.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
 
 /// A bucket has fewer settings than this.
-const MOST_SETTINGS: usize = 100;
+const MAX_SETTINGS: usize = 100;
 
 const NO_ROOM: &str = "With versioning, an undo adds versions, and the disks have no room for their records. Add a \
      disk, start the server with a smaller --reserve, or run `lode catalog purge`, but do not purge \
@@ -47,26 +54,94 @@ const NO_ROOM: &str = "With versioning, an undo adds versions, and the disks hav
 pub(super) const RECOVERED: &str =
     "The catalog was recovered since then, so older tags and ACLs are unknown: objects keep their last ones.";
 
+#[derive(Serialize)]
+struct UndoResponse<'a> {
+    to: String,
+    now: String,
+    /// Only the first page of a plan has this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bucket: Option<BucketPlan<'a>>,
+    counts: Counts,
+    keys: Vec<KeyReport<'a>>,
+    notes: Vec<String>,
+    /// The catalog's sequence number, which the client sends back when it applies the plan.
+    plan: String,
+    cursor: Option<&'a str>,
+}
+
+/// What the operator should know about the bucket before its objects are restored.
+#[derive(Serialize)]
+struct BucketPlan<'a> {
+    view: String,
+    /// Whether the undo recreates a deleted bucket.
+    revives: bool,
+    left_out: Vec<LeftOutSetting>,
+    purged_prefixes: Vec<&'a str>,
+    changed_settings: Vec<ChangedSetting>,
+    lifecycle_rules: Vec<String>,
+    is_public: bool,
+}
+
+/// A setting that a recreated bucket does not get back, or only in part.
+#[derive(Serialize)]
+struct LeftOutSetting {
+    name: &'static str,
+    text: String,
+}
+
+#[derive(Serialize)]
+struct ChangedSetting {
+    name: String,
+    time: String,
+}
+
+/// What happens to one object key. A restore into another bucket reports the same fields.
+#[derive(Serialize)]
+pub(super) struct KeyReport<'a> {
+    pub(super) key: &'a str,
+    pub(super) action: &'static str,
+    pub(super) size: Option<u64>,
+    pub(super) versions: u64,
+    /// Whether the object becomes public.
+    pub(super) public: bool,
+}
+
+/// The sums for one response. The fields from `restore` on count the object keys with that action.
+#[derive(Serialize)]
+struct Counts {
+    versions: u64,
+    bytes: u64,
+    public: usize,
+    restore: usize,
+    delete: usize,
+    amend: usize,
+    overtaken: usize,
+    blocked: usize,
+    purged: usize,
+}
+
 impl Admin<'_> {
     pub(super) async fn undo(&self) -> Result<Value, Failure> {
         self.service.rely_on_catalog().await?;
-        let (meant, to) = self.moment("to").await?;
+        let (source, to) = self.history_at("to").await?;
         let apply = if self.call.is_read() {
             None
         } else {
             Some((cause_of(self.request, Some(self.login), Source::Undo), self.parameter("plan")?))
         };
-        let (keys, by, after) = (self.keys()?, self.optional("by")?, self.optional("cursor")?);
-        let undo = Undo { id: meant.id.clone(), keys, to, by, after, limit: PAGE, apply };
+        let keys = self.keys()?;
+        let by = self.optional("by")?;
+        let after = self.optional("cursor")?;
+        let undo = Undo { id: source.id.clone(), keys, to, by, after, limit: PAGE, apply };
         let mut notes = Vec::new();
-        let mut answer = json!({ "to": exact(to), "now": exact(meant.now) });
+        let mut bucket = None;
         match (&undo.after, &undo.apply) {
-            (None, None) => answer["bucket"] = self.plan_for_bucket(&meant, to, &mut notes).await?,
-            (None, Some(_)) => self.begin_undo(&meant).await?,
+            (None, None) => bucket = Some(self.plan_for_bucket(&source, to, &mut notes).await?),
+            (None, Some(_)) => self.begin_undo(&source).await?,
             (Some(_), _) => {}
         }
         let is_first_page = undo.after.is_none();
-        let page = self.stretch(undo).await?;
+        let page = self.undo_pages(undo).await?;
         // Nothing may be left to undo because an earlier attempt has done it, and failed to write the log.
         let may_be_repeated = is_first_page && page.keys.is_empty();
         if self.call.is_read() && may_be_repeated {
@@ -74,22 +149,33 @@ impl Admin<'_> {
         }
         if !self.call.is_read() {
             self.service.after_steps(Ok(())).await?;
-        } else if self.is_recovered(&meant, page.keys.iter().map(|undo| &undo.key).collect(), to).await? {
+        } else if self.is_recovered(&source, page.keys.iter().map(|undo| &undo.key).collect(), to).await? {
             notes.push(RECOVERED.into());
         }
         if page.keys.iter().any(|key| key.action == Action::Blocked) {
             notes.push("To restore blocked objects into another bucket, use `lode undo --into BUCKET`.".into());
         }
-        let keys = page.keys.iter().map(key_to_json).collect::<Result<Vec<_>, _>>()?;
-        (answer["counts"], answer["keys"], answer["notes"]) = (counts(&keys), keys.into(), notes.into());
-        answer["plan"] = page.sequence.to_string().into();
-        answer["cursor"] = page.next.as_ref().map(Key::as_str).into();
-        Ok(answer)
+        let keys = page.keys.iter().map(report_key).collect::<Result<Vec<_>, _>>()?;
+        Ok(to_value(&UndoResponse {
+            to: exact_time(to),
+            now: exact_time(source.now),
+            bucket,
+            counts: counts(&keys),
+            keys,
+            notes,
+            plan: page.sequence.to_string(),
+            cursor: page.next.as_ref().map(Key::as_str),
+        }))
     }
 
-    async fn begin_undo(&self, Meant { id, window, settings, clock, now }: &Meant) -> Result<(), Failure> {
-        // All that the undo does must be later than the time that undoes it.
-        self.service.host.sleep(Duration::from_millis(now.as_millis() - clock.as_millis() + 1).min(STRETCH)).await;
+    /// Prepares the first page of an undo, and recreates the bucket if it was deleted.
+    async fn begin_undo(
+        &self,
+        BucketHistory { id, window, settings, clock, now }: &BucketHistory,
+    ) -> Result<(), Failure> {
+        // The undo can itself be undone, by going back to `now`. So all of its changes must get a later time than that.
+        let until_later = Duration::from_millis(now.as_millis() - clock.as_millis() + 1);
+        self.service.host.sleep(until_later.min(TIME_PER_REQUEST)).await;
         if window.deleted.is_none() {
             return Ok(());
         }
@@ -98,10 +184,12 @@ impl Admin<'_> {
         revived
     }
 
-    /// Some pages as one.
-    async fn stretch(&self, mut undo: Undo) -> Result<UndoPage, Failure> {
-        let (end, mut keys, mut sequence) = (self.service.host.now() + STRETCH, Vec::new(), u64::MAX);
-        for _ in 0..MOST_PAGES {
+    /// Plans or applies as many pages as one request may handle, and merges their results.
+    async fn undo_pages(&self, mut undo: Undo) -> Result<UndoPage, Failure> {
+        let end = self.service.host.now() + TIME_PER_REQUEST;
+        let mut keys = Vec::new();
+        let mut sequence = u64::MAX;
+        for _ in 0..MAX_PAGES {
             let mut page = self.ask_history(history::undo(undo.clone())).await?;
             if let Some((cause, _)) = &undo.apply {
                 self.service
@@ -110,7 +198,8 @@ impl Admin<'_> {
                     .map_err(|error| if error.status() == 507 { error.with_message(NO_ROOM) } else { error })?;
             }
             keys.append(&mut page.keys);
-            (undo.after, sequence) = (page.next, sequence.min(page.sequence));
+            undo.after = page.next;
+            sequence = sequence.min(page.sequence);
             if undo.after.is_none() || self.service.host.now() >= end {
                 break;
             }
@@ -118,11 +207,17 @@ impl Admin<'_> {
         Ok(UndoPage { keys, next: undo.after, sequence })
     }
 
-    /// Whether a recovery has found changes since then. It shows in all keys that were changed before it, so a sample will do.
-    pub(super) async fn is_recovered(&self, meant: &Meant, keys: Vec<&Key>, after: WallTime) -> Result<bool, Failure> {
+    /// Whether a catalog recovery has rebuilt the history after this time. A recovery shows in the events of every object that
+    /// was changed before it, so a sample is enough.
+    pub(super) async fn is_recovered(
+        &self,
+        source: &BucketHistory,
+        keys: Vec<&Key>,
+        after: WallTime,
+    ) -> Result<bool, Failure> {
         for &key in keys.iter().step_by(keys.len() / SAMPLE + 1) {
             let query = EventQuery { keys: Keys::One(key.clone()), after, before: None, limit: PAGE };
-            let events = self.ask_history(history::events(meant.id.clone(), query)).await?;
+            let events = self.ask_history(history::events(source.id.clone(), query)).await?;
             if events.iter().any(|event| event.cause.source == Source::Recovery) {
                 return Ok(true);
             }
@@ -130,35 +225,42 @@ impl Admin<'_> {
         Ok(false)
     }
 
-    /// What the operator should know about the bucket before its objects return.
-    async fn plan_for_bucket(&self, meant: &Meant, to: WallTime, notes: &mut Vec<String>) -> Result<Value, Failure> {
-        let (bucket, mut settings, mut left_out) = (&meant.id.bucket, meant.settings.clone(), Vec::new());
-        if let Some(deleted) = meant.window.deleted {
+    /// Describes the bucket for the first page of a plan, and adds warnings for the operator to `notes`.
+    async fn plan_for_bucket<'a>(
+        &self,
+        source: &'a BucketHistory,
+        to: WallTime,
+        notes: &mut Vec<String>,
+    ) -> Result<BucketPlan<'a>, Failure> {
+        let bucket = &source.id.bucket;
+        let mut settings = source.settings.clone();
+        let mut left_out = Vec::new();
+        if let Some(deleted) = source.window.deleted {
             // Another undo may have brought this very bucket back since its history was read.
             let live = self.service.query(query::bucket_configuration(bucket.clone())).await?;
-            if live.is_some_and(|live| BucketId::of(&live.record) != meant.id) {
+            if live.is_some_and(|live| BucketId::of(&live.record) != source.id) {
                 return Err(self.refused(Refused::NameIsTaken));
             }
-            notes.push(format!("The bucket was deleted at {}, and undo recreates it.", exact(deleted.time)));
+            notes.push(format!("The bucket was deleted at {}, and undo recreates it.", exact_time(deleted.time)));
             for name in LEFT_OUT.map(BucketSetting::name) {
                 let Some(text) = settings.get(name) else { continue };
                 let how = if rest_of(name, text).is_some() { "with only the Deny statements of" } else { "without" };
                 notes.push(format!("The bucket is recreated {how} its {name}, which was: {text}"));
-                left_out.push(json!({ "name": name, "text": text }));
+                left_out.push(LeftOutSetting { name, text: text.into() });
             }
             settings.values.retain(|name, _| !is_left_out(name));
         }
         let mut changed = self.changed_settings(bucket, to).await?;
-        changed.retain(|(name, _)| left_out.iter().all(|one| one["name"] != *name));
-        for (name, time) in &changed {
+        changed.retain(|setting| left_out.iter().all(|omitted| omitted.name != setting.name));
+        for ChangedSetting { name, time } in &changed {
             notes.push(format!("The setting {name} was changed at {time}. That is not undone."));
         }
-        if meant.window.shorter.is_some() {
+        if source.window.shorter.is_some() {
             notes.push("A shorter undo window was requested. `lode status` shows how to cancel the request.".into());
         }
         let lifecycle =
             settings.get(BucketSetting::Lifecycle.name()).and_then(|text| Lifecycle::read(text.as_bytes()).ok());
-        let rules: Vec<_> = lifecycle.iter().flat_map(Lifecycle::ids_that_expire).collect();
+        let rules: Vec<_> = lifecycle.iter().flat_map(Lifecycle::ids_that_expire).map(String::from).collect();
         if !rules.is_empty() {
             notes.push(format!(
                 "These lifecycle rules may delete restored objects again: {}. Remove unwanted rules first.",
@@ -168,40 +270,45 @@ impl Admin<'_> {
         if is_public(&settings) {
             notes.push("The bucket is public, so restored objects are public too.".into());
         }
-        Ok(json!({
-            "view": view_name(bucket, to).as_str(),
-            "revives": meant.window.deleted.is_some(),
-            "left_out": left_out,
-            "purged_prefixes": note_gaps(meant, &self.keys()?, to, notes),
-            "changed_settings": changed.iter().map(|(name, time)| json!({ "name": name, "time": time })).collect::<Value>(),
-            "lifecycle_rules": rules,
-            "is_public": is_public(&settings),
-        }))
+        let purged_prefixes = note_gaps(source, &self.keys()?, to, notes);
+        Ok(BucketPlan {
+            view: view_name(bucket, to).as_str().into(),
+            revives: source.window.deleted.is_some(),
+            left_out,
+            purged_prefixes,
+            changed_settings: changed,
+            lifecycle_rules: rules,
+            is_public: is_public(&settings),
+        })
     }
 
-    /// Their names and times. The window is left out: it changes as it passes.
-    async fn changed_settings(&self, of: &Bucket, since: WallTime) -> Result<Vec<(String, String)>, Failure> {
-        let page = self
-            .service
-            .query_directly(query::changes(false, Some(Subject::Bucket(of.clone())), MOST_SETTINGS))
-            .await?;
+    /// The settings that were changed after this time. The undo window is left out, because its record changes as time passes.
+    async fn changed_settings(&self, of: &Bucket, since: WallTime) -> Result<Vec<ChangedSetting>, Failure> {
+        let page =
+            self.service.query_directly(query::changes(false, Some(Subject::Bucket(of.clone())), MAX_SETTINGS)).await?;
         let changed = page.changes.into_iter().filter_map(|Change { subject, revision }| {
             let Subject::BucketField { bucket, field } = subject else { return None };
             let name = field.to_string().replace("setting ", "").replace("retention", "old-versions");
             let time = WallTime::from_millis(revision);
-            (bucket == *of && time > since && name != SETTING && name != TRACKING).then(|| (name, exact(time)))
+            let is_reported = bucket == *of && time > since && name != SETTING && name != TRACKING;
+            is_reported.then(|| ChangedSetting { name, time: exact_time(time) })
         });
         Ok(changed.collect())
     }
 }
 
-/// Tells where the history is not whole or not exact, and returns the purged prefixes. No plan can list their keys, whose events
-/// are gone.
-pub(super) fn note_gaps<'a>(meant: &'a Meant, keys: &Keys, to: WallTime, notes: &mut Vec<String>) -> Vec<&'a str> {
-    if meant.clock + CLOCK_TOLERANCE < meant.now {
+/// Adds notes on where the history is incomplete or inexact, and returns the purged prefixes. A plan cannot list the objects
+/// below those, because their events are gone.
+pub(super) fn note_gaps<'a>(
+    source: &'a BucketHistory,
+    keys: &Keys,
+    to: WallTime,
+    notes: &mut Vec<String>,
+) -> Vec<&'a str> {
+    if source.clock + CLOCK_TOLERANCE < source.now {
         notes.push(format!(
             "The clock was set back: the latest change has the time {}. Changes may appear later than they were.",
-            exact(meant.now)
+            exact_time(source.now)
         ));
     }
     let overlaps = |purged: &str| match keys {
@@ -209,17 +316,17 @@ pub(super) fn note_gaps<'a>(meant: &'a Meant, keys: &Keys, to: WallTime, notes: 
         Keys::One(key) => key.as_str().starts_with(purged),
     };
     let mut purged = Vec::new();
-    for (prefix, until) in meant.window.purged.iter().filter(|(prefix, until)| **until > to && overlaps(prefix)) {
+    for (prefix, until) in source.window.purged.iter().filter(|(prefix, until)| **until > to && overlaps(prefix)) {
         notes.push(format!(
             "Objects with the prefix {prefix:?} are not restored: their history was purged up to {}.",
-            exact(*until)
+            exact_time(*until)
         ));
         purged.push(prefix.as_str());
     }
     purged
 }
 
-fn key_to_json(key: &KeyUndo) -> Result<Value, Failure> {
+fn report_key(key: &KeyUndo) -> Result<KeyReport<'_>, Failure> {
     let (action, size) = match &key.action {
         Action::Restore(size) => ("restore", Some(*size)),
         Action::Copy { from, .. } => match &from.state {
@@ -236,23 +343,27 @@ fn key_to_json(key: &KeyUndo) -> Result<Value, Failure> {
                 "After a catalog recovery, it is unknown who changed {:?} at {}. Undo without --by, or to a time \
                  after the recovery.",
                 key.key.as_str(),
-                exact(*time)
+                exact_time(*time)
             );
             return Err(Failure::named("AuthorUnknown", 409, message));
         }
     };
-    let (name, versions) = (key.key.as_str(), key.returned.versions);
-    Ok(json!({ "key": name, "action": action, "size": size, "versions": versions, "public": key.becomes_public }))
+    Ok(KeyReport { key: key.key.as_str(), action, size, versions: key.returned.versions, public: key.becomes_public })
 }
 
-fn counts(keys: &[Value]) -> Value {
-    let sum = |name: &str| keys.iter().filter_map(|key| key[name].as_u64()).fold(0, u64::saturating_add);
-    let public = keys.iter().filter(|key| key["public"] == true).count();
-    let mut counts = json!({ "versions": sum("versions"), "bytes": sum("size"), "public": public });
-    for action in ["restore", "delete", "amend", "overtaken", "blocked", "purged"] {
-        counts[action] = keys.iter().filter(|key| key["action"] == action).count().into();
+fn counts(keys: &[KeyReport<'_>]) -> Counts {
+    let count = |action: &str| keys.iter().filter(|key| key.action == action).count();
+    Counts {
+        versions: keys.iter().map(|key| key.versions).fold(0, u64::saturating_add),
+        bytes: keys.iter().filter_map(|key| key.size).fold(0, u64::saturating_add),
+        public: keys.iter().filter(|key| key.public).count(),
+        restore: count("restore"),
+        delete: count("delete"),
+        amend: count("amend"),
+        overtaken: count("overtaken"),
+        blocked: count("blocked"),
+        purged: count("purged"),
     }
-    counts
 }
 
 #[cfg(test)]
@@ -267,10 +378,12 @@ mod tests {
         for (ahead_ms, warnings) in [(3, 0), (60_000, 1)] {
             let record = BucketRecord::new(Bucket::objects(), Retention::Unlimited, None);
             let settings = BucketSettings::new(record, [(SETTING.parse().unwrap(), "{}".parse().unwrap())].into());
-            let (id, window) = (BucketId::of(&settings.record), Window::of(&settings).unwrap());
-            let meant = Meant { id, window, settings, clock: WallTime::EPOCH, now: WallTime::from_millis(ahead_ms) };
+            let id = BucketId::of(&settings.record);
+            let window = Window::of(&settings).unwrap();
+            let source =
+                BucketHistory { id, window, settings, clock: WallTime::EPOCH, now: WallTime::from_millis(ahead_ms) };
             let mut notes = Vec::new();
-            note_gaps(&meant, &Keys::Prefix(String::new()), WallTime::EPOCH, &mut notes);
+            note_gaps(&source, &Keys::Prefix(String::new()), WallTime::EPOCH, &mut notes);
             assert_eq!(notes.len(), warnings);
         }
     }

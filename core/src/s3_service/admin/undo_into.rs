@@ -12,11 +12,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use futures_util::future::join_all;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
-use super::history::{Meant, exact, outside};
-use super::undo::{RECOVERED, STRETCH, note_gaps};
+use super::history::{BucketHistory, exact_time, outside_window};
+use super::undo::{KeyReport, RECOVERED, TIME_PER_REQUEST, note_gaps};
 use super::{Admin, Failure};
+use crate::base::json::to_value;
 use crate::base::time::WallTime;
 use crate::catalog::VersionRecord;
 use crate::catalog::history::{ContentsQuery, PastKey};
@@ -37,8 +39,8 @@ const LEFT_BEHIND: &str =
 /// One request of a restore.
 struct Restore<'a> {
     admin: &'a Admin<'a>,
-    source: Meant,
-    /// What decides about reading the source.
+    source: BucketHistory,
+    /// The source bucket's policy and ACL, which decide what the client may read.
     guard: BucketGuard,
     to: WallTime,
     into: Bucket,
@@ -47,7 +49,7 @@ struct Restore<'a> {
 
 /// What the restore does for one key.
 struct Step {
-    /// Without the versions that the destination already has.
+    /// The versions to restore, without those that the destination already has.
     missing: PastKey,
     /// The latest version in the destination.
     latest: Option<VersionRecord>,
@@ -66,8 +68,6 @@ enum Outcome {
 }
 
 impl Outcome {
-    const ALL: [Self; 4] = [Self::Restore, Self::Present, Self::Denied, Self::Unreadable];
-
     const fn name(self) -> &'static str {
         match self {
             Self::Restore => "restore",
@@ -78,6 +78,39 @@ impl Outcome {
     }
 }
 
+#[derive(Serialize)]
+struct RestoreResponse<'a> {
+    to: String,
+    now: String,
+    /// Only the first page has this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bucket: Option<BucketPlan<'a>>,
+    counts: Counts,
+    keys: Vec<KeyReport<'a>>,
+    notes: Vec<String>,
+    cursor: Option<&'a str>,
+}
+
+#[derive(Serialize)]
+struct BucketPlan<'a> {
+    view: String,
+    into: &'a str,
+    /// Whether the restore creates the destination.
+    creates: bool,
+    purged_prefixes: Vec<&'a str>,
+}
+
+/// The sums for one response. The fields from `restore` on count the object keys with that [`Outcome`].
+#[derive(Serialize)]
+struct Counts {
+    versions: usize,
+    bytes: u64,
+    restore: usize,
+    present: usize,
+    denied: usize,
+    unreadable: usize,
+}
+
 impl Admin<'_> {
     pub(super) async fn undo_into(&self) -> Result<Value, Failure> {
         if self.optional::<String>("by")?.is_some() {
@@ -86,7 +119,7 @@ impl Admin<'_> {
         let into = self.parameter("into")?;
         let has_all_versions = self.optional("all-versions")?.unwrap_or(false);
         self.service.rely_on_catalog().await?;
-        let (source, to) = self.moment("to").await?;
+        let (source, to) = self.history_at("to").await?;
         let guard = BucketGuard::of(&source.settings);
         Restore { admin: self, source, guard, to, into, has_all_versions }.answer().await
     }
@@ -101,14 +134,12 @@ impl Restore<'_> {
         let exists = self.check_destination().await?;
 
         let mut notes = Vec::new();
-        let mut answer = json!({ "to": exact(self.to), "now": exact(self.source.now) });
-        if after.is_none() {
-            answer["bucket"] = self.describe(exists, &mut notes)?;
-        }
+        let bucket = if after.is_none() { Some(self.describe(exists, &mut notes)?) } else { None };
         let query = ContentsQuery { id: self.source.id.clone(), keys, at: self.to, after: after.clone(), limit: PAGE };
         let page = admin.ask_history(history::contents(query)).await?;
-        let mut page = page
-            .ok_or_else(|| outside(format!("The bucket has no history at {}. Choose another time.", exact(self.to))))?;
+        let mut page = page.ok_or_else(|| {
+            outside_window(format!("The bucket has no history at {}. Choose another time.", exact_time(self.to)))
+        })?;
         if !self.has_all_versions && drop_old_versions(&mut page.keys) {
             notes.push(LEFT_BEHIND.into());
         }
@@ -128,15 +159,19 @@ impl Restore<'_> {
             self.prepare_destination(exists).await?;
             page.next = self.apply(&mut steps).await?.or(page.next);
         }
-        answer["counts"] = counts(&steps);
-        answer["keys"] = steps.iter().map(Step::to_json).collect();
-        answer["notes"] = notes.into();
-        answer["cursor"] = page.next.as_ref().map(Key::as_str).into();
-        Ok(answer)
+        Ok(to_value(&RestoreResponse {
+            to: exact_time(self.to),
+            now: exact_time(self.source.now),
+            bucket,
+            counts: counts(&steps),
+            keys: steps.iter().map(Step::report).collect(),
+            notes,
+            cursor: page.next.as_ref().map(Key::as_str),
+        }))
     }
 
     /// What the operator should know about both buckets.
-    fn describe(&self, exists: bool, notes: &mut Vec<String>) -> Result<Value, Failure> {
+    fn describe(&self, exists: bool, notes: &mut Vec<String>) -> Result<BucketPlan<'_>, Failure> {
         let bucket = &self.source.id.bucket;
         if !exists {
             notes.push(format!("The bucket {} will be created.", self.into));
@@ -152,12 +187,13 @@ impl Restore<'_> {
                 "The restore must finish within the undo window. To extend it: `lode bucket set {bucket} --deleted --undo DURATION`."
             ));
         }
-        Ok(json!({
-            "view": view_name(bucket, self.to).as_str(),
-            "into": self.into.as_str(),
-            "creates": !exists,
-            "purged_prefixes": note_gaps(&self.source, &self.admin.keys()?, self.to, notes),
-        }))
+        let purged_prefixes = note_gaps(&self.source, &self.admin.keys()?, self.to, notes);
+        Ok(BucketPlan {
+            view: view_name(bucket, self.to).as_str().into(),
+            into: self.into.as_str(),
+            creates: !exists,
+            purged_prefixes,
+        })
     }
 
     async fn plan(&self, past: PastKey, destination_exists: bool) -> Result<Step, Failure> {
@@ -174,7 +210,7 @@ impl Restore<'_> {
     /// Carries out the steps. If the request's time is up, it drops the remaining ones and returns the last key that is done.
     async fn apply(&self, steps: &mut Vec<Step>) -> Result<Option<Key>, Failure> {
         let host = &self.admin.service.host;
-        let deadline = host.now() + STRETCH;
+        let deadline = host.now() + TIME_PER_REQUEST;
         let mut done = 0;
         for some in steps.chunks_mut(AT_A_TIME) {
             let writer = self.writer(some).await?;
@@ -185,9 +221,11 @@ impl Restore<'_> {
                 break;
             }
         }
-        let is_cut = done < steps.len();
+        if done == steps.len() {
+            return Ok(None);
+        }
         steps.truncate(done);
-        Ok(steps.last().filter(|_| is_cut).map(|last| last.missing.key.clone()))
+        Ok(steps.last().map(|last| last.missing.key.clone()))
     }
 
     fn destination_of(&self, key: &Key) -> ObjectPath {
@@ -216,24 +254,27 @@ impl Step {
         sizes.fold(0, u64::saturating_add)
     }
 
-    /// It has the fields of an ordinary undo.
-    fn to_json(&self) -> Value {
-        json!({
-            "key": self.missing.key.as_str(),
-            "action": self.outcome.name(),
-            "size": self.bytes(),
-            "versions": self.versions().len(),
-            "public": false,
-        })
+    fn report(&self) -> KeyReport<'_> {
+        KeyReport {
+            key: self.missing.key.as_str(),
+            action: self.outcome.name(),
+            size: Some(self.bytes()),
+            versions: self.versions().len() as u64,
+            public: false,
+        }
     }
 }
 
-fn counts(steps: &[Step]) -> Value {
+fn counts(steps: &[Step]) -> Counts {
     let versions: usize = steps.iter().map(|step| step.versions().len()).sum();
     let bytes = steps.iter().map(Step::bytes).fold(0, u64::saturating_add);
-    let mut counts = json!({ "versions": versions, "bytes": bytes });
-    for outcome in Outcome::ALL {
-        counts[outcome.name()] = steps.iter().filter(|step| step.outcome == outcome).count().into();
+    let count = |outcome| steps.iter().filter(|step| step.outcome == outcome).count();
+    Counts {
+        versions,
+        bytes,
+        restore: count(Outcome::Restore),
+        present: count(Outcome::Present),
+        denied: count(Outcome::Denied),
+        unreadable: count(Outcome::Unreadable),
     }
-    counts
 }

@@ -4,15 +4,17 @@
 //! after a read or a scrub has found it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::ToString;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use futures_util::future::join_all;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 use super::{Admin, Failure};
 use crate::base::address::ServerAddress;
+use crate::base::json::to_value;
 use crate::catalog::{CatalogAnswer, CatalogRequest, Found, HeldBlob, State, Stored, query};
 use crate::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use crate::http::refusal::Refusal;
@@ -32,6 +34,27 @@ const PAGE_TIME: Duration = Duration::from_secs(5);
 
 /// How many data servers are asked at a time.
 const SERVERS_AT_A_TIME: usize = 50;
+
+#[derive(Serialize)]
+struct UnreadablePage {
+    objects: Vec<UnreadableVersion>,
+    /// How many object versions were checked.
+    checked: u64,
+    missing_blobs: u64,
+    unavailable_disks: Vec<String>,
+    /// The parameter `after` for the next page.
+    next: Option<String>,
+}
+
+#[derive(Serialize)]
+struct UnreadableVersion {
+    bucket: String,
+    key: String,
+    version: u64,
+    /// The ID that S3 shows. It is null if the bucket has no versioning.
+    version_id: Option<String>,
+    size_bytes: u64,
+}
 
 impl Admin<'_> {
     pub(super) async fn list_unreadable(&self) -> Result<Value, Failure> {
@@ -66,14 +89,9 @@ impl Admin<'_> {
                 break;
             }
         }
-        let silent: Vec<_> = check.silent.iter().map(ToString::to_string).collect();
-        Ok(json!({
-            "objects": objects,
-            "checked": checked,
-            "missing_blobs": missing_blobs,
-            "unavailable_disks": silent,
-            "next": next.map(|blob| blob.to_string()),
-        }))
+        let unavailable_disks = check.silent.iter().map(ToString::to_string).collect();
+        let next = next.map(|blob| blob.to_string());
+        Ok(to_value(&UnreadablePage { objects, checked, missing_blobs, unavailable_disks, next }))
     }
 }
 
@@ -158,19 +176,19 @@ impl Check<'_> {
         Ok(is_missing || self.lacks_parts(held, stored).await?)
     }
 
-    async fn describe(&self, held: &HeldBlob, stored: &Stored) -> Result<Value, S3Error> {
+    async fn describe(&self, held: &HeldBlob, stored: &Stored) -> Result<UnreadableVersion, S3Error> {
         let HeldBlob { path, record, .. } = held;
         let properties = stored.metadata.properties();
         let rules = self.service.current_settings(&path.bucket).await?.record.rules();
         let is_null = rules.is_null(properties.versioning(), record.written);
         let id = rules.mode().map(|_| VersionId::shown(record.version, is_null, properties.origin().as_ref()));
-        Ok(json!({
-            "bucket": path.bucket.as_str(),
-            "key": path.key.as_str(),
-            "version": record.version.number(),
-            "version_id": id.as_ref().map(VersionId::as_str),
-            "size_bytes": stored.size_bytes,
-        }))
+        Ok(UnreadableVersion {
+            bucket: path.bucket.as_str().into(),
+            key: path.key.as_str().into(),
+            version: record.version.number(),
+            version_id: id.map(|id| id.as_str().into()),
+            size_bytes: stored.size_bytes,
+        })
     }
 }
 

@@ -1,4 +1,4 @@
-//! The calls about users.
+//! The admin calls that add, describe, disable and remove users.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -6,12 +6,16 @@ use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::fmt::Display;
 
-use serde_json::{Map, Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
-use super::{Admin, Failure, joined, member, parsed, read_status, status, texts, time};
+use super::{
+    Admin, Failure, TextField, comma_separated, label_names, parse_text, parsed, read_fields, read_status, status, time,
+};
 use crate::auth::access_key::{AccessKeyError, KeyId, SecretKey};
 use crate::auth::identity::{Identity, Name, Owner, User};
 use crate::auth::openid::is_id_of_person;
+use crate::base::json::to_value;
 use crate::catalog::query;
 use crate::object::Bucket;
 use crate::object::event::SSO_PREFIX;
@@ -19,13 +23,34 @@ use crate::s3::access::{BucketPolicy, denied};
 use crate::s3::call::BucketSetting;
 use crate::s3::error::S3Error;
 
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct AddUserRequest {
+    secret_key: TextField,
+    status: TextField,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct UserInfo<'a> {
+    /// The names of all attached policies, separated by commas.
+    policy_name: String,
+    status: &'static str,
+    member_of: Vec<String>,
+    updated_at: String,
+    /// The name that the identity provider gives a single sign-on user.
+    signs_on_as: Option<&'a str>,
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    suspended: bool,
+}
+
 pub(super) fn no_such_user(name: &impl Display) -> Failure {
     Failure::named("XMinioAdminNoSuchUser", 404, format!("The specified user does not exist: {name}."))
 }
 
-/// A secret that a client has sent.
-pub(super) fn secret_in(body: &Value, name: &str) -> Result<Option<SecretKey>, Failure> {
-    match member::<String>(body, name)?.map(SecretKey::new) {
+/// Parses and validates the secret key in a field of a request body.
+pub(super) fn parse_secret(name: &str, field: &TextField) -> Result<Option<SecretKey>, Failure> {
+    match parse_text::<String>(name, field)?.map(SecretKey::new) {
         Some(secret) if !secret.is_sound() => Err(Failure::named(
             "XMinioAdminInvalidSecretKey",
             400,
@@ -35,8 +60,8 @@ pub(super) fn secret_in(body: &Value, name: &str) -> Result<Option<SecretKey>, F
     }
 }
 
-/// Refuses to change what the provider of a user decides.
-pub(super) fn refuse_sign_on(name: &KeyId, user: &User) -> Result<(), Failure> {
+/// Refuses to change the policies or groups of a single sign-on user, because their identity provider determines those.
+pub(super) fn refuse_sso_user(name: &KeyId, user: &User) -> Result<(), Failure> {
     let Some(sign_on) = &user.sign_on else { return Ok(()) };
     Err(Failure::invalid(format!(
         "{name} is {}, who signs in through an identity provider. The provider determines their permissions.",
@@ -51,7 +76,7 @@ impl Admin<'_> {
         found.as_ref().and_then(Identity::as_user).cloned().ok_or_else(|| no_such_user(name))
     }
 
-    /// Changes a user who exists. Returns them as they were.
+    /// Changes an existing user, and returns the record from before the change.
     pub(super) async fn change_user(
         &self,
         name: &KeyId,
@@ -62,10 +87,11 @@ impl Admin<'_> {
             let mut user = old.and_then(Identity::as_user).cloned().ok_or_else(|| no_such_user(name))?;
             edit(&mut user).map(|()| Some(Identity::User(user)))
         });
-        changed.await?.0.as_ref().and_then(Identity::as_user).cloned().ok_or_else(|| no_such_user(name))
+        let (old, _) = changed.await?;
+        old.as_ref().and_then(Identity::as_user).cloned().ok_or_else(|| no_such_user(name))
     }
 
-    /// Refuses an id for a new user or service account that something else has.
+    /// Refuses an ID for a new user or service account if it belongs to the root key, a single sign-on user or an access key.
     pub(super) async fn check_unused(&self, id: &KeyId) -> Result<(), Failure> {
         let other = if self.service.is_root(id.as_str()) {
             "the root key"
@@ -79,51 +105,55 @@ impl Admin<'_> {
         Err(Failure::named("XMinioInvalidIAMCredentials", 403, format!("{id} is the id of {other}: choose another.")))
     }
 
-    /// Refuses new users whom the policy of a bucket already gives rights: it was written for somebody else of that name.
-    /// `placed` adds to the refusal where this name stands.
-    pub(super) async fn check_no_heirs(
+    /// Refuses new users to whom a bucket policy already grants permissions, because that policy was written for somebody else
+    /// of the same name. The policies of the buckets in `except` are ignored.
+    /// `add_location` can add to the error where the name was given, such as the line of a file.
+    pub(super) async fn refuse_inherited_permissions(
         &self,
         names: &[&KeyId],
         except: &BTreeSet<&Bucket>,
-        placed: impl Fn(&KeyId, Failure) -> Failure,
+        add_location: impl Fn(&KeyId, Failure) -> Failure,
     ) -> Result<(), Failure> {
         for record in self.service.query(query::bucket_records(None)).await? {
             let settings = self.service.query(query::bucket_configuration(record.bucket.clone())).await?;
+            if except.contains(&record.bucket) {
+                continue;
+            }
             let text = settings.as_ref().and_then(|settings| settings.get(BucketSetting::Policy.name()));
-            let policy = text
-                .filter(|_| !except.contains(&record.bucket))
-                .and_then(|text| BucketPolicy::read(text.as_bytes(), &record.bucket).ok());
+            let policy = text.and_then(|text| BucketPolicy::read(text.as_bytes(), &record.bucket).ok());
             if let Some(name) = policy.and_then(|policy| names.iter().find(|name| policy.allows_by_name(name))) {
                 let refusal = Failure::invalid(format!(
                     "The policy of the bucket {} grants permissions to {name}, and a new user must not inherit \
                      them. Take the name out of that policy first, or choose another.",
                     record.bucket
                 ));
-                return Err(placed(name, refusal));
+                return Err(add_location(name, refusal));
             }
         }
         Ok(())
     }
 
-    /// Adds a user. For one who exists, it sets the secret and the status, and keeps the rest.
+    /// Adds a user. If the user exists, it sets their secret key and status, and keeps everything else.
     pub(super) async fn add_user(&self) -> Result<Value, Failure> {
-        let (name, body): (KeyId, _) = (self.parameter("accessKey")?, self.json()?);
+        let name: KeyId = self.parameter("accessKey")?;
+        let body: AddUserRequest = read_fields(&self.json()?)?;
         let is_own = self.own_name() == Some(&name);
         self.require_unless_own(is_own)?;
-        let secret = secret_in(&body, "secretKey")?
+        let secret = parse_secret("secretKey", &body.secret_key)?
             .ok_or_else(|| Failure::named("XMinioAdminInvalidSecretKey", 400, "The secret key is missing."))?;
-        let is_enabled = member::<String>(&body, "status")?.map(|text| read_status(&text)).transpose()?.unwrap_or(true);
+        let is_enabled = match parse_text::<String>("status", &body.status)? {
+            Some(text) => read_status(&text)?,
+            None => true,
+        };
         self.check_unused(&name).await?;
         let record = Name::Key(name.clone());
         if self.service.identity(&record).await?.is_none() {
-            self.check_no_heirs(&[&name], &BTreeSet::new(), |_, refusal| refusal).await?;
+            self.refuse_inherited_permissions(&[&name], &BTreeSet::new(), |_, refusal| refusal).await?;
         }
         let new = User::new(secret.clone(), self.service.host.random(), self.now());
         let changed = self.service.change_identity(&record, |old| {
-            let user = match (
-                old,
-                self.login.member.as_ref().and_then(|member| member.owner.as_ref()).filter(|_| is_own),
-            ) {
+            let caller = if is_own { self.own_owner() } else { None };
+            let user = match (old, caller) {
                 // The client may have been disabled or deleted a moment ago, and must not undo that.
                 (Some(Identity::User(user)), Some(own)) if user.is_enabled && user.as_owner(&name) == *own => {
                     user.clone()
@@ -154,17 +184,15 @@ impl Admin<'_> {
     }
 
     async fn describe(&self, name: &KeyId, user: &User) -> Result<Value, Failure> {
-        let mut described = json!({
-            "policyName": joined(&user.policies),
-            "status": status(user.is_enabled),
-            "memberOf": texts(&user.groups),
-            "updatedAt": time(user.updated),
-            "signsOnAs": user.sign_on.as_ref().map(|sign_on| &sign_on.name),
-        });
-        if self.service.is_suspended(name, user).await? {
-            described["suspended"] = true.into();
-        }
-        Ok(described)
+        let suspended = self.service.is_suspended(name, user).await?;
+        Ok(to_value(&UserInfo {
+            policy_name: comma_separated(&user.policies),
+            status: status(user.is_enabled),
+            member_of: label_names(&user.groups),
+            updated_at: time(user.updated),
+            signs_on_as: user.sign_on.as_ref().map(|sign_on| sign_on.name.as_str()),
+            suspended,
+        }))
     }
 
     pub(super) async fn list_users(&self) -> Result<Value, Failure> {
@@ -177,7 +205,7 @@ impl Admin<'_> {
         Ok(users.into())
     }
 
-    /// A name that no local user has may also be that of a single sign-on user, without `sso:`.
+    /// Enables or disables a user. A single sign-on user may be named without `sso:` if no local user has that name.
     pub(super) async fn set_user_status(&self) -> Result<Value, Failure> {
         let is_enabled = read_status(&self.parameter::<String>("status")?)?;
         let change = |user: &mut User| {
@@ -194,20 +222,22 @@ impl Admin<'_> {
         self.change_user(&name, change).await.map(|_| Value::Null)
     }
 
-    /// Their keys stop working with this one change. They are removed afterwards, also by a repeated call.
+    /// Removes a user. Their service accounts stop working as soon as the user's record is gone. They are deleted afterwards,
+    /// and repeating an interrupted call deletes the remaining ones.
     pub(super) async fn remove_user(&self) -> Result<Value, Failure> {
         let service = self.service;
         let name = self.other_user(&self.parameter::<String>("accessKey")?).await?;
         let unless_user = |old: Option<&Identity>| Ok::<_, S3Error>(old.filter(|old| old.as_user().is_none()).cloned());
         let (old, _) = service.change_identity(&Name::Key(name.clone()), unless_user).await?;
         let all = service.identities().await?;
+        // A new user of the same name may have been created meanwhile. Their service accounts must stay.
         let successor = all
             .iter()
-            .find(|(of, _)| of.as_key() == Some(&name))
+            .find(|(record, _)| record.as_key() == Some(&name))
             .and_then(|(_, user)| Some(user.as_user()?.as_owner(&name)));
         let is_orphan = |identity: &&Identity| {
             identity.as_service_account().is_some_and(|account| {
-                matches!(&account.owner, Owner::User { name: of, .. } if *of == name)
+                matches!(&account.owner, Owner::User { name: owner, .. } if *owner == name)
                     && Some(&account.owner) != successor.as_ref()
             })
         };
@@ -241,7 +271,7 @@ impl Admin<'_> {
         Ok(ids.first().copied().cloned())
     }
 
-    /// The user whom the call is about. Nobody can lock themselves out.
+    /// Resolves the user to disable or delete. It refuses the caller, so that nobody locks themselves out.
     async fn other_user(&self, text: &str) -> Result<KeyId, Failure> {
         let name = self.user_id(text).await?;
         if name == *self.principal() {

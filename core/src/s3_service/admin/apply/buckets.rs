@@ -5,12 +5,12 @@ use alloc::format;
 use alloc::string::String;
 use core::time::Duration;
 
-use serde_json::Value;
+use serde::Deserialize;
 
 use super::{Admin, Failure, Plan, Step, at_line};
 use crate::auth::identity::{Identity, Name};
+use crate::base::json;
 use crate::catalog::history::{self, HistoryRequest, MAX_WINDOW, Window};
-
 use crate::catalog::{
     BucketLock, BucketRecord, BucketSettings, CatalogRequest, QUOTA, SettingName, Versioning, outbox, query,
 };
@@ -22,6 +22,12 @@ use crate::s3::timestamp::Length;
 use crate::s3_service::{answer, unused_bucket};
 
 const NO_WINDOW: &str = "has an invalid undo setting: write a duration up to 366d, such as 7d or 12h, or off";
+
+#[derive(Deserialize)]
+struct ExportedWindow {
+    /// In milliseconds.
+    length: u64,
+}
 
 /// The bucket whose settings a step changes.
 pub(super) fn bucket_of(request: &CatalogRequest) -> Option<&Bucket> {
@@ -38,10 +44,13 @@ pub(super) fn bucket_of(request: &CatalogRequest) -> Option<&Bucket> {
     None
 }
 
-/// The length in the setting `undo`: as an option has it, or as an export does.
-fn window_in(text: Option<&str>) -> Option<Duration> {
+/// Parses the setting `undo`, which is either a duration such as `7d`, or the stored JSON form that an export contains.
+fn parse_window(text: Option<&str>) -> Option<Duration> {
     let text = text.unwrap_or("off");
-    let exported = || text.parse::<Value>().ok()?["length"].as_u64().map(Duration::from_millis);
+    let exported = || {
+        let window: ExportedWindow = json::read(&text.parse().ok()?).ok()?;
+        Some(Duration::from_millis(window.length))
+    };
     Length::read(text).or_else(exported).filter(|length| *length <= MAX_WINDOW)
 }
 
@@ -62,7 +71,7 @@ impl Admin<'_> {
         plan: &mut Plan,
     ) -> Result<(), Failure> {
         let bucket = &declared.name;
-        let mut push = |told: String, request| plan.0.push((told, Step::Catalog(request)));
+        let mut push = |description: String, request| plan.push(description, Step::Catalog(request));
         let present = self.service.query(query::bucket_configuration(bucket.clone())).await?;
         if present.is_none() {
             self.service.refuse_view(self.client(), bucket).await?;
@@ -75,9 +84,10 @@ impl Admin<'_> {
         let refused = |why: &str| at_line(line)(Failure::invalid(format!("the bucket {bucket} {why}")));
 
         let length = match declared.settings.iter().find(|(_, name, _)| name.as_str() == history::SETTING) {
-            Some((.., text)) => Some(window_in(text.as_deref()).ok_or_else(|| refused(NO_WINDOW))?),
+            Some((.., text)) => Some(parse_window(text.as_deref()).ok_or_else(|| refused(NO_WINDOW))?),
             None => is_new.then_some(self.service.config.default_undo),
         };
+        // A shorter window that was already requested counts as set, so that applying the file again changes nothing.
         let coming = Window::of(&present).map(|window| window.shorter.map_or(window.length, |(length, _)| length));
         if let Some(length) = length.filter(|length| *length != coming.unwrap_or_default()) {
             let request = HistoryRequest::SetWindow { bucket: bucket.clone(), length, at_once: false };
@@ -85,7 +95,8 @@ impl Admin<'_> {
         }
 
         let mut rules = present.record.rules();
-        // Versioning would keep all old versions. If the run stopped then, the next one would refuse to keep fewer.
+        // The limit is raised before versioning is enabled, which would otherwise keep all old versions. If the run stopped at that
+        // point, the next run would refuse to keep fewer.
         if let Some(retention) = declared.old_versions.filter(|wanted| *wanted > rules.retention) {
             rules.retention = retention;
             push(
@@ -126,9 +137,9 @@ impl Admin<'_> {
         let names: BTreeSet<_> = present.values.keys().chain(wanted.values.keys()).collect();
         for name in names.into_iter().filter(|name| !same(name)) {
             let value = wanted.values.get(name).cloned();
-            let told =
+            let description =
                 format!("{} the {} setting of {bucket}", if value.is_some() { "set" } else { "remove" }, name.as_str());
-            push(told, CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name: name.clone(), value });
+            push(description, CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name: name.clone(), value });
         }
         Ok(())
     }
@@ -165,12 +176,13 @@ impl Admin<'_> {
         declared: &DeclaredBucket,
         present: &BucketSettings,
     ) -> Result<BucketSettings, Failure> {
-        let (mut wanted, lock) = (present.clone(), BucketSetting::ObjectLock.name());
+        let mut wanted = present.clone();
+        let lock = BucketSetting::ObjectLock.name();
         if declared.has_locks && wanted.get(lock).is_none() {
             set(&mut wanted, lock, Some(&BucketLock::default().to_xml()))?;
         }
         for (line, name, text) in declared.settings.iter().filter(|(_, name, _)| name.as_str() != history::SETTING) {
-            self.want(&mut wanted, name.as_str(), text.as_deref()).map_err(at_line(*line))?;
+            self.set_declared(&mut wanted, name.as_str(), text.as_deref()).map_err(at_line(*line))?;
         }
         if let Some(public) = declared.is_public.filter(|public| *public || is_public(&wanted)) {
             for (setting, text) in settings_for_public(&wanted, public).map_err(|error| at_line(line)(error.into()))? {
@@ -194,9 +206,10 @@ impl Admin<'_> {
         Ok(wanted)
     }
 
-    fn want(&self, wanted: &mut BucketSettings, name: &str, text: Option<&str>) -> Result<(), Failure> {
+    /// Puts a setting from the file into `wanted`, if a file may change it.
+    fn set_declared(&self, wanted: &mut BucketSettings, name: &str, text: Option<&str>) -> Result<(), Failure> {
         if name == outbox::REPLICAS {
-            // An export has it, but not the rules from which it follows.
+            // An export contains this setting, but not the replication rules from which it is derived.
             return Ok(());
         }
         let setting = BucketSetting::ALL.iter().copied().find(|setting| setting.name() == name);

@@ -12,8 +12,8 @@ use crate::catalog::{CatalogRequest, KeyRequest, query};
 use crate::s3::call::BucketSetting;
 use crate::s3::declared::{Declared, DeclaredAccount, DeclaredGroup, DeclaredKey, DeclaredUser};
 use crate::s3_service::admin::keys::check_text;
-use crate::s3_service::admin::policies::with_text;
-use crate::s3_service::admin::users::refuse_sign_on;
+use crate::s3_service::admin::policies::policy_record;
+use crate::s3_service::admin::users::refuse_sso_user;
 use crate::s3_service::identities::built_in;
 
 /// The records as they will be after the steps so far.
@@ -26,8 +26,8 @@ impl Planned<'_> {
     fn set(&mut self, name: Name, what: &str, new: Identity) {
         let old = self.records.insert(name.clone(), new.clone());
         if old.as_ref() != Some(&new) {
-            let told = format!("{} the {what}", if old.is_some() { "change" } else { "add" });
-            self.plan.0.push((told, Step::Identity { name, old, new }));
+            let description = format!("{} the {what}", if old.is_some() { "change" } else { "add" });
+            self.plan.push(description, Step::Identity { name, old, new });
         }
     }
 
@@ -62,8 +62,11 @@ pub(super) fn reclaim_ids(declared: &Declared, present: &mut BTreeMap<Name, Iden
             continue;
         };
         if declared_owner != Some(owner) {
-            let told = format!("delete the service account {id} of the user {owner}, because the file needs its ID");
-            plan.0.extend(present.remove(&name).map(|old| (told, Step::Removal { name, old })));
+            let description =
+                format!("delete the service account {id} of the user {owner}, because the file needs its ID");
+            if let Some(old) = present.remove(&name) {
+                plan.push(description, Step::Removal { name, old });
+            }
         }
     }
 }
@@ -78,7 +81,7 @@ impl Admin<'_> {
         let mut planned = Planned { records: present.clone(), plan };
         for (_, (label, text)) in &declared.policies {
             let name = Name::Policy(label.clone());
-            let new = with_text(planned.records.get(&name), text, self.now());
+            let new = policy_record(planned.records.get(&name), text, self.now());
             planned.set(name, &format!("policy {label}"), new);
         }
         for (line, group) in &declared.groups {
@@ -125,7 +128,7 @@ impl Admin<'_> {
         planned.require(groups.as_ref(), Name::Group)?;
         let record = Name::Key(name.clone());
         let old = match (planned.records.get(&record), &secret) {
-            (Some(Identity::User(old)), _) => refuse_sign_on(&name, old).map(|()| old.clone())?,
+            (Some(Identity::User(old)), _) => refuse_sso_user(&name, old).map(|()| old.clone())?,
             (Some(_), _) => return Err(taken(&name, "a service account")),
             (None, None) => return Err(Failure::invalid(format!("the new user {name} needs a secret"))),
             (None, Some(secret)) => self
@@ -144,7 +147,8 @@ impl Admin<'_> {
         Ok(())
     }
 
-    /// A policy of a bucket that the file declares is meant for the users of the file.
+    /// Refuses new users who would inherit permissions from an existing bucket policy. The policies that the file declares are
+    /// exempt, because they are meant for the file's users.
     async fn check_new_users(&self, declared: &Declared, present: &BTreeMap<Name, Identity>) -> Result<(), Failure> {
         let new: Vec<_> =
             declared.users.iter().filter(|(_, user)| !present.contains_key(&Name::Key(user.name.clone()))).collect();
@@ -155,7 +159,7 @@ impl Admin<'_> {
         let names: Vec<_> = new.iter().map(|(_, user)| &user.name).collect();
         let line_of = |name: &KeyId| new.iter().find(|(_, user)| user.name == *name).map_or(*line, |(line, _)| *line);
         let except = with_policy.map(|bucket| &bucket.name).collect();
-        self.check_no_heirs(&names, &except, |name, refusal| at_line(line_of(name))(refusal)).await
+        self.refuse_inherited_permissions(&names, &except, |name, refusal| at_line(line_of(name))(refusal)).await
     }
 
     async fn plan_account(&self, account: &DeclaredAccount, planned: &mut Planned<'_>) -> Result<(), Failure> {
@@ -193,7 +197,7 @@ impl Admin<'_> {
         let before = old.cloned().unwrap_or_else(|| ServiceAccount::new(secret.clone(), owner.clone(), self.now()));
         let (policy, adds_only) = if keeps_policy { (before.policy, before.adds_only) } else { (policy, adds_only) };
         let new = ServiceAccount {
-            sign_in: before.sign_in.filter(|_| before.owner == owner),
+            sign_in: if before.owner == owner { before.sign_in } else { None },
             is_self_named: before.is_self_named,
             secret,
             owner,
@@ -206,7 +210,7 @@ impl Admin<'_> {
             created: before.created,
         };
         if old != Some(&new) {
-            self.check_root(&new.owner)?;
+            self.refuse_root_owner(&new.owner)?;
         }
         planned.set(record, &format!("service account {id}"), Identity::ServiceAccount(new));
         Ok(())
@@ -221,8 +225,9 @@ impl Admin<'_> {
         if self.service.is_root(id.as_str()) || planned.records.contains_key(&Name::Key(id.clone())) {
             return Err(taken(&id, "the root key, a user or a service account"));
         }
-        let mut push =
-            |told: String, request| planned.plan.0.push((told, Step::Catalog(CatalogRequest::AccessKeys(request))));
+        let mut push = |description: String, request| {
+            planned.plan.push(description, Step::Catalog(CatalogRequest::AccessKeys(request)))
+        };
         let old = self.service.query(query::access_keys(Some(id.clone()))).await?.pop();
         let is_enabled = is_enabled.unwrap_or_else(|| old.as_ref().is_none_or(|old| old.is_enabled));
         // A new secret or name keeps the scope, so that monitoring goes on. Other permissions make it another access key.
@@ -239,7 +244,7 @@ impl Admin<'_> {
             }
             old => {
                 self.client().require_permanent()?;
-                // A key cannot be changed, only made anew.
+                // An access key cannot be edited, so it is deleted and created again.
                 if old.is_some() {
                     push(format!("delete the access key {id}"), KeyRequest::Remove { id: id.clone() });
                 }

@@ -24,12 +24,12 @@ pub(super) struct Probed {
     pub(super) target: Remote,
     pub(super) is_created: bool,
     pub(super) has_objects: bool,
-    /// What will not work.
+    /// Warnings about what will not work with this target.
     pub(super) warnings: Vec<&'static str>,
 }
 
 impl Admin<'_> {
-    /// Opens or creates the target bucket.
+    /// Opens or creates the target bucket, and tests what the rule will need from it.
     pub(super) async fn probe(
         &self,
         store: &Store,
@@ -137,7 +137,7 @@ impl Admin<'_> {
             };
             failed(rule, what, error)
         })?;
-        // Where the sites do not tell two buckets apart, the upload does.
+        // Two different buckets can have the same site ID. If our own catalog knows the upload, the target is this very bucket.
         if target.site == Some(rule.site)
             && let Some(id) = UploadId::new(&upload)
             && self.service.query(query::upload(id)).await?.is_some()

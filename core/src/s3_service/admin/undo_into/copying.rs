@@ -20,9 +20,10 @@ use crate::s3_service::undo::NOT_COPIED;
 use crate::s3_service::{Service, Source, answer};
 
 /// These properties make sense only in the source. An ACL could make the copy public.
-const OF_SOURCE: [&str; 3] = [ACL, ACL_IS_LOGGED, Properties::BUCKET_CREATED];
+const SOURCE_ONLY_PROPERTIES: [&str; 3] = [ACL, ACL_IS_LOGGED, Properties::BUCKET_CREATED];
 
 impl Restore<'_> {
+    /// Restores one object key. If its content cannot be read, that is recorded in the step and is not an error.
     pub(super) async fn write(&self, writer: &Service, step: &mut Step) -> Result<(), Failure> {
         if step.outcome != Outcome::Restore {
             return Ok(());
@@ -68,10 +69,10 @@ impl Restore<'_> {
     ) -> Result<Version, S3Error> {
         let stored = record.stored().ok_or_else(answer::unexpected)?;
         let mut properties = stored.metadata.properties().clone();
-        for name in NOT_COPIED.into_iter().chain(OF_SOURCE) {
+        for name in NOT_COPIED.into_iter().chain(SOURCE_ONLY_PROPERTIES) {
             properties.change(name, None).map_err(|_| answer::unexpected())?;
         }
-        // The catalog's name for the view cannot be hidden by a real bucket.
+        // Read through the catalog's internal name for the view, because a real bucket could have taken the view's public name.
         let path = ObjectPath { bucket: self.source.id.bucket.at(self.to), key: key.clone() };
         let length_bytes = stored.blob_bytes();
         let source = if properties.get(Properties::PIECES).is_some() || properties.is_encrypted() {

@@ -20,7 +20,7 @@ use crate::s3_service::cause::cause_of;
 use crate::s3_service::{Service, is_reserved};
 
 impl Restore<'_> {
-    /// Returns whether the destination exists.
+    /// Checks that the destination is suitable, or that the client may create it. Returns whether it exists.
     pub(super) async fn check_destination(&self) -> Result<bool, Failure> {
         let admin = self.admin;
         if self.into == self.source.id.bucket {
@@ -67,7 +67,8 @@ impl Restore<'_> {
         Ok(())
     }
 
-    /// Checks the range of keys that this page stands for. All pages together cover the whole destination.
+    /// Refuses a destination that has objects which the restore would not write. It checks only this page's range of object
+    /// keys, and all pages together cover the whole destination.
     pub(super) async fn refuse_other_keys(&self, after: Option<&Key>, page: &ContentsPage) -> Result<(), Failure> {
         let list = ListQuery {
             bucket: self.into.clone(),
@@ -83,7 +84,7 @@ impl Restore<'_> {
         other.map_or(Ok(()), |key| Err(self.not_empty(key)))
     }
 
-    /// Finds out how far an earlier attempt has come with this key.
+    /// Compares the versions to restore with those in the destination, to find what an earlier attempt has left to do.
     pub(super) async fn compare(&self, mut past: PastKey) -> Result<Step, Failure> {
         let existing = self.existing_versions(&past.key).await?;
         let copies: Vec<_> = existing.iter().rev().filter_map(VersionRecord::stored).collect();
@@ -100,7 +101,7 @@ impl Restore<'_> {
         Ok(Step { missing: past, latest, outcome })
     }
 
-    /// Latest first.
+    /// All versions of this object key in the destination, latest first.
     async fn existing_versions(&self, key: &Key) -> Result<Vec<VersionRecord>, Failure> {
         let mut all: Vec<VersionRecord> = Vec::new();
         loop {

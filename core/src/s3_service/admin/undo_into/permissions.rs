@@ -17,7 +17,7 @@ use crate::s3::tags::Tags;
 use crate::s3_service::objects::get_of;
 
 impl Restore<'_> {
-    /// The answer reveals the keys of both buckets.
+    /// Requires the permission to list both buckets, because the response reveals their object keys.
     pub(super) fn require_listings(&self, keys: &Keys) -> Result<(), S3Error> {
         let prefix = match keys {
             Keys::Prefix(prefix) => prefix.as_str(),
