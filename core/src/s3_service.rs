@@ -1,12 +1,12 @@
-//! The rules of S3: a [`Service`] takes a request from its signature to its response.
+//! The S3 API: a [`Service`] handles each request, from checking its signature to building its response.
 //!
-//! This floor may use those up to `routes`.
+//! This layer may use the layers up to `routes`.
 //!
-//! The rules are `async` functions, because most of them are a row of questions to the state machine. They still do no
-//! I/O, and need no particular executor: they wait only for the futures of a [`Host`] and an [`Exchange`], which the driver
-//! implements. With the same answers from these, they do the same.
+//! The handlers are `async` functions, because most of them are a sequence of requests to the API server's state machine. They
+//! still do no I/O, and need no particular executor: they wait only for the futures of a [`Host`] and an [`Exchange`], which the
+//! driver (the runtime or the simulator) implements. Given the same answers from these, they always behave the same.
 //!
-//! The plain interface has a service, too. It uses it to [authenticate](Service::authenticate) and
+//! Lode's HTTP API (the *plain interface*) also has a service. It uses it to [authenticate](Service::authenticate) and
 //! [authorize](Service::authorize) its clients, to [prepare a PUT](Service::prepare_plain_put), and to [send
 //! extents](Service::send_pieces).
 
@@ -18,6 +18,7 @@ mod archive;
 mod auth;
 mod borrowing;
 mod buckets;
+mod catalog_requests;
 mod cause;
 mod change_log;
 mod complete;
@@ -40,8 +41,6 @@ mod locks;
 mod markers;
 mod members;
 mod messages;
-pub mod unused_bucket;
-
 mod object_parts;
 mod objects;
 mod objects_bucket;
@@ -60,10 +59,12 @@ mod sign_on;
 mod single_part;
 mod source_queue;
 mod sources;
+mod store;
 mod sts;
 mod tagging;
 mod targets;
 mod undo;
+pub mod unused_bucket;
 mod uploads;
 mod versions;
 mod views;
@@ -80,6 +81,7 @@ use self::auth::{Client, Keys};
 use self::complete::{Completion, list_of_parts};
 use self::copy::CopyTerms;
 use self::holders::Wanted;
+use self::objects::GetOptions;
 use self::objects_bucket::ObjectsBucket;
 use self::parts::PartCopyTerms;
 use self::policy::check_anonymous;
@@ -135,7 +137,7 @@ pub use self::uploads::is_reserved;
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Settings {
-    /// The key that may do everything, and owns all buckets. Further keys are in the catalog. By default there is none.
+    /// The root key, which has all permissions and owns all buckets. Other access keys are in the catalog. By default there is none.
     pub root: Option<Arc<AccessKey>>,
     /// Whether the server has a catalog, as by default. S3 needs one; the plain interface does not.
     pub has_catalog: bool,
@@ -145,39 +147,41 @@ pub struct Settings {
     pub region: String,
     /// The domains whose subdomains name buckets, in lower case.
     pub domains: Vec<String>,
-    /// Whose pages can use the buckets without CORS rules.
+    /// The origins whose web pages may use buckets that have no CORS rules of their own.
     pub cors_origins: CorsOrigins,
     /// Whether ListBuckets leaves out the bucket `objects` while it is [unused](self::unused_bucket).
     pub hides_unused_bucket: bool,
     /// How lifecycle rules count days.
     pub calendar: Calendar,
-    /// The operator's keys for objects.
+    /// The encryption keys for objects that the operator has configured (SSE-S3).
     pub operator_keys: Option<Arc<OperatorKeys>>,
-    /// The least size of every part of an upload except the last one. The default is 5 MiB, as on S3.
+    /// The minimum size of every part of an upload except the last one. The default is 5 MiB, as on S3.
     pub min_part_bytes: u64,
-    /// Up to this size, a copied part or the only part of an upload is stored again; more is referred to. The default is 1 MiB.
+    /// Up to this size, the data of a copied part, or of the only part of an upload, is stored again. Larger data is referred to
+    /// instead. The default is 1 MiB.
     pub max_copied_bytes: u64,
     /// From this size on, copies refer to the data of an object. That costs one more blob at the first copy. The default is
     /// 16 MiB: to copy less takes a fraction of a second.
     pub large_object_bytes: u64,
-    /// Up to this many uploads that copied parts refer to, an object lists them all. With more, the copied parts stay to keep
-    /// them. The default is 14, and more counts as that.
+    /// An object with copied parts lists the uploads whose data it refers to, up to this number. If there are more, the copied
+    /// parts are retained to keep those uploads alive. The default and maximum is 14.
     pub max_listed_uploads: usize,
     /// Up to this size, an encrypted object is one blob. The default is [`MAX_SINGLE_BYTES`], and more counts as that.
     pub max_encrypted_blob_bytes: u64,
     /// How long the settings of a bucket are remembered, and so how long a change through another API server may go
     /// unnoticed by reads. Writes always ask the catalog. The default is 3 s.
     pub settings_max_age: Duration,
-    /// A checkpoint of the change log is due if that has so many more batches than its size needs. The default is 256.
+    /// A checkpoint of the change log is due when the log has this many more batches than its size needs. The default is 256.
     pub spare_batches: u64,
-    /// How long the batches stay that a checkpoint replaces: it is acknowledged before it has its last copy. The default is 30 s.
+    /// How long batches are retained after a checkpoint has replaced them, because a checkpoint is acknowledged before its last
+    /// copy is written. The default is 30 s.
     pub replaced_batches_stay: Duration,
     /// The undo window of new buckets, at most 366 days. The default is zero: they have none.
     pub default_undo: Duration,
     /// The providers of single sign-on.
     #[doc(hidden)]
     pub providers: Vec<Provider>,
-    /// The targets of events from the variables. Further ones are in the catalog.
+    /// The event targets that are configured in environment variables. Other targets are in the catalog.
     #[doc(hidden)]
     pub targets: Vec<Target>,
     /// The URL by which events name this server.
@@ -236,23 +240,25 @@ pub struct State {
 }
 
 /// Serves the clients of one interface of an API server.
+///
+/// Each write runs on its own clone of the service, which carries the state of that write.
 #[derive(Clone)]
 pub struct Service {
     host: Arc<dyn Host>,
     config: Arc<Settings>,
     owner: Arc<Owner>,
     nobody: Arc<AccessKey>,
-    /// In the service [for one write](Self::for_write): the settings of its bucket.
+    /// The settings of the bucket that is written to. Only a service [for one write](Self::for_write) has them.
     written: Option<Arc<KnownSettings>>,
-    /// In the same: who makes it.
+    /// Who makes the write, for its events.
     cause: Option<Arc<Cause>>,
-    /// In the same: what a copier has added to it.
+    /// The extra headers of the write, if it comes from an import or from replication.
     terms: Option<Arc<Terms>>,
-    /// Whether this is the service for [the steps of one change](Self::in_steps), which go into the log together.
+    /// Whether this service runs [the steps of one change](Self::in_steps), which are written to the change log together.
     logs_later: bool,
 }
 
-/// A request that is allowed and has its place.
+/// A request that is authorized, and holds one of the server's slots for requests.
 struct Context<'a> {
     request: &'a Request<'a>,
     exchange: &'a mut dyn Exchange,
@@ -261,12 +267,12 @@ struct Context<'a> {
     client: Client<'a>,
     permit: Permit,
     /// Set if a website sends an object as the page for this error.
-    stands_for: Option<&'a S3Error>,
+    page_for_error: Option<&'a S3Error>,
 }
 
 impl<'a> Context<'a> {
     /// # Errors
-    /// If there is no place for the request.
+    /// If no slot is free.
     fn new(
         request: &'a Request<'a>,
         exchange: &'a mut dyn Exchange,
@@ -275,7 +281,7 @@ impl<'a> Context<'a> {
         permit: Permit,
     ) -> Result<Self, S3Error> {
         exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
-        Ok(Self { request, exchange, payload, client, permit, stands_for: None })
+        Ok(Self { request, exchange, payload, client, permit, page_for_error: None })
     }
 
     /// The body, as the content of an object or a part.
@@ -295,9 +301,16 @@ struct Admitted {
     call: S3Call,
     login: Option<Login>,
     /// `None` for a form, whose signature is in its body.
-    allowed: Option<(Payload, Permit)>,
-    /// The service that has allowed a write, and carries it out.
+    allowed: Option<Authorization>,
+    /// The service that has authorized a write, and carries it out.
     writer: Option<Service>,
+}
+
+/// The terms on which a request was authorized.
+struct Authorization {
+    /// How the body must be checked.
+    payload: Payload,
+    permit: Permit,
 }
 
 impl Service {
@@ -337,7 +350,7 @@ impl Service {
             Err(error) if error.code() == ErrorCode::InsufficientStorage => {
                 Response::Reply(self.refusal(request, Box::pin(self.naming_kept_versions(error)).await))
             }
-            // A copier asks for ids of any form.
+            // Imports and replication ask for version IDs from other stores, which can have any format.
             Err(error) if error.message() == INVALID_ID && origin::are_wanted(&request.head) => {
                 Response::Reply(self.refusal(request, ErrorCode::NoSuchVersion.into()))
             }
@@ -358,7 +371,7 @@ impl Service {
         request.is_at_s3_address() && is_listening(&request.head, &self.domains())
     }
 
-    fn most_listed(&self) -> usize {
+    fn max_listed_uploads(&self) -> usize {
         self.config.max_listed_uploads.min(MAX_OTHER_UPLOADS)
     }
 
@@ -388,7 +401,7 @@ impl Service {
                 return Err(self.refuse(request, error).await);
             }
         };
-        if admitted.allowed.as_ref().is_some_and(|(_, permit)| permit.only_adds) {
+        if admitted.allowed.as_ref().is_some_and(|allowed| allowed.permit.only_adds) {
             return Box::pin(self.add_only(request, exchange, admitted)).await;
         }
         self.carry_out(request, exchange, admitted).await
@@ -406,11 +419,13 @@ impl Service {
         let headers: Vec<_> = others.chain([(CONDITION, &b"*"[..])]).collect();
         let conditional = Request { head: RequestHead { headers: &headers, ..request.head }, ..*request };
         self.carry_out(&conditional, exchange, admitted).await.map_err(|error| {
-            let is_ours = error.code() == ErrorCode::PreconditionFailed && request.header(CONDITION).is_none();
-            if is_ours { policy::would_destroy() } else { error }
+            let failed_added_condition =
+                error.code() == ErrorCode::PreconditionFailed && request.header(CONDITION).is_none();
+            if failed_added_condition { policy::would_destroy() } else { error }
         })
     }
 
+    /// Passes an admitted request to the handler of its operation.
     async fn carry_out(
         &self,
         request: &Request<'_>,
@@ -418,18 +433,20 @@ impl Service {
         admitted: Admitted,
     ) -> Result<Response, S3Error> {
         let Admitted { call, login, allowed, writer } = admitted;
-        let Some((payload, permit)) = allowed else {
+        let Some(Authorization { payload, permit }) = allowed else {
             let bucket = call.bucket().ok_or_else(answer::unexpected)?.clone();
             return Box::pin(self.post(request, exchange, bucket)).await.map(Response::Reply);
         };
         let cx = &mut Context::new(request, exchange, payload, Client(login.as_ref()), permit)?;
         let service = writer.as_ref().unwrap_or(self);
-        // Boxed, so that the futures around this one have little to copy.
+        // The handlers are boxed to keep this future small, because the futures around it copy it.
         match call {
             S3Call::Object { path, version, call: ObjectCall::Get { head_only, part, overrides } } => {
                 match Wanted::by(request) {
                     Some(wanted) => Box::pin(self.locate(path, wanted)).await,
-                    None => Box::pin(self.get(cx, (path, version), head_only, part, overrides)).await,
+                    None => {
+                        Box::pin(self.get(cx, path, GetOptions { version, is_head: head_only, part, overrides })).await
+                    }
                 }
             }
             S3Call::Object { path, call: ObjectCall::Put, .. } => {
@@ -445,7 +462,7 @@ impl Service {
                 path,
                 call: call @ (ObjectCall::Copy(_) | ObjectCall::CopyPart { .. } | ObjectCall::CompleteUpload { .. }),
                 ..
-            } => Box::pin(service.long_call(cx, path, call)).await,
+            } => Box::pin(service.slow_object_call(cx, path, call)).await,
             call @ (S3Call::ListBuckets(_) | S3Call::Bucket { .. } | S3Call::Object { .. }) => {
                 Box::pin(service.bucket_call(cx, call)).await.map(Response::Reply)
             }
@@ -454,19 +471,26 @@ impl Service {
 
     /// Parses the request, checks its signature, and decides whether its client may make it.
     async fn admit(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<Admitted, S3Error> {
-        let (head, domains) = (&request.head, self.domains_of(request));
-        let (login, is_signed) = if let Entrance::Console { key } = request.entrance {
-            (Some(self.login_with(key).await?), false)
+        let head = &request.head;
+        let domains = self.domains_of(request);
+        let mut is_signed = false;
+        let login = if let Entrance::Console { key } = request.entrance {
+            Some(self.login_with(key).await?)
         } else if request.is_of_replicator() {
-            (Some(self.login_with(&self.nobody).await?), false)
+            Some(self.login_with(&self.nobody).await?)
         } else {
             refuse_other_apis(head, &domains)?;
             match Claim::read_beside_token(head, &domains, self.host.time_of_day())? {
-                Some(claim) => (Some(self.authenticate(request, Proof::Signature(&claim)).await?), true),
-                None => (None, false),
+                Some(claim) => {
+                    is_signed = true;
+                    Some(self.authenticate(request, Proof::Signature(&claim)).await?)
+                }
+                None => None,
             }
         };
-        login.iter().for_each(|login| exchange.note(login.note()));
+        if let Some(login) = &login {
+            exchange.note(login.note());
+        }
         self.check_owner(head)?;
         let mut call = read_call(head, &domains)?;
         exchange.note(Note::Operation(call.operation()));
@@ -479,24 +503,29 @@ impl Service {
             Some(_) => Payload::anonymous(head)?,
         };
         let client = Client(login.as_ref());
-        if let Some(bucket) = call.bucket().filter(|_| call.writes()) {
+        if call.writes()
+            && let Some(bucket) = call.bucket()
+        {
             self.refuse_view(client, bucket).await?;
         }
         let cause = || cause::cause_of(request, client.0, cause::source_of(&call));
-        let writer = match call.writes().then(|| Need::of(&call)).flatten() {
-            Some(need) => Some(Box::pin(self.for_write(need.bucket())).await?.caused_by(cause())),
-            None => None,
-        };
+        // A write is authorized by its own service, so that the bucket's current policy decides, and not a cached one.
+        let mut writer = None;
+        if call.writes()
+            && let Some(need) = Need::of(&call)
+        {
+            writer = Some(Box::pin(self.for_write(need.bucket())).await?.caused_by(cause()));
+        }
         let service = writer.as_ref().unwrap_or(self);
         let permit = service.authorize_named(request, client, &mut call).await?;
         let writer = match writer {
             Some(writer) => Some(match Terms::read(head, &call)? {
-                Some(terms) => Box::pin(writer.on_terms((request, client), &call, terms)).await?,
+                Some(terms) => Box::pin(writer.with_copier_terms(request, client, &call, terms)).await?,
                 None => writer,
             }),
             None => None,
         };
-        Ok(Admitted { call, login, allowed: Some((payload, permit)), writer })
+        Ok(Admitted { call, login, allowed: Some(Authorization { payload, permit }), writer })
     }
 
     /// Returns the error for a request that is not admitted. After many failed logins, this waits first.
@@ -507,8 +536,8 @@ impl Service {
         error
     }
 
-    /// Refuses a request for a bucket that must belong to somebody else. Numbers of accounts have no meaning here, as in
-    /// policies.
+    /// Refuses a request that expects the bucket to have another owner. Any AWS account number is accepted, because such numbers
+    /// have no meaning in Lode, as in policies.
     fn check_owner(&self, head: &RequestHead<'_>) -> Result<(), S3Error> {
         for name in ["x-amz-expected-bucket-owner", "x-amz-source-expected-bucket-owner"] {
             let expected = head.field(name)?;
@@ -521,23 +550,28 @@ impl Service {
     }
 
     /// Handles the calls that can take minutes.
-    async fn long_call(&self, cx: &mut Context<'_>, path: ObjectPath, call: ObjectCall) -> Result<Response, S3Error> {
+    async fn slow_object_call(
+        &self,
+        cx: &mut Context<'_>,
+        path: ObjectPath,
+        call: ObjectCall,
+    ) -> Result<Response, S3Error> {
         let head = &cx.request.head;
         let work: BoxFuture<'_, _> = if let ObjectCall::Copy(source) = call {
             let terms = CopyTerms::read(head)?;
             let acl = self.acl_of_new(cx.client, &path, CannedAcl::read(head)?).await?;
-            Box::pin(self.copy(path, source, terms.of(cx.permit, acl)))
+            Box::pin(self.copy(path, source, terms.with_access(cx.permit, acl)))
         } else if let ObjectCall::CopyPart { upload, part, source } = call {
-            Box::pin(self.copy_part(path, upload, part, source, PartCopyTerms::read(head)?.of(cx.permit)))
+            Box::pin(self.copy_part(path, upload, part, source, PartCopyTerms::read(head)?.with_permit(cx.permit)))
         } else if let ObjectCall::CompleteUpload { upload } = call {
             // The body is read even if a header is wrong, so that the connection can be used again.
             let parts = list_of_parts(cx).await;
             let completion = Completion::read(head, self.url_of(cx.request, &path))?;
-            Box::pin(self.complete_upload((cx.request, cx.client), path, upload, parts?, completion))
+            Box::pin(self.complete_upload(cx.request, cx.client, path, upload, parts?, completion))
         } else {
             return Err(answer::unexpected());
         };
-        self.respond_in_time(cx, work).await
+        self.respond_with_keepalive(cx, work).await
     }
 
     /// Handles requests that need the client's connection at most for reading a document.
@@ -563,10 +597,10 @@ impl Service {
             BucketCall::Setting { setting: BucketSetting::PolicyStatus, action: SettingAction::Get } => {
                 self.policy_status(&bucket).await
             }
-            BucketCall::Setting { setting, action } => self.bucket_setting(cx, &bucket, (setting, action)).await,
+            BucketCall::Setting { setting, action } => self.bucket_setting(cx, &bucket, setting, action).await,
             BucketCall::ListVersions(list) => self.list_versions(cx, &bucket, &list).await,
             BucketCall::ListUploads(list) => self.list_uploads(cx.request, &bucket, &list).await,
-            // These come without a signature in their head, and are handled apart.
+            // A form has its signature in the body, and `carry_out` handles it. One with a signed head is refused.
             BucketCall::PostObject => Err(ErrorCode::AccessDenied.into()),
         }
     }

@@ -23,12 +23,12 @@ impl Service {
         sent: Option<CannedAcl>,
     ) -> Result<Option<Acl>, S3Error> {
         let settings = self.settings(&path.bucket).await?;
-        let is_within = match client.grants().map_or(client.access(), |grants| grants.access.as_ref()) {
+        let has_write_permission = match client.grants().map_or(client.access(), |grants| grants.access.as_ref()) {
             Some(access) => access.may(Right::Write, &path.bucket, path.key.as_str()),
             // An ACL names keys, so what a user stores belongs to the owner of the bucket.
             None => client.grants().is_some(),
         };
-        settings.guard().acl_of_new(sent, client.signer().as_ref(), is_within)
+        settings.guard().acl_of_new(sent, client.signer().as_ref(), has_write_permission)
     }
 
     /// Reads or changes the list of a bucket.
@@ -54,12 +54,13 @@ impl Service {
     pub(super) async fn object_acl(
         &self,
         cx: &mut Context<'_>,
-        (path, version): (&ObjectPath, Option<&VersionId>),
+        path: &ObjectPath,
+        version: Option<&VersionId>,
         action: SettingAction,
     ) -> Result<Reply, S3Error> {
         let guard = BucketGuard::of(&self.current_settings(&path.bucket).await?);
         let (head, id) = self.look_at_version(path, version).await?;
-        // The new version may belong to somebody else.
+        // The object may have been replaced since the request was authorized, and the new version may have another owner.
         cx.permit.check(head.version)?;
         let private = Acl::private(User::BucketOwner);
         // While a bucket uses no ACLs, its owner owns all objects.
@@ -81,8 +82,8 @@ impl Service {
         }
     }
 
-    /// The list that a client sends in a header or a body. `None` if the bucket uses no ACLs, and the client sends what holds
-    /// anyway.
+    /// Reads and validates the ACL that a client sends in a header or in the body. Returns `None` if the bucket has ACLs disabled
+    /// and the client's ACL would change nothing.
     async fn new_acl(
         &self,
         cx: &mut Context<'_>,
@@ -105,6 +106,7 @@ impl Service {
                     // After each copy, s3cmd sends the list of the source.
                     CannedAcl::Private
                 }
+                // Any other document is refused like a public canned ACL.
                 SettingAction::Get | SettingAction::Put | SettingAction::Delete => CannedAcl::PublicRead,
             };
             return Ownership::check_without_acls(Some(name)).map(|()| None);

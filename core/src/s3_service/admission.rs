@@ -1,5 +1,7 @@
-//! Decides whether a request to the plain interface may go on, before anything of its body is read. The [rule](KeyRule) says
-//! whether its client needs a key. The client is then authenticated and authorized as for S3.
+//! Decides whether a request to the HTTP API (the *plain interface*) may proceed, before any of its body is read.
+//!
+//! The [key rule](KeyRule) says whether the client needs an access key. If so, the client is authenticated and authorized as for
+//! S3.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -16,6 +18,7 @@ use crate::routes::access::{AccessResource, KeyRule, Need, refuses_other_pages};
 use crate::routes::console::SESSION_HEADER;
 use crate::routes::keys::{KeyChange, KeyResource};
 use crate::routes::registry::{Right, Routed};
+use crate::s3::request::RequestHead;
 use crate::s3::signature::Payload;
 
 /// How a request has come to the plain interface.
@@ -26,7 +29,7 @@ pub struct Arrival<'a> {
     pub is_console: bool,
     /// See [`is_of_another_page`](crate::routes::access::is_of_another_page).
     pub is_of_another_page: bool,
-    /// Is called when the client has proven to have a key, also if that may not do this.
+    /// Called once the client is authenticated, even if its request is then denied.
     pub note_login: &'a (dyn Fn(&Login) + Sync),
 }
 
@@ -36,7 +39,7 @@ pub struct Arrival<'a> {
 pub struct Admission {
     /// How the body must be checked, if the client was admitted by its key.
     pub payload: Option<Payload>,
-    /// Whether the answer may have the content of an object, which must not use the key of the person who opens it.
+    /// Whether browsers must sandbox the response. It may be a stored web page, which must not act with its reader's access key.
     pub is_sandboxed: bool,
     /// For a write of an object: the service with the settings that its bucket has now.
     pub writer: Option<Service>,
@@ -47,11 +50,11 @@ pub struct Admission {
 pub enum Rejection {
     /// The client has sent no key or session (`is_missing`), or a wrong one. HTTP: 401.
     Unauthorized { is_missing: bool, is_session: bool, message: String },
-    /// This key lacks the rights. HTTP: 403.
+    /// This key lacks the permission. HTTP: 403.
     Rights(Arc<AccessKey>),
     /// The policy of the bucket `objects` denies it. HTTP: 403.
     Policy,
-    /// Credentials that expire would hand out lasting access. HTTP: 403.
+    /// Temporary credentials would be used to grant permanent access. HTTP: 403.
     Expiring { message: String },
     /// A web page of another origin has sent it. HTTP: 403.
     OtherOrigin,
@@ -79,7 +82,8 @@ impl Service {
     #[doc(hidden)]
     pub async fn admit_plain(&self, request: &Request<'_>, arrival: Arrival<'_>) -> Result<Admission, Rejection> {
         let Arrival { routed, is_console, is_of_another_page, .. } = arrival;
-        let (method, target, right) = (request.head.method, request.head.target, routed.right());
+        let RequestHead { method, target, .. } = request.head;
+        let right = routed.right();
         let has_session = is_console && (right == Right::Session || request.header(SESSION_HEADER).is_some());
         if (has_session || right == Right::OwnPage) && is_of_another_page {
             return Err(Rejection::OtherOrigin);
@@ -90,21 +94,25 @@ impl Service {
         }
         let purpose = Purpose::of(routed, method, target);
         let mut rule = if is_console { KeyRule::Closed } else { self.key_rule() };
-        let mut doubt = None;
+        let mut catalog_failure = None;
         if matches!(rule, KeyRule::Unknown | KeyRule::Doubtful) && purpose != Purpose::Operating {
             match self.is_key_required().await {
                 Ok(is_required) => rule = if is_required { KeyRule::Closed } else { KeyRule::Open },
-                Err(refusal) => (rule, doubt) = (self.key_rule(), Some(refusal)),
+                Err(refusal) => {
+                    rule = self.key_rule();
+                    catalog_failure = Some(refusal);
+                }
             }
         }
         let allowed = purpose.allowed(rule);
         if is_of_another_page && need == Need::Operator && refuses_other_pages(method, allowed != Allowed::Anybody) {
             return Err(Rejection::OtherOrigin);
         }
-        let has_proof = request.authorization().is_some();
-        // Without a key, the client must hear what is wrong with the catalog: the store may well be open.
-        if let Some(doubt) = doubt.filter(|_| allowed == Allowed::Nobody || (allowed == Allowed::Key && !has_proof)) {
-            return Err(Rejection::Undecided(doubt));
+        let has_credentials = request.authorization().is_some();
+        let is_locked_out = allowed == Allowed::Nobody || (allowed == Allowed::Key && !has_credentials);
+        // The store may well need no access key, so report the catalog's failure instead of asking for a key.
+        if is_locked_out && let Some(failure) = catalog_failure {
+            return Err(Rejection::Undecided(failure));
         }
         // Where a key is required, a client without one causes no work for the catalog.
         let mut writer = if allowed == Allowed::Anybody { self.writer(request).await? } else { None };
@@ -126,11 +134,11 @@ impl Service {
         }
         if purpose == Purpose::Granting
             && !login.as_ref().is_some_and(|login| login.is_root)
-            && let Err(doubt) = self.confirm_catalog().await
-            // An open interface has not looked at the key yet.
+            && let Err(failure) = self.confirm_catalog().await
+            // The root key is exempt. If no access key was required, the client has not been authenticated yet.
             && (login.is_some() || !self.log_in(request, arrival).await.is_ok_and(|login| login.is_root))
         {
-            return Err(Rejection::Undecided(doubt));
+            return Err(Rejection::Undecided(failure));
         }
         let is_sandboxed = needs_key && matches!(need, Need::Objects { .. });
         let writer = writer.map(|writer| writer.caused_by(cause_of(request, login.as_ref(), Source::Request)));
@@ -142,7 +150,7 @@ impl Service {
         self.for_plain_write(request).await.map_err(Rejection::Undecided)
     }
 
-    /// Decides about a request that needs no key. Returns the login if it needs one all the same.
+    /// Decides about a request that needs no key. Returns a login if the bucket policy has made one necessary.
     async fn decide_for_anybody(
         &self,
         request: &Request<'_>,
@@ -154,11 +162,12 @@ impl Service {
         self.decide(request, Some(&login), None).await.map(|()| Some(login))
     }
 
-    /// Checks the rights of the client, and the policy. `need` is `None` if no key is required.
+    /// Checks the client's permissions and the bucket policy. `need` is `None` if no key is required.
     async fn decide(&self, request: &Request<'_>, login: Option<&Login>, need: Option<&Need>) -> Result<(), Rejection> {
         let mut decided = self.authorize(request, login, Action::of_route(need)).await;
         if matches!(decided, Err(Denial::Undecided(_))) && self.objects_policy_can_deny().is_none() {
-            let _stays_undecided = Box::pin(self.is_key_required()).await;
+            // This call also loads the policy. If it fails, the second attempt stays undecided too.
+            let _ = Box::pin(self.is_key_required()).await;
             decided = self.authorize(request, login, Action::of_route(need)).await;
         }
         decided.map(drop).map_err(|denial| match (denial, login) {

@@ -1,4 +1,4 @@
-//! Responses in the format of S3.
+//! Builds S3 responses and error documents, and keeps the connection alive during slow operations.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -22,7 +22,7 @@ use crate::s3::time::HttpDate;
 pub(super) const REQUEST_ID: &str = "x-amz-request-id";
 
 /// The longest time without data for a client whose request takes long. boto3 gives up after a minute.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Elements of an error that are also headers: they say that a missing object is a delete marker.
 const MARKER_HEADERS: [(&str, &str); 3] =
@@ -31,7 +31,7 @@ const MARKER_HEADERS: [(&str, &str); 3] =
 /// The start of every document.
 const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
-/// A document, and the version that it is about.
+/// The XML result of a slow operation, with the values for its response headers.
 pub(super) struct Document {
     xml: String,
     version: Option<VersionId>,
@@ -63,17 +63,22 @@ impl Document {
         Self { source, ..self }
     }
 
-    /// Adds the own number of the version, if the client is told it.
+    /// Adds Lode's internal number of the version. Only imports and replication get it.
     pub(super) fn numbered(self, number: Option<Version>) -> Self {
         Self { number, ..self }
     }
 
     fn into_reply(self) -> Reply {
-        let reply = with_encryption_headers(with_version(xml(self.xml), self.version.as_ref()), &self.encryption);
-        let reply = with_number(reply, self.number);
-        let source = self.source.as_ref().map(|source| ("x-amz-copy-source-version-id", source.as_str()));
-        let expiration = self.expiration.as_deref().map(|expiration| (EXPIRATION, expiration));
-        source.into_iter().chain(expiration).fold(reply, |reply, (name, value)| reply.header(name, value))
+        let mut reply = with_version(xml(self.xml), self.version.as_ref());
+        reply = with_encryption_headers(reply, &self.encryption);
+        reply = with_number(reply, self.number);
+        if let Some(source) = &self.source {
+            reply = reply.header("x-amz-copy-source-version-id", source.as_str());
+        }
+        if let Some(expiration) = &self.expiration {
+            reply = reply.header(EXPIRATION, expiration);
+        }
+        reply
     }
 }
 
@@ -91,9 +96,12 @@ pub(super) fn with_version(reply: Reply, version: Option<&VersionId>) -> Reply {
     }
 }
 
-/// Adds the own number of a new version, if the client is told it.
+/// Adds Lode's internal number of a new version. Only imports and replication get it.
 pub(super) fn with_number(reply: Reply, number: Option<Version>) -> Reply {
-    number.iter().fold(reply, |reply, number| reply.header(NUMBER, &number.to_string()))
+    match number {
+        Some(number) => reply.header(NUMBER, &number.to_string()),
+        None => reply,
+    }
 }
 
 /// A response without a body.
@@ -126,15 +134,16 @@ pub(super) fn unexpected() -> S3Error {
     ErrorCode::InternalError.into()
 }
 
-/// Makes this the head of the page for an error, if there is one.
-pub(super) fn standing_for(error: Option<&S3Error>, mut head: Head) -> Head {
+/// Gives the head of a website's error page the status and code of the error. Without an error, the head is unchanged.
+pub(super) fn as_error_page(error: Option<&S3Error>, mut head: Head) -> Head {
     let Some(error) = error else { return head };
-    (head.status, head.error) = (error.status(), Some(error.clone()));
+    head.status = error.status();
+    head.error = Some(error.clone());
     head.header("x-amz-error-code", error.code().as_str())
 }
 
 /// Adds the headers that tell a client how to try again.
-pub(super) fn with_advice(mut head: Head, error: &S3Error) -> Head {
+pub(super) fn with_retry_headers(mut head: Head, error: &S3Error) -> Head {
     if error.status() == 503 {
         head = head.header("retry-after", "1");
     }
@@ -150,13 +159,13 @@ impl Service {
         HttpDate(written.min(self.host.time_of_day()))
     }
 
-    /// Gives a response its id. That of an error has it already, and repeats it in its body.
+    /// Adds a random request ID to a response. An error response already has one, which its body repeats.
     pub(super) fn identified(&self, head: Head) -> Head {
-        self.identified_as(None, head)
+        self.with_request_id(None, head)
     }
 
     /// Uses the request's ID, if it has one.
-    fn identified_as(&self, id: Option<u64>, head: Head) -> Head {
+    fn with_request_id(&self, id: Option<u64>, head: Head) -> Head {
         if head.error.is_some() {
             return head;
         }
@@ -167,10 +176,10 @@ impl Service {
     pub(super) fn with_id(&self, id: Option<u64>, response: Response) -> Response {
         match response {
             Response::Reply(Reply { head, body }) => {
-                Response::Reply(Reply { head: self.identified_as(id, head), body })
+                Response::Reply(Reply { head: self.with_request_id(id, head), body })
             }
             Response::Head { head, length_bytes } => {
-                Response::Head { head: self.identified_as(id, head), length_bytes }
+                Response::Head { head: self.with_request_id(id, head), length_bytes }
             }
             Response::Located(_) | Response::Sent => response,
         }
@@ -179,21 +188,22 @@ impl Service {
     /// Responds with the document that `work` produces. If that takes long, the response starts early, and white space
     /// keeps the client from giving up. A failure is then reported in the body after a status of 200, as S3 does, and the
     /// headers about the object are left out. If the client disconnects, the work is dropped.
-    pub(super) async fn respond_in_time(
+    pub(super) async fn respond_with_keepalive(
         &self,
         cx: &mut Context<'_>,
         mut work: BoxFuture<'_, Result<Document, S3Error>>,
     ) -> Result<Response, S3Error> {
-        if let Some(outcome) = self.host.within(SILENCE_MAX, &mut work).await {
+        if let Some(outcome) = self.host.within(KEEPALIVE_INTERVAL, &mut work).await {
             return outcome.map(|document| Response::Reply(document.into_reply()));
         }
-        cx.exchange.begin(self.identified_as(cx.request.id, Head::new(200).header("content-type", "application/xml")));
+        cx.exchange
+            .begin(self.with_request_id(cx.request.id, Head::new(200).header("content-type", "application/xml")));
         let mut filler = DECLARATION;
         let outcome = loop {
             if !cx.exchange.write(filler.as_bytes()).await {
                 return Ok(Response::Sent);
             }
-            match self.host.within(SILENCE_MAX, &mut work).await {
+            match self.host.within(KEEPALIVE_INTERVAL, &mut work).await {
                 Some(outcome) => break outcome,
                 None => filler = " ",
             }
@@ -216,13 +226,14 @@ impl Service {
         let subject = ErrorSubject::of(&request.head, &self.domains_of(request));
         let error = subject.complete(error);
         let mut head =
-            self.identified_as(request.id, Head::new(error.status())).header("content-type", "application/xml");
+            self.with_request_id(request.id, Head::new(error.status())).header("content-type", "application/xml");
         head.is_quiet = error.status() < 500 && !request.is_at_s3_address() && request.header(QUIET_HEADER).is_some();
-        head = with_advice(head, &error);
+        head = with_retry_headers(head, &error);
         let is_marker = error.detail("DeleteMarker") == Some("true");
         for (detail, name) in MARKER_HEADERS {
-            // The version that is missing is the client's own text, and no header.
-            if let Some(value) = error.detail(detail).filter(|_| detail != "VersionId" || is_marker) {
+            // Unless it names a delete marker, the version ID is text from the client, and must not become a header.
+            let is_client_text = detail == "VersionId" && !is_marker;
+            if !is_client_text && let Some(value) = error.detail(detail) {
                 head = head.header(name, value);
             }
         }

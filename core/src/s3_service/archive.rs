@@ -1,5 +1,5 @@
-//! Finds the objects of an archive for the console, one at a time. The key must be allowed to list each folder and to read each
-//! object, as if it sent these calls itself.
+//! Finds the objects for an archive that a user downloads from the console, one at a time. The user's access key must be allowed
+//! to list each folder and to read each object, as if it sent these S3 calls itself.
 
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -27,10 +27,10 @@ use crate::s3::call::S3Call;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
 
-/// How long a check goes on. A person waits for it.
+/// The time limit of a check. It is short, because the user waits for it.
 const CHECK_TIME: Duration = Duration::from_secs(3);
 
-/// How often an object is looked up that is replaced each time before it is read.
+/// How often to look up an object that keeps being replaced before it can be read.
 const ATTEMPTS: usize = 8;
 
 /// The objects of a [`Selection`] that are still to come.
@@ -49,11 +49,23 @@ pub struct Archive<'a> {
 
 /// A file or an empty folder.
 pub struct ArchiveEntry<T> {
-    /// It is safe to unpack. That of a folder ends with a slash.
+    /// The path in the archive, which is safe to unpack. A folder's path ends with a slash.
     pub path: String,
     pub written: WallTime,
     pub size_bytes: u64,
     pub content: T,
+}
+
+struct NextKey {
+    key: Key,
+    /// Whether the key comes from the listing of a folder, and was not selected by name.
+    is_listed: bool,
+}
+
+struct OpenedObject<T> {
+    written: WallTime,
+    size_bytes: u64,
+    content: T,
 }
 
 /// What a check has found.
@@ -61,7 +73,7 @@ pub struct ArchiveEntry<T> {
 pub struct ArchiveCheck {
     pub files: u64,
     pub bytes: u64,
-    /// Whether it came to the end in its time.
+    /// Whether the check has seen all objects within its time limit.
     pub is_complete: bool,
 }
 
@@ -104,12 +116,14 @@ impl Archive<'_> {
         matches!(self.request.head.parameter("check"), Ok(Some(_)))
     }
 
-    /// Goes through the objects for a moment, without their content. A browser cannot say why a download has failed.
+    /// Checks as many objects as the time limit allows, without reading their content. The console does this first, because a
+    /// browser cannot say why a download has failed.
     ///
     /// # Errors
     /// The same as for [`next`](Self::next).
     pub async fn check(mut self) -> Result<ArchiveCheck, S3Error> {
-        let (end, mut found) = (self.service.host.now() + CHECK_TIME, ArchiveCheck::default());
+        let end = self.service.host.now() + CHECK_TIME;
+        let mut found = ArchiveCheck::default();
         while self.service.host.now() < end {
             let Some(entry) = self.next(&|_| core::future::ready(Ok(()))).await? else {
                 return Ok(ArchiveCheck { is_complete: true, ..found });
@@ -128,14 +142,14 @@ impl Archive<'_> {
         &mut self,
         open: &impl Fn(Vec<Source>) -> F,
     ) -> Result<Option<ArchiveEntry<T>>, S3Error> {
-        while let Some((key, is_listed)) = self.next_key().await? {
+        while let Some(NextKey { key, is_listed }) = self.next_key().await? {
             // A catalog and disks that answer from memory would never let another request run.
             self.service.host.yield_now().await;
             let path = ObjectPath { bucket: self.selection.bucket.clone(), key };
-            let (written, size_bytes, content) = match self.open_current(&path, open).await {
+            let OpenedObject { written, size_bytes, content } = match self.open_current(&path, open).await {
                 // It was deleted after the listing, so the folder no longer has it.
                 Err(error) if is_listed && error.code() == ErrorCode::NoSuchKey => continue,
-                opened => opened.map_err(|error| self.about(path.key.as_str(), error))?,
+                opened => opened.map_err(|error| self.naming_object(path.key.as_str(), error))?,
             };
             let name = path.key.as_str().strip_prefix(&self.selection.folder).unwrap_or_default();
             let path = self.names.path_of(name, size_bytes == 0);
@@ -145,23 +159,24 @@ impl Archive<'_> {
                 return Ok(Some(ArchiveEntry { path, written, size_bytes, content }));
             }
         }
-        if self.has_entries { Ok(None) } else { Err(self.about(&self.selection.folder, empty_folder())) }
+        if self.has_entries { Ok(None) } else { Err(self.naming_object(&self.selection.folder, empty_folder())) }
     }
 
-    /// Also says whether the key comes from a listing.
-    async fn next_key(&mut self) -> Result<Option<(Key, bool)>, S3Error> {
+    async fn next_key(&mut self) -> Result<Option<NextKey>, S3Error> {
         loop {
             if let Some(key) = self.listed.pop_front() {
-                return Ok(Some((key, true)));
+                return Ok(Some(NextKey { key, is_listed: true }));
             }
             if let Some(query) = self.next_page.take() {
-                self.list(&query).await.map_err(|error| self.about(&query.prefix, error))?;
+                self.list(&query).await.map_err(|error| self.naming_object(&query.prefix, error))?;
                 continue;
             }
             let Some(name) = self.selected.next() else { return Ok(None) };
-            let (bucket, prefix) = (self.selection.bucket.clone(), format!("{}{name}", self.selection.folder));
+            let bucket = self.selection.bucket.clone();
+            let prefix = format!("{}{name}", self.selection.folder);
             if !is_folder(name) {
-                return Ok(Some((prefix.parse().map_err(|_| Selection::malformed())?, false)));
+                let key = prefix.parse().map_err(|_| Selection::malformed())?;
+                return Ok(Some(NextKey { key, is_listed: false }));
             }
             self.next_page = Some(ListQuery { bucket, prefix, delimiter: None, after: None, limit: MAX_PAGE });
         }
@@ -183,7 +198,7 @@ impl Archive<'_> {
         &self,
         path: &ObjectPath,
         open: &impl Fn(Vec<Source>) -> F,
-    ) -> Result<(WallTime, u64, T), S3Error> {
+    ) -> Result<OpenedObject<T>, S3Error> {
         let service = self.service;
         let attempt = || async {
             let (bucket, permit) = self.authorize(get_of(path)).await?;
@@ -200,11 +215,9 @@ impl Archive<'_> {
             } else {
                 vec![Source::version(path.clone(), head.version, size_bytes)]
             };
-            Ok::<_, S3Error>((
-                head.metadata.properties().modified(head.written),
-                size_bytes,
-                open(sources).await.map_err(|refusal| gone_or(&refusal))?,
-            ))
+            let written = properties.modified(head.written);
+            let content = open(sources).await.map_err(|refusal| gone_or(&refusal))?;
+            Ok::<_, S3Error>(OpenedObject { written, size_bytes, content })
         };
         for _ in 0..ATTEMPTS {
             match attempt().await {
@@ -215,7 +228,8 @@ impl Archive<'_> {
         Err(replaced(ErrorCode::NoSuchVersion.into()))
     }
 
-    /// Decides with the rights that the key has now: a download may take hours. Also returns the bucket or view to read.
+    /// Authorizes a call with the access key's current permissions, because a download may take hours. Also returns the bucket or
+    /// view to read.
     async fn authorize(&self, mut call: S3Call) -> Result<(Bucket, Permit), S3Error> {
         if is_reserved(&self.selection.bucket) {
             return Err(ErrorCode::AccessDenied.into());
@@ -225,7 +239,8 @@ impl Archive<'_> {
         Ok((call.bucket().ok_or_else(answer::unexpected)?.clone(), permit))
     }
 
-    fn about(&self, name: &str, error: S3Error) -> S3Error {
+    /// Prefixes the error's message with the object or folder that it concerns.
+    fn naming_object(&self, name: &str, error: S3Error) -> S3Error {
         // XML cannot have most control characters.
         let message = format!("{}/{}: {}", self.selection.bucket, name.replace(char::is_control, "?"), error.message());
         error.with_message(message)

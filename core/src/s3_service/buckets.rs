@@ -1,6 +1,7 @@
-//! Creates, deletes and lists buckets, and reports their settings.
+//! Creates, deletes and lists buckets.
 
-use alloc::borrow::ToOwned as _;
+mod configuration;
+
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -8,22 +9,16 @@ use alloc::vec::Vec;
 
 use super::auth::Client;
 use super::{Context, Exchange, Reply, Request, Service, answer, is_reserved};
-use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::base::time::WallTime;
-use crate::catalog::changes::Watched;
-use crate::catalog::outbox::Rule;
-use crate::catalog::query::{self, Deleted, Query};
-use crate::catalog::{BucketLock, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, history};
+use crate::catalog::query::{self, Deleted};
+use crate::catalog::{BucketLock, BucketRecord, BucketSettings};
 use crate::object::{Bucket, ObjectPath};
-use crate::s3::access::BucketGuard;
 use crate::s3::access::{Need, denied};
 use crate::s3::acl::{Acl, CannedAcl, Ownership, User};
 use crate::s3::answer::{self as documents, ListedBucket};
 use crate::s3::body::{CreateBucket, Versioning};
 use crate::s3::call::{BucketCall, BucketSetting, ListBuckets, S3Call, SettingAction};
 use crate::s3::error::{ErrorCode, S3Error};
-use crate::s3::lifecycle;
-use crate::s3::notification;
 use crate::s3::origin;
 use crate::s3::request::RequestHead;
 use crate::s3_service::unused_bucket;
@@ -31,34 +26,6 @@ use crate::s3_service::unused_bucket;
 const REGION_HEADER: &str = "x-amz-bucket-region";
 
 impl Service {
-    /// Sends a request to the catalog. It fails with an unknown outcome if what it changes is not in the change log.
-    pub(super) async fn ask_catalog(&self, what: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
-        let is_logged = Watched::of(history::unwrapped(&what).0).is_some() || history::is_change(&what);
-        let answer = self.ask_machine(self.attributed(what)).await?;
-        if is_logged {
-            self.log_for_client().await?;
-        }
-        Ok(answer)
-    }
-
-    /// Like [`ask_catalog`](Self::ask_catalog), with the answer that the type names.
-    pub(super) async fn query<T>(&self, query: Query<T>) -> Result<T, S3Error> {
-        let (request, answer) = query.split();
-        answer.of(self.ask_catalog(request).await?).map_err(|_| answer::unexpected())
-    }
-
-    /// Sends a request to the catalog, and leaves the change log alone.
-    pub(super) async fn ask_machine(&self, what: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
-        match answer::granted(self.host.ask(VersionOperation::AskCatalog(what)).await)? {
-            VersionResponse::Catalog(answer) => Ok(answer),
-            VersionResponse::Written { .. }
-            | VersionResponse::Deleted { .. }
-            | VersionResponse::Removed
-            | VersionResponse::Head(_)
-            | VersionResponse::Pieces(_) => Err(answer::unexpected()),
-        }
-    }
-
     /// Fails if the bucket does not exist.
     pub(super) async fn require_bucket(&self, bucket: &Bucket) -> Result<(), S3Error> {
         self.bucket_record(bucket).await.map(drop)
@@ -84,19 +51,19 @@ impl Service {
             buckets.retain(|record| record.bucket != Bucket::objects());
         }
         let sees_all = self.decide_globally(request, client, "ListAllMyBuckets");
-        let sees = |bucket| {
-            client
-                .grants()
-                .map_or(client.access().is_some_and(|access| access.sees(bucket)), |grants| grants.sees(bucket))
+        let has_access = |bucket: &Bucket| match client.grants() {
+            Some(grants) => grants.sees(bucket),
+            None => client.access().is_some_and(|access| access.sees(bucket)),
         };
-        let visible =
-            buckets.iter().filter(|record| !is_reserved(&record.bucket) && (sees_all.is_ok() || sees(&record.bucket)));
-        let visible: Vec<_> = visible.cloned().collect();
-        // MinIO refuses a user who sees none. The console would have nothing to show.
-        let is_refused = visible.is_empty()
+        buckets.retain(|record| !is_reserved(&record.bucket) && (sees_all.is_ok() || has_access(&record.bucket)));
+        // Like MinIO, refuse a user who sees no bucket. The console gets the empty list instead.
+        let is_refused = buckets.is_empty()
             && request.is_at_s3_address()
             && client.grants().is_some_and(|grants| grants.access.is_none() || !grants.limits.is_empty());
-        sees_all.err().filter(|_| is_refused).map_or(Ok(visible), |why| Err(denied(why)))
+        match sees_all {
+            Err(reason) if is_refused => Err(denied(reason)),
+            Ok(_) | Err(_) => Ok(buckets),
+        }
     }
 
     pub(super) async fn list_buckets(
@@ -115,7 +82,8 @@ impl Service {
         let listed: Vec<_> =
             buckets.iter().map(|record| ListedBucket { name: &record.bucket, created: created(record) }).collect();
         let page = listed.get(..list.limit).unwrap_or(&listed);
-        let next = page.last().filter(|_| page.len() < listed.len()).map(|last| last.name);
+        let is_truncated = page.len() < listed.len();
+        let next = if is_truncated { page.last().map(|last| last.name) } else { None };
         Ok(answer::xml(list.answer(&self.config.region, &self.owner, page, next)))
     }
 
@@ -126,9 +94,10 @@ impl Service {
             && unused_bucket::is_unused(&self.current_settings(bucket).await?))
     }
 
-    /// Creates a bucket. If it exists already, the answer is the same, as in the region `us-east-1` of Amazon S3, and
-    /// nothing changes. Only with settings for the new bucket it is an error, except if an earlier request has failed while it
-    /// enabled locks: then this one goes on.
+    /// Creates a bucket. If the bucket exists already, the request succeeds and changes nothing, as in Amazon S3's `us-east-1`.
+    ///
+    /// A request with settings fails for an existing bucket. The exception is the retry of a request that failed while it enabled
+    /// Object Lock: the retry finishes the work.
     pub(super) async fn create_bucket(
         &self,
         cx: &mut Context<'_>,
@@ -150,9 +119,10 @@ impl Service {
         let wanted: Vec<(BucketSetting, String)> = [tags, ownership, acl].into_iter().flatten().collect();
         let has_settings = has_locks || !wanted.is_empty();
         if let Some(grants) = cx.client.grants() {
-            let of_locks = [BucketSetting::ObjectLock, BucketSetting::Versioning].into_iter().filter(|_| has_locks);
+            let lock_settings: &[_] =
+                if has_locks { &[BucketSetting::ObjectLock, BucketSetting::Versioning] } else { &[] };
             let context = self.policy_context(cx.request, &cx.request.head, cx.client);
-            for setting in wanted.iter().map(|(setting, _)| *setting).chain(of_locks) {
+            for setting in wanted.iter().map(|(setting, _)| *setting).chain(lock_settings.iter().copied()) {
                 let call = S3Call::Bucket {
                     bucket: bucket.clone(),
                     call: BucketCall::Setting { setting, action: SettingAction::Put },
@@ -165,7 +135,8 @@ impl Service {
                  that can read and write the whole bucket.";
             return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
         }
-        let (steps, window) = (self.in_steps(), self.first_window(cx, &bucket)?);
+        let steps = self.in_steps();
+        let window = self.first_window(cx, &bucket)?;
         let is_new = steps.query(query::create_bucket(bucket.clone())).await?;
         let rest = async {
             let is_first = is_new || (!window.is_zero() && steps.is_hidden(&bucket).await?);
@@ -188,8 +159,9 @@ impl Service {
             let (name, value) = unused_bucket::CREATED;
             self.set_setting_named(bucket, name, Some(value)).await?;
         } else if !is_new && (has_locks || !wanted.is_empty()) {
-            let there = self.current_settings(bucket).await?;
-            match Unfinished::of(&there, &wanted).filter(|_| has_locks) {
+            let existing = self.current_settings(bucket).await?;
+            let unfinished = if has_locks { Unfinished::detect(&existing, &wanted) } else { None };
+            match unfinished {
                 None => return Err(ErrorCode::BucketAlreadyOwnedByYou.into()),
                 Some(Unfinished::Log) => return Ok(()),
                 Some(Unfinished::Settings) => {}
@@ -217,7 +189,7 @@ impl Service {
 
     pub(super) async fn head_bucket(&self, request: &Request<'_>, bucket: &Bucket) -> Result<Reply, S3Error> {
         self.require_bucket(bucket).await?;
-        // Clients without a key must not cause so much work.
+        // A flush is expensive, so unauthenticated clients must not cause one.
         if request.head.header(origin::FLUSH)?.is_some() && request.head.header("authorization")?.is_some() {
             Box::pin(self.flush_versions(bucket)).await?;
         }
@@ -225,8 +197,8 @@ impl Service {
         if origin::are_wanted(&request.head) { self.with_sites(request, reply, bucket).await } else { Ok(reply) }
     }
 
-    /// Adds the region to the refusal of a request, if that is a HEAD of a bucket. The SDK for Go asks so, without a key. All
-    /// buckets have the same region, so it says nothing about this one.
+    /// Adds the region to a refused HeadBucket, because the Go SDK discovers regions with an unsigned one. All buckets have the
+    /// same region, so this reveals nothing about the bucket.
     pub(super) fn add_region(&self, request: &Request<'_>, exchange: &mut dyn Exchange) {
         let call = S3Call::read(&request.head, &self.domains());
         if matches!(call, Ok(S3Call::Bucket { call: BucketCall::Head, .. })) {
@@ -240,7 +212,10 @@ impl Service {
         let of_host = RequestHead { method: "GET", target: b"/", headers: &[("host", host.as_bytes())] };
         let names_bucket = matches!(S3Call::bucket_named_in(&of_host, &self.domains()), Ok(Some(_)));
         let whole = path.to_url_path();
-        let rest = whole.split_once('/').filter(|_| names_bucket).map_or(&*whole, |(_, key)| key);
+        let rest = match whole.split_once('/') {
+            Some((_bucket, key)) if names_bucket => key,
+            Some(_) | None => &whole,
+        };
         format!("{}://{host}/{rest}", if request.tls.is_some() { "https" } else { "http" })
     }
 
@@ -248,82 +223,6 @@ impl Service {
         self.require_bucket(bucket).await?;
         Ok(answer::xml(documents::location(&self.config.region)))
     }
-
-    pub(super) async fn bucket_setting(
-        &self,
-        cx: &mut Context<'_>,
-        bucket: &Bucket,
-        (setting, action): (BucketSetting, SettingAction),
-    ) -> Result<Reply, S3Error> {
-        let settings = self.current_settings(bucket).await?;
-        match (setting, action) {
-            (BucketSetting::Versioning, SettingAction::Get) => {
-                return Ok(answer::xml(documents::versioning(settings.record.rules().mode())));
-            }
-            (BucketSetting::Versioning, SettingAction::Put) => {
-                let versioning = Versioning::read(&cx.document().await?)?;
-                self.set_versioning(bucket, versioning).await?;
-                return Ok(answer::empty(200));
-            }
-            (BucketSetting::ObjectLock, SettingAction::Put) => {
-                let lock = BucketLock::read(&cx.document().await?)?;
-                lock.check_change(settings.record.lock, cx.client.governing(bucket))?;
-                self.configure_locks(bucket, lock).await?;
-                return Ok(answer::empty(200));
-            }
-            (BucketSetting::Notification, SettingAction::Get) => {
-                return Ok(answer::xml(notification::to_xml(&Rule::all_of(&settings))));
-            }
-            (BucketSetting::Notification, SettingAction::Put) => {
-                return self.set_event_rules(&settings, &cx.document().await?).await;
-            }
-            (_, SettingAction::Get) => {
-                if let Some(kept) = settings.get(setting.name()) {
-                    return Ok(with_headers_of(setting, answer::xml(kept.to_owned())));
-                }
-            }
-            (_, SettingAction::Put) => {
-                if setting == BucketSetting::Lifecycle {
-                    lifecycle::check_transition_minimum(&cx.request.head)?;
-                }
-                let kept = setting.accept(&cx.document().await?)?;
-                if setting == BucketSetting::Encryption {
-                    self.require_operator_key()?;
-                }
-                if setting == BucketSetting::OwnershipControls && kept == Some(Ownership::BucketOwnerEnforced.to_xml())
-                {
-                    let guard = BucketGuard::of(&settings);
-                    if guard.acl().is_some_and(|acl| *acl != Acl::private(User::BucketOwner)) {
-                        let message = "The bucket has an ACL, which this object ownership does not allow. Remove it first: \
-                                       put-bucket-acl --acl private.";
-                        let error = S3Error::new(ErrorCode::InvalidBucketAclWithObjectOwnership);
-                        return Err(error.with_message(message));
-                    }
-                }
-                if setting == BucketSetting::Lifecycle {
-                    self.note_lifecycle_change(cx.request, &settings, kept.as_deref()).await?;
-                }
-                self.set_setting(bucket, setting, kept.as_deref()).await?;
-                return Ok(with_headers_of(setting, answer::empty(200)));
-            }
-            // Also if it is not set: the catalog may be stale, and a recovery would bring the setting back.
-            (_, SettingAction::Delete) if setting.can_be_deleted() || settings.get(setting.name()).is_some() => {
-                if setting == BucketSetting::Lifecycle {
-                    self.note_lifecycle_change(cx.request, &settings, None).await?;
-                }
-                self.set_setting(bucket, setting, None).await?;
-            }
-            (_, SettingAction::Delete | SettingAction::PutAcl(_)) => {}
-        }
-        let status = if action == SettingAction::Delete { 204 } else { 200 };
-        Ok(setting.when_unset(action, &self.owner)?.map_or_else(|| answer::empty(status), answer::xml))
-    }
-}
-
-/// Adds the headers that S3 sends with this setting.
-fn with_headers_of(setting: BucketSetting, reply: Reply) -> Reply {
-    let (name, value) = lifecycle::TRANSITION_MINIMUM;
-    if setting == BucketSetting::Lifecycle { reply.header(name, value) } else { reply }
 }
 
 /// What may be left to do after a request to create a bucket with locks has failed.
@@ -336,15 +235,15 @@ enum Unfinished {
 }
 
 impl Unfinished {
-    /// `None` if the bucket is not one that such a request has left.
-    fn of(there: &BucketSettings, wanted: &[(BucketSetting, String)]) -> Option<Self> {
-        let has = |(setting, value): &(BucketSetting, String)| there.get(setting.name()) == Some(value.as_str());
-        if there.record.lock.is_some() {
+    /// Returns `None` if such a request cannot have left the bucket in this state.
+    fn detect(existing: &BucketSettings, wanted: &[(BucketSetting, String)]) -> Option<Self> {
+        let has = |(setting, value): &(BucketSetting, String)| existing.get(setting.name()) == Some(value.as_str());
+        if existing.record.lock.is_some() {
             return wanted.iter().all(has).then_some(Self::Log);
         }
-        let is_empty = there.size.is_some_and(|size| size.objects == 0);
+        let is_empty = existing.size.is_some_and(|size| size.objects == 0);
         let found = wanted.iter().filter(|wanted| has(wanted)).count();
-        (is_empty && found == there.values.len()).then_some(Self::Settings)
+        (is_empty && found == existing.values.len()).then_some(Self::Settings)
     }
 }
 
@@ -360,6 +259,8 @@ pub(super) fn no_such_bucket(bucket: &Bucket) -> S3Error {
 
 #[cfg(test)]
 mod tests {
+    use alloc::borrow::ToOwned as _;
+
     use super::*;
     use crate::object::{BucketSize, Retention};
 
@@ -369,8 +270,8 @@ mod tests {
         let left = |objects: u64, settings: &[(BucketSetting, &str)]| {
             let record = BucketRecord::new("photos".parse().unwrap(), Retention::Unlimited, None);
             let settings = settings.iter().map(|(name, value)| (name.name().parse().unwrap(), value.parse().unwrap()));
-            let there = BucketSettings::new(record, settings.collect());
-            Unfinished::of(&there.with_size(Some(BucketSize::new(objects, 0))), &wanted)
+            let existing = BucketSettings::new(record, settings.collect());
+            Unfinished::detect(&existing.with_size(Some(BucketSize::new(objects, 0))), &wanted)
         };
         let tags = (BucketSetting::Tagging, "<Tagging/>");
         let locks = (BucketSetting::ObjectLock, "<ObjectLockConfiguration/>");

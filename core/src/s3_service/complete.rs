@@ -61,7 +61,8 @@ pub(super) struct Completion {
 
 impl Completion {
     pub(super) fn read(head: &RequestHead<'_>, location: String) -> Result<Self, S3Error> {
-        let (checksum, key) = (ObjectChecksum::of_upload(head)?, CustomerKey::of_upload(head)?);
+        let checksum = ObjectChecksum::of_upload(head)?;
+        let key = CustomerKey::of_upload(head)?;
         let size_bytes = head.field(OBJECT_SIZE)?.map(|text| text.parse()).transpose().map_err(|_| {
             S3Error::new(ErrorCode::InvalidRequest).with_message(format!("{OBJECT_SIZE} must be a number."))
         })?;
@@ -85,8 +86,10 @@ pub(super) async fn list_of_parts(cx: &mut Context<'_>) -> Result<PartList, S3Er
         let mut headers: Vec<_> =
             head.headers.iter().copied().filter(|(name, _)| !name.to_ascii_lowercase().starts_with(CHECKSUM)).collect();
         // The query of a presigned URL can contain the checksum, too. Only its MD5 is about the list.
-        if head.header("content-md5")?.is_none() {
-            headers.extend(md5.as_deref().map(|md5| ("content-md5", md5.as_bytes())));
+        if head.header("content-md5")?.is_none()
+            && let Some(md5) = &md5
+        {
+            headers.push(("content-md5", md5.as_bytes()));
         }
         let head = RequestHead { target: b"/", headers: &headers, ..*head };
         ReceivedBody::new(&head, cx.payload.clone(), cx.request.body_bytes, false)?
@@ -113,29 +116,33 @@ impl Service {
     /// Completes an upload and returns the response document.
     pub(super) async fn complete_upload(
         &self,
-        sender: (&Request<'_>, Client<'_>),
+        request: &Request<'_>,
+        client: Client<'_>,
         path: ObjectPath,
         upload: UploadId,
         list: PartList,
         completion: Completion,
     ) -> Result<Document, S3Error> {
-        let layout = Layout::of(&upload, &path)?;
+        let layout = Layout::from_upload_id(&upload, &path)?;
         let found = self.read_upload(&upload, &path, "", usize::MAX).await?;
-        // Who lists the parts chooses the content that gets the origin.
+        // The client that lists the parts chooses the content of the imported or replicated version, so it needs the same
+        // permissions as the client that began the upload.
         if let Some(properties) = found.upload.as_ref().map(|begun| begun.record.metadata.properties())
             && let Some(origin) = properties.origin()
         {
             let call = ObjectCall::CompleteUpload { upload: upload.clone() };
-            Box::pin(self.check_copier(sender, &path, call, &origin, Lock::of(properties))).await?;
+            Box::pin(self.check_copier(request, client, &path, call, &origin, Lock::of(properties))).await?;
         }
-        let Finished { made, written } = match self.finished_before(&path, &upload, &found).await? {
+        let Finished { made, written } = match self.find_completed_upload(&path, &upload, &found).await? {
             Some(finished) => finished,
             None => match self.write_object(found, layout, &list, &completion).await {
                 Ok(made) => Finished { made, written: None },
                 // Another request may have completed the upload in the meantime, or this one without learning of it.
                 Err(error) => {
-                    let Ok(found) = self.read_upload(&upload, &path, "", 0).await else { return Err(in_doubt(error)) };
-                    self.finished_before(&path, &upload, &found).await?.ok_or(error)?
+                    let Ok(found) = self.read_upload(&upload, &path, "", 0).await else {
+                        return Err(as_retryable(error));
+                    };
+                    self.find_completed_upload(&path, &upload, &found).await?.ok_or(error)?
                 }
             },
         };
@@ -144,22 +151,23 @@ impl Service {
             let message = "The upload has been completed with another list of parts.";
             return Err(S3Error::new(ErrorCode::NoSuchUpload).with_message(message));
         }
-        // Otherwise a recovery could open the upload again. If another request has written the version and died, the entry also stands
-        // in for its label.
+        // Without an entry in the change log, a recovery could open the upload again. If another request wrote the version and
+        // then died, the entry also replaces the version's missing label.
         self.log_for_client().await?;
-        let (checksum, origin) = (kept::checksum(&made.properties), made.properties.origin());
+        let checksum = kept::checksum(&made.properties);
+        let origin = made.properties.origin();
         let etag = made.properties.s3_tag().unwrap_or(etag);
         let document = documents::upload_completed(&completion.location, &path, &etag, checksum.as_ref());
         let encryption = Encryption::of(&made.properties).ok().flatten();
         let encryption = encryption.map(|encryption| encryption.headers(completion.key.as_ref()).collect());
         let expiration = self.expiration_of_completed(&path, &made, written).await;
         let id = made.has_id.then(|| VersionId::shown(made.version, false, origin.as_ref()));
-        let number = origin.map(|_| made.version).or_else(|| self.told_number(made.version));
+        let number = if origin.is_some() { Some(made.version) } else { self.number_for_copier(made.version) };
         Ok(Document::new(document, id).numbered(number).expiring(expiration).encrypted(encryption.unwrap_or_default()))
     }
 
-    /// What has become of the upload, if it was completed.
-    async fn finished_before(
+    /// Returns the version that the upload has become, if it is already completed.
+    async fn find_completed_upload(
         &self,
         path: &ObjectPath,
         upload: &UploadId,
@@ -169,7 +177,8 @@ impl Service {
         if let Some(Upload { record, ended, completed: Some(made), .. }) = &found.upload {
             return Ok(record.is_of_bucket(created).then(|| Finished { made: made.clone(), written: *ended }));
         }
-        // The row may be forgotten, or older than the object in a catalog that was restored.
+        // The current version can also prove the completion. The upload's row may have been removed or, in a restored catalog,
+        // be older than the object.
         let current = found.current.as_ref().filter(|record| is_made_by(record, upload));
         let Some(VersionRecord { version, state: State::Object(stored), written, .. }) = current else {
             return Ok(None);
@@ -183,7 +192,8 @@ impl Service {
         Ok(Some(Finished { made, written: Some(*written) }))
     }
 
-    /// Only if a rule is for the object, this may have to ask the catalog when it was written.
+    /// Returns the expiration header of the new object. If the time of the write is unknown, this asks the catalog for it, but
+    /// only if a lifecycle rule applies to the object.
     async fn expiration_of_completed(
         &self,
         path: &ObjectPath,
@@ -209,7 +219,8 @@ impl Service {
     ) -> Result<CompletedUpload, S3Error> {
         let Upload { record: begun, bytes: counted_bytes, .. } =
             found.upload.filter(Upload::is_open).ok_or(ErrorCode::NoSuchUpload)?;
-        let (upload, path) = (&begun.id, &begun.path);
+        let upload = &begun.id;
+        let path = &begun.path;
         let chosen = kept::upload_checksum(begun.metadata.properties());
         let encryption = encryption_of_upload(begun.metadata.properties())?;
         match &encryption {
@@ -241,19 +252,20 @@ impl Service {
         }
         let checksum = chosen.and_then(|chosen| checksum_of(chosen, &parts));
         let etag = S3ETag::of_parts(parts.iter().filter_map(|part| md5_of(&part.stored.etag)));
-        // The object takes the place of the parts.
-        let writer = self.freeing(&path.bucket, counted_bytes).await?;
+        // The parts already count against the quota, and the object replaces them.
+        let writer = self.with_freed_quota(&path.bucket, counted_bytes).await?;
         writer.check_quota(&path.bucket, Some(total_bytes)).await?;
         // Only a manifest keeps the numbers, the lengths and the checksums of parts, unless they are those of the object.
         let is_one_part = matches!(&parts[..], [only] if only.stored.number.get() == 1)
             && checksum.is_none_or(|sum| sum.parts.is_none());
-        let refers = match layout {
-            Layout::Lasting => total_bytes > if is_one_part { self.config.max_copied_bytes } else { 0 },
-            // Their key may be unknown now.
+        let needs_manifest = match layout {
+            Layout::Immutable if is_one_part => total_bytes > self.config.max_copied_bytes,
+            Layout::Immutable => total_bytes > 0,
+            // Encrypted parts cannot be copied, because this request may not have their encryption key.
             Layout::Encrypted => total_bytes > 0,
             Layout::Shared => false,
         };
-        let mut manifest = if refers { Some(self.refer_to(upload, path, &parts).await?) } else { None };
+        let mut manifest = if needs_manifest { Some(self.refer_to(upload, path, &parts).await?) } else { None };
         if layout == Layout::Encrypted {
             manifest = manifest.map(Manifest::encrypted).transpose().map_err(|_| answer::unexpected())?;
         }
@@ -264,13 +276,14 @@ impl Service {
         let blob_bytes = sources.iter().map(Source::length_bytes).sum();
         let extents = manifest.as_ref().map(|manifest| manifest.described(blob_bytes)).transpose();
         let extents = extents.map_err(|_| answer::unexpected())?;
-        let mut conditions = self.in_order(completion.conditions.clone());
+        let mut conditions = self.with_order_condition(completion.conditions.clone());
         if let Some(manifest) = &manifest {
             let used = manifest.names_of(upload).into_iter().map(|name| Some(name.path(upload)?.key));
             conditions = conditions.keeping_parts(used.collect::<Option<_>>().ok_or_else(answer::unexpected)?);
         }
         let metadata = kept::of_upload(begun.metadata, upload.as_str(), &etag, checksum.as_ref(), extents.as_ref())?;
-        let (properties, content_type) = (metadata.properties().clone(), begun.content_type);
+        let properties = metadata.properties().clone();
+        let content_type = begun.content_type;
         let new =
             NewVersion { path: path.clone(), declared_bytes: Some(blob_bytes), conditions, content_type, metadata };
         let (VersionResponse::Written { version, .. }, _) = writer.store(new, sources, Vec::new()).await? else {
@@ -313,13 +326,13 @@ impl Service {
         let mut uploaded: Vec<_> = parts.iter().map(WantedPart::uploaded).collect::<Result<_, _>>()?;
         for at in parts_to_store(&uploaded) {
             let (Some(part), Some(wanted)) = (uploaded.get_mut(at), parts.get(at)) else { continue };
-            let place = self.new_place(upload, path, part.number)?;
+            let place = self.new_part_path(upload, path, part.number)?;
             let name = place.key.as_str().strip_prefix(&parts_prefix(upload)).and_then(|name| name.parse().ok());
             let length_bytes = wanted.stored.length_bytes;
             self.store(new_part(place, &path.bucket, length_bytes), wanted.sources(), Vec::new()).await?;
             part.content = PartContent::Stored { name: name.ok_or_else(answer::unexpected)?, length_bytes };
         }
-        Manifest::of_upload_listing(upload, &uploaded, self.most_listed()).map_err(|error| {
+        Manifest::of_upload_listing(upload, &uploaded, self.max_listed_uploads()).map_err(|error| {
             S3Error::new(ErrorCode::InvalidRequest).with_message(format!("The parts cannot be combined: {error}."))
         })
     }
@@ -331,11 +344,13 @@ impl Service {
 
     /// Finds the parts that the client lists, by their numbers and ETags.
     async fn wanted_parts(&self, stored: &[StoredPart], wanted: &CompleteUpload) -> Result<Vec<WantedPart>, S3Error> {
-        let mut parts = Vec::with_capacity(wanted.parts.len());
+        let mut parts: Vec<WantedPart> = Vec::with_capacity(wanted.parts.len());
         for some in wanted.parts.chunks(AT_A_TIME) {
             parts.extend(try_join_all(some.iter().map(|wanted| self.find_part(stored, wanted))).await?);
         }
-        match parts.iter().rev().skip(1).rfind(|part| part.stored.length_bytes < self.config.min_part_bytes) {
+        // All parts but the last must have the minimum size. The error names the first one that is too small.
+        let before_last = &parts[..parts.len().saturating_sub(1)];
+        match before_last.iter().find(|part| part.stored.length_bytes < self.config.min_part_bytes) {
             Some(small) => Err(too_small(&small.stored, self.config.min_part_bytes)),
             None => Ok(parts),
         }
@@ -382,7 +397,10 @@ impl WantedPart {
 
 fn invalid_part(number: PartNumber, etag: Option<S3ETag>) -> S3Error {
     let error = S3Error::new(ErrorCode::InvalidPart).with("PartNumber", number.get().to_string());
-    etag.into_iter().fold(error, |error, etag| error.with("ETag", etag.bare().to_string()))
+    match etag {
+        Some(etag) => error.with("ETag", etag.bare().to_string()),
+        None => error,
+    }
 }
 
 fn too_small(part: &StoredPart, min_bytes: u64) -> S3Error {
@@ -393,8 +411,9 @@ fn too_small(part: &StoredPart, min_bytes: u64) -> S3Error {
         .with("ETag", part.etag.bare().to_string())
 }
 
-/// The error of a request that cannot find out whether another one has completed the upload. A refusal might be wrong.
-fn in_doubt(error: S3Error) -> S3Error {
+/// The error of a request that cannot find out whether another one has completed the upload. A client error might
+/// be wrong then, so the client is told to retry instead.
+fn as_retryable(error: S3Error) -> S3Error {
     if error.status() < 500 { ErrorCode::ServiceUnavailable.into() } else { error }
 }
 

@@ -2,7 +2,6 @@
 //! objects are [shared](super::sharing) first. The data of small ones is read and stored again. So is the data of encrypted
 //! objects, unless the copy has the same key, and of those in a bucket with [another redundancy](super::borrowing).
 
-use alloc::borrow::ToOwned as _;
 use alloc::string::ToString as _;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -14,7 +13,7 @@ use super::objects::{etag, size_of};
 use super::parts::{COPY_ATTEMPTS, source_replaced};
 use super::policy::replaced;
 use super::versions::id_of;
-use super::{Permit, Sealing, Service, Source, Stored, answer};
+use super::{Permit, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionHead, VersionResponse};
 use crate::http::conditions::Conditions;
 use crate::http::select::{Content, Selection};
@@ -70,8 +69,8 @@ impl CopyTerms {
         })
     }
 
-    /// The terms for a copy of the version that a policy has allowed to read, with this access control list.
-    pub(super) fn of(self, permit: Permit, acl: Option<Acl>) -> Self {
+    /// Adds the permit to read the source, and the ACL of the new object.
+    pub(super) fn with_access(self, permit: Permit, acl: Option<Acl>) -> Self {
         Self { permit, upload: UploadHeaders { acl, ..self.upload }, ..self }
     }
 }
@@ -88,10 +87,13 @@ impl Service {
         for _ in 0..COPY_ATTEMPTS {
             let mut conditions = terms.conditions.clone();
             let mut before = None;
-            // Otherwise the copy would undo a PUT or DELETE that comes between its read and its write.
+            // A copy onto itself is committed only if the object is unchanged. Otherwise it would undo a PUT or DELETE that
+            // comes between its read and its write.
             if is_onto_itself {
                 before = self.current(&path).await?;
-                before.iter().try_for_each(|record| terms.permit.check(record.version))?;
+                if let Some(record) = &before {
+                    terms.permit.check(record.version)?;
+                }
                 check_conditions(&conditions, before.as_ref())?;
                 conditions = unchanged(before.as_ref());
             }
@@ -102,7 +104,9 @@ impl Service {
                         && self.current(&path).await? != before => {}
                 // The extents are gone, because the source was replaced in the meantime.
                 Err(error) if error.code() == ErrorCode::NoSuchUpload => {}
-                Err(error) if need_an_object(&terms.conditions) => return Err(self.unless_missing(&path, error).await),
+                Err(error) if need_an_object(&terms.conditions) => {
+                    return Err(self.explain_failed_condition(&path, error).await);
+                }
                 copied => return copied,
             }
         }
@@ -160,7 +164,7 @@ impl Service {
                 };
                 let algorithms = [ChecksumAlgorithm::Md5].into_iter().chain(checksum.or(kept_algorithm)).collect();
                 let new = NewVersion { declared_bytes: Some(length_bytes), ..new };
-                let encrypting = new_key.map(|key| self.lock(key, encryption.client())).transpose()?;
+                let encrypting = new_key.map(|key| self.encrypting_with(key, encryption.client())).transpose()?;
                 let new = match &encrypting {
                     Some(encrypting) => {
                         NewVersion { metadata: with_encryption(new.metadata, &encrypting.encryption)?, ..new }
@@ -169,7 +173,7 @@ impl Service {
                 };
                 match self.copy_data(new, sources, algorithms, encrypting.as_ref()).await {
                     Ok(copied) => copied.encrypted(encrypting.map(|encrypting| encrypting.headers).unwrap_or_default()),
-                    Err(error) => return Err(self.unless_shared(&source.path, &from, error).await),
+                    Err(error) => return Err(self.retry_error_if_shared(&source.path, &from, error).await),
                 }
             }
         };
@@ -191,14 +195,16 @@ impl Service {
         if permit.version.is_some() {
             return self.look_at(source.path.clone(), permit.version, selection).await.map_err(replaced);
         }
-        if let Some(head) = self.look_at_likely(&source.path, source.version.as_ref(), selection.clone()).await? {
+        if let Some(head) =
+            self.look_at_guessed_version(&source.path, source.version.as_ref(), selection.clone()).await?
+        {
             return Ok(head);
         }
         let version = self.number_of(&source.path, source.version.as_ref()).await?;
         self.look_at(source.path.clone(), version, selection).await
     }
 
-    /// Stores a copy with a manifest of its own, which is the same as that of the source.
+    /// Stores a copy that refers to the source's data, by giving it a duplicate of the source's manifest.
     async fn refer_to_source(
         &self,
         new: NewVersion,
@@ -209,7 +215,8 @@ impl Service {
         let properties = from.metadata.properties();
         let extents = properties.pieces().ok_or_else(answer::unexpected)?;
         let metadata = kept::of_pieces(new.metadata, properties, &extents)?;
-        let (path, declared_bytes) = (new.path.clone(), Some(text.len() as u64));
+        let path = new.path.clone();
+        let declared_bytes = Some(text.len() as u64);
         let new = NewVersion { declared_bytes, metadata, ..new };
         let (written, _) = self.store(new, vec![Source::Bytes(text)], Vec::new()).await?;
         let VersionResponse::Written { version, .. } = written else { return Err(answer::unexpected()) };
@@ -217,6 +224,7 @@ impl Service {
         self.copied(path, version, &etag, kept::checksum(properties).as_ref()).await
     }
 
+    /// Stores a copy by reading the source's data and writing it again.
     async fn copy_data(
         &self,
         new: NewVersion,
@@ -256,38 +264,6 @@ impl Service {
         let stored = self.look_at(path, Some(version), head_only()).await;
         let written = stored.map_or_else(|_| self.host.time_of_day(), |stored| stored.written);
         Ok(Document::new(documents::copied(false, etag, written, checksum), id).expiring(expiration))
-    }
-
-    /// Stores the data from these sources as a new version.
-    pub(super) async fn store(
-        &self,
-        new: NewVersion,
-        sources: Vec<Source>,
-        algorithms: Vec<ChecksumAlgorithm>,
-    ) -> Result<(VersionResponse, Option<BodySums>), S3Error> {
-        self.store_encrypted(new, sources, algorithms, None).await
-    }
-
-    /// Like [`store`](Self::store), but encrypts the data if there is a way to do that. The declared length is then that of the
-    /// encrypted data.
-    pub(super) async fn store_encrypted(
-        &self,
-        new: NewVersion,
-        sources: Vec<Source>,
-        algorithms: Vec<ChecksumAlgorithm>,
-        sealing: Option<Sealing>,
-    ) -> Result<(VersionResponse, Option<BodySums>), S3Error> {
-        let new = self.marked(new).await?;
-        self.check_quota(&new.path.bucket, new.object_bytes()).await?;
-        let Stored { response, sums, .. } = self.host.store(new, sources, algorithms, sealing).await;
-        let written = answer::granted(response).map_err(|error| {
-            if error.code() != ErrorCode::IncompleteBody {
-                return error;
-            }
-            // No client has sent a body, so this is a failure to read the source, which may be temporary.
-            S3Error::new(ErrorCode::ServiceUnavailable).with_message(error.message().to_owned())
-        })?;
-        Ok((written, sums))
     }
 }
 

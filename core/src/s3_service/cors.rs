@@ -45,7 +45,7 @@ impl Service {
         Ok(headers.iter().fold(answer::empty(200), |reply, (name, value)| reply.header(name, value)))
     }
 
-    /// Lets the browser show the response to the page, whatever it will be, if the rules allow that.
+    /// Adds the CORS headers that let a web page read the response, even an error, if the rules allow that.
     /// [`handle`](Self::handle) does this by itself.
     pub async fn allow_origin(&self, request: &Request<'_>, exchange: &mut dyn Exchange) {
         if !has_origin(request) {
@@ -59,9 +59,10 @@ impl Service {
         }
     }
 
-    /// The rules of the bucket that the request names, or else those of the endpoint. These also hold if there is no such
-    /// bucket, so that a page can create it, or read why its request is refused. They do not hold while the catalog fails:
-    /// the bucket may have stricter ones.
+    /// Returns the CORS rules of the bucket that the request names, or else the server's.
+    ///
+    /// The server's rules also apply if the bucket does not exist, so that a page can create it, or read why its request was
+    /// refused. They do not apply while the catalog fails, because the bucket may have stricter rules.
     async fn rules_for(&self, request: &Request<'_>) -> Result<Rules<'_>, S3Error> {
         let of_endpoint =
             || (!self.config.cors_origins.is_empty()).then_some(Rules::OfEndpoint(&self.config.cors_origins));

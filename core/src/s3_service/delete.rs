@@ -23,7 +23,18 @@ const MAY_LACK_LOCKS: &str = "Versions cannot be removed from buckets with Objec
 /// How often a deletion by size or time is tried while others replace the object.
 const ATTEMPTS: usize = 5;
 
-/// What was deleted. Nothing, if it did not exist.
+/// What a request requires of a deletion.
+#[derive(Clone)]
+pub(super) struct DeleteOptions {
+    /// The HTTP conditions, such as `If-Match`.
+    pub(super) conditions: Conditions,
+    /// The size and time that the object must have.
+    pub(super) expected: DeleteConditions,
+    /// Whether a retention in governance mode is ignored.
+    pub(super) bypasses_governance: bool,
+}
+
+/// What was deleted. The default means that the object did not exist.
 #[derive(Debug, Default)]
 pub(super) struct Deleted {
     /// The version that was removed permanently, if the client named one.
@@ -32,7 +43,7 @@ pub(super) struct Deleted {
     marker: Option<VersionId>,
     /// Whether a tombstone was written, even if it is no delete marker.
     has_tombstone: bool,
-    /// Its own number, if the client is told that.
+    /// The tombstone's internal version number. Only imports and replication get it.
     number: Option<Version>,
     logging: Logging,
 }
@@ -41,7 +52,7 @@ pub(super) struct Deleted {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Logging {
     #[default]
-    Needless,
+    NotNeeded,
     Needed,
 }
 
@@ -54,56 +65,53 @@ impl Deleted {
 }
 
 impl Service {
-    /// Deletes an object, or one version of it permanently. Succeeds if it does not exist. `bypasses` says that a retention
-    /// in governance mode does not count.
+    /// Deletes an object, or one version of it permanently. Succeeds if it does not exist.
     pub(super) async fn delete(
         &self,
         path: &ObjectPath,
         version: Option<&VersionId>,
-        conditions: (Conditions, DeleteConditions),
-        bypasses: bool,
+        options: DeleteOptions,
     ) -> Result<Deleted, S3Error> {
-        let deleted = self.delete_unlogged(path, version, conditions, bypasses).await?;
+        let deleted = self.delete_unlogged(path, version, options).await?;
         self.log_deletions(deleted.logging).await?;
         Ok(deleted)
     }
 
     async fn log_deletions(&self, logging: Logging) -> Result<(), UnknownOutcome> {
         match logging {
-            Logging::Needless => {}
+            Logging::NotNeeded => {}
             Logging::Needed => self.log_for_client().await?,
         }
         Ok(())
     }
 
+    /// Like [`delete`](Self::delete), but leaves writing the change log to the caller.
     async fn delete_unlogged(
         &self,
         path: &ObjectPath,
         version: Option<&VersionId>,
-        conditions: (Conditions, DeleteConditions),
-        bypasses: bool,
+        options: DeleteOptions,
     ) -> Result<Deleted, S3Error> {
-        let Some(id) = version else { return self.delete_current(path, conditions, identity).await };
+        let Some(id) = version else { return self.delete_current(path, options, identity).await };
         if *id == VersionId::NULL
-            && let Some(deleted) = Box::pin(self.delete_unversioned(path, conditions.clone())).await?
+            && let Some(deleted) = Box::pin(self.delete_unversioned(path, options.clone())).await?
         {
             return Ok(Deleted { version: Some(VersionId::NULL), ..deleted });
         }
         let found = Box::pin(self.find_id(path, id)).await?;
-        Box::pin(self.remove(path, (id, found), conditions, bypasses)).await
+        Box::pin(self.remove(path, id, found, options)).await
     }
 
-    /// Where no versions are kept, the version `null` is the object. Deletes that, or returns `None` if the bucket has
-    /// versioning. That may be enabled at any moment, and would make the tombstone a delete marker. So the commit decides.
-    async fn delete_unversioned(
-        &self,
-        path: &ObjectPath,
-        conditions: (Conditions, DeleteConditions),
-    ) -> Result<Option<Deleted>, S3Error> {
+    /// Deletes the version `null` in a bucket without versioning, where it is the object itself. Returns `None` if the bucket has
+    /// versioning.
+    ///
+    /// Versioning may be enabled at any moment, which would turn the tombstone into a delete marker. The commit therefore checks
+    /// again that it is off.
+    async fn delete_unversioned(&self, path: &ObjectPath, options: DeleteOptions) -> Result<Option<Deleted>, S3Error> {
         if self.settings(&path.bucket).await?.record.rules().mode().is_some() {
             return Ok(None);
         }
-        let outcome = self.delete_current(path, conditions, Conditions::forbidding_versioning).await;
+        let outcome = self.delete_current(path, options, Conditions::forbidding_versioning).await;
         let is_refused = match &outcome {
             Ok(deleted) => !deleted.has_tombstone,
             Err(error) => matches!(error.code(), ErrorCode::PreconditionFailed | ErrorCode::ConditionalRequestConflict),
@@ -120,7 +128,7 @@ impl Service {
     async fn delete_current(
         &self,
         path: &ObjectPath,
-        (conditions, expected): (Conditions, DeleteConditions),
+        DeleteOptions { conditions, expected, .. }: DeleteOptions,
         narrow: fn(Conditions) -> Conditions,
     ) -> Result<Deleted, S3Error> {
         if expected.is_empty() {
@@ -159,9 +167,12 @@ impl Service {
     async fn mark_deleted(&self, path: &ObjectPath, conditions: Conditions) -> Result<Deleted, S3Error> {
         let settings = self.settings(&path.bucket).await?;
         let rules = settings.record.rules();
-        let origin = self.origin().filter(|_| rules.mode().is_some());
+        let origin = if rules.mode().is_some() { self.origin() } else { None };
         let mode = rules.for_origin(origin).mode();
-        let conditions = origin.cloned().into_iter().fold(self.in_order(conditions), Conditions::with_marker_origin);
+        let conditions = match origin {
+            Some(origin) => self.with_order_condition(conditions).with_marker_origin(origin.clone()),
+            None => self.with_order_condition(conditions),
+        };
         let path = path.clone();
         let mut operation = match mode {
             None => VersionOperation::Delete { path: path.clone(), conditions },
@@ -175,8 +186,8 @@ impl Service {
             Err(error) => return Err(error),
         };
         Box::pin(self.flush_rules(&settings.record)).await?;
-        // A tombstone has no place for its origin on the data servers.
-        let mut logging = if origin.is_some() { Logging::Needed } else { Logging::Needless };
+        // The data servers cannot store a tombstone's origin, so only the change log preserves it for a recovery.
+        let mut logging = if origin.is_some() { Logging::Needed } else { Logging::NotNeeded };
         let marker = match mode {
             None => None,
             Some(Versioning::Enabled) => {
@@ -196,26 +207,26 @@ impl Service {
                 found.map(|found| VersionId::of(version, found.is_null))
             }
         };
-        Ok(Deleted { version: None, marker, has_tombstone: true, number: self.told_number(version), logging })
+        Ok(Deleted { version: None, marker, has_tombstone: true, number: self.number_for_copier(version), logging })
     }
 
     /// Removes permanently the version that was found under this id.
     async fn remove(
         &self,
         path: &ObjectPath,
-        (id, found): (&VersionId, Option<ListedVersion>),
-        (conditions, expected): (Conditions, DeleteConditions),
-        bypasses: bool,
+        id: &VersionId,
+        found: Option<ListedVersion>,
+        options: DeleteOptions,
     ) -> Result<Deleted, S3Error> {
         // A version that is gone may have been removed by an earlier attempt of this client, so it needs the log, too.
         let gone = || Deleted { version: Some(id.clone()), logging: Logging::Needed, ..Deleted::default() };
         let Some(ListedVersion { version, content, .. }) = found else {
             return Ok(gone());
         };
-        if conditions.restrict_writes() || !expected.is_empty() {
-            self.check_version(path, version, conditions, expected).await?;
+        if options.conditions.restrict_writes() || !options.expected.is_empty() {
+            self.check_version(path, version, options.conditions, options.expected).await?;
         }
-        let mut operation = if bypasses {
+        let mut operation = if options.bypasses_governance {
             VersionOperation::RemoveGoverned { path: path.clone(), version }
         } else {
             VersionOperation::Remove { path: path.clone(), version }
@@ -234,6 +245,7 @@ impl Service {
         }
     }
 
+    /// Whether the catalog is stale or incomplete, and so may not know all locks.
     async fn may_lack_locks(&self) -> bool {
         self.query_directly(query::changes(false, None, 1))
             .await

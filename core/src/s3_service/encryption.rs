@@ -29,11 +29,11 @@ pub(super) type EncryptionHeaders = Vec<(&'static str, String)>;
 pub struct Sealing {
     pub key: BlobKey,
     pub tags: Tags,
-    /// The key of the object, if its entity tag must not tell the MD5 of the content.
+    /// The object's encryption key, if its ETag must not reveal the MD5 of the content.
     tag_key: Option<ObjectKey>,
 }
 
-/// Where the tags of the frames of an encrypted blob are.
+/// Where the authentication tags of an encrypted blob's frames are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Tags {
@@ -59,7 +59,7 @@ impl Sealing {
         }
     }
 
-    /// The checksums to store and to report for content that has these.
+    /// Converts the checksums of the plaintext to those that are stored and reported. With SSE-C, this disguises the MD5.
     #[must_use]
     pub fn sums_for_client(&self, sums: &BodySums) -> BodySums {
         let md5 = sums.md5.map(|md5| self.tag_key.as_ref().map_or(md5, |key| key.tag(md5)));
@@ -138,11 +138,15 @@ impl Service {
             return self.require_operator_key().map(Some);
         }
         let settings = self.settings(bucket).await?;
-        let of_bucket = settings.get(BucketSetting::Encryption.name());
-        match requested.client() {
-            Some(key) => of_bucket.map_or(Ok(()), permit_client_keys).map(|()| Some(NewKey::Client(key))),
-            None => (of_bucket.is_some() || self.encrypts_all()).then(|| self.require_operator_key()).transpose(),
+        let bucket_setting = settings.get(BucketSetting::Encryption.name());
+        if let Some(key) = requested.client() {
+            if let Some(setting) = bucket_setting {
+                permit_client_keys(setting)?;
+            }
+            return Ok(Some(NewKey::Client(key)));
         }
+        let is_encrypted_by_default = bucket_setting.is_some() || self.encrypts_all();
+        if is_encrypted_by_default { self.require_operator_key().map(Some) } else { Ok(None) }
     }
 
     /// The key for a copy of an object that is encrypted like this; `None` if it is not to be encrypted. If neither the request
@@ -180,7 +184,7 @@ impl Service {
         bucket: &Bucket,
         requested: &Requested,
     ) -> Result<Option<Encrypting>, S3Error> {
-        self.new_key(bucket, requested).await?.map(|key| self.lock(key, requested.client())).transpose()
+        self.new_key(bucket, requested).await?.map(|key| self.encrypting_with(key, requested.client())).transpose()
     }
 
     /// How to encrypt a part of this upload; `None` if it is not to be encrypted.
@@ -236,8 +240,8 @@ impl Service {
         self.sources_of(path, head, range, Some(key)).await.map_err(|refusal| gone_or(&refusal))
     }
 
-    /// Like [`open`](Self::open), for the client of this request. Those of the plain interface have no keys.
-    pub(super) fn open_to_send(
+    /// Like [`open`](Self::open), for the client of this request. Clients of the HTTP API cannot send encryption keys.
+    pub(super) fn key_for_response(
         &self,
         request: &Request<'_>,
         properties: &Properties,
@@ -260,7 +264,7 @@ impl Service {
         requested: &Requested,
     ) -> Result<Reply, S3Error> {
         let Some(encrypting) = self.encrypting(&new.path.bucket, requested).await? else {
-            // The object of a part is written at the end, when its length can be compared with the quota.
+            // A body of unknown length is first stored as a part, so that the quota can be checked before the object is committed.
             if body.declared_bytes().is_none() && Box::pin(self.has_quota(&new.path.bucket)).await {
                 return Box::pin(self.receive_in_part(cx, new, body, None)).await;
             }
@@ -285,7 +289,7 @@ impl Service {
     ///
     /// # Errors
     /// If the system provides no random bytes.
-    pub(super) fn lock(&self, key: NewKey<'_>, client: Option<&CustomerKey>) -> Result<Encrypting, S3Error> {
+    pub(super) fn encrypting_with(&self, key: NewKey<'_>, client: Option<&CustomerKey>) -> Result<Encrypting, S3Error> {
         let (encryption, key) = key.lock(self.host.salt().ok_or_else(answer::unexpected)?);
         Ok(Encrypting::new(encryption, key, client))
     }

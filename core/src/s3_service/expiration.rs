@@ -33,7 +33,7 @@ impl Service {
         Some(Expiration { settings: settings.clone(), key: path.key.clone(), calendar: self.config.calendar })
     }
 
-    /// The value of the header for an object that was just written as this version. `None` if no rule is for it, or if
+    /// The value of the header for an object that was just written as this version. `None` if no rule applies, or if
     /// it was replaced in the meantime.
     pub(super) async fn expiration_of_written(&self, path: &ObjectPath, version: Version) -> Option<String> {
         let settings = self.settings(&path.bucket).await.ok()?;
@@ -59,7 +59,7 @@ impl Service {
 }
 
 impl Expiration {
-    /// The value of the header. `None` if no rule is for this object.
+    /// The value of the header. `None` if no rule applies to this object.
     pub(super) fn header(&self, size_bytes: u64, tags: &Tags, written: WallTime) -> Option<String> {
         let object = Content { size_bytes, tags: Some(tags) };
         let expiry = self.settings.lifecycle()?.expiry(self.key.as_str(), object, written, self.calendar)?;

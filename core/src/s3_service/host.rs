@@ -124,7 +124,7 @@ pub trait Host: Send + Sync {
         Box::pin(ready(Err(SendErrorKind::Unavailable.because("this server cannot send requests to other servers"))))
     }
 
-    /// The way to the store of a replica, with its CA and its rate. The error has no secret.
+    /// Returns a transport to a replication target, with the target's CA and rate limit. The error contains no secret.
     #[doc(hidden)]
     fn transport_to(&self, _replica: &Replica) -> Result<Arc<dyn Transport>, String> {
         Err("this server cannot send requests to other servers".into())
@@ -158,7 +158,7 @@ pub trait Host: Send + Sync {
     }
 
     /// Gives blobs on a data server their labels. Returns those that it holds, or `None` if it has failed. By default, labels are left
-    /// to the upkeep.
+    /// to background maintenance.
     fn label(&self, _server: ServerAddress, _labels: Vec<CommittedBlob>) -> BoxFuture<'_, Option<Vec<BlobId>>> {
         Box::pin(ready(Some(Vec::new())))
     }
@@ -307,7 +307,7 @@ pub enum Note<'a> {
     Operation(Cow<'static, str>),
     /// It is a call of administration with this name, and no operation of S3. There are few different ones.
     Administration(&'static str),
-    /// Its client has proven to have this key.
+    /// Its client has authenticated with this access key.
     Login { key: &'a Arc<AccessKey>, is_root: bool },
     /// Its form names this object.
     FormKey(&'a Key),
@@ -315,7 +315,7 @@ pub enum Note<'a> {
     Deletions(&'a [ObjectToDelete], &'a [Deletion]),
     /// It has failed after the status 200 was sent.
     LateError(&'a S3Error),
-    /// It visits the website of this bucket, and means this object unless it is led elsewhere.
+    /// It visits the website of this bucket, and asks for this object. A redirect has no object.
     Page { bucket: &'a Bucket, key: Option<&'a Key> },
 }
 
@@ -338,9 +338,11 @@ pub enum Event<'a> {
 }
 
 impl dyn Host {
-    /// Works on the shared state.
+    /// Runs `work` on the shared state, and returns its result.
     pub(super) fn state<T>(&self, work: impl FnOnce(&mut State) -> T) -> T {
-        let (mut work, mut result) = (Some(work), None);
+        // `with_state` takes an `FnMut`, so the `FnOnce` must be taken out of an `Option`.
+        let mut work = Some(work);
+        let mut result = None;
         self.with_state(&mut |state| result = work.take().map(|work| work(state)));
         result.unwrap_or_else(|| unreachable!("a host calls the work exactly once"))
     }

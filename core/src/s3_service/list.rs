@@ -28,7 +28,8 @@ pub(super) fn listing_of(bucket: &Bucket, prefix: &str) -> S3Call {
     S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::List(list) }
 }
 
-/// Policies see the prefix of a listing only if its query has that parameter.
+/// Makes a request look like a listing with the parameter `prefix`. Policies see a listing's prefix only if its query has that
+/// parameter.
 pub(super) const fn with_prefix<'a>(request: &Request<'a>) -> Request<'a> {
     Request { head: RequestHead { method: "GET", target: b"/?prefix", ..request.head }, ..*request }
 }
@@ -50,8 +51,12 @@ impl Service {
             self.query(query::origins::list_objects(query)).await?.ok_or_else(|| no_such_bucket(bucket))?;
         let mut metadata = Vec::new();
         if listed_metadata::is_wanted(cx.request) {
-            let listed = tagged.page.objects.iter().map(|object| (&object.key, object.version, None)).collect();
-            metadata = Box::pin(self.listed_metadata((cx.request, cx.client), bucket, listed)).await?;
+            let entries = tagged.page.objects.iter().map(|object| listed_metadata::Entry {
+                key: &object.key,
+                version: object.version,
+                id: None,
+            });
+            metadata = Box::pin(self.listed_metadata(cx.request, cx.client, bucket, entries.collect())).await?;
         }
         let now = self.host.time_of_day();
         let entries: Vec<_> = tagged
@@ -59,6 +64,7 @@ impl Service {
             .enumerate()
             .map(|(at, (object, content))| ListedObject {
                 key: object.key.as_str(),
+                // An imported or replicated object keeps its original time. No other time is shown in the future.
                 last_modified: if origins.get(at) == Some(&true) { object.written } else { object.written.min(now) },
                 etag: content.s3_tag,
                 size_bytes: object.size_bytes,

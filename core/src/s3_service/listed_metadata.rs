@@ -18,8 +18,13 @@ use crate::s3::origin::user_metadata;
 use crate::s3::upload::DEFAULT_CONTENT_TYPE;
 use crate::s3::{header_text, kept};
 
-/// An entry of a listing, with its id if that is one of versions.
-pub(super) type Entry<'a> = (&'a Key, Version, Option<&'a VersionId>);
+/// An entry of a listing.
+pub(super) struct Entry<'a> {
+    pub(super) key: &'a Key,
+    pub(super) version: Version,
+    /// Only a listing of versions has IDs.
+    pub(super) id: Option<&'a VersionId>,
+}
 
 pub(super) fn is_wanted(request: &Request<'_>) -> bool {
     matches!(request.head.parameter("metadata"), Ok(Some(value)) if value == "true")
@@ -29,16 +34,18 @@ impl Service {
     /// What the client is told about each of these entries.
     pub(super) async fn listed_metadata(
         &self,
-        (request, client): (&Request<'_>, Client<'_>),
+        request: &Request<'_>,
+        client: Client<'_>,
         bucket: &Bucket,
         entries: Vec<Entry<'_>>,
     ) -> Result<Vec<ListedMetadata>, S3Error> {
         if client.0.is_some_and(Login::is_old_link) {
             return Err(denied("A presigned URL for a listing with metadata needs Signature Version 4."));
         }
-        let (name, mut all) = (self.name_for_client(request, bucket), Vec::new());
+        let name = self.name_for_client(request, bucket);
+        let mut all = Vec::new();
         let mut current = self.current_of(bucket, &entries).await?.into_iter();
-        for (key, version, id) in entries {
+        for Entry { key, version, id } in entries {
             // A policy can take a while to decide.
             self.host.yield_now().await;
             let path = |bucket: &Bucket| ObjectPath { bucket: bucket.clone(), key: key.clone() };
@@ -67,12 +74,13 @@ impl Service {
         if entries.is_empty() {
             return Ok(Vec::new());
         }
-        let keys = entries.iter().map(|entry| entry.0.clone()).collect();
+        let keys = entries.iter().map(|entry| entry.key.clone()).collect();
         let read = self.ask_machine(CatalogRequest::ReadMany { bucket: bucket.clone(), keys }).await?;
         if let CatalogAnswer::FoundMany(all) = read { Ok(all) } else { Err(answer::unexpected()) }
     }
 
-    /// Whether the client may read this version with this call. If it is unknown, no decision by its tags or ACL counts.
+    /// Whether the client may read this version with this call. A permit that depends on a version's tags or ACL counts only
+    /// for that version, and so never if `version` is `None`.
     pub(super) async fn may_read(
         &self,
         request: &Request<'_>,
@@ -99,7 +107,8 @@ impl Service {
 
 /// The headers of an object, spelled as MinIO lists them: `mc` compares their case.
 fn headers_of(stored: &Stored, written: WallTime, hidden: HiddenDetails) -> Vec<(String, String)> {
-    let (properties, mut all) = (stored.metadata.properties(), Vec::new());
+    let properties = stored.metadata.properties();
+    let mut all = Vec::new();
     let Ok(encryption) = Encryption::of(properties) else { return all };
     if let Some(encryption) = encryption {
         all.extend(encryption.headers_of(properties, None).map(|(name, value)| (capitalized(name), value)));
@@ -119,6 +128,7 @@ fn headers_of(stored: &Stored, written: WallTime, hidden: HiddenDetails) -> Vec<
     all
 }
 
+/// Capitalizes each word of a header name, as in `X-Amz-Meta-Color`.
 fn capitalized(name: &str) -> String {
     let before = ['-'].into_iter().chain(name.chars());
     name.chars()

@@ -24,14 +24,16 @@ impl Service {
         if record.rules().mode() != Some(Versioning::Enabled) {
             return Err(needs_versions());
         }
-        let (setting, text) = (BucketSetting::ObjectLock, lock.to_xml());
+        let setting = BucketSetting::ObjectLock;
+        let text = lock.to_xml();
         if record.versioning.is_some() {
-            return self.set_setting(bucket, setting, Some(&text)).await.map_err(as_state);
+            return self.set_setting(bucket, setting, Some(&text)).await.map_err(as_invalid_bucket_state);
         }
-        // An operator has set how many old versions it keeps. From now on, a rebuilt catalog knows that it keeps some.
+        // The bucket keeps versions only because an operator has set a number of old versions. Enable versioning explicitly, so
+        // that a rebuilt catalog also knows that it keeps them.
         let steps = self.in_steps();
         steps.set_versioning(bucket, Versioning::Enabled).await?;
-        self.after_steps(steps.set_setting(bucket, setting, Some(&text)).await.map_err(as_state)).await
+        self.after_steps(steps.set_setting(bucket, setting, Some(&text)).await.map_err(as_invalid_bucket_state)).await
     }
 
     /// Checks the lock that a request gives to a new object.
@@ -42,7 +44,7 @@ impl Service {
         if !lock::is_in(metadata.properties()) {
             return Ok(());
         }
-        // A version from elsewhere keeps a retention that has ended.
+        // An imported or replicated version may have a retention that has already expired.
         if self.origin().is_none() {
             Lock::of(metadata.properties()).check_new(self.host.time_of_day())?;
         }
@@ -56,18 +58,20 @@ impl Service {
         if has_locks { Ok(()) } else { Err(no_locks()) }
     }
 
-    /// Whether the client wants to get round retentions in governance mode, and may.
+    /// Whether the client asks to bypass retentions in governance mode, and has the permission to do so.
     pub(super) async fn bypasses(
         &self,
         request: &Request<'_>,
         client: Client<'_>,
         call: &S3Call,
     ) -> Result<bool, S3Error> {
-        let Some(need) = Need::of(call).filter(|_| asks_to_bypass(&request.head).unwrap_or(false)) else {
+        if !asks_to_bypass(&request.head).unwrap_or(false) {
             return Ok(false);
-        };
+        }
+        let Some(need) = Need::of(call) else { return Ok(false) };
         let settings = self.settings(need.bucket()).await?;
-        let (guard, context) = (settings.guard(), self.policy_context(request, &request.head, client));
+        let guard = settings.guard();
+        let context = self.policy_context(request, &request.head, client);
         Ok(match client.grants() {
             Some(grants) => guard.lets_bypass(&need, grants, &context),
             None => guard.may_bypass(&need, client.access(), &context),
@@ -78,8 +82,10 @@ impl Service {
     pub(super) async fn object_lock(
         &self,
         cx: &mut Context<'_>,
-        (path, version): (ObjectPath, Option<VersionId>),
-        (setting, action): (ObjectSetting, SettingAction),
+        path: ObjectPath,
+        version: Option<VersionId>,
+        setting: ObjectSetting,
+        action: SettingAction,
     ) -> Result<Reply, S3Error> {
         self.require_locks(&path.bucket).await?;
         if action == SettingAction::Get {
@@ -101,12 +107,12 @@ impl Service {
             ObjectSetting::Acl | ObjectSetting::Tagging | ObjectSetting::Torrent => return Err(answer::unexpected()),
         };
         change.new_lock().check_new(self.host.time_of_day())?;
-        // The policy can ask for the lock, which was not known before.
+        // Authorize again, because policy conditions can refer to the new lock, which is known only now that the body is read.
         let call = ObjectCall::Setting { setting, action };
         let call = S3Call::Object { path: path.clone(), version: version.clone(), call };
         self.authorize(cx.request, cx.client.0, Action::of(&call, Details::Lock(change.new_lock()))).await?;
         let bypasses = self.bypasses(cx.request, cx.client, &call).await?;
-        // A stronger lock needs no note, because an import weakens none without consent.
+        // Imports need not be told about a stronger lock, because they never weaken a lock without consent.
         if bypasses || change == LockChange::LegalHold(false) {
             self.note_client_change(cx.request, &[&path.key]).await?;
         }
@@ -141,7 +147,7 @@ fn needs_versions() -> S3Error {
 }
 
 /// The error for a change of a bucket that its locks forbid.
-pub(super) fn as_state(error: S3Error) -> S3Error {
+pub(super) fn as_invalid_bucket_state(error: S3Error) -> S3Error {
     if error.code() != ErrorCode::AccessDenied {
         return error;
     }

@@ -1,4 +1,7 @@
-//! Turns the [markers](crate::catalog::uploads::marker) of earlier releases into rows when a request meets them.
+//! Migrates multipart uploads that earlier releases have begun.
+//!
+//! Those releases recorded an upload as a [marker object](crate::catalog::uploads::marker). When a request needs such an upload,
+//! the upload is *adopted*: it gets a row in the catalog.
 
 use futures_util::future::try_join_all;
 
@@ -48,7 +51,8 @@ impl Service {
             return Ok(());
         }
         let content = self.host.read(Source::version(path, head.version, marker.size_bytes)).await;
-        // An error would never end if all copies are lost, because only they name the object to abort the upload for.
+        // Skip an unreadable marker instead of failing. Only its content names the object, which is needed to abort the upload,
+        // so the failure would be permanent if all copies are lost.
         let Some(target) = content.ok().and_then(|content| target_in(&content)) else {
             self.host.report(Event::UploadUnreadable(&marker.key));
             return Ok(());

@@ -1,7 +1,6 @@
 //! A request as the [`Service`](super::Service) gets it, and the response that it returns.
 
 use alloc::borrow::ToOwned as _;
-
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -47,7 +46,7 @@ pub enum Entrance<'a> {
     Console { key: &'a Arc<AccessKey> },
     /// It is a request of the plain interface itself, and no S3.
     Plain,
-    /// From this server itself, for a replica. It may read all and write nothing, whatever policies say.
+    /// From this server's own replication. It may read everything and write nothing, whatever policies say.
     #[doc(hidden)]
     Replicator,
 }
@@ -122,10 +121,16 @@ pub struct Head {
     pub(super) status: u16,
     /// All names and values. One text takes fewer allocations than one for each.
     text: String,
-    /// Where each name ends in the text, and where its value ends.
-    ends: Vec<(usize, usize)>,
+    ends: Vec<HeaderEnds>,
     pub(super) error: Option<S3Error>,
     pub(super) is_quiet: bool,
+}
+
+/// Where a header's name and value end in the text of a [`Head`]. The next header starts where the value ends.
+#[derive(Debug, Clone)]
+struct HeaderEnds {
+    name: usize,
+    value: usize,
 }
 
 impl Head {
@@ -150,7 +155,7 @@ impl Head {
         self.text.push_str(name);
         let end_of_name = self.text.len();
         write_value(&mut self.text);
-        self.ends.push((end_of_name, self.text.len()));
+        self.ends.push(HeaderEnds { name: end_of_name, value: self.text.len() });
         self
     }
 
@@ -161,8 +166,11 @@ impl Head {
 
     /// The names and values of the headers. Values can come from clients, so the driver must refuse control characters.
     pub fn headers(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.ends.iter().scan(0, |start, &(middle, end)| {
-            Some((self.text.get(core::mem::replace(start, end)..middle)?, self.text.get(middle..end)?))
+        self.ends.iter().scan(0, |start, ends| {
+            let name = self.text.get(*start..ends.name)?;
+            let value = self.text.get(ends.name..ends.value)?;
+            *start = ends.value;
+            Some((name, value))
         })
     }
 

@@ -92,9 +92,9 @@ impl Service {
             size_bytes: part.length_bytes(),
             checksum: part.checksum,
         };
-        let behind = all.iter().filter(|part| u32::from(part.number.get()) > marker);
-        let mut parts: Vec<_> = behind.take(max_parts + 1).map(listed).collect();
-        // The data of an upload with one small part was copied.
+        let after_marker = all.iter().filter(|part| u32::from(part.number.get()) > marker);
+        let mut parts: Vec<_> = after_marker.take(max_parts + 1).map(listed).collect();
+        // An upload with one small part has no manifest, because its data was copied. The object itself is then that part.
         let is_one_part = manifest.is_none() && matches!(etag(&head), S3ETag::Parts { count: 1, .. });
         if is_one_part && marker == 0 {
             let checksum = kept::checksum(properties).filter(|sum| sum.parts.is_none()).map(|sum| sum.checksum);
@@ -143,7 +143,10 @@ impl Service {
         head: &VersionHead,
     ) -> Result<Option<Arc<Manifest>>, S3Error> {
         let properties = head.metadata.properties();
-        let Some(etag) = head.object.etag.filter(|_| properties.pieces().is_some()) else { return Ok(None) };
+        if properties.pieces().is_none() {
+            return Ok(None);
+        }
+        let Some(etag) = head.object.etag else { return Ok(None) };
         self.manifest_of(path, head.version, etag.checksum(), properties).await.map(Some)
     }
 

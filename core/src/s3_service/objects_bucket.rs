@@ -20,12 +20,12 @@ use crate::routes::s3_call::s3_call;
 use crate::s3::access::BucketGuard;
 
 /// How long to wait for the settings.
-const PATIENCE: Duration = Duration::from_secs(2);
+const CATALOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The policy and the rule of the bucket `objects` as they were a moment ago.
 #[derive(Default)]
 pub(super) struct ObjectsBucket {
-    /// When the question was sent that brought this policy. `None` before the first one.
+    /// When the catalog request that returned this policy was sent. `None` until the catalog has answered.
     pub(super) since: Option<Instant>,
     /// `None` if the policy denies nothing.
     pub(super) guard: Option<Arc<BucketGuard>>,
@@ -37,6 +37,13 @@ impl ObjectsBucket {
     pub(super) fn is_free(&self) -> bool {
         self.rule.get() == KeyRule::Open && self.since.is_some() && self.guard.is_none()
     }
+}
+
+/// The catalog's answer to a request for the settings.
+struct SettingsRead {
+    /// When the request was sent.
+    asked: Instant,
+    settings: Option<BucketSettings>,
 }
 
 fn unanswered() -> Refusal {
@@ -84,27 +91,30 @@ impl Service {
     }
 
     async fn learn_rule(&self) -> Result<(), Refusal> {
-        let (mut asked, mut settings) = self.read_objects_bucket().await?;
+        let mut read = self.read_objects_bucket().await?;
         let mut would_open = false;
-        if requires_key(settings.as_ref()) {
-            self.hear(asked, Word::Required);
+        if requires_key(read.settings.as_ref()) {
+            self.hear(read.asked, Word::Required);
         } else {
             would_open = self.host.state(|state| state.objects.rule.get()) != KeyRule::Open;
         }
+        // A stale catalog may lack the setting that requires a key, so confirm the catalog before opening the HTTP API.
         let mut confirmed = Ok(());
         if would_open || !self.host.relies_on_catalog() {
             confirmed = self.confirm_catalog().await;
             if confirmed.is_ok() {
                 // The catalog may have been recovered in the meantime.
-                (asked, settings) = self.read_objects_bucket().await?;
+                read = self.read_objects_bucket().await?;
             }
         }
+        let asked = read.asked;
         if confirmed == Err(Refusal::LostCatalog) {
             self.hear(asked, Word::Lost);
             return confirmed;
         }
-        let (settings, is_confirmed) = (settings.as_ref(), confirmed.is_ok());
-        // A catalog that was set back must not lift the policy either.
+        let settings = read.settings.as_ref();
+        let is_confirmed = confirmed.is_ok();
+        // A stale catalog must not lift the policy either.
         let denies = || settings.is_some_and(|settings| BucketGuard::of(settings).can_deny());
         if is_confirmed || self.objects_policy_can_deny() != Some(true) || denies() {
             self.learn_objects_bucket(asked, settings);
@@ -113,10 +123,12 @@ impl Service {
         confirmed
     }
 
-    /// Reads the settings without the machine. Also returns when it has asked.
-    async fn read_objects_bucket(&self) -> Result<(Instant, Option<BucketSettings>), Refusal> {
-        let (asked, read) = (self.host.now(), changes::fetch(self, query::bucket_settings(Bucket::objects())));
-        Ok((asked, self.host.within(PATIENCE, read).await.and_then(Result::ok).ok_or_else(unanswered)?))
+    /// Reads the settings directly from the catalog, bypassing the state machine.
+    async fn read_objects_bucket(&self) -> Result<SettingsRead, Refusal> {
+        let asked = self.host.now();
+        let read = changes::fetch(self, query::bucket_settings(Bucket::objects()));
+        let settings = self.host.within(CATALOG_TIMEOUT, read).await.and_then(Result::ok).ok_or_else(unanswered)?;
+        Ok(SettingsRead { asked, settings })
     }
 
     /// Makes sure that the catalog was checked against the data servers, and is neither stale nor lost. Waits for a check that
@@ -124,7 +136,7 @@ impl Service {
     pub(super) async fn confirm_catalog(&self) -> Result<(), Refusal> {
         // The machine passes on a listing only from such a catalog. A request also lets it notice a failover.
         let listing = CatalogRequest::Versions { path: changes::path(), before: None, limit: 1 };
-        match self.host.within(3 * PATIENCE, self.host.ask(VersionOperation::AskCatalog(listing))).await {
+        match self.host.within(3 * CATALOG_TIMEOUT, self.host.ask(VersionOperation::AskCatalog(listing))).await {
             None | Some(ApiResponse::Refused(Refusal::OutcomeUnknown { .. })) => Err(unanswered()),
             Some(ApiResponse::Refused(refusal)) if refusal != Refusal::NoSuchBucket => Err(refusal),
             Some(_) => Ok(()),
@@ -137,7 +149,8 @@ impl Service {
         self.host.state(|state| {
             // Answers may overtake each other. The one to the latest question counts.
             if state.objects.since <= Some(asked) {
-                (state.objects.since, state.objects.guard) = (Some(asked), guard);
+                state.objects.since = Some(asked);
+                state.objects.guard = guard;
             }
         });
     }

@@ -1,4 +1,7 @@
-//! Writes of copiers: who may give a version an [origin](crate::s3::origin), and what they are told.
+//! Authorizes the writes of *copiers*, which are imports and replication.
+//!
+//! A copier may give a new version an [origin](crate::s3::origin), so that it keeps the ID and time that it had in another store.
+//! This needs more permissions than an ordinary write, because retentions and lifecycle rules depend on that time.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -21,23 +24,25 @@ use crate::s3::origin::{After, REPLICATES_TO, SITE, Terms, VIA};
 
 impl Service {
     /// Gives a service [for one write](Self::for_write) the terms of its request, if the client may set them.
-    pub(super) async fn on_terms(
+    pub(super) async fn with_copier_terms(
         self,
-        (request, client): (&Request<'_>, Client<'_>),
+        request: &Request<'_>,
+        client: Client<'_>,
         call: &S3Call,
         terms: Terms,
     ) -> Result<Self, S3Error> {
         if let (Some(origin), S3Call::Object { path, call, .. }) = (&terms.origin, call) {
             let lock = Lock::of_upload(&request.head)?;
-            self.check_copier((request, client), path, call.clone(), origin, lock).await?;
+            self.check_copier(request, client, path, call.clone(), origin, lock).await?;
         }
         Ok(Self { terms: Some(Arc::new(terms)), ..self })
     }
 
-    /// Checks the rights that this call needs for its origin, beside those of an ordinary one. `lock` is that of the new version.
+    /// Checks the additional permissions that a call with an origin needs. `lock` is that of the new version.
     pub(super) async fn check_copier(
         &self,
-        (request, client): (&Request<'_>, Client<'_>),
+        request: &Request<'_>,
+        client: Client<'_>,
         path: &ObjectPath,
         call: ObjectCall,
         origin: &Origin,
@@ -47,15 +52,23 @@ impl Service {
         let grants = grants.ok_or_else(|| {
             denied("x-lode-origin needs Signature Version 4 in a header, and cannot be used with a backup key.")
         })?;
-        let (settings, deletes) = (self.settings(&path.bucket).await?, call == ObjectCall::Delete);
+        let settings = self.settings(&path.bucket).await?;
+        let deletes = call == ObjectCall::Delete;
         let call = S3Call::Object { path: path.clone(), version: None, call };
         let need = Need::of(&call).ok_or_else(answer::unexpected)?;
-        let (is_import, has_versions) = (origin.way == Way::Import, settings.record.rules().mode().is_some());
+        let is_import = origin.way == Way::Import;
+        let has_versions = settings.record.rules().mode().is_some();
         let skips_default = is_import && !deletes && settings.record.lock.is_some_and(|lock| lock.default.is_some());
         let context = self.policy_context(request, &request.head, client);
         let acts_for_root = self.is_root(grants.principal.as_str());
-        let first = if deletes { "ReplicateDelete" } else { "ReplicateObject" };
-        for action in [first].into_iter().chain(skips_default.then_some("PutObjectRetention")) {
+        let actions: &[&str] = if deletes {
+            &["ReplicateDelete"]
+        } else if skips_default {
+            &["ReplicateObject", "PutObjectRetention"]
+        } else {
+            &["ReplicateObject"]
+        };
+        for &action in actions {
             if !settings.guard().lets_copier(&need.of_action(action), &grants, acts_for_root, &context) {
                 return Err(denied(format!(
                     "To keep the id and the time of this version, {} needs the permission s3:{action}. The root \
@@ -71,7 +84,7 @@ impl Service {
         // Root's service accounts and temporary keys act for root too, but their own policies may limit them.
         let is_root = acts_for_root && grants.is_unlimited();
         if !is_root && !deletes {
-            self.check_copied_retention((request, client), &call, origin.way, lock).await?;
+            self.check_copied_retention(request, client, &call, origin.way, lock).await?;
         }
         // Lifecycle rules trust the time of an import, both for the new version and for the one before it. An import of the
         // version `null` even replaces one.
@@ -87,7 +100,8 @@ impl Service {
     /// Refuses a version that would be unprotected although the bucket's default retention or a policy requires a retention.
     async fn check_copied_retention(
         &self,
-        (request, client): (&Request<'_>, Client<'_>),
+        request: &Request<'_>,
+        client: Client<'_>,
         call: &S3Call,
         way: Way,
         lock: Lock,
@@ -116,7 +130,7 @@ impl Service {
     }
 
     /// Adds the condition on the version before this write, if its request has one.
-    pub(super) fn in_order(&self, conditions: Conditions) -> Conditions {
+    pub(super) fn with_order_condition(&self, conditions: Conditions) -> Conditions {
         match self.terms.as_ref().and_then(|terms| terms.after) {
             Some(After(latest)) => conditions.only_after(latest),
             None => conditions,
@@ -124,11 +138,11 @@ impl Service {
     }
 
     /// The number of a new version, if its client is a copier.
-    pub(super) fn told_number(&self, version: Version) -> Option<Version> {
+    pub(super) fn number_for_copier(&self, version: Version) -> Option<Version> {
         self.terms.as_ref().map(|_| version)
     }
 
-    /// Adds to the answer of HeadBucket what a copier needs to avoid circles.
+    /// Adds this bucket's site and its replication targets to a HeadBucket response, so that a copier can detect cycles.
     pub(super) async fn with_sites(
         &self,
         request: &Request<'_>,

@@ -28,7 +28,7 @@ use crate::s3::kept;
 use crate::s3::manifest::{Manifest, PartName};
 use crate::s3::request::RequestHead;
 
-/// How often a copy is tried whose source is being replaced.
+/// How often to try a copy whose source keeps being replaced.
 pub(super) const COPY_ATTEMPTS: usize = 3;
 
 /// A listing reads at least so many parts at a time, because they may all have the same number.
@@ -52,17 +52,19 @@ pub(super) struct StoredPart {
 impl StoredPart {
     /// The parts in an answer of the catalog, ordered by number. Of several with the same number, the latest comes first.
     pub(super) fn all(read: Vec<(Key, VersionRecord)>, layout: Layout) -> Vec<Self> {
-        let mut parts: Vec<_> = read.into_iter().filter_map(|(key, record)| Self::of(key, record)).collect();
+        let mut parts: Vec<_> = read.into_iter().filter_map(|(key, record)| Self::from_record(key, record)).collect();
         parts.sort_by_key(|part| (part.number, Reverse(part.written)));
         if layout == Layout::Encrypted { parts.into_iter().map(Self::decrypted).collect() } else { parts }
     }
 
-    fn of(key: Key, VersionRecord { version, state, written, .. }: VersionRecord) -> Option<Self> {
+    fn from_record(key: Key, VersionRecord { version, state, written, .. }: VersionRecord) -> Option<Self> {
         let State::Object(stored) = state else { return None };
-        let (number, name) = (number_of(&key)?, name_in(&key).parse().ok());
+        let number = number_of(&key)?;
+        let name = name_in(&key).parse().ok();
         let checksum = kept::checksum(stored.metadata.properties()).map(|sum| sum.checksum);
-        let (path, length_bytes, etag) =
-            (ObjectPath { bucket: Bucket::uploads(), key }, stored.size_bytes, stored.s3_tag());
+        let path = ObjectPath { bucket: Bucket::uploads(), key };
+        let length_bytes = stored.size_bytes;
+        let etag = stored.s3_tag();
         Some(Self { number, name, path, version, length_bytes, written, etag, checksum, stored })
     }
 }
@@ -72,8 +74,18 @@ fn name_in(key: &Key) -> &str {
     key.as_str().split_once('/').map_or("", |(_, name)| name)
 }
 
+/// The part number in the key of a part.
 fn number_of(key: &Key) -> Option<PartNumber> {
     PartNumber::new(name_in(key).split('/').next()?.parse().ok()?)
+}
+
+/// Where a copied part is stored.
+struct PartDestination<'a> {
+    /// The bucket of the object that the upload will create.
+    bucket: &'a Bucket,
+    /// The path of the part itself.
+    path: ObjectPath,
+    number: PartNumber,
 }
 
 /// The headers of a request that copies an object to a part.
@@ -86,12 +98,13 @@ pub(super) struct PartCopyTerms {
 
 impl PartCopyTerms {
     pub(super) fn read(head: &RequestHead<'_>) -> Result<Self, S3Error> {
-        let (key, source_key) = (CustomerKey::of_upload(head)?, CustomerKey::of_source(head)?);
+        let key = CustomerKey::of_upload(head)?;
+        let source_key = CustomerKey::of_source(head)?;
         Ok(Self { conditions: source_conditions(head)?, permit: Permit::default(), key, source_key })
     }
 
-    /// The terms for a copy of the version that a policy has allowed to read.
-    pub(super) fn of(self, permit: Permit) -> Self {
+    /// Adds the permit to read the source.
+    pub(super) fn with_permit(self, permit: Permit) -> Self {
         Self { permit, ..self }
     }
 }
@@ -100,13 +113,19 @@ impl Service {
     /// Finds an open upload, and creates the bucket for parts if this is the first one.
     async fn upload_for_part(&self, upload: &UploadId, path: &ObjectPath) -> Result<UploadRecord, S3Error> {
         let begun = self.find_upload(upload, path).await?;
-        match self.settings(&Bucket::uploads()).await {
-            Err(error) if error.code() == ErrorCode::NoSuchBucket => {
-                self.query(query::create_bucket(Bucket::uploads())).await?;
-            }
-            found => _ = found?,
-        }
+        self.ensure_parts_bucket().await?;
         Ok(begun)
+    }
+
+    /// Creates the hidden bucket that holds all parts, unless it exists.
+    pub(super) async fn ensure_parts_bucket(&self) -> Result<(), S3Error> {
+        match self.settings(&Bucket::uploads()).await {
+            Ok(_) => Ok(()),
+            Err(error) if error.code() == ErrorCode::NoSuchBucket => {
+                self.query(query::create_bucket(Bucket::uploads())).await.map(drop)
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Stores the request's body as a part. Parts with the same number stay until the upload ends, so that it can be
@@ -118,14 +137,15 @@ impl Service {
         upload: UploadId,
         part: PartNumber,
     ) -> Result<Reply, S3Error> {
-        let (mut body, client) = (cx.content()?, CustomerKey::of_upload(&cx.request.head)?);
+        let mut body = cx.content()?;
+        let client_key = CustomerKey::of_upload(&cx.request.head)?;
         let begun = self.upload_for_part(&upload, &path).await?;
         if let Some(chosen) = kept::upload_checksum(begun.metadata.properties()) {
             body.keep(chosen.algorithm);
         }
         self.check_quota(&path.bucket, body.declared_bytes()).await?;
-        let encrypting = self.encrypting_part(&begun, client.as_ref())?;
-        let new = new_part(self.new_place(&upload, &path, part)?, &path.bucket, 0);
+        let encrypting = self.encrypting_part(&begun, client_key.as_ref())?;
+        let new = new_part(self.new_part_path(&upload, &path, part)?, &path.bucket, 0);
         let sealing = encrypting.as_ref().map(|encrypting| encrypting.of_part(&new.path));
         let stored = |bytes| sealing.as_ref().map_or(bytes, |sealing| sealing.stored_bytes(bytes));
         let new = NewVersion { declared_bytes: body.declared_bytes().map(stored), ..new };
@@ -146,9 +166,10 @@ impl Service {
         for _ in 0..COPY_ATTEMPTS {
             let begun = self.upload_for_part(&upload, &path).await?;
             let encrypting = self.encrypting_part(&begun, terms.key.as_ref())?;
-            let to = self.new_place(&upload, &path, part)?;
+            let to = self.new_part_path(&upload, &path, part)?;
             let chosen = kept::upload_checksum(begun.metadata.properties()).map(|chosen| chosen.algorithm);
-            match self.try_to_copy_part(&path.bucket, (to, part), &source, &terms, chosen, encrypting.as_ref()).await {
+            let destination = PartDestination { bucket: &path.bucket, path: to, number: part };
+            match self.try_to_copy_part(destination, &source, &terms, chosen, encrypting.as_ref()).await {
                 // Either this upload has ended, which the next look shows, or the extents of the source are gone.
                 Err(error) if error.code() == ErrorCode::NoSuchUpload => {}
                 copied => {
@@ -163,8 +184,7 @@ impl Service {
 
     async fn try_to_copy_part(
         &self,
-        bucket: &Bucket,
-        (to, part): (ObjectPath, PartNumber),
+        PartDestination { bucket, path: to, number: part }: PartDestination<'_>,
         source: &CopySource,
         terms: &PartCopyTerms,
         chosen: Option<ChecksumAlgorithm>,
@@ -185,8 +205,8 @@ impl Service {
         let can_refer = can_refer && self.borrow_data(&from, &source.path.bucket, bucket).await?;
         let from = if can_refer { self.share(&source.path, from).await? } else { from };
         let manifest = self.manifest(&source.path, &from).await?;
-        if let Some(manifest) = manifest.as_ref().filter(|_| can_refer) {
-            let manifest = manifest.of_copy_listing(part, (first, length_bytes), self.most_listed());
+        if can_refer && let Some(manifest) = &manifest {
+            let manifest = manifest.of_copy_listing(part, (first, length_bytes), self.max_listed_uploads());
             let manifest = manifest.map_err(|_| answer::unexpected())?;
             let etag = self.refer_from_part(to, bucket, &manifest).await?;
             return Ok(copied(etag, None));
@@ -197,8 +217,8 @@ impl Service {
             (Some(key), _) => self.encrypted_sources(&source.path, &from, (first, length_bytes), &key).await?,
             (None, Some(manifest)) => manifest.ranges(first, length_bytes).map(Source::from).collect(),
             (None, None) => {
-                let (path, version) = (source.path.clone(), Some(from.version));
-                vec![Source::Version { path, version, range: source.range, length_bytes }]
+                let path = source.path.clone();
+                vec![Source::Version { path, version: Some(from.version), range: source.range, length_bytes }]
             }
         };
         let sealing = encrypting.map(|encrypting| encrypting.of_part(&to));
@@ -206,7 +226,7 @@ impl Service {
         let (written, sums) =
             match self.store_encrypted(new_part(to, bucket, stored_bytes), sources, algorithms, sealing).await {
                 Ok(stored) => stored,
-                Err(error) => return Err(self.unless_shared(&source.path, &from, error).await),
+                Err(error) => return Err(self.retry_error_if_shared(&source.path, &from, error).await),
             };
         let VersionResponse::Written { checksum, .. } = written else { return Err(answer::unexpected()) };
         let etag = sums.as_ref().and_then(BodySums::etag).unwrap_or(S3ETag::Checksum(checksum));
@@ -235,9 +255,10 @@ impl Service {
         max_parts: usize,
         marker: u32,
     ) -> Result<Reply, S3Error> {
-        let layout = Layout::of(upload, path)?;
-        // A zero comes after a slash, so this is behind all parts with that number.
-        let (mut after, limit) = (format!("{:05}0", marker.min(99_999)), max_parts.max(MIN_READ) + 1);
+        let layout = Layout::from_upload_id(upload, path)?;
+        // A zero sorts after a slash, so this name comes after all parts with the marker's number.
+        let mut after = format!("{:05}0", marker.min(99_999));
+        let limit = max_parts.max(MIN_READ) + 1;
         let mut read = Vec::new();
         let begun = loop {
             let mut found = self.read_upload(upload, path, &after, limit).await?;
@@ -265,7 +286,8 @@ impl Service {
         let parts: Vec<_> = stored.iter().take(max_parts).map(listed).collect();
         let page = ObjectPartsPage { parts: &parts, marker, max_parts, is_truncated };
         let properties = begun.metadata.properties();
-        let (class, chosen) = (kept::storage_class(properties), kept::upload_checksum(properties));
+        let class = kept::storage_class(properties);
+        let chosen = kept::upload_checksum(properties);
         let reply = answer::xml(documents::parts_with_checksum(path, upload, &by, class, chosen, &page));
         Ok(self.with_abort_date(reply, &begun).await)
     }
@@ -278,15 +300,15 @@ pub(super) fn source_replaced() -> S3Error {
 
 impl Service {
     /// Where to store a new part with this number.
-    pub(super) fn new_place(
+    pub(super) fn new_part_path(
         &self,
         upload: &UploadId,
         path: &ObjectPath,
         number: PartNumber,
     ) -> Result<ObjectPath, S3Error> {
         let name = PartName { number, token: self.host.random() };
-        let place = match Layout::of(upload, path)? {
-            Layout::Lasting | Layout::Encrypted => name.path(upload),
+        let place = match Layout::from_upload_id(upload, path)? {
+            Layout::Immutable | Layout::Encrypted => name.path(upload),
             Layout::Shared => {
                 let key = format!("{}{:05}", parts_prefix(upload), number.get()).parse().ok();
                 key.map(|key| ObjectPath { bucket: Bucket::uploads(), key })
@@ -298,7 +320,12 @@ impl Service {
 
 /// A part for an object in this bucket.
 pub(super) fn new_part(path: ObjectPath, bucket: &Bucket, length_bytes: u64) -> NewVersion {
-    let (conditions, content_type) = (Conditions::default(), None);
     let metadata = Metadata::default().with_properties(Properties::of_part_for(bucket));
-    NewVersion { path, declared_bytes: Some(length_bytes), conditions, content_type, metadata }
+    NewVersion {
+        path,
+        declared_bytes: Some(length_bytes),
+        conditions: Conditions::default(),
+        content_type: None,
+        metadata,
+    }
 }

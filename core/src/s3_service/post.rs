@@ -22,6 +22,16 @@ use crate::s3::request::RequestHead;
 use crate::s3::signature::{FormClaim, Payload};
 use crate::s3::upload::UploadHeaders;
 
+/// The terms on which a form may store its file.
+struct AuthorizedForm {
+    /// The service for the write.
+    writer: Service,
+    /// The allowed lengths of the file.
+    lengths: RangeInclusive<u64>,
+    /// The ACL that the object gets.
+    acl: Option<Acl>,
+}
+
 impl Service {
     /// Stores the file in a form.
     pub(super) async fn post(
@@ -33,10 +43,11 @@ impl Service {
         let (form, file) = read_fields(request, exchange).await?;
         let path = ObjectPath { bucket, key: form.key()? };
         exchange.note(Note::FormKey(&path.key));
-        let (writer, lengths, acl) = match self.allow(request, exchange, &form, &path).await {
-            Ok(allowed) => allowed,
-            Err(error) => return Err(self.refuse(request, error).await),
-        };
+        let AuthorizedForm { writer, lengths, acl } =
+            match self.authorize_form_upload(request, exchange, &form, &path).await {
+                Ok(allowed) => allowed,
+                Err(error) => return Err(self.refuse(request, error).await),
+            };
         self.check_owner_in(&form)?;
         let (new, body, encryption) = new_version(&form, file, lengths, path.clone(), acl)?;
         writer.check_lock(&path.bucket, &new.metadata).await?;
@@ -52,16 +63,15 @@ impl Service {
         self.check_owner(&RequestHead { method: "POST", target: b"/", headers: &[(name, owner.as_bytes())] })
     }
 
-    /// Checks the signature of the form, and what its client and its policy may do. Returns the service for the write, the
-    /// allowed lengths of the file, and the access control list that the object gets. A form without a signature needs a bucket
-    /// where everybody can store objects.
-    async fn allow(
+    /// Checks the form's signature, its client's permissions and its POST policy. A form without a signature needs a bucket in
+    /// which everybody can store objects.
+    async fn authorize_form_upload(
         &self,
         request: &Request<'_>,
         exchange: &mut dyn Exchange,
         form: &Form,
         path: &ObjectPath,
-    ) -> Result<(Self, RangeInclusive<u64>, Option<Acl>), S3Error> {
+    ) -> Result<AuthorizedForm, S3Error> {
         let sent = ["acl", "x-amz-acl"].into_iter().find_map(|field| form.get(field).filter(|name| !name.is_empty()));
         let sent = sent.map(CannedAcl::named).transpose()?;
         let call = S3Call::Object { path: path.clone(), version: None, call: ObjectCall::Put };
@@ -69,7 +79,9 @@ impl Service {
             Some(claim) => Some(self.authenticate(request, Proof::Form(&claim)).await?),
             None => None,
         };
-        login.iter().for_each(|login| exchange.note(login.note()));
+        if let Some(login) = &login {
+            exchange.note(login.note());
+        }
         self.refuse_view(Client(login.as_ref()), &path.bucket).await?;
         let writer = self.for_write(&path.bucket).await?.caused_by(cause_of(request, login.as_ref(), Source::Form));
         writer.authorize(request, login.as_ref(), Action::of(&call, Details::Form(form))).await?;
@@ -78,10 +90,11 @@ impl Service {
             None => 0..=u64::MAX,
         };
         let acl = writer.acl_of_new(Client(login.as_ref()), path, sent).await?;
-        Ok((writer, lengths, acl))
+        Ok(AuthorizedForm { writer, lengths, acl })
     }
 }
 
+/// Reads the form's fields, up to the start of its file.
 async fn read_fields(request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<(Form, FormFile), S3Error> {
     let mut reader = FormReader::new(&request.head)?;
     let mut buffer = vec![0; 16 * 1024];

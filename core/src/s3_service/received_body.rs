@@ -32,7 +32,7 @@ pub struct ReceivedBody {
     chunks: Option<ChunkedBody>,
     form: Option<FileInForm>,
     state: State,
-    /// Is there while the caller owes the MD5.
+    /// Set while the caller has yet to [supply](Self::supply_md5) the MD5.
     md5_check: Option<Md5Check>,
 }
 
@@ -47,9 +47,9 @@ struct FileInForm {
 
 #[derive(Debug)]
 enum State {
-    Coming(Box<BodyCheck>),
+    Receiving(Box<BodyCheck>),
     /// The whole body was received and matches the request.
-    Sound(BodySums),
+    Verified(BodySums),
     Refused(S3Error),
 }
 
@@ -65,7 +65,7 @@ impl ReceivedBody {
         body_bytes: Option<u64>,
         needs_md5: bool,
     ) -> Result<Self, S3Error> {
-        let state = State::Coming(Box::new(BodyCheck::new(head, &payload, needs_md5)?));
+        let state = State::Receiving(Box::new(BodyCheck::new(head, &payload, needs_md5)?));
         let chunks = match payload {
             Payload::Chunked(chunks) => Some(ChunkedBody::new(head, chunks)?),
             Payload::Hashed(_) | Payload::Unsigned => None,
@@ -83,14 +83,14 @@ impl ReceivedBody {
         file: FormFile,
         lengths: RangeInclusive<u64>,
     ) -> Result<Self, S3Error> {
-        let state = State::Coming(Box::new(BodyCheck::new(head, &Payload::Unsigned, true)?));
+        let state = State::Receiving(Box::new(BodyCheck::new(head, &Payload::Unsigned, true)?));
         let form = Some(FileInForm { file, lengths, buffer: vec![0; FORM_BUFFER_BYTES] });
         Ok(Self { declared_bytes: None, taken_bytes: 0, chunks: None, form, state, md5_check: None })
     }
 
     /// See [`BodyCheck::keep`].
     pub(super) fn keep(&mut self, algorithm: ChecksumAlgorithm) {
-        if let State::Coming(check) = &mut self.state {
+        if let State::Receiving(check) = &mut self.state {
             check.keep(algorithm);
         }
     }
@@ -99,7 +99,7 @@ impl ReceivedBody {
     /// [supply](Self::supply_md5) it before it passes on the last chunk. Until then there are no [sums](Self::sums).
     #[doc(hidden)]
     pub fn leave_md5_to_caller(&mut self) -> bool {
-        if let (State::Coming(check), None) = (&mut self.state, &self.md5_check) {
+        if let (State::Receiving(check), None) = (&mut self.state, &self.md5_check) {
             self.md5_check = check.split_off_md5();
         }
         self.md5_check.is_some()
@@ -111,7 +111,7 @@ impl ReceivedBody {
     /// If it does not match the request. [`refused`](Self::refused) then returns the S3 error.
     #[doc(hidden)]
     pub fn supply_md5(&mut self, md5: [u8; 16]) -> Result<(), BodyFault> {
-        if let State::Sound(sums) = &mut self.state
+        if let State::Verified(sums) = &mut self.state
             && let Some(check) = self.md5_check.take()
         {
             sums.md5 = Some(md5);
@@ -135,15 +135,15 @@ impl ReceivedBody {
     /// Whether the whole body was received and checked.
     #[must_use]
     pub const fn is_checked(&self) -> bool {
-        matches!(self.state, State::Sound(_))
+        matches!(self.state, State::Verified(_))
     }
 
     /// The checksums of the content, once it is [checked](Self::is_checked).
     #[must_use]
     pub const fn sums(&self) -> Option<&BodySums> {
         match &self.state {
-            State::Sound(sums) if self.md5_check.is_none() => Some(sums),
-            State::Sound(_) | State::Coming(_) | State::Refused(_) => None,
+            State::Verified(sums) if self.md5_check.is_none() => Some(sums),
+            State::Verified(_) | State::Receiving(_) | State::Refused(_) => None,
         }
     }
 
@@ -152,7 +152,7 @@ impl ReceivedBody {
     pub const fn refused(&self) -> Option<&S3Error> {
         match &self.state {
             State::Refused(error) => Some(error),
-            State::Coming(_) | State::Sound(_) => None,
+            State::Receiving(_) | State::Verified(_) => None,
         }
     }
 
@@ -199,7 +199,8 @@ impl ReceivedBody {
         if self.declared_bytes.is_some() {
             return self.whole(from, bytes_max).await;
         }
-        let (mut content, mut piece) = (Vec::new(), vec![0; 4096]);
+        let mut content = Vec::new();
+        let mut piece = vec![0; 4096];
         while !self.is_checked() {
             let count = self.take_next(from, &mut piece).await?;
             content.extend(piece.iter().take(count));
@@ -233,7 +234,7 @@ impl ReceivedBody {
     }
 
     async fn take_from_form(&mut self, from: &mut dyn RequestBody, into: &mut [u8]) -> Result<usize, S3Error> {
-        let (Some(FileInForm { file, lengths, buffer }), State::Coming(check)) = (&mut self.form, &mut self.state)
+        let (Some(FileInForm { file, lengths, buffer }), State::Receiving(check)) = (&mut self.form, &mut self.state)
         else {
             return Ok(0);
         };
@@ -263,24 +264,26 @@ impl ReceivedBody {
                 file.receive(buffer.get(..read).unwrap_or_default());
             }
             file.finish()?;
-            self.state = State::Sound(BodyCheck::clone(check).finish(None)?);
+            self.state = State::Verified(BodyCheck::clone(check).finish(None)?);
         }
         Ok(count)
     }
 
     /// Moves the content in `read` to the start of the slice, and returns its length.
     fn content(&mut self, read: &mut [u8]) -> Result<usize, S3Error> {
-        let State::Coming(check) = &mut self.state else { return Ok(0) };
+        let State::Receiving(check) = &mut self.state else { return Ok(0) };
         let Some(chunks) = &mut self.chunks else {
             check.update(read);
             return Ok(read.len());
         };
-        let (mut at, mut written) = (0, 0);
+        let mut at = 0;
+        let mut written = 0;
         loop {
             let mut rest = read.get(at..).unwrap_or_default();
             let Some(content) = chunks.next(&mut rest)? else { return Ok(written) };
             check.update(content);
-            let (count, rest_bytes) = (content.len(), rest.len());
+            let count = content.len();
+            let rest_bytes = rest.len();
             // The content ends where the unprocessed rest begins.
             at = read.len() - rest_bytes;
             read.copy_within(at - count..at, written);
@@ -303,8 +306,8 @@ impl ReceivedBody {
             }
             trailing = chunks.finish()?;
         }
-        if let State::Coming(check) = &self.state {
-            self.state = State::Sound(BodyCheck::clone(check).finish(trailing)?);
+        if let State::Receiving(check) = &self.state {
+            self.state = State::Verified(BodyCheck::clone(check).finish(trailing)?);
         }
         Ok(())
     }

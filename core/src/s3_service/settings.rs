@@ -1,8 +1,7 @@
 //! Reads and writes the settings of buckets.
 //!
-//! A request that writes reads them from the catalog at its start, and [keeps them](Service::for_write) to its end. So a
-//! setting holds for writes through every server once it is acknowledged. Reads take settings that are remembered for a
-//! moment.
+//! A write reads the settings from the catalog when it starts, and [keeps them](Service::for_write) until it ends. Once a change
+//! is acknowledged, it therefore applies to new writes on every server. Reads use a cache, which can be a few seconds old.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -26,15 +25,15 @@ use crate::s3::lifecycle::Lifecycle;
 use crate::s3::website::Website;
 
 /// How many buckets are remembered.
-const BUCKETS: usize = 256;
+const MAX_CACHED_BUCKETS: usize = 256;
 
 /// Settings that were read a moment ago.
 #[derive(Default)]
 pub(super) struct RememberedSettings {
     by_bucket: BTreeMap<Bucket, Remembered>,
-    /// How many questions were sent to the catalog. Their numbers order them, also within one tick of the clock.
+    /// How many requests were sent to the catalog. Their numbers order them, even within one tick of the clock.
     questions: u64,
-    /// The last question before the latest change through this server. Answers up to it are not remembered.
+    /// The number of the last request before the latest change through this server. Answers up to it are not cached.
     outdated: u64,
 }
 
@@ -126,9 +125,11 @@ impl RememberedSettings {
             return;
         }
         self.by_bucket.insert(bucket.clone(), new);
-        if self.by_bucket.len() > BUCKETS {
+        if self.by_bucket.len() > MAX_CACHED_BUCKETS {
             let oldest = self.by_bucket.iter().min_by_key(|(_, known)| known.asked).map(|(bucket, _)| bucket.clone());
-            oldest.map(|bucket| self.by_bucket.remove(&bucket));
+            if let Some(oldest) = oldest {
+                self.by_bucket.remove(&oldest);
+            }
         }
     }
 }
@@ -156,10 +157,12 @@ impl Service {
     }
 
     /// The service for a write to this bucket that frees this many bytes of its quota.
-    pub(super) async fn freeing(&self, bucket: &Bucket, freed_bytes: u64) -> Result<Self, S3Error> {
+    pub(super) async fn with_freed_quota(&self, bucket: &Bucket, freed_bytes: u64) -> Result<Self, S3Error> {
         let known = self.settings(bucket).await?;
         let mut settings = known.settings.clone();
-        settings.size.iter_mut().for_each(|size| size.bytes = size.bytes.saturating_sub(freed_bytes));
+        if let Some(size) = &mut settings.size {
+            size.bytes = size.bytes.saturating_sub(freed_bytes);
+        }
         Ok(self.writing_to(Arc::new(KnownSettings { settings, parsed: Arc::clone(&known.parsed) })))
     }
 
@@ -196,6 +199,7 @@ impl Service {
         if may_be_behind { self.fresh_settings(bucket).await } else { Ok(settings) }
     }
 
+    /// Reads the settings of a bucket from the catalog, and updates the cache.
     pub(super) async fn fresh_settings(&self, bucket: &Bucket) -> Result<Arc<KnownSettings>, S3Error> {
         // Boxed, because most callers find what they need in memory.
         Box::pin(self.learn_settings(bucket))
@@ -250,7 +254,7 @@ impl Service {
         self.settings(bucket).await?.check_room(bytes).map_err(|refusal| S3Error::from(&refusal))
     }
 
-    /// Reads the settings of a bucket from the catalog.
+    /// Reads the settings of a bucket from the catalog, without parsing or caching them.
     ///
     /// # Errors
     /// `NoSuchBucket`, or if the catalog fails.
@@ -283,7 +287,7 @@ impl Service {
             value.map_err(|error| S3Error::new(ErrorCode::MaxMessageLengthExceeded).with_message(error.to_string()))?;
         let name = name.parse().map_err(|_| answer::unexpected())?;
         let set = self.query(query::set_setting(bucket.clone(), name, value)).await;
-        // Also after a failure, since the setting may have changed.
+        // Forget the cached settings even after a failure, since the setting may have changed.
         self.forget_settings(bucket);
         set
     }

@@ -18,8 +18,9 @@ use crate::object::ObjectPath;
 use crate::s3::error::{ErrorCode, S3Error};
 
 impl Service {
-    /// Shares the source of a copy if that is due, and returns it as it is then. It stays one blob if it has no room for
-    /// another property, or if others keep changing it.
+    /// Turns a large source into a manifest and a part, so that copies can refer to that part. Returns the source's new head.
+    ///
+    /// The source stays one blob if it has no room for another property, or if other requests keep changing it.
     ///
     /// # Errors
     /// `NoSuchUpload` if the source was replaced in the meantime.
@@ -50,17 +51,19 @@ impl Service {
 
     /// The error for a copy that has failed to store the data of this source. It is `NoSuchUpload`, so that the copy is tried
     /// again, if another copy has shared the source in the meantime: the version then no longer has the blob that was wanted.
-    pub(super) async fn unless_shared(&self, path: &ObjectPath, from: &VersionHead, error: S3Error) -> S3Error {
+    pub(super) async fn retry_error_if_shared(&self, path: &ObjectPath, from: &VersionHead, error: S3Error) -> S3Error {
         let is_shared = error.code() == ErrorCode::ServiceUnavailable
             && self.is_shared_by_a_copy(from)
             && self.look_again(path, from).await.is_ok_and(|now| !self.is_shared_by_a_copy(&now));
         if is_shared { ErrorCode::NoSuchUpload.into() } else { error }
     }
 
+    /// Whether a copy would share this version: it is large, and is still a single blob that can be shared.
     pub(super) fn is_shared_by_a_copy(&self, head: &VersionHead) -> bool {
         size_of(&head.object.content) >= self.config.large_object_bytes && can_be_shared(head.metadata.properties())
     }
 
+    /// Returns the write that shares a version, and the text of its manifest.
     fn manifest_to_share(
         &self,
         part: &SinglePart,

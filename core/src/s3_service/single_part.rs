@@ -14,7 +14,6 @@ use super::{Context, Event, ReceivedBody, Reply, Sealing, Service, Source, answe
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::base::checksum::Checksum;
 use crate::base::time::WallTime;
-use crate::catalog::query;
 use crate::catalog::uploads::single::{part_path, single_upload};
 use crate::object::etag::s3::S3ETag;
 use crate::object::{Bucket, ObjectPath, Properties, Version};
@@ -40,7 +39,7 @@ impl SinglePart {
         Some(Self { path: part_path(&upload)?, upload, name, bucket_created: None })
     }
 
-    /// The version to store the data of an object in this bucket as, if its content has this length, and how to encrypt it.
+    /// Returns the write that stores this part for an object in `bucket`, and how to encrypt the part.
     pub(super) fn version(
         &self,
         bucket: &Bucket,
@@ -91,12 +90,7 @@ impl Service {
 
     /// Names the part of this upload, and makes sure that its bucket exists.
     pub(super) async fn new_single_part(&self, upload: UploadId) -> Result<SinglePart, S3Error> {
-        match self.settings(&Bucket::uploads()).await {
-            Err(error) if error.code() == ErrorCode::NoSuchBucket => {
-                self.query(query::create_bucket(Bucket::uploads())).await?;
-            }
-            found => _ = found?,
-        }
+        self.ensure_parts_bucket().await?;
         SinglePart::new(upload).ok_or_else(answer::unexpected)
     }
 
@@ -120,7 +114,8 @@ impl Service {
                 Err(S3Error::new(ErrorCode::ServiceUnavailable).with_message(message))
             }
             Err(error) => {
-                // Otherwise the object may have been written. If it was not, the catalog removes the part later.
+                // After a server error the object may have been written, so its part must stay. If it was not, the catalog
+                // removes the part later.
                 if error.status() < 500
                     && let Err(error) = self.remove_for_good(part.path, version).await
                 {

@@ -21,7 +21,8 @@ const FIRST_BATCH: usize = 16;
 /// How many parts are looked up at a time after that. They take about 1.5 MB.
 const BATCH: usize = 1500;
 
-/// How long holders are relied on. Repairs move copies, and each holder that has none costs a request.
+/// How long a batch's list of data servers is trusted. Repairs move copies, and each server that no longer has its copy costs a
+/// request.
 const MAX_AGE: Duration = Duration::from_secs(10 * 60);
 
 /// The sources that are still to be read.
@@ -88,7 +89,8 @@ impl SourceQueue {
     }
 
     fn learn(&mut self, asked: Instant, keys: Vec<Key>, found: Vec<Option<Found>>) {
-        (self.asked, self.batch) = (Some(asked), keys.into_iter().zip(found).collect());
+        self.asked = Some(asked);
+        self.batch = keys.into_iter().zip(found).collect();
     }
 
     fn pop(&mut self) -> Option<NextSource> {
@@ -111,7 +113,8 @@ impl SourceQueue {
                 stored(VersionOperation::GetManifest { path, version }, length_bytes, None)
             }
             Source::Encrypted(source) => {
-                let (path, (first, length_bytes)) = (source.path.clone(), source.segments.stored());
+                let path = source.path.clone();
+                let (first, length_bytes) = source.segments.stored();
                 match source.version {
                     Some(version) => {
                         let length_bytes = source.segments.content_bytes();

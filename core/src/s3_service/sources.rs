@@ -1,11 +1,14 @@
-//! Where the content of objects is: finds the sources of a range, and sends objects that consist of extents or are
-//! encrypted. Both interfaces do that in the same way.
+//! Finds the stored bytes (the *sources*) of a range of an object, and sends objects that consist of extents or are encrypted.
+//! The S3 API and the HTTP API both use this.
+
+mod manifest_cache;
 
 use alloc::boxed::Box;
-use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use self::manifest_cache::CachedManifest;
+pub(super) use self::manifest_cache::Manifests;
 use super::{Exchange, HeadOf, Request, Service};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{ObjectInExtents, VersionHead, VersionOperation, VersionResponse};
@@ -19,13 +22,7 @@ use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::manifest::{MAX_MANIFEST_BYTES, Manifest, StoredRange};
 
 /// How often a GET is repeated because the object's extents were removed after its version was read.
-const REPETITIONS: usize = 3;
-
-/// The most memory for all kept manifests together, in bytes. An object with 10,000 parts takes about 1 MB.
-const MAX_KEPT_BYTES: usize = 16 << 20;
-
-/// The most manifests that are kept. They are searched one after the other.
-const MAX_KEPT: usize = 128;
+const MAX_RETRIES: usize = 3;
 
 /// One part of a body that no client sends. A driver reads them through a [`SourceQueue`](super::SourceQueue).
 #[derive(Debug, Clone)]
@@ -46,7 +43,7 @@ pub enum Source {
 #[non_exhaustive]
 pub struct EncryptedSource {
     pub(super) path: ObjectPath,
-    /// That of an object which is one blob. It is short, and read from its beginning. `None` for a stored part.
+    /// The version, if the object is one blob. Such a blob is short, and is read from its start. `None` for a stored part.
     pub(super) version: Option<Version>,
     pub key: BlobKey,
     pub segments: Frames,
@@ -100,7 +97,7 @@ impl Service {
         let mut repetitions = 0;
         loop {
             let ObjectInExtents { path, version, selection, head } = *found;
-            let key = self.open_to_send(request, head.metadata.properties(), client)?;
+            let key = self.key_for_response(request, head.metadata.properties(), client)?;
             let Some(range) = head.object.content.body() else {
                 unreachable!("the state machine returns extents only if there is a body");
             };
@@ -111,7 +108,7 @@ impl Service {
             match sent {
                 Ok(()) => return Ok(None),
                 Err(refusal) if !is_gone(&refusal) => return Ok(Some(ApiResponse::Refused(refusal))),
-                Err(_) if repetitions == REPETITIONS => return Ok(Some(ApiResponse::Refused(no_copy()))),
+                Err(_) if repetitions == MAX_RETRIES => return Ok(Some(ApiResponse::Refused(no_copy()))),
                 Err(_) => repetitions += 1,
             }
             match exchange.get(VersionOperation::Get { path, version, selection }, head_of).await {
@@ -136,7 +133,9 @@ impl Service {
         let encrypted = |path, version, key, segments, tags| {
             Source::Encrypted(Box::new(EncryptedSource { path, version, key, segments, tags }))
         };
-        if let Some(key) = key.filter(|_| properties.has_encrypted_blob()) {
+        if let Some(key) = key
+            && properties.has_encrypted_blob()
+        {
             let segments = Frames::of(head.object.content.size_bytes().unwrap_or(0), first, length_bytes);
             let source = segments.map(|segments| {
                 encrypted(path.clone(), Some(head.version), key.of_content(), segments, kept::tags(properties))
@@ -175,9 +174,9 @@ impl Service {
         let manifest = str::from_utf8(&text).ok().and_then(|text| text.parse::<Manifest>().ok());
         let manifest =
             manifest.filter(|manifest| manifest.total_bytes() == extents.total_bytes()).ok_or_else(no_copy)?;
-        let kept = Kept::new(checksum, Arc::new(manifest));
-        let manifest = Arc::clone(&kept.manifest);
-        self.host.state(|state| state.manifests.keep(kept));
+        let manifest = Arc::new(manifest);
+        let cached = CachedManifest::new(checksum, Arc::clone(&manifest));
+        self.host.state(|state| state.manifests.keep(cached));
         Ok(manifest)
     }
 }
@@ -194,77 +193,4 @@ pub(super) fn gone_or(refusal: &Refusal) -> S3Error {
 
 const fn no_copy() -> Refusal {
     Refusal::NoCopy { failing: Vec::new() }
-}
-
-/// The manifests that were used last. So a client that reads many ranges of a large object does not read its manifest each
-/// time.
-#[derive(Debug, Default)]
-pub(super) struct Manifests(VecDeque<Kept>);
-
-#[derive(Debug)]
-struct Kept {
-    /// That of the manifest.
-    checksum: Checksum,
-    manifest: Arc<Manifest>,
-    bytes: usize,
-}
-
-impl Kept {
-    fn new(checksum: Checksum, manifest: Arc<Manifest>) -> Self {
-        let extents: usize = manifest.parts().iter().map(|part| size_of_val(&*part.pieces)).sum();
-        let uploads: usize =
-            manifest.uploads().iter().map(|upload| size_of_val(upload) + upload.id.as_str().len()).sum();
-        Self { checksum, bytes: size_of_val(manifest.parts()) + extents + uploads, manifest }
-    }
-}
-
-impl Manifests {
-    fn find(&mut self, checksum: Checksum) -> Option<Arc<Manifest>> {
-        let at = self.0.iter().position(|kept| kept.checksum == checksum)?;
-        let found = self.0.remove(at)?;
-        let manifest = Arc::clone(&found.manifest);
-        self.0.push_front(found);
-        Some(manifest)
-    }
-
-    fn keep(&mut self, new: Kept) {
-        self.0.retain(|kept| kept.checksum != new.checksum);
-        self.0.push_front(new);
-        while self.0.len() > MAX_KEPT || self.0.iter().map(|kept| kept.bytes).sum::<usize>() > MAX_KEPT_BYTES {
-            self.0.pop_back();
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use alloc::format;
-    use alloc::string::String;
-
-    use super::*;
-
-    fn manifest(parts: usize) -> Arc<Manifest> {
-        let upload = format!("upload {:048x} 1\n", 7);
-        let parts = (1..=parts).map(|number| format!("part {number}\npiece 0 {number:05}/{number:016x} 0 1\n"));
-        Arc::new(format!("lode-pieces 1\n{upload}{}", parts.collect::<String>()).parse().unwrap())
-    }
-
-    #[test]
-    fn the_manifests_that_were_used_last_are_kept() {
-        let mut manifests = Manifests::default();
-        let small = manifest(1);
-        let number = |number: usize| Checksum::new([u8::try_from(number).unwrap(); 32]);
-        for at in 0..=MAX_KEPT {
-            manifests.keep(Kept::new(number(at), Arc::clone(&small)));
-            assert!(manifests.find(number(0)).is_some(), "{at}");
-        }
-        assert_eq!(manifests.find(number(1)), None);
-        assert_eq!(manifests.find(number(MAX_KEPT)), Some(small));
-        let large = manifest(10_000);
-        for at in 0..40 {
-            manifests.keep(Kept::new(number(at), Arc::clone(&large)));
-        }
-        assert!((8..40).contains(&manifests.0.len()), "{}", manifests.0.len());
-        assert_eq!(manifests.0.front().unwrap().checksum, number(39));
-    }
 }

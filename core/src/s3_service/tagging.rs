@@ -54,7 +54,7 @@ impl Service {
         path: &ObjectPath,
         version: Option<&VersionId>,
     ) -> Result<(VersionHead, Option<VersionId>), S3Error> {
-        let head = if let Some(head) = self.look_at_likely(path, version, head_only()).await? {
+        let head = if let Some(head) = self.look_at_guessed_version(path, version, head_only()).await? {
             head
         } else {
             let number = self.number_of(path, version).await?;

@@ -19,7 +19,7 @@ use super::auth::Client;
 use super::buckets::no_such_bucket;
 use super::encryption::with_encryption_headers;
 use super::{Reply, Request, Service, answer};
-use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
+use crate::api_server::messages::versions::VersionOperation;
 use crate::base::time::WallTime;
 use crate::catalog::extents::is_upload_id;
 use crate::catalog::{Upload, UploadParts, UploadRecord, query};
@@ -45,7 +45,7 @@ pub(super) const AT_A_TIME: usize = 16;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Layout {
     /// Each upload of a part is another object, so that other objects can refer to it.
-    Lasting,
+    Immutable,
     /// The same, and the parts are encrypted.
     Encrypted,
     /// There is one object for each part number, as in uploads that the first releases have begun. It may be replaced.
@@ -53,24 +53,25 @@ pub(super) enum Layout {
 }
 
 impl Layout {
-    /// An upload ID is valid for one object only, so it contains a hash of that object's path.
+    /// Finds the layout from an upload ID. The ID ends with a hash of the layout and the object's path, so it is valid for one
+    /// object only.
     ///
     /// # Errors
     /// If the ID does not belong to this object.
-    pub(super) fn of(upload: &UploadId, path: &ObjectPath) -> Result<Self, S3Error> {
+    pub(super) fn from_upload_id(upload: &UploadId, path: &ObjectPath) -> Result<Self, S3Error> {
+        if !is_upload_id(upload.as_str()) {
+            return Err(ErrorCode::NoSuchUpload.into());
+        }
         let has_hash = |layout: &Self| {
             upload.as_str().strip_suffix(&layout.hash_of(path)).is_some_and(|random| random.len() == 32)
         };
-        [Self::Lasting, Self::Encrypted, Self::Shared]
-            .into_iter()
-            .find(has_hash)
-            .filter(|_| is_upload_id(upload.as_str()))
-            .ok_or_else(|| ErrorCode::NoSuchUpload.into())
+        let layout = [Self::Immutable, Self::Encrypted, Self::Shared].into_iter().find(has_hash);
+        layout.ok_or_else(|| ErrorCode::NoSuchUpload.into())
     }
 
     fn hash_of(self, path: &ObjectPath) -> String {
         let kind = match self {
-            Self::Lasting => "lasting parts of ",
+            Self::Immutable => "lasting parts of ",
             Self::Encrypted => "encrypted parts of ",
             Self::Shared => "",
         };
@@ -96,9 +97,10 @@ impl Service {
         let NewUpload { upload, checksum, encryption } = head?;
         let settings = self.settings(&path.bucket).await?;
         let encrypting = self.encrypting(&path.bucket, &encryption).await?;
-        let layout = if encrypting.is_some() { Layout::Encrypted } else { Layout::Lasting };
+        let layout = if encrypting.is_some() { Layout::Encrypted } else { Layout::Immutable };
         // The uploads of a key are listed by their ids, and clients expect the oldest first.
-        let (time, random) = (self.host.time_of_day().as_millis() & 0x7fff_ffff_ffff, self.host.random_u128() >> 48);
+        let time = self.host.time_of_day().as_millis() & 0x7fff_ffff_ffff;
+        let random = self.host.random_u128() >> 48;
         let id = format!("{time:012x}{random:020x}{}", layout.hash_of(&path));
         let id = UploadId::read(&id)?;
         let (content_type, metadata) = upload.into_metadata()?;
@@ -110,7 +112,9 @@ impl Service {
         if let Some(encrypting) = &encrypting {
             metadata = with_encryption_of_upload(metadata, &encrypting.encryption)?;
         }
-        let (begun, bucket_created) = (WallTime::EPOCH, settings.record.created);
+        // The catalog fills in the time.
+        let begun = WallTime::EPOCH;
+        let bucket_created = settings.record.created;
         let record = UploadRecord { id, path: path.clone(), begun, bucket_created, content_type, metadata };
         let begun = self.query(query::begin_upload(record)).await?;
         let begun = begun.ok_or_else(|| no_such_bucket(&path.bucket))?.record;
@@ -148,7 +152,7 @@ impl Service {
     /// # Errors
     /// `NoSuchUpload`.
     pub(super) async fn find_upload(&self, upload: &UploadId, path: &ObjectPath) -> Result<UploadRecord, S3Error> {
-        Layout::of(upload, path)?;
+        Layout::from_upload_id(upload, path)?;
         let mut row = self.query(query::upload(upload.clone())).await?;
         if row.is_none() {
             self.adopt(upload.as_str().parse().map_err(|_| answer::unexpected())?, path.clone()).await?;
@@ -185,7 +189,7 @@ impl Service {
     pub(super) async fn remove_for_good(&self, path: ObjectPath, version: Version) -> Result<(), S3Error> {
         match answer::granted(self.host.ask(VersionOperation::Remove { path, version }).await) {
             Err(error) if !matches!(error.code(), ErrorCode::NoSuchKey | ErrorCode::NoSuchVersion) => Err(error),
-            Ok(VersionResponse::Removed | _) | Err(_) => Ok(()),
+            Ok(_) | Err(_) => Ok(()),
         }
     }
 
@@ -207,10 +211,10 @@ impl Service {
             let page = self.query(query::uploads(query.clone())).await?;
             for UploadRecord { id, path, begun, metadata, .. } in &page {
                 let properties = metadata.properties();
-                let (by, storage_class) =
-                    (kept::acl(properties).owner.shown(&self.owner), kept::storage_class(properties));
+                let by = kept::acl(properties).owner.shown(&self.owner);
+                let storage_class = kept::storage_class(properties);
                 let open = OpenUpload { key: path.key.clone(), id: id.clone(), initiated: *begun, by, storage_class };
-                let origin = properties.get(Properties::ORIGIN).filter(|_| origin::are_wanted(&request.head));
+                let origin = if origin::are_wanted(&request.head) { properties.get(Properties::ORIGIN) } else { None };
                 listing.add_entry((open, kept::upload_checksum(properties), origin.map(String::from)));
             }
             next = listing.next_query(query, &page);
@@ -247,10 +251,10 @@ mod tests {
     #[test]
     fn an_id_is_good_for_one_object_and_tells_the_layout() {
         let path = |text: &str| ObjectPath { bucket: Bucket::objects(), key: text.parse().unwrap() };
-        for layout in [Layout::Lasting, Layout::Encrypted, Layout::Shared] {
+        for layout in [Layout::Immutable, Layout::Encrypted, Layout::Shared] {
             let id = UploadId::read(&format!("{:032x}{}", 7, layout.hash_of(&path("a")))).unwrap();
-            assert_eq!(Layout::of(&id, &path("a")).unwrap(), layout);
-            assert_eq!(Layout::of(&id, &path("b")).unwrap_err().code(), ErrorCode::NoSuchUpload);
+            assert_eq!(Layout::from_upload_id(&id, &path("a")).unwrap(), layout);
+            assert_eq!(Layout::from_upload_id(&id, &path("b")).unwrap_err().code(), ErrorCode::NoSuchUpload);
         }
         // What release 0.1.0 has computed: it must go on knowing its uploads, and no others.
         assert_eq!(Layout::Shared.hash_of(&path("a")), format!("{:x}", Sha256::digest("objects/a"))[..16]);

@@ -5,10 +5,10 @@ use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::answer::standing_for;
+use super::answer::as_error_page;
 use super::auth::Client;
 use super::copy::head_only;
-use super::objects::get_of;
+use super::objects::{GetOptions, get_of};
 use super::policy::{Details, replaced};
 use super::settings::KnownSettings;
 use super::{Action, Context, Exchange, Head, Note, Permit, Reply, Request, Response, Service, answer, is_reserved};
@@ -20,12 +20,20 @@ use crate::s3::signature::Payload;
 use crate::s3::website::{Moved, REDIRECT, Route, Visit, Website, buckets_of, error_page};
 
 /// The headers that policies and CORS rules ask for. Signatures and the headers of S3 have no meaning at a website.
-const OF_VISITOR: [&str; 5] =
+const VISITOR_HEADERS: [&str; 5] =
     ["user-agent", "referer", "origin", "access-control-request-method", "access-control-request-headers"];
 
 /// These are about the object that was asked for, and so not about an error document.
-const OF_OBJECT: [&str; 6] =
+const OBJECT_HEADERS: [&str; 6] =
     ["range", "if-range", "if-match", "if-none-match", "if-modified-since", "if-unmodified-since"];
+
+/// An object that exists and is public.
+struct PublicObject {
+    path: ObjectPath,
+    permit: Permit,
+    /// The redirect in the object's metadata, if it has one.
+    moved: Option<Moved>,
+}
 
 /// One request to a website.
 struct Visitor<'a> {
@@ -45,11 +53,14 @@ impl Service {
             Err(error) => {
                 let mut head =
                     self.identified(Head::new(error.status())).header("content-type", "text/html; charset=utf-8");
-                head = answer::with_advice(head, &error);
+                head = answer::with_retry_headers(head, &error);
                 if error.code() == ErrorCode::MethodNotAllowed {
                     head = head.header("allow", "GET, HEAD, OPTIONS");
                 }
-                Response::Reply(Reply { head: standing_for(Some(&error), head), body: error_page(&error).into_bytes() })
+                Response::Reply(Reply {
+                    head: as_error_page(Some(&error), head),
+                    body: error_page(&error).into_bytes(),
+                })
             }
         }
     }
@@ -60,16 +71,17 @@ impl Service {
         }
         let authority = request.authority().unwrap_or_default();
         let settings = self.settings_of_host(&authority).await?;
-        let (bucket, site) =
-            (&settings.record.bucket, settings.website().ok_or(ErrorCode::NoSuchWebsiteConfiguration)?);
+        let bucket = &settings.record.bucket;
+        let site = settings.website().ok_or(ErrorCode::NoSuchWebsiteConfiguration)?;
         let visit = Visit::read(&request.head, authority, request.tls.is_some())?;
 
         let named = |names: &[&str]| -> Vec<_> {
             let is_named = |sent: &str| names.iter().any(|name| name.eq_ignore_ascii_case(sent));
             request.head.headers.iter().copied().filter(|(name, _)| is_named(name)).collect()
         };
-        let (target, of_visitor) = (format!("/{bucket}"), named(&OF_VISITOR));
-        let all = [&*of_visitor, &named(&OF_OBJECT)].concat();
+        let target = format!("/{bucket}");
+        let of_visitor = named(&VISITOR_HEADERS);
+        let all = [&*of_visitor, &named(&OBJECT_HEADERS)].concat();
         let [request, unconditional] = [&all, &of_visitor].map(|headers| Request {
             head: RequestHead { method: request.head.method, target: target.as_bytes(), headers },
             ..*request
@@ -113,10 +125,11 @@ impl Visitor<'_> {
         if let Some(moved) = site.by_rule(visit, Some(error.status())) {
             return Ok(redirect(&moved));
         }
-        // An error about a range or a condition is for a program.
-        let Some(key) = site.error_document().filter(|_| matches!(error.status(), 400..=404)) else {
+        // An error about a range or a condition is meant for a program, so it gets no error document.
+        if !matches!(error.status(), 400..=404) {
             return Err(error);
-        };
+        }
+        let Some(key) = site.error_document() else { return Err(error) };
         self.send(key, Some(&error)).await.map_err(|_| error)
     }
 
@@ -133,34 +146,39 @@ impl Visitor<'_> {
         }
     }
 
-    /// Checks that an object exists and is public. Also returns where it leads, if it does.
-    async fn find(&mut self, key: &Key) -> Result<(ObjectPath, Permit, Option<Moved>), S3Error> {
+    /// Checks that an object exists and is public.
+    async fn find(&mut self, key: &Key) -> Result<PublicObject, S3Error> {
         let path = ObjectPath { bucket: self.bucket.clone(), key: key.clone() };
         let permit = self.service.authorize(&self.request, None, Action::of(&get_of(&path), Details::Head)).await?;
         let head = self.service.look_at(path.clone(), permit.version, head_only()).await;
         let head = if permit.version.is_some() { head.map_err(replaced) } else { head }?;
-        Ok((path, permit, head.metadata.properties().get(REDIRECT).map(|location| Moved::to(301, location))))
+        let moved = head.metadata.properties().get(REDIRECT).map(|location| Moved::to(301, location));
+        Ok(PublicObject { path, permit, moved })
     }
 
     /// Sends an object, as the document for this error if there is one.
     async fn send(&mut self, key: &Key, error: Option<&S3Error>) -> Result<Response, S3Error> {
-        let (path, permit, moved) = self.find(key).await?;
-        if let Some(moved) = moved.filter(|_| error.is_none()) {
+        let PublicObject { path, permit, moved } = self.find(key).await?;
+        if error.is_none()
+            && let Some(moved) = moved
+        {
             return Ok(redirect(&moved));
         }
         let request = if error.is_some() { &self.unconditional } else { &self.request };
-        let (exchange, is_head) = (&mut *self.exchange, request.head.method == "HEAD");
+        let is_head = request.head.method == "HEAD";
+        let options = GetOptions { version: None, is_head, part: None, overrides: Overrides::default() };
+        let exchange = &mut *self.exchange;
         let cx = &mut Context {
             request,
             exchange,
             payload: Payload::Unsigned,
             client: Client(None),
             permit,
-            stands_for: error,
+            page_for_error: error,
         };
-        match Box::pin(self.service.get(cx, (path, None), is_head, None, Overrides::default())).await? {
+        match Box::pin(self.service.get(cx, path, options)).await? {
             Response::Head { head, length_bytes } if error.is_some() => {
-                Ok(Response::Head { head: standing_for(error, self.service.identified(head)), length_bytes })
+                Ok(Response::Head { head: as_error_page(error, self.service.identified(head)), length_bytes })
             }
             other @ (Response::Head { .. } | Response::Reply(_) | Response::Located(_) | Response::Sent) => Ok(other),
         }

@@ -9,7 +9,7 @@ use core::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::{Deleted, Logging};
+use super::{DeleteOptions, Deleted, Logging};
 use crate::catalog::version_listing::ListedVersion;
 use crate::http::conditions::Conditions;
 use crate::object::{Bucket, ObjectPath};
@@ -32,17 +32,18 @@ const LOG_EVERY: Duration = Duration::from_millis(500);
 struct Allowed<'a> {
     path: ObjectPath,
     target: Target<'a>,
-    conditions: (Conditions, DeleteConditions),
-    bypasses: bool,
+    options: DeleteOptions,
 }
 
 enum Target<'a> {
     /// The current version, or the version `null`. Any write changes which one that is.
     Moving(Option<&'a VersionId>),
+    /// A version with a fixed ID, and the result of looking it up.
     Found(&'a VersionId, Option<ListedVersion>),
 }
 
-/// The right to delete so many objects at a time. What it has borrowed goes back when it is dropped.
+/// The capacity to delete `size` objects at a time. Of that, `borrowed` comes from a pool that all requests share, and is returned
+/// when the wave is dropped.
 struct Wave<'a> {
     service: &'a Service,
     size: usize,
@@ -62,12 +63,13 @@ impl Service {
         bucket: &Bucket,
     ) -> Result<Reply, S3Error> {
         let (named, expected) = DeleteObjects::read_with_conditions(&cx.document().await?)?;
-        let (request, client) = (cx.request, cx.client);
+        let Context { request, client, .. } = *cx;
         // A policy can take a while to decide. Other tasks get their turn between any two decisions.
         let has_policy = client.grants().is_some() || !self.settings(bucket).await?.guard().is_idle();
-        let (mut outcomes, mut logged_at) = (Vec::with_capacity(named.objects.len()), self.host.now());
+        let mut outcomes = Vec::with_capacity(named.objects.len());
+        let mut logged_at = self.host.now();
         while let rest @ [_, ..] = &named.objects[outcomes.len()..] {
-            if logged_at + LOG_EVERY <= self.host.now() && logging_of(&outcomes) != Logging::Needless {
+            if logged_at + LOG_EVERY <= self.host.now() && logging_of(&outcomes) != Logging::NotNeeded {
                 self.try_to_log_changes().await;
                 logged_at = self.host.now();
             }
@@ -119,7 +121,8 @@ impl Service {
         Wave { service: self, size: own + borrowed, borrowed }
     }
 
-    /// Does what changes nothing, so that the writes of a wave follow each other closely.
+    /// Authorizes a deletion and looks up its version. These reads come first, so that the writes of a wave follow each other
+    /// closely.
     async fn allow_deletion<'a>(
         &self,
         request: &Request<'_>,
@@ -131,26 +134,27 @@ impl Service {
         let path = ObjectPath { bucket: bucket.clone(), key: object.key.clone() };
         let call = S3Call::Object { path: path.clone(), version: object.version.clone(), call: ObjectCall::Delete };
         self.authorize(request, client.0, Action::of(&call, Details::Head)).await?;
-        let bypasses = self.bypasses(request, client, &call).await?;
-        let conditions = (conditions(object.if_match)?, expected);
+        let bypasses_governance = self.bypasses(request, client, &call).await?;
+        let options = DeleteOptions { conditions: conditions(object.if_match)?, expected, bypasses_governance };
         let target = match fixed_id(object) {
             Some(id) => Target::Found(id, self.find_id(&path, id).await?),
             None => Target::Moving(object.version.as_ref()),
         };
-        Ok(Allowed { path, target, conditions, bypasses })
+        Ok(Allowed { path, target, options })
     }
 
     fn delete_allowed<'a>(&'a self, allowed: Result<Allowed<'a>, S3Error>) -> BoxFuture<'a, Result<Deleted, S3Error>> {
         Box::pin(async move {
-            let Allowed { path, target, conditions, bypasses } = allowed?;
+            let Allowed { path, target, options } = allowed?;
             match target {
-                Target::Moving(id) => self.delete_unlogged(&path, id, conditions, bypasses).await,
-                Target::Found(id, found) => self.remove(&path, (id, found), conditions, bypasses).await,
+                Target::Moving(id) => self.delete_unlogged(&path, id, options).await,
+                Target::Found(id, found) => self.remove(&path, id, found, options).await,
             }
         })
     }
 }
 
+/// The requested version ID, unless it is `null`, which a later write can give to another version.
 fn fixed_id(object: &ObjectToDelete) -> Option<&VersionId> {
     object.version.as_ref().filter(|id| **id != VersionId::NULL)
 }

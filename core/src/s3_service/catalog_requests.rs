@@ -1,0 +1,39 @@
+//! Sends requests to the catalog, and writes the change log before a client learns of a change.
+
+use super::{Service, answer};
+use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
+use crate::catalog::changes::Watched;
+use crate::catalog::query::Query;
+use crate::catalog::{CatalogAnswer, CatalogRequest, history};
+use crate::s3::error::S3Error;
+
+impl Service {
+    /// Sends a request to the catalog. If the change log must record the request, this waits for that, and fails with an unknown
+    /// outcome if the log cannot be written.
+    pub(super) async fn ask_catalog(&self, what: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
+        let is_logged = Watched::of(history::unwrapped(&what).0).is_some() || history::is_change(&what);
+        let answer = self.ask_machine(self.attributed(what)).await?;
+        if is_logged {
+            self.log_for_client().await?;
+        }
+        Ok(answer)
+    }
+
+    /// Like [`ask_catalog`](Self::ask_catalog), but returns the typed answer of the query.
+    pub(super) async fn query<T>(&self, query: Query<T>) -> Result<T, S3Error> {
+        let (request, answer) = query.split();
+        answer.of(self.ask_catalog(request).await?).map_err(|_| answer::unexpected())
+    }
+
+    /// Sends a request to the catalog through the state machine, without writing the change log.
+    pub(super) async fn ask_machine(&self, what: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
+        match answer::granted(self.host.ask(VersionOperation::AskCatalog(what)).await)? {
+            VersionResponse::Catalog(answer) => Ok(answer),
+            VersionResponse::Written { .. }
+            | VersionResponse::Deleted { .. }
+            | VersionResponse::Removed
+            | VersionResponse::Head(_)
+            | VersionResponse::Pieces(_) => Err(answer::unexpected()),
+        }
+    }
+}
