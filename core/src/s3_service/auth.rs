@@ -1,4 +1,7 @@
-//! Finds out whose key a client has, on both interfaces: by its signature, its secret, or its session of the console.
+//! Authenticates the clients of the S3 API and of the HTTP API, which the source calls the *plain interface*.
+//!
+//! A client proves that it has an access key with a signature, with the secret itself, or with a console session. The result is
+//! a [`Login`]. The module [`policy`](super::policy) then decides what that login may do.
 
 use alloc::borrow::{Cow, ToOwned as _};
 use alloc::boxed::Box;
@@ -28,8 +31,14 @@ const MAX_SIGNING_KEYS: usize = 4096;
 pub(super) struct Keys {
     known: KnownKeys,
     failed: FailedLogins,
-    /// Deriving a signing key takes longer than checking a signature. Each is stored with the secret that it belongs to.
-    signing: BTreeMap<(KeyId, Scope), (SecretKey, SigningKey)>,
+    /// Signing keys are cached, because deriving one takes longer than checking a signature.
+    signing: BTreeMap<(KeyId, Scope), CachedSigningKey>,
+}
+
+struct CachedSigningKey {
+    /// The secret from which the key was derived. The entry is ignored once the access key has another secret.
+    secret: SecretKey,
+    key: SigningKey,
 }
 
 /// What a client shows to prove that it has a key.
@@ -67,7 +76,7 @@ impl<'a> Proof<'a> {
     }
 }
 
-/// A client that has proven to have a key, or has a link or a form from somebody who has it.
+/// A client that has proven to have a key, or has a presigned URL or a signed form from somebody who has it.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Login {
@@ -79,11 +88,11 @@ pub struct Login {
     is_version_2: bool,
     /// The policy that a form has signed. Empty for other proofs.
     pub(super) form_policy: Vec<u8>,
-    /// Set if the rights come from policies.
+    /// Set for users, service accounts and temporary keys, whose permissions come from policies.
     pub(super) member: Option<Arc<Member>>,
 }
 
-/// Whom an id stands for.
+/// The identity that an access key ID names. The client has yet to prove that it knows the secret.
 #[derive(Clone)]
 pub(super) enum Candidate {
     /// The root key or an access key.
@@ -106,7 +115,8 @@ impl Login {
         self.place == SignaturePlace::Header && !self.is_version_2
     }
 
-    /// Whether it is a link of version 2, to which its holder can add MinIO's parameters without breaking the signature.
+    /// Whether it is a presigned URL with Signature Version 2. Anybody who has such a URL can add MinIO's parameters to it
+    /// without breaking the signature.
     pub(super) fn is_old_link(&self) -> bool {
         self.place == SignaturePlace::Query && self.is_version_2
     }
@@ -126,12 +136,12 @@ impl<'a> Client<'a> {
         self.0.filter(|login| login.member.is_none()).map(|login| &login.key.access)
     }
 
-    /// The rights of a user, a service account or a temporary key.
+    /// The permissions of a user, a service account or a temporary key.
     pub(super) fn grants(self) -> Option<&'a Grants> {
         self.0?.member.as_ref().map(|member| &member.grants)
     }
 
-    /// The rights of any client with a key, as grants.
+    /// The permissions of any client with a key, as grants.
     pub(super) fn as_grants(self) -> Option<Cow<'a, Grants>> {
         let of_key = |login: &Login| {
             Cow::Owned(Grants { access: Some(login.key.access.clone()), ..Grants::of(login.key.id.clone()) })
@@ -150,7 +160,7 @@ impl<'a> Client<'a> {
         Ok(())
     }
 
-    /// The client as the checks of Object Lock know it.
+    /// The access with which the Object Lock checks judge this client. A client with grants has either full access or none.
     pub(super) fn governing(self, bucket: &Bucket) -> Option<&'a Access> {
         self.grants().map_or(self.access(), |grants| grants.governs(bucket).then_some(&FULL))
     }
@@ -170,35 +180,41 @@ impl Service {
     ///
     /// # Errors
     /// `ServiceUnavailable` if the catalog does not answer, and the key is not known from before. Any other error is a failed
-    /// login. S3 says whether the id is unknown, as its clients expect; the plain interface does not.
+    /// login. The S3 API reveals whether the ID is unknown, as its clients expect, but the HTTP API does not.
     pub async fn authenticate(&self, request: &Request<'_>, proof: Proof<'_>) -> Result<Login, S3Error> {
         if request.is_plain() {
             return Box::pin(self.authenticate_discreetly(request, proof)).await;
         }
         let found = self.find(proof.key_id(), proof.token(request)?.as_deref()).await?;
-        self.prove(request, proof, &found)
+        self.verify_proof(request, proof, &found)
     }
 
-    /// A wrong secret takes as long as an unknown id: both ask the catalog once and compare two secrets.
+    /// Authenticates without revealing whether the ID exists. A wrong secret takes as long as an unknown ID, because both ask the
+    /// catalog once and compare two secrets.
     async fn authenticate_discreetly(&self, request: &Request<'_>, proof: Proof<'_>) -> Result<Login, S3Error> {
-        // Version 2 does not cover the parameters of the plain interface.
+        // Signature Version 2 does not cover the query parameters of the HTTP API.
         if matches!(proof, Proof::Signature(claim) if *claim.scope() == Scope::VERSION_2) {
             return Err(S3Error::new(ErrorCode::InvalidRequest).with_message("sign the request with AWS4-HMAC-SHA256"));
         }
-        let (id, token, nobody) = (proof.key_id(), proof.token(request)?, Candidate::Key(Arc::clone(&self.nobody)));
-        let known = self.known(id, token.as_deref());
-        if let (Ok(login), Some(_)) = (self.prove(request, proof, known.as_ref().unwrap_or(&nobody)), known) {
+        let id = proof.key_id();
+        let token = proof.token(request)?;
+        let nobody = Candidate::Key(Arc::clone(&self.nobody));
+        let cached = self.find_cached(id, token.as_deref());
+        // The proof is checked first, so that an unknown ID causes the same work as a known one.
+        if let Ok(login) = self.verify_proof(request, proof, cached.as_ref().unwrap_or(&nobody))
+            && cached.is_some()
+        {
             return Ok(login);
         }
-        // The key may have another secret by now.
-        let learned = match self.read(id, token.as_deref()).await {
-            // The catalog may have a key with the id of the root key, which does not count. Where it cannot know better, a
-            // wrong secret must count as a failed login.
+        // The cached secret may be outdated, so the catalog is asked before the login fails.
+        let learned = match self.read_candidate(id, token.as_deref()).await {
+            // A key in the catalog that has the root key's ID does not count. For the root key, and without a catalog, a wrong
+            // secret is therefore a failed login even if the catalog does not answer.
             _ if self.is_root(id) || !self.config.has_catalog => None,
             Err(error) if error.code() == ErrorCode::ServiceUnavailable => return Err(error),
             read => read.ok(),
         };
-        match self.prove(request, proof, learned.as_ref().unwrap_or(&nobody)) {
+        match self.verify_proof(request, proof, learned.as_ref().unwrap_or(&nobody)) {
             proven if learned.is_some() => proven,
             Err(error) if error.detail(CHANGED_PART).is_none() => Err(error),
             // Everybody knows the secret that unknown ids are compared with. The answer must not show that it fits.
@@ -216,9 +232,10 @@ impl Service {
     }
 
     /// Checks that the key is enabled, and that the client knows its secret.
-    fn prove(&self, request: &Request<'_>, proof: Proof<'_>, found: &Candidate) -> Result<Login, S3Error> {
-        let (key, login) = (found.key(), self.login_of(found));
-        let is_right = match proof {
+    fn verify_proof(&self, request: &Request<'_>, proof: Proof<'_>, found: &Candidate) -> Result<Login, S3Error> {
+        let key = found.key();
+        let login = self.login_of(found);
+        let is_proven = match proof {
             Proof::Signature(claim) => {
                 let target = match request.entrance {
                     Entrance::Passage { sent_target } => sent_target,
@@ -242,7 +259,7 @@ impl Service {
             Proof::Password(password) => password.proves(&key.secret) && key.is_enabled,
             Proof::Session(session, cookies) => session.is_proven(key, cookies),
         };
-        if is_right { Ok(login) } else { Err(ErrorCode::SignatureDoesNotMatch.into()) }
+        if is_proven { Ok(login) } else { Err(ErrorCode::SignatureDoesNotMatch.into()) }
     }
 
     /// The login of a client that has this key and has signed nothing.
@@ -284,18 +301,21 @@ impl Service {
 
     /// Whom this id stands for, with this session token. Asks the catalog only if necessary.
     pub(super) async fn find(&self, id: &str, token: Option<&str>) -> Result<Candidate, S3Error> {
-        match self.known(id, token) {
+        match self.find_cached(id, token) {
             Some(found) => Ok(found),
-            None => Box::pin(self.read(id, token)).await,
+            None => Box::pin(self.read_candidate(id, token)).await,
         }
     }
 
-    fn known(&self, id: &str, token: Option<&str>) -> Option<Candidate> {
-        let key = token.is_none().then(|| self.known_key(id)).flatten();
+    /// Looks an ID up without asking the catalog.
+    fn find_cached(&self, id: &str, token: Option<&str>) -> Option<Candidate> {
+        // Only temporary credentials have a session token.
+        let key = if token.is_none() { self.known_key(id) } else { None };
         key.map(Candidate::Key).or_else(|| self.known_member(id, token).map(Candidate::Member))
     }
 
-    async fn read(&self, id: &str, token: Option<&str>) -> Result<Candidate, S3Error> {
+    /// Looks an ID up in the catalog: first among the access keys, and then among the users and service accounts.
+    async fn read_candidate(&self, id: &str, token: Option<&str>) -> Result<Candidate, S3Error> {
         if let Some(token) = token {
             return self.read_temporary(id, token).await.map(Candidate::Member);
         }
@@ -320,14 +340,10 @@ impl Service {
                 None => "The access key is disabled.",
             }));
         }
-        let slot = (key.id.clone(), scope.clone());
+        let cache_key = (key.id.clone(), scope.clone());
         let cached = self.host.state(|state| {
-            state
-                .keys
-                .signing
-                .get(&slot)
-                .filter(|(secret, _)| *secret == key.secret)
-                .map(|(_, signing)| signing.clone())
+            let entry = state.keys.signing.get(&cache_key)?;
+            (entry.secret == key.secret).then(|| entry.key.clone())
         });
         if let Some(signing) = cached {
             return check(&signing);
@@ -339,7 +355,7 @@ impl Service {
             if state.keys.signing.len() >= MAX_SIGNING_KEYS {
                 state.keys.signing.clear();
             }
-            state.keys.signing.insert(slot, (key.secret.clone(), signing));
+            state.keys.signing.insert(cache_key, CachedSigningKey { secret: key.secret.clone(), key: signing });
         });
         Ok(checked)
     }
@@ -365,7 +381,8 @@ impl Service {
         if self.is_root(id) {
             return self.config.root.clone();
         }
-        let (id, now) = (id.parse().ok()?, self.host.now());
+        let id = id.parse().ok()?;
+        let now = self.host.now();
         self.host.state(|state| state.keys.known.look(now, &id))
     }
 
@@ -377,7 +394,8 @@ impl Service {
         let unknown = || {
             S3Error::new(ErrorCode::InvalidAccessKeyId).with("AWSAccessKeyId", id.chars().take(128).collect::<String>())
         };
-        let (id, asked) = (id.parse::<KeyId>().map_err(|_| unknown())?, self.host.now());
+        let id = id.parse::<KeyId>().map_err(|_| unknown())?;
+        let asked = self.host.now();
         let read = self.query(query::access_keys(Some(id.clone())));
         if let Some(Ok(keys)) = self.host.within(KnownKeys::PATIENCE, read).await {
             return self
@@ -392,7 +410,7 @@ impl Service {
     }
 }
 
-/// The key that the plain interface compares unknown ids with. It is never accepted.
+/// The dummy key against which the HTTP API checks the proofs for unknown IDs. It is never accepted.
 pub(super) fn nobody() -> AccessKey {
     let key = "nobody".parse::<KeyId>().and_then(|id| {
         AccessKey::new(id, SecretKey::new("the-secret-of-nobody".to_owned()), String::new(), Access::FULL)

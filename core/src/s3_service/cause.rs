@@ -1,4 +1,4 @@
-//! Tells the catalog who makes a change, for its history and its events.
+//! Attaches a [`Cause`] to each change, which says who made it. The catalog needs that for undo histories and event notifications.
 
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
@@ -11,7 +11,7 @@ use crate::http::conditions::Conditions;
 use crate::object::event::{Cause, Source};
 use crate::s3::call::{ObjectCall, S3Call};
 
-/// Each queued event stores the user agent.
+/// The user agent is truncated, because each queued event stores it.
 const MAX_USER_AGENT_BYTES: usize = 512;
 
 /// The cause of what this request changes.
@@ -45,7 +45,7 @@ impl Service {
         Self { cause: Some(cause), ..self }
     }
 
-    /// Adds who asks for it to an operation of the plain interface, if this is the [writer](super::Admission::writer).
+    /// Adds the cause to an operation of the HTTP API. This has an effect only on the [writer](super::Admission::writer).
     #[doc(hidden)]
     pub fn attribute(&self, operation: &mut VersionOperation) {
         let removal = match operation {
@@ -78,7 +78,8 @@ impl Service {
         }
     }
 
-    /// Wraps a change of a version in its cause, if listeners or its bucket's settings show that the catalog knows such requests.
+    /// Wraps a change of a version in its cause. It does so only if the bucket has an undo window or event rules, or if there are
+    /// listeners, because these show that the catalog understands such requests.
     pub(super) fn attributed(&self, request: CatalogRequest) -> CatalogRequest {
         let (CatalogRequest::RemoveVersion { path, .. }
         | CatalogRequest::ChangeProperty { path, .. }
@@ -91,9 +92,8 @@ impl Service {
                 && [history::SETTING, outbox::SETTING].iter().any(|name| settings.get(name).is_some())
         });
         let has_listeners = || self.host.state(|state| state.targets.has_listeners || !state.listeners.is_empty());
-        match self.cause.as_ref().filter(|_| is_recorded || (!path.bucket.is_hidden() && has_listeners())) {
-            Some(cause) => HistoryRequest::By { cause: Arc::clone(cause), request }.into(),
-            None => request,
-        }
+        let Some(cause) = &self.cause else { return request };
+        let needs_cause = is_recorded || (!path.bucket.is_hidden() && has_listeners());
+        if needs_cause { HistoryRequest::By { cause: Arc::clone(cause), request }.into() } else { request }
     }
 }

@@ -1,6 +1,10 @@
 //! Writes the [change log](crate::catalog::changes) to the data servers, and its checkpoints.
 //!
-//! One request at a time writes for all that wait, so a busy server stores few batches.
+//! When the catalog makes a change, it *marks* the subject of that change, such as a user or a bucket's setting. This module reads
+//! the marked subjects, stores their entries as *batches*, which are versions of a hidden object, and then clears the marks.
+//! A *checkpoint* stores all entries again, so that the older batches can be removed.
+//!
+//! Only one task of a server writes at a time, and it does so for all that are waiting. So a busy server stores few batches.
 
 mod reencryption;
 
@@ -30,20 +34,21 @@ const PAGE: usize = 500;
 /// A batch ends when it has this many bytes. The settings of a bucket can be long.
 const MAX_BATCH_BYTES: usize = 1 << 20;
 
-/// How long a client waits for the log. Most clients give up after 60 s. The first access key of a process takes
-/// seconds to seal on a slow processor.
-const CLIENTS_WAIT: Duration = Duration::from_secs(50);
+/// How long a client waits for the log. Most clients give up after 60 s. Encrypting the first access key in a process
+/// takes seconds on a slow CPU.
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(50);
 
 /// How long a server waits for the log if no client does, and for how long a [`BACKLOG`] is not read again.
-const PATIENCE: Duration = Duration::from_secs(3);
+const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// If so many entries cannot be stored, not each deletion reads them again. That would slow the deletions that free full disks.
+/// If at least this many entries cannot be stored, further attempts pause for a while. Otherwise every deletion would read the
+/// entries again, which would slow down the deletions that free full disks.
 const BACKLOG: usize = 64;
 
 /// The log needs one batch for so many bytes. A checkpoint is due if it has [many more](super::Settings::spare_batches).
 const FULL_BATCH_BYTES: u64 = 4 << 10;
 
-/// It is also due if a batch has this age, so that expired entries go.
+/// A checkpoint is also due if a batch is this old, so that expired entries are eventually removed.
 const MAX_BATCH_AGE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// A request has changed something, but cannot be acknowledged. HTTP: 503.
@@ -68,9 +73,10 @@ impl From<UnknownOutcome> for S3Error {
     }
 }
 
-/// Who writes the log on one server. Its *rounds* are counted from 1.
+/// Coordinates the tasks of one server that write the log. Each attempt is a *round*, and rounds are numbered from 1.
 #[derive(Default)]
 pub(super) struct Writers {
+    /// The last round that has begun.
     begun: u64,
     /// The last round that has stored all marks.
     stored: u64,
@@ -78,7 +84,7 @@ pub(super) struct Writers {
     with_batch: u64,
     is_writing: bool,
     /// When the last round has failed with a [`BACKLOG`].
-    stuck: Option<Instant>,
+    stuck_since: Option<Instant>,
     waiting: Vec<Waker>,
 }
 
@@ -109,14 +115,14 @@ impl Service {
     }
 
     async fn log_marked(&self) -> Result<(), S3Error> {
-        let Some(turn) = self.turn().await else { return Ok(()) };
+        let Some(turn) = self.wait_for_turn().await else { return Ok(()) };
         let mut after = None;
         loop {
-            let page = self.query_directly(query::changes(true, after, PAGE)).await?;
-            let stored = self.store_entries(self.entries(&page).await?).await;
+            let page = self.query_directly(marked_subjects(after)).await?;
+            let stored = self.store_entries(self.read_entries(&page).await?).await;
             let is_stuck = stored.is_err() && page.changes.len() >= BACKLOG;
             let now = self.host.now();
-            self.host.state(|state| state.writers.stuck = is_stuck.then_some(now));
+            self.host.state(|state| state.writers.stuck_since = is_stuck.then_some(now));
             stored?;
             if !page.changes.is_empty() {
                 self.host.state(|state| state.writers.with_batch = turn.round);
@@ -132,7 +138,7 @@ impl Service {
 
     /// Like [`log_changes`](Self::log_changes), but it gives up after a few seconds, and does not tell of a failure.
     pub async fn try_to_log_changes(&self) {
-        let _stay_marked = self.log_within(PATIENCE).await;
+        let _stay_marked = self.log_within(BACKGROUND_TIMEOUT).await;
     }
 
     /// Call this between a change and its acknowledgement. The change itself never waits for the log: deleting must work on full
@@ -146,7 +152,7 @@ impl Service {
             return Ok(());
         }
         let earlier_round = self.host.state(|state| state.writers.begun);
-        if !self.log_within(CLIENTS_WAIT).await {
+        if !self.log_within(CLIENT_TIMEOUT).await {
             return Err(UnknownOutcome::NotLogged);
         }
         if self.host.state(|state| state.writers.with_batch) > earlier_round {
@@ -155,16 +161,20 @@ impl Service {
         self.confirm_absence_of_marks().await
     }
 
-    /// An empty catalog in the place of a lost one has no marks either, although nothing was logged.
+    /// Checks that the catalog is current. Finding no marks proves nothing otherwise, because an empty catalog that has replaced a
+    /// lost one has none either.
     pub(super) async fn confirm_absence_of_marks(&self) -> Result<(), UnknownOutcome> {
         Box::pin(self.confirm_catalog()).await.map_err(|_| UnknownOutcome::NotLogged)
     }
 
     /// Returns whether all changes are in the log.
     async fn log_within(&self, limit: Duration) -> bool {
-        let stuck = self.host.state(|state| state.writers.stuck);
-        stuck.is_none_or(|since| since + PATIENCE <= self.host.now())
-            && self.host.within(limit, self.log_changes()).await == Some(Ok(()))
+        let stuck_since = self.host.state(|state| state.writers.stuck_since);
+        let is_paused = stuck_since.is_some_and(|since| self.host.now() < since + BACKGROUND_TIMEOUT);
+        if is_paused {
+            return false;
+        }
+        self.host.within(limit, self.log_changes()).await == Some(Ok(()))
     }
 
     /// The service for a change of several steps, which writes no log. End with [`after_steps`](Self::after_steps).
@@ -184,35 +194,42 @@ impl Service {
     /// # Errors
     /// If the catalog fails, or if no object can be stored.
     pub async fn compact_changes(&self) -> Result<(), S3Error> {
-        let (mut count, mut bytes, mut last, mut before) = (0, 0, None, None);
+        let mut count = 0;
+        let mut bytes = 0;
+        let mut last = None;
+        let mut before = None;
         let mut has_old = false;
         while let batches @ [.., oldest] = &*self.batches_before(before).await? {
             for record in batches {
                 let State::Object(stored) = &record.state else { continue };
-                (count, bytes, last) = (count + 1, bytes + stored.size_bytes, last.max(Some(record.version)));
+                count += 1;
+                bytes += stored.size_bytes;
+                last = last.max(Some(record.version));
             }
             has_old = oldest.written + MAX_BATCH_AGE <= self.host.time_of_day();
             before = Some(oldest.version);
         }
         let first = self.query_directly(query::changes(false, None, 1)).await?;
-        let is_wanted = first.changes.iter().any(|change| change.subject == Subject::All);
-        let is_due = is_wanted || has_old || count > self.config.spare_batches + bytes / FULL_BATCH_BYTES;
+        // The catalog requests a checkpoint with the special subject `All`.
+        let is_requested = first.changes.iter().any(|change| change.subject == Subject::All);
+        let is_due = is_requested || has_old || count > self.config.spare_batches + bytes / FULL_BATCH_BYTES;
         if is_due { self.checkpoint(last).await } else { Ok(()) }
     }
 
     /// Stores all entries again, and removes the batches up to this one.
     async fn checkpoint(&self, last: Option<Version>) -> Result<(), S3Error> {
-        let (mut after, mut wish) = (None, Vec::new());
+        let mut after = None;
+        let mut checkpoint_requests = Vec::new();
         loop {
-            let mut page = self.query_directly(query::changes(false, after, PAGE)).await?;
+            let mut page = self.query_directly(all_subjects(after)).await?;
             // Only a catalog that has everything can tell what the log no longer needs.
             if page.is_partial {
                 return Ok(());
             }
             after = page.changes.get(PAGE - 1).map(|last| last.subject.clone());
-            wish.extend(page.changes.extract_if(.., |change| change.subject == Subject::All));
+            checkpoint_requests.extend(page.changes.extract_if(.., |change| change.subject == Subject::All));
             let now = self.host.time_of_day();
-            let entries = self.entries(&page).await?;
+            let entries = self.read_entries(&page).await?;
             let buckets = entries.iter().filter_map(Entry::bucket_of_gone_version).cloned().collect();
             let versioned = self.versioned_among(buckets).await?;
             let (expired, needed): (Vec<_>, _) =
@@ -223,7 +240,7 @@ impl Service {
                 break;
             }
         }
-        self.change_marks(ChangeRequest::Forget, wish).await?;
+        self.change_marks(ChangeRequest::Forget, checkpoint_requests).await?;
         self.host.sleep(self.config.replaced_batches_stay).await;
         while let batches @ [_, ..] = &*self.batches_before(Some(Version::after(last))).await? {
             for record in batches {
@@ -238,13 +255,17 @@ impl Service {
         let mut versioned = BTreeSet::new();
         for bucket in buckets {
             let record = self.query_directly(query::bucket_records(Some(bucket))).await?.pop();
-            versioned.extend(record.filter(|record| record.versioning.is_some()).map(|record| record.bucket));
+            if let Some(record) = record
+                && record.versioning.is_some()
+            {
+                versioned.insert(record.bucket);
+            }
         }
         Ok(versioned)
     }
 
     /// Waits until this task may write. `None` if a round that began in the meantime has stored all marks.
-    async fn turn(&self) -> Option<Turn<'_>> {
+    async fn wait_for_turn(&self) -> Option<Turn<'_>> {
         let needed = self.host.state(|state| state.writers.begun + 1);
         let round = core::future::poll_fn(|context| {
             self.host.state(|state| {
@@ -256,23 +277,28 @@ impl Service {
                     writers.waiting.push(context.waker().clone());
                     return Poll::Pending;
                 }
-                (writers.is_writing, writers.begun) = (true, writers.begun + 1);
+                writers.is_writing = true;
+                writers.begun += 1;
                 Poll::Ready(Some(writers.begun))
             })
         });
         round.await.map(|round| Turn { service: self, round })
     }
 
-    async fn entries(&self, page: &ChangePage) -> Result<Vec<Entry>, S3Error> {
+    async fn read_entries(&self, page: &ChangePage) -> Result<Vec<Entry>, S3Error> {
         entries_of(page, self).await.map_err(unavailable)
     }
 
-    async fn change_marks(&self, how: fn(Vec<Change>) -> ChangeRequest, changes: Vec<Change>) -> Result<(), S3Error> {
+    async fn change_marks(
+        &self,
+        make_request: fn(Vec<Change>) -> ChangeRequest,
+        changes: Vec<Change>,
+    ) -> Result<(), S3Error> {
         if changes.is_empty() {
             return Ok(());
         }
-        // The machine sends this only to the catalog that has taken the batch, and not to a standby that lacks it.
-        self.ask_machine(CatalogRequest::Changes(how(changes))).await.map(drop)
+        // The API server's state machine sends this only to the catalog that has taken the batch, and not to a standby that lacks it.
+        self.ask_machine(CatalogRequest::Changes(make_request(changes))).await.map(drop)
     }
 
     /// Some batches, latest first.
@@ -292,7 +318,9 @@ impl Service {
         let mut lines = lines.into_iter().peekable();
         while lines.peek().is_some() {
             let mut text = Batch { series, entries: Vec::new() }.to_string();
-            while let Some(line) = lines.next_if(|_| text.len() < MAX_BATCH_BYTES) {
+            while text.len() < MAX_BATCH_BYTES
+                && let Some(line) = lines.next()
+            {
                 text += &line;
             }
             self.store_batch(text, metadata.clone()).await?;
@@ -306,7 +334,8 @@ impl Service {
     }
 
     async fn store_batch(&self, text: String, metadata: Metadata) -> Result<(), S3Error> {
-        let (path, declared_bytes) = (changes::path(), Some(text.len() as u64));
+        let path = changes::path();
+        let declared_bytes = Some(text.len() as u64);
         let new = NewVersion { path, declared_bytes, conditions: Conditions::default(), content_type: None, metadata };
         let content = alloc::vec![Source::Bytes(text.into_bytes())];
         match self.store(new.clone(), content.clone(), Vec::new()).await {
@@ -318,6 +347,7 @@ impl Service {
         }
     }
 
+    /// Sends a query straight to the catalog, and not through the API server's state machine.
     pub(super) async fn query_directly<T>(&self, query: Query<T>) -> Result<T, S3Error> {
         changes::fetch(self, query).await.map_err(unavailable)
     }
@@ -335,6 +365,16 @@ impl changes::Source for Service {
     fn seal_text(&self, text: String) -> BoxFuture<'_, Option<String>> {
         self.host.seal_text(text)
     }
+}
+
+/// Lists a page of the subjects whose latest change is not in the log yet.
+pub(super) fn marked_subjects(after: Option<Subject>) -> Query<ChangePage> {
+    query::changes(true, after, PAGE)
+}
+
+/// Lists a page of all subjects, whether they are marked or not.
+fn all_subjects(after: Option<Subject>) -> Query<ChangePage> {
+    query::changes(false, after, PAGE)
 }
 
 fn unavailable(failure: CatalogFailure) -> S3Error {

@@ -1,10 +1,14 @@
-//! Makes changes of other requests durable before a success relies on them. Those requests may have died before their answers.
+//! Makes the changes of other requests durable before this request reports a success that relies on them.
+//!
+//! A request may die after it has changed the catalog, but before it has written the labels or the change log. Its change is then
+//! visible, but a recovery of the catalog would lose it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use futures_util::future::join_all;
 
+use super::change_log::marked_subjects;
 use super::{Service, UnknownOutcome};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
@@ -17,10 +21,11 @@ use crate::object::{BlobId, Bucket};
 use crate::redundancy::erasure::Holder;
 use crate::s3::error::S3Error;
 
-/// How many marks or versions are listed at a time.
+/// How many versions are listed at a time.
 const PAGE: usize = 500;
 
-/// One slow upload can keep millions of versions in a lease. Those that a run has left unfinished are among its last ones.
+/// Each *run* of an API server leases a range of blob IDs, and one slow upload can keep millions of versions in that lease. Only
+/// this many are flushed, because the versions that a run has left unfinished are among its last ones.
 const MAX_FLUSHED_VERSIONS: usize = 50_000;
 
 /// The catalog lists only forwards, so a lease is read from its end in ranges of so many ids.
@@ -40,7 +45,7 @@ impl Service {
         {
             return Ok(());
         }
-        let marks = self.query_directly(query::changes(true, None, PAGE)).await?;
+        let marks = self.query_directly(marked_subjects(None)).await?;
         if marks.changes.iter().any(|change| is_rule_of(&record.bucket, &change.subject)) {
             self.log_for_client().await?;
         } else {
@@ -58,6 +63,7 @@ impl Service {
     /// Waits until a recovery would restore the versions that this bucket shows now. An import asks for this if it has found
     /// versions that an earlier attempt wrote.
     pub(super) async fn flush_versions(&self, bucket: &Bucket) -> Result<(), S3Error> {
+        // This gives back a lease that does not exist. It serves only to get the answer, which lists all leases.
         let read = RunRequest::Renew { by: Incarnation::new(0), ids: None };
         let mut failed = BTreeSet::new();
         if let CatalogAnswer::Upkeep(UpkeepAnswer::Runs(leases)) = self.ask_machine(read.into()).await? {
@@ -68,7 +74,7 @@ impl Service {
         Ok(self.log_for_client().await?)
     }
 
-    /// The data servers in `failed` are not asked again.
+    /// Stores the labels of the bucket's latest versions in this lease. The data servers in `failed` are not asked again.
     async fn flush_run(
         &self,
         lease: Lease,
@@ -98,6 +104,7 @@ impl Service {
         Ok(())
     }
 
+    /// Sends the labels of these versions to their data servers, and adds the servers that do not answer to `failed`.
     async fn label_all(
         &self,
         versions: &[HeldBlob],
@@ -127,6 +134,7 @@ impl Service {
     }
 }
 
+/// Whether this subject of the change log is a field of the bucket `name`. Of its named settings, only Object Lock counts.
 fn is_rule_of(name: &Bucket, subject: &Subject) -> bool {
     let Subject::BucketField { bucket, field } = subject else { return false };
     bucket == name && !matches!(field, BucketField::Setting(setting) if !BucketLock::is_setting(setting))

@@ -1,4 +1,7 @@
-//! Lets undo windows pass.
+//! Advances the undo windows, so that the catalog drops the kept versions that have expired.
+//!
+//! Each server regularly tells the catalog for how long the store has been running. Less often, it asks the catalog to expire the
+//! history of each bucket.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -15,10 +18,14 @@ const MAX_PAUSE: Duration = Duration::from_secs(20);
 /// What a server remembers while there are windows.
 #[derive(Default)]
 pub(super) struct Running {
-    /// How long servers had run by the catalog's last answer, and when that came. Servers that run side by side raise this to the
-    /// same value, so their time counts once.
-    seen: Option<(Duration, Instant)>,
+    last_answer: Option<RunningTime>,
     next_look: Instant,
+}
+
+/// The catalog's count of how long servers have run. Concurrent servers raise it to the same value, so their time counts once.
+struct RunningTime {
+    total: Duration,
+    received: Instant,
 }
 
 impl Service {
@@ -29,7 +36,7 @@ impl Service {
     /// If the catalog fails.
     #[doc(hidden)]
     pub async fn expire_history(&self) -> Result<(), S3Error> {
-        let Running { seen, next_look } = self.host.state(|state| core::mem::take(&mut state.running));
+        let Running { last_answer, next_look } = self.host.state(|state| core::mem::take(&mut state.running));
         let mut histories = Vec::new();
         if next_look <= self.host.now() {
             histories = self.query_directly(query::history::describe()).await?.map(|(_, all)| all).unwrap_or_default();
@@ -37,20 +44,25 @@ impl Service {
                 return Ok(());
             }
         }
-        let ran = seen.map(|(ran, at)| ran + self.host.now().saturating_since(at).min(MAX_TICK));
-        let ran = self.query_directly(query::history::tick(ran.unwrap_or_default())).await?;
+        let estimate =
+            last_answer.map(|last| last.total + self.host.now().saturating_since(last.received).min(MAX_TICK));
+        let answer = self.query_directly(query::history::tick(estimate.unwrap_or_default())).await?;
         let began = self.host.now();
-        self.host.state(|state| state.running.seen = ran.ok().map(|ran| (ran, began)));
+        let last_answer = answer.ok().map(|total| RunningTime { total, received: began });
+        self.host.state(|state| state.running.last_answer = last_answer);
         let mut pauses = Vec::new();
         for history in histories {
-            // No client waits for the log.
+            // No client waits for this change, so `in_steps` skips the wait for the change log.
             let has_more = loop {
                 let has_more = self.in_steps().query(query::history::expire(history.id.clone())).await? == Ok(true);
                 if !has_more || began + TICK <= self.host.now() {
                     break has_more;
                 }
             };
-            pauses.push(history.window.filter(|_| !has_more).map_or(Duration::ZERO, |window| window.length / 100));
+            pauses.push(match history.window {
+                Some(window) if !has_more => window.length / 100,
+                Some(_) | None => Duration::ZERO,
+            });
         }
         let next_look = pauses.into_iter().min().map_or(next_look, |pause| began + pause.min(MAX_PAUSE));
         self.host.state(|state| state.running.next_look = next_look);

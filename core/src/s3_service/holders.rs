@@ -5,11 +5,12 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use futures_util::StreamExt as _;
-use serde_json::json;
+use serde::Serialize;
 
 use super::{Head, Reply, Request, Response, Service, answer};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::VersionOperation;
+use crate::base::json;
 use crate::cluster::locate::Collect;
 use crate::http::refusal::Refusal;
 use crate::object::ObjectPath;
@@ -17,21 +18,48 @@ use crate::redundancy::erasure::{Code, Holder};
 use crate::routes::s3_passage::{wanted_holders, wants_holders_of_parts};
 use crate::s3::error::S3Error;
 
-/// Each part is a search in the whole cluster. Of an object with more parts, at most so many are searched, evenly spaced.
+/// Each part takes a locate query to the whole cluster. So at most this many parts are searched, evenly spaced over the object.
 const MAX_SEARCHED: usize = 400;
-const AT_A_TIME: usize = 64;
+
+const CONCURRENT_SEARCHES: usize = 64;
+
+/// The JSON response that says where an object's parts are.
+#[derive(Serialize)]
+struct PartsReport {
+    parts: usize,
+    searched: usize,
+    /// The lowest redundancy among the searched parts, as [a number of copies](equivalent_copies).
+    fewest_copies: Option<usize>,
+    holders: Vec<HolderReport>,
+    /// The data servers that have not answered.
+    unanswered: BTreeSet<String>,
+    /// The erasure coding settings of the shards that were found.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    codes: BTreeSet<String>,
+}
+
+/// How many of the searched parts one data server holds.
+#[derive(Serialize)]
+struct HolderReport {
+    address: String,
+    parts: usize,
+}
 
 /// What a request asks for in place of the content.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Wanted {
-    /// The holders of the object's own blob. That of an object of extents only lists them.
+    /// The holders of the object's own blob. For a large object, that blob is only the manifest that lists its extents.
     Blob(Collect),
+    /// The holders of the parts that contain the object's data.
     Parts,
 }
 
 impl Wanted {
     pub(super) fn by(request: &Request<'_>) -> Option<Self> {
-        let target = (!request.is_at_s3_address()).then_some(request.head.target)?;
+        if request.is_at_s3_address() {
+            return None;
+        }
+        let target = request.head.target;
         wanted_holders(target).map(Self::Blob).or_else(|| wants_holders_of_parts(target).then_some(Self::Parts))
     }
 }
@@ -62,8 +90,10 @@ impl Service {
         let count = parts.len();
         let searched = parts.into_iter().step_by(count.div_ceil(MAX_SEARCHED).max(1));
         let searches: Vec<_> = searched.map(|part| self.search(part, Collect::All)).collect();
-        let found: Vec<_> = futures_util::stream::iter(searches).buffer_unordered(AT_A_TIME).collect().await;
-        let (mut held, mut silent, mut copies) = (BTreeMap::<String, usize>::new(), BTreeSet::new(), Vec::new());
+        let found: Vec<_> = futures_util::stream::iter(searches).buffer_unordered(CONCURRENT_SEARCHES).collect().await;
+        let mut parts_by_server = BTreeMap::<String, usize>::new();
+        let mut silent = BTreeSet::new();
+        let mut copies = Vec::new();
         let mut codes = BTreeSet::new();
         for response in found {
             let (holders, unanswered) = match response {
@@ -78,33 +108,38 @@ impl Service {
                 }
             };
             let holders: Vec<_> = holders.iter().map(|holder| Holder::of(&holder.address)).collect();
-            copies.push(as_copies(&holders));
+            copies.push(equivalent_copies(&holders));
             codes.extend(holders.iter().filter_map(|holder| Some(holder.shard?.code().to_string())));
             let servers: BTreeSet<_> = holders.iter().map(|holder| holder.server.to_string()).collect();
-            servers.into_iter().for_each(|server| *held.entry(server).or_default() += 1);
+            for server in servers {
+                *parts_by_server.entry(server).or_default() += 1;
+            }
             silent.extend(unanswered.iter().map(ToString::to_string));
         }
-        let holders: Vec<_> =
-            held.iter().map(|(address, parts)| json!({ "address": address, "parts": parts })).collect();
-        let mut report = json!({
-            "parts": count, "searched": copies.len(), "fewest_copies": copies.iter().min(), "holders": holders,
-            "unanswered": silent,
+        let report = json::to_value(&PartsReport {
+            parts: count,
+            searched: copies.len(),
+            fewest_copies: copies.iter().min().copied(),
+            holders: parts_by_server.into_iter().map(|(address, parts)| HolderReport { address, parts }).collect(),
+            unanswered: silent,
+            codes,
         });
-        if !codes.is_empty() {
-            report["codes"] = json!(codes);
-        }
         let head = Head::new(200).header("content-type", "application/json").header("cache-control", "no-store");
         Ok(Reply { head, body: report.to_string().into_bytes() })
     }
 }
 
-/// How many copies survive as much as the best form that these holders have.
-fn as_copies(holders: &[Holder]) -> usize {
+/// The number of full copies that would survive as many disk failures as these holders do. If they have the blob in several forms,
+/// the best form counts.
+fn equivalent_copies(holders: &[Holder]) -> usize {
     let shards: BTreeSet<_> = holders.iter().filter_map(|holder| holder.shard).collect();
-    let of_code =
-        |code: Code| (code.shards().filter(|shard| shards.contains(shard)).count() + 1).saturating_sub(code.data());
+    let copies_for_code = |code: Code| {
+        let present = code.shards().filter(|shard| shards.contains(shard)).count();
+        // The minimum number of shards is worth one copy, and each further shard is worth one more.
+        (present + 1).saturating_sub(code.data())
+    };
     let copies = holders.iter().filter(|holder| holder.shard.is_none()).count();
-    shards.iter().map(|shard| of_code(shard.code())).fold(copies, usize::max)
+    shards.iter().map(|shard| copies_for_code(shard.code())).fold(copies, usize::max)
 }
 
 #[cfg(test)]
@@ -120,7 +155,7 @@ mod tests {
             ("a:1 a:1/2+1.0 b:1/2+1.1 c:1/2+1.2", 2),
         ] {
             let holders: Vec<Holder> = holders.split(' ').map(|holder| holder.parse().unwrap()).collect();
-            assert_eq!(as_copies(&holders), copies, "{holders:?}");
+            assert_eq!(equivalent_copies(&holders), copies, "{holders:?}");
         }
     }
 }

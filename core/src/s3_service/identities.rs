@@ -16,10 +16,10 @@ use crate::catalog::query;
 use crate::s3::access::BUILT_IN;
 use crate::s3::error::{ErrorCode, S3Error};
 
-/// How often a change is tried while others change the same record. Each round has a winner.
+/// How often a change is tried while other requests change the same record. One of them succeeds in each round.
 const ATTEMPTS: usize = 100;
 
-/// The built-in policy with this name. A stored one takes its place.
+/// The built-in policy with this name. A stored policy with the same name takes precedence.
 pub(super) fn built_in(name: &Name) -> Option<Identity> {
     let Name::Policy(name) = name else { return None };
     let (_, text) = BUILT_IN.into_iter().find(|(own, _)| *own == name.as_str())?;
@@ -27,7 +27,7 @@ pub(super) fn built_in(name: &Name) -> Option<Identity> {
 }
 
 impl Service {
-    /// Fails unless the catalog is known to be current. One that was set back may have rights that were revoked since.
+    /// Fails unless the catalog is known to be current. A stale catalog may contain permissions that were revoked since.
     pub(super) async fn rely_on_catalog(&self) -> Result<(), S3Error> {
         if self.host.relies_on_catalog() {
             return Ok(());
@@ -38,6 +38,7 @@ impl Service {
     /// The stored record with this name, as the catalog has it now.
     pub(super) async fn identity(&self, name: &Name) -> Result<Option<Identity>, S3Error> {
         let mut found = self.query(query::identities(Some(name))).await?;
+        // A stale catalog may have a record that was revoked since, so it is read again once the catalog is confirmed.
         if !found.is_empty() && !self.host.relies_on_catalog() {
             self.rely_on_catalog().await?;
             found = self.query(query::identities(Some(name))).await?;
@@ -59,7 +60,7 @@ impl Service {
         name: &Name,
         edit: impl Fn(Option<&Identity>) -> Result<Option<Identity>, E>,
     ) -> Result<(Option<Identity>, Option<Identity>), E> {
-        // The log has whole records. A change of an old one would bring back all that was revoked in it since.
+        // The change log stores whole records, so changing a stale record would bring back all that was revoked in it since.
         self.rely_on_catalog().await?;
         for _ in 0..ATTEMPTS {
             let old = self.identity(name).await?;
@@ -71,7 +72,7 @@ impl Service {
             }
             let new = new.map(|new| new.updated_at(self.host.time_of_day()));
             let swapped = self.in_steps().query(query::swap_identity(name.clone(), old.clone(), new.clone())).await;
-            // Also after a failure, since the record may have changed.
+            // The cache is cleared even after a failure, because the record may have changed nevertheless.
             self.forget_members();
             if swapped? {
                 self.log_for_client().await.map_err(S3Error::from)?;
@@ -85,9 +86,9 @@ impl Service {
 
     /// 40 random characters.
     pub(super) fn random_secret(&self) -> Result<SecretKey, S3Error> {
-        let bytes = self.host.salt().zip(self.host.salt()).ok_or_else(answer::unexpected)?;
+        let (first_half, second_half) = self.host.salt().zip(self.host.salt()).ok_or_else(answer::unexpected)?;
         // Commands would take a secret that begins with a dash for an option.
-        let text = URL_SAFE_NO_PAD.encode([bytes.0, bytes.1].concat()).replace('-', "x");
+        let text = URL_SAFE_NO_PAD.encode([first_half, second_half].concat()).replace('-', "x");
         Ok(SecretKey::new(text.chars().take(40).collect()))
     }
 

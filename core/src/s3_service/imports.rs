@@ -24,11 +24,6 @@ use crate::s3::origin;
 const ATTEMPTS: usize = 50;
 
 impl Service {
-    /// Whether this is the service for a write to a bucket whose changes are noted.
-    fn tracks_changes(&self) -> bool {
-        self.written.as_ref().is_some_and(|settings| settings.get(TRACKING).is_some())
-    }
-
     /// Notes the keys, unless the request is an import's own.
     pub(super) async fn note_client_change(&self, request: &Request<'_>, keys: &[&Key]) -> Result<(), S3Error> {
         if origin::are_wanted(&request.head) {
@@ -72,9 +67,11 @@ impl Service {
 
     /// Notes these keys in the bucket of this write.
     pub(super) async fn note_local_change(&self, keys: &[&Key]) -> Result<(), S3Error> {
-        let Some(settings) = self.written.as_ref().filter(|_| self.tracks_changes() && !keys.is_empty()) else {
+        let Some(settings) = &self.written else { return Ok(()) };
+        let tracks_changes = settings.get(TRACKING).is_some();
+        if !tracks_changes || keys.is_empty() {
             return Ok(());
-        };
+        }
         let digests = keys.iter().map(|key| digest(key.as_str())).collect();
         match Box::pin(self.add_changed_keys(&settings.record.bucket, &digests)).await {
             // Deleting must work on full disks. For the same reason, it does not depend on the change log.
@@ -88,6 +85,8 @@ impl Service {
         Ok(())
     }
 
+    /// Adds these digests of object keys to the bucket's import record. If the record would grow too large, or if other requests
+    /// keep changing it, this ends the tracking instead.
     async fn add_changed_keys(&self, bucket: &Bucket, digests: &BTreeSet<String>) -> Result<(), S3Error> {
         let name = Name::ImportedBucket(bucket.clone());
         let steps = self.in_steps();

@@ -1,7 +1,9 @@
 //! Brings events from the catalog to the listeners of one API server.
 //!
-//! They share one queue in the catalog, so a write costs as much with a thousand listeners as with one. They also share one
-//! buffer of the latest events, in which each has its position.
+//! A *listener* is a client that [receives events as a stream](super::listening). The *relay* is the task that fetches them.
+//!
+//! All listeners share one queue in the catalog, so a write costs as much with a thousand listeners as with one.
+//! They also share one buffer of the latest events, in which each has its own position.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::sync::Arc;
@@ -18,14 +20,16 @@ use crate::object::Bucket;
 use crate::s3::error::{ErrorCode, S3Error};
 
 /// How long an event may lie in the catalog before the server looks.
-const PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How often the queue is renewed, and how long the catalog may take for one round.
-const RENEWAL: Duration = Duration::from_secs(10);
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How many events are fetched at a time, and how many a listener takes.
+/// How many events are fetched from the catalog at a time.
 const PAGE: usize = 500;
-const TAKEN: usize = 32;
+
+/// How many events a listener takes from the buffer at a time.
+const MAX_TAKEN: usize = 32;
 
 /// A listener that is further behind has missed events.
 const MAX_BUFFER_BYTES: usize = 8 << 20;
@@ -34,14 +38,21 @@ const MAX_BUFFER_BYTES: usize = 8 << 20;
 pub(super) struct Listeners {
     all: BTreeMap<u64, Position>,
     /// The number of the latest listener.
-    joined: u64,
-    /// Each with its length in the catalog.
-    buffer: VecDeque<(Arc<Notice>, usize)>,
+    last_number: u64,
+    buffer: VecDeque<BufferedEvent>,
+    /// The total size of the events in the buffer.
     bytes: usize,
     /// Set while the relay waits for a first listener.
     relay: Option<Waker>,
 }
 
+struct BufferedEvent {
+    notice: Arc<Notice>,
+    /// Its size in the catalog.
+    bytes: usize,
+}
+
+/// What one listener listens to, and how far it has read.
 struct Position {
     /// `None` for all buckets.
     bucket: Option<Bucket>,
@@ -55,16 +66,17 @@ impl Listeners {
         self.all.is_empty()
     }
 
-    fn add(&mut self, notices: Vec<(Arc<Notice>, usize)>) {
+    /// Appends events, and drops the oldest ones that all listeners have taken or that exceed the buffer's limit.
+    fn add(&mut self, notices: Vec<BufferedEvent>) {
         let mut needed = 0;
         for unread in self.all.values_mut().filter_map(|position| position.unread.as_mut()) {
             *unread = unread.saturating_add(notices.len());
             needed = needed.max(*unread);
         }
-        self.bytes += notices.iter().map(|(_, bytes)| bytes).sum::<usize>();
+        self.bytes += notices.iter().map(|event| event.bytes).sum::<usize>();
         self.buffer.extend(notices);
         while self.buffer.len() > needed || self.bytes > MAX_BUFFER_BYTES {
-            self.bytes -= self.buffer.pop_front().map_or(0, |(_, bytes)| bytes);
+            self.bytes -= self.buffer.pop_front().map_or(0, |event| event.bytes);
         }
     }
 }
@@ -87,23 +99,26 @@ impl Subscription<'_> {
     /// # Errors
     /// If some were missed.
     pub(super) async fn next(&self) -> Result<Vec<Arc<Notice>>, S3Error> {
-        let taken = self.take(TAKEN).await;
+        let taken = self.take(MAX_TAKEN).await;
         taken.ok_or_else(|| unavailable("Events were missed: the client was too slow, or the catalog has failed."))
     }
 
-    /// Waits until the catalog knows of the listener, and unless `most` is 0, for an event.
+    /// Waits until the catalog knows of the listener, and unless `most` is 0, for an event. Returns `None` if the
+    /// listener has missed events.
     async fn take(&self, most: usize) -> Option<Vec<Arc<Notice>>> {
         poll_fn(|context| {
             self.service.host.state(|state| {
                 let Listeners { all, buffer, .. } = &mut state.listeners;
                 let Some(position) = all.get_mut(&self.number) else { return Poll::Ready(None) };
-                let Some(unread) = position.unread.filter(|unread| *unread > 0 || most == 0) else {
+                let is_ready = |unread: &usize| *unread > 0 || most == 0;
+                let Some(unread) = position.unread.filter(is_ready) else {
                     position.waker = Some(context.waker().clone());
                     return Poll::Pending;
                 };
                 position.unread = Some(unread.saturating_sub(most));
-                let from = |first| buffer.range(first..).take(most).map(|(notice, _)| Arc::clone(notice)).collect();
-                Poll::Ready(buffer.len().checked_sub(unread).map(from))
+                let Some(first) = buffer.len().checked_sub(unread) else { return Poll::Ready(None) };
+                let events = buffer.range(first..).take(most);
+                Poll::Ready(Some(events.map(|event| Arc::clone(&event.notice)).collect()))
             })
         })
         .await
@@ -112,6 +127,14 @@ impl Subscription<'_> {
 
 fn unavailable(message: &'static str) -> S3Error {
     S3Error::new(ErrorCode::ServiceUnavailable).with_message(message)
+}
+
+/// The outcome of one round of the relay.
+enum Relayed {
+    /// This many events were passed on.
+    Events(usize),
+    /// Nobody listens any more, or the queue has lost events.
+    Ended,
 }
 
 /// The queue of this server in the catalog.
@@ -129,13 +152,15 @@ impl Service {
     pub(super) async fn subscribe(&self, bucket: Option<Bucket>) -> Result<Subscription<'_>, S3Error> {
         let (number, relay) = self.host.state(|state| {
             let listeners = &mut state.listeners;
-            listeners.joined += 1;
-            listeners.all.insert(listeners.joined, Position { bucket, unread: None, waker: None });
-            (listeners.joined, listeners.relay.take())
+            listeners.last_number += 1;
+            listeners.all.insert(listeners.last_number, Position { bucket, unread: None, waker: None });
+            (listeners.last_number, listeners.relay.take())
         });
-        relay.into_iter().for_each(Waker::wake);
+        if let Some(relay) = relay {
+            relay.wake();
+        }
         let subscription = Subscription { service: self, number };
-        let confirmed = self.host.within(RENEWAL, subscription.take(0)).await.flatten();
+        let confirmed = self.host.within(RENEWAL_INTERVAL, subscription.take(0)).await.flatten();
         confirmed.map(|_| subscription).ok_or_else(|| {
             unavailable("The catalog cannot register an event listener at the moment: see `lode status`.")
         })
@@ -156,50 +181,55 @@ impl Service {
             let mut lease =
                 Lease { id: self.host.random(), buckets: BTreeSet::new(), renewed: None, relayed: Vec::new() };
             while lease.renewed.is_none_or(|renewed| self.host.now() < renewed + LISTENER_LEASE) {
-                match self.host.within(RENEWAL, self.relay_some(&mut lease)).await {
-                    Some(Ok(None)) => break,
-                    Some(Ok(Some(PAGE..))) => self.host.yield_now().await,
-                    Some(Ok(Some(_)) | Err(_)) | None => self.host.sleep(PAUSE).await,
+                match self.host.within(RENEWAL_INTERVAL, self.relay_some(&mut lease)).await {
+                    Some(Ok(Relayed::Ended)) => break,
+                    Some(Ok(Relayed::Events(PAGE..))) => self.host.yield_now().await,
+                    Some(Ok(Relayed::Events(_)) | Err(_)) | None => self.host.sleep(POLL_INTERVAL).await,
                 }
             }
-            self.tell_listeners(|listeners| {
+            // The registered listeners may miss events from now on, so their streams end. Newcomers wait for the next lease.
+            self.update_and_wake_listeners(|listeners| {
                 listeners.all.retain(|_, position| position.unread.is_none());
-                (listeners.buffer, listeners.bytes) = (VecDeque::new(), 0);
+                listeners.buffer = VecDeque::new();
+                listeners.bytes = 0;
             });
             let leave = self.query_directly(query::outbox::listen(lease.id, BTreeSet::new()));
-            let _expires_otherwise = self.host.within(RENEWAL, leave).await;
+            let _expires_otherwise = self.host.within(RENEWAL_INTERVAL, leave).await;
         }
     }
 
-    /// Returns how many events it has passed on. `None` if nobody listens any more, or if the queue has lost events.
-    async fn relay_some(&self, lease: &mut Lease) -> Result<Option<usize>, S3Error> {
+    /// Renews the queue if necessary, and moves one page of its events into the buffer.
+    async fn relay_some(&self, lease: &mut Lease) -> Result<Relayed, S3Error> {
         let (buckets, newcomers): (BTreeSet<_>, Vec<_>) = self.host.state(|state| {
             let all = &state.listeners.all;
             let newcomers = all.iter().filter(|(_, position)| position.unread.is_none()).map(|(number, _)| *number);
             (all.values().map(|position| position.bucket.clone()).collect(), newcomers.collect())
         });
         if buckets.is_empty() {
-            return Ok(None);
+            return Ok(Relayed::Ended);
         }
         let now = self.host.now();
-        if buckets != lease.buckets || lease.renewed.is_none_or(|renewed| renewed + RENEWAL <= now) {
+        if buckets != lease.buckets || lease.renewed.is_none_or(|renewed| renewed + RENEWAL_INTERVAL <= now) {
             // After a failure, it is unknown which buckets the catalog has.
             lease.buckets.clear();
-            let is_whole = self.query_directly(query::outbox::listen(lease.id, buckets.clone())).await?;
-            if lease.renewed.is_some() && !is_whole {
-                return Ok(None);
+            let was_still_subscribed = self.query_directly(query::outbox::listen(lease.id, buckets.clone())).await?;
+            if lease.renewed.is_some() && !was_still_subscribed {
+                return Ok(Relayed::Ended);
             }
-            (lease.buckets, lease.renewed) = (buckets, Some(now));
+            lease.buckets = buckets;
+            lease.renewed = Some(now);
         }
         if !lease.relayed.is_empty() {
             self.query_directly(query::outbox::remove(Queue::Listener(lease.id), lease.relayed.clone())).await?;
             lease.relayed.clear();
         }
         let entries = self.query_directly(query::outbox::peek(Queue::Listener(lease.id), 0, PAGE)).await?;
-        let notices = entries.iter().map(|entry| Some((Arc::new(Notice::of(entry)?), entry.notice.len())));
-        let Some(notices) = notices.collect::<Option<Vec<_>>>() else { return Ok(None) };
+        let notices = entries
+            .iter()
+            .map(|entry| Some(BufferedEvent { notice: Arc::new(Notice::of(entry)?), bytes: entry.notice.len() }));
+        let Some(notices) = notices.collect::<Option<Vec<_>>>() else { return Ok(Relayed::Ended) };
         if !(notices.is_empty() && newcomers.is_empty()) {
-            self.tell_listeners(|listeners| {
+            self.update_and_wake_listeners(|listeners| {
                 listeners.add(notices);
                 for number in newcomers {
                     listeners.all.entry(number).and_modify(|position| position.unread = Some(0));
@@ -207,10 +237,10 @@ impl Service {
             });
         }
         lease.relayed = entries.iter().map(|entry| entry.sequence).collect();
-        Ok(Some(entries.len()))
+        Ok(Relayed::Events(entries.len()))
     }
 
-    fn tell_listeners(&self, change: impl FnOnce(&mut Listeners)) {
+    fn update_and_wake_listeners(&self, change: impl FnOnce(&mut Listeners)) {
         let waiting: Vec<_> = self.host.state(|state| {
             let waiting = state.listeners.all.values_mut().filter_map(|position| position.waker.take()).collect();
             change(&mut state.listeners);

@@ -9,12 +9,13 @@ use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use core::time::Duration;
 
-use serde_json::json;
+use serde::Serialize;
 
 use super::auth::Client;
 use super::listeners::Subscription;
 use super::objects::get_of;
 use super::{Exchange, Head, Login, Note, Proof, Request, Response, Service, is_reserved};
+use crate::base::json;
 use crate::catalog::outbox::{Content, Notice};
 use crate::catalog::query;
 use crate::object::Bucket;
@@ -27,14 +28,66 @@ use crate::s3::time::XmlTime;
 
 const PING: &str = "{\"Records\":null}\n";
 
-/// How often the rights of a listener are checked while nothing happens.
-const TICK: Duration = Duration::from_secs(1);
+/// How often the permissions of a listener are checked while nothing happens.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a client may take to read some lines.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 const BUCKET_CREATED: &str = "s3:BucketCreated:*";
 const BUCKET_REMOVED: &str = "s3:BucketRemoved:*";
+
+/// A line of the stream, in MinIO's format. Lines about objects are written by [`write_record`] instead.
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Line<'a> {
+    records: Option<[BucketEvent<'a>; 1]>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<&'a str>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct BucketEvent<'a> {
+    event_version: &'a str,
+    event_source: &'a str,
+    event_time: &'a str,
+    event_name: &'a str,
+    s3: EventSubject<'a>,
+}
+
+#[derive(Serialize)]
+struct EventSubject<'a> {
+    bucket: EventBucket<'a>,
+    object: EventObject<'a>,
+}
+
+#[derive(Serialize)]
+struct EventBucket<'a> {
+    name: &'a str,
+}
+
+#[derive(Serialize)]
+struct EventObject<'a> {
+    key: &'a str,
+}
+
+fn error_line(error: &S3Error) -> String {
+    format!("{}\n", json::to_value(&Line { records: None, error: Some(error.message()) }))
+}
+
+fn bucket_event_line(event_name: &str, bucket: &Bucket, event_time: &str) -> String {
+    let s3 = EventSubject { bucket: EventBucket { name: bucket.as_str() }, object: EventObject { key: "" } };
+    let event = BucketEvent { event_version: "2.0", event_source: "minio:s3", event_time, event_name, s3 };
+    format!("{}\n", json::to_value(&Line { records: Some([event]), error: None }))
+}
+
+/// When the removal of a bucket is reported. It must come after the events about the removal of its objects.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum BucketRemovals {
+    Report,
+    Postpone,
+}
 
 struct Listener<'a> {
     service: &'a Service,
@@ -55,13 +108,14 @@ impl Service {
         };
         exchange.take_listener_place()?;
         let subscription = self.subscribe(listener.call.bucket.clone()).await?;
-        let _exist_already = listener.lines_about_buckets(true).await?;
+        // This records the buckets that exist already. They are not announced.
+        let _exist_already = listener.lines_about_buckets(BucketRemovals::Report).await?;
         let head = Head::new(200).header("content-type", "text/event-stream").header("cache-control", "no-store");
         // Otherwise nginx holds the lines back.
         exchange.begin(self.identified(head.header("x-accel-buffering", "no")));
         if let Err(error) = listener.stream(&subscription, exchange).await {
             exchange.note(Note::LateError(&error));
-            listener.send(exchange, &format!("{}\n", json!({ "Records": null, "Error": error.message() }))).await;
+            listener.send(exchange, &error_line(&error)).await;
         }
         Ok(Response::Sent)
     }
@@ -82,7 +136,7 @@ impl Service {
         let call = Listen::read(&request.head, &self.domains())?;
         let publisher = self.publisher().await?;
         let mut listener = Listener { service: self, request, claim, login, call, publisher, buckets: BTreeMap::new() };
-        listener.check_rights().await?;
+        listener.check_permissions().await?;
         Ok(listener)
     }
 
@@ -100,11 +154,12 @@ fn is_allowed<T>(decided: Result<T, S3Error>) -> Result<bool, S3Error> {
 impl Listener<'_> {
     /// Returns when the client is gone, or does not read.
     async fn stream(&mut self, subscription: &Subscription<'_>, exchange: &mut dyn Exchange) -> Result<(), S3Error> {
-        let (host, mut lines) = (&self.service.host, String::from(PING));
+        let host = &self.service.host;
+        let mut lines = String::from(PING);
         while self.send(exchange, &core::mem::take(&mut lines)).await {
             let ping = host.now() + self.call.ping;
             while lines.is_empty() {
-                let notices = host.within(TICK, subscription.next()).await.transpose()?.unwrap_or_default();
+                let notices = host.within(RECHECK_INTERVAL, subscription.next()).await.transpose()?.unwrap_or_default();
                 lines = match self.lines_about(&notices).await {
                     // While the catalog fails, there is no event to withhold.
                     Err(error) if error.status() >= 500 && notices.is_empty() => String::new(),
@@ -119,15 +174,15 @@ impl Listener<'_> {
     }
 
     async fn send(&self, exchange: &mut dyn Exchange, lines: &str) -> bool {
-        self.service.host.within(PATIENCE, exchange.write(lines.as_bytes())).await == Some(true)
+        self.service.host.within(WRITE_TIMEOUT, exchange.write(lines.as_bytes())).await == Some(true)
     }
 
     const fn client(&self) -> Client<'_> {
         Client(Some(&self.login))
     }
 
-    /// Decides with the key and the rights as they are now. A link ends when it expires.
-    async fn check_rights(&mut self) -> Result<(), S3Error> {
+    /// Checks the access key and its permissions as they are now. The stream of a presigned URL ends when that URL expires.
+    async fn check_permissions(&mut self) -> Result<(), S3Error> {
         if self.claim.is_presigned() {
             self.service.claim_of_listener(self.request)?;
         }
@@ -137,14 +192,18 @@ impl Listener<'_> {
         self.check_prefix(bucket, self.call.prefix()).await
     }
 
+    /// Checks that the client may list this prefix, and that none of its policies denies listening.
     async fn check_prefix(&self, bucket: &Bucket, prefix: &str) -> Result<(), S3Error> {
         if is_reserved(bucket) {
             return Err(ErrorCode::AccessDenied.into());
         }
-        let (request, client) = (self.request, self.client());
+        let request = self.request;
+        let client = self.client();
         let call = S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::Head };
         let context = self.service.policy_context(request, &request.head, client);
-        let mut actions = LISTENING.into_iter().take(if self.call.bucket.is_some() { 1 } else { 2 });
+        // The second action applies only to a client that listens to all buckets.
+        let action_count = if self.call.bucket.is_some() { 1 } else { 2 };
+        let mut actions = LISTENING.into_iter().take(action_count);
         if let Some(why) =
             actions.find_map(|action| client.grants()?.denial(&Need::named(&call, bucket, action), &context))
         {
@@ -154,7 +213,7 @@ impl Listener<'_> {
     }
 
     /// Whether a listener of all buckets could list this key.
-    async fn sees(&self, bucket: &Bucket, key: &str) -> Result<bool, S3Error> {
+    async fn may_see_key(&self, bucket: &Bucket, key: &str) -> Result<bool, S3Error> {
         match self.check_prefix(bucket, self.call.prefix()).await {
             // The last deletions in a bucket may arrive when its policy is gone with it.
             Err(error) if error.code() == ErrorCode::NoSuchBucket => {
@@ -166,15 +225,16 @@ impl Listener<'_> {
     }
 
     async fn lines_about(&mut self, notices: &[Arc<Notice>]) -> Result<String, S3Error> {
-        self.check_rights().await?;
-        let mut lines = self.lines_about_buckets(notices.is_empty()).await?;
+        self.check_permissions().await?;
+        let removals = if notices.is_empty() { BucketRemovals::Report } else { BucketRemovals::Postpone };
+        let mut lines = self.lines_about_buckets(removals).await?;
         for notice in notices.iter().filter(|notice| notice.path.key.as_str().starts_with(self.call.prefix())) {
             let Some(name) = self.call.filter.name_for(notice) else { continue };
             // A policy can take a while to decide.
             self.service.host.yield_now().await;
             let is_shown = match &self.call.bucket {
                 Some(bucket) => *bucket == notice.path.bucket,
-                None => self.sees(&notice.path.bucket, notice.path.key.as_str()).await?,
+                None => self.may_see_key(&notice.path.bucket, notice.path.key.as_str()).await?,
             };
             if is_shown {
                 lines.push_str("{\"Records\":[");
@@ -185,7 +245,7 @@ impl Listener<'_> {
         Ok(lines)
     }
 
-    /// Who may not read the object gets no more than a listing tells.
+    /// Writes the record of an event. A client that may not read the object learns no more than a listing would tell it.
     async fn write_visible_fields(&self, lines: &mut String, notice: &Notice, name: &str) -> Result<(), S3Error> {
         let version = notice.version_id.as_ref().and_then(|id| id.parse().ok());
         if self.service.may_read(self.request, self.client(), get_of(&notice.path), version).await? {
@@ -218,8 +278,8 @@ impl Listener<'_> {
     }
 
     /// `mc mirror --watch` of a whole store creates a bucket only when it is told to. The catalog has no events about buckets, so
-    /// this compares their list. A removal waits until the listener `is_idle`, to come after that of the objects.
-    async fn lines_about_buckets(&mut self, is_idle: bool) -> Result<String, S3Error> {
+    /// this compares the list of buckets with the previous one.
+    async fn lines_about_buckets(&mut self, removals: BucketRemovals) -> Result<String, S3Error> {
         let wants =
             |name: &str| self.call.bucket.is_none() && self.call.filter.events.iter().any(|asked| asked == name);
         let mut lines = String::new();
@@ -227,26 +287,25 @@ impl Listener<'_> {
             return Ok(lines);
         }
         let time = XmlTime(self.service.host.time_of_day()).to_string();
-        let mut tell = |name: &str, bucket: &Bucket, is_seen: bool| {
-            if is_seen && wants(name) {
-                let s3 = json!({ "bucket": { "name": bucket.as_str() }, "object": { "key": "" } });
-                let record = json!({ "eventVersion": "2.0", "eventSource": "minio:s3", "eventTime": time, "eventName": name, "s3": s3 });
-                lines += &(json!({ "Records": [record] }).to_string() + "\n");
+        let mut tell = |name: &str, bucket: &Bucket, is_visible: bool| {
+            if is_visible && wants(name) {
+                lines += &bucket_event_line(name, bucket, &time);
             }
         };
-        let (mut gone, mut present) = (self.buckets.clone(), BTreeMap::new());
+        let mut gone = self.buckets.clone();
+        let mut present = BTreeMap::new();
         for (bucket, _) in self.service.query(query::buckets()).await? {
-            let is_seen = if let Some(is_seen) = gone.remove(&bucket) {
-                is_seen
+            let is_visible = if let Some(is_visible) = gone.remove(&bucket) {
+                is_visible
             } else {
-                let is_seen = is_allowed(self.check_prefix(&bucket, self.call.prefix()).await)?;
-                tell(BUCKET_CREATED, &bucket, is_seen);
-                is_seen
+                let is_visible = is_allowed(self.check_prefix(&bucket, self.call.prefix()).await)?;
+                tell(BUCKET_CREATED, &bucket, is_visible);
+                is_visible
             };
-            present.insert(bucket, is_seen);
+            present.insert(bucket, is_visible);
         }
-        if is_idle {
-            gone.iter().for_each(|(bucket, is_seen)| tell(BUCKET_REMOVED, bucket, *is_seen));
+        if removals == BucketRemovals::Report {
+            gone.iter().for_each(|(bucket, is_visible)| tell(BUCKET_REMOVED, bucket, *is_visible));
         } else {
             present.append(&mut gone);
         }

@@ -1,4 +1,4 @@
-//! Keeps the records of the users whom a provider of single sign-on vouches for.
+//! Creates and updates the records of *persons*: the users who sign in through a single sign-on provider.
 
 use alloc::borrow::ToOwned as _;
 use alloc::format;
@@ -28,10 +28,10 @@ impl Service {
         let id = person.id.clone();
         // The session and each presigned URL have their own expiry.
         let never = WallTime::from_millis(u64::MAX);
-        let of_store = self.secret_of_tokens().await?;
+        let store_secret = self.secret_of_tokens().await?;
         let issue = |login: &Login| {
             self.check_sts(request, Client(Some(login)), ASSUME_WEB_IDENTITY, None)?;
-            login.seal(Token { is_for_console: true, ..login.token(id.clone(), never) }, &of_store)
+            login.seal(Token { is_for_console: true, ..login.token(id.clone(), never) }, &store_secret)
         };
         let login = self.admit_person(provider, person, |login| issue(login).map(drop)).await?;
         Ok(self.read_temporary(id.as_str(), &issue(&login)?.text).await?)
@@ -50,8 +50,10 @@ impl Service {
             return Err(Failure::invalid(format!("The provider gives this user more than {MAX_ATTACHED} policies.")));
         }
         let name = Name::Key(person.id.clone());
-        let mut new =
-            self.updated(&User::new(self.random_secret()?, self.host.random(), self.host.time_of_day()), &person);
+        let mut new = self.user_after_sign_in(
+            &User::new(self.random_secret()?, self.host.random(), self.host.time_of_day()),
+            &person,
+        );
         let mut stored = self.identity(&name).await?;
         if stored.is_none() {
             check(&self.sign_in(provider, &person, &new).await?)?;
@@ -60,11 +62,11 @@ impl Service {
         // A known user is updated even if they are refused: that is how their earlier credentials lose their permissions.
         let update = |old: Option<&Identity>| match old {
             None => Some(Identity::User(new.clone())),
-            Some(Identity::User(user)) => Some(Identity::User(self.updated(user, &person))),
+            Some(Identity::User(user)) => Some(Identity::User(self.user_after_sign_in(user, &person))),
             Some(other) => Some(other.clone()),
         };
         if update(stored.as_ref()) != stored {
-            stored = self.change_identity(&name, |old| Ok::<_, S3Error>(update(old))).await?.1;
+            (_, stored) = self.change_identity(&name, |old| Ok::<_, S3Error>(update(old))).await?;
         }
         // Another server may have changed the user a moment ago.
         self.forget_record(&name);
@@ -82,27 +84,31 @@ impl Service {
         Ok(disabled.any(|other| ["iss", "sub"].into_iter().all(|name| other.claims.get(name) == claims.get(name))))
     }
 
-    /// The record after this sign-in. An earlier token must not bring back what it says, so it changes nothing.
-    fn updated(&self, user: &User, person: &Person) -> User {
+    /// The user's record after this sign-in. A token that is older than the last sign-in changes nothing, because it must not bring
+    /// back outdated policies or claims. The exception is a last sign-in under provider settings that this server no longer has.
+    fn user_after_sign_in(&self, user: &User, person: &Person) -> User {
         let later = user.sign_on.as_ref().filter(|known| known.issued > person.sign_on.issued);
         if later.is_some_and(|later| later.settings.as_deref().is_none_or(|digest| self.has_provider(digest))) {
             return user.clone();
         }
         let mut sign_on = person.sign_on.clone();
         // A claim that the provider was not asked for has not gone away, and a Deny may depend on it.
-        if let Some(known) = user.sign_on.as_ref().filter(|_| person.claims.is_partial()) {
+        if let Some(known) = &user.sign_on
+            && person.claims.is_partial()
+        {
             sign_on.claims = known.claims.clone().into_iter().chain(sign_on.claims).collect();
         }
         User { policies: person.policies.clone(), sign_on: Some(sign_on), ..user.clone() }
     }
 
+    /// Returns the person's login, unless they have no policy or are disabled. It stores nothing.
     async fn sign_in(&self, provider: &Provider, person: &Person, user: &User) -> Result<Login, Failure> {
         let name = &person.sign_on.name;
         if person.policies.is_empty() {
-            let source = provider
-                .role
-                .as_ref()
-                .map_or_else(|| format!("The claim {:?}", provider.claim_name), |_| "The role".to_owned());
+            let source = match provider.role {
+                Some(_) => "The role".to_owned(),
+                None => format!("The claim {:?}", provider.claim_name),
+            };
             return Err(Failure::invalid(format!(
                 "{source} names no policy that exists, so {name} would have no permissions."
             )));

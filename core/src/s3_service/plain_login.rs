@@ -1,4 +1,4 @@
-//! Reads the proof that a client of the plain interface sends, and says why it is not accepted.
+//! Authenticates a client of the HTTP API or the console, and words the message for a failed login.
 
 use alloc::borrow::ToOwned as _;
 use alloc::format;
@@ -12,19 +12,30 @@ use crate::routes::console::{SESSION_HEADER, Session, SessionError};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::signature::{CHANGED_PART, Claim, seems_proxied};
 
-const MISSING: &str =
+const MISSING_KEY_MESSAGE: &str =
     "this needs an access key: send its id and secret as user name and password (curl: --user ID:SECRET)";
 
-const WRONG: &str = "the access key is unknown or disabled, or its secret is wrong";
+const WRONG_KEY_MESSAGE: &str = "the access key is unknown or disabled, or its secret is wrong";
+
+/// How a client has tried to log in.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LoginMethod {
+    AuthorizationHeader,
+    ConsoleSession,
+}
 
 impl Service {
     /// Checks the header `Authorization`.
     pub(super) async fn log_in(&self, request: &Request<'_>, arrival: Arrival<'_>) -> Result<Login, Rejection> {
-        let missing = || Rejection::Unauthorized { is_missing: true, is_session: false, message: MISSING.to_owned() };
+        let missing =
+            || Rejection::Unauthorized { is_missing: true, is_session: false, message: MISSING_KEY_MESSAGE.to_owned() };
         let authorization = request.authorization().ok_or_else(missing)?;
         if let Some(login) = BasicLogin::read(authorization) {
             let outcome = self.authenticate(request, Proof::Password(&login)).await;
-            return self.conclude(request, outcome, WRONG, false).await.inspect(arrival.note_login);
+            return self
+                .accept_or_reject(request, outcome, WRONG_KEY_MESSAGE, LoginMethod::AuthorizationHeader)
+                .await
+                .inspect(arrival.note_login);
         }
         let outcome = match Claim::read_beside_token(&request.head, &[], self.host.time_of_day()) {
             Ok(Some(claim)) => self.authenticate(request, Proof::Signature(&claim)).await,
@@ -39,11 +50,13 @@ impl Service {
             Ok(_) => String::new(),
             Err(error) if !is_wrong(error) => error.message().to_owned(),
             Err(_) if seems_proxied(&request.head) => format!(
-                "{WRONG}; or a proxy has changed the host, the path, the method or a header after the request was signed"
+                "{WRONG_KEY_MESSAGE}; or a proxy has changed the host, the path, the method or a header after the request was signed"
             ),
-            Err(_) => WRONG.to_owned(),
+            Err(_) => WRONG_KEY_MESSAGE.to_owned(),
         };
-        self.conclude(request, outcome, &message, false).await.inspect(arrival.note_login)
+        self.accept_or_reject(request, outcome, &message, LoginMethod::AuthorizationHeader)
+            .await
+            .inspect(arrival.note_login)
     }
 
     /// Checks what was typed into the form of the console.
@@ -53,12 +66,12 @@ impl Service {
     #[doc(hidden)]
     pub async fn log_in_to_console(&self, request: &Request<'_>, login: &BasicLogin) -> Result<Login, Rejection> {
         let outcome = self.authenticate(request, Proof::Password(login)).await;
-        self.conclude(request, outcome, WRONG, true).await
+        self.accept_or_reject(request, outcome, WRONG_KEY_MESSAGE, LoginMethod::ConsoleSession).await
     }
 
     /// Checks the session of the console that the request has.
     pub(super) async fn resume(&self, request: &Request<'_>, arrival: Arrival<'_>) -> Result<Login, Rejection> {
-        // Other programs on this host may have set cookies beyond ASCII.
+        // The cookies are kept as bytes, because other programs on this host may have set some that are not ASCII.
         let cookies = request.head.headers.iter().filter(|(name, _)| *name == "cookie");
         let cookies = cookies.map(|(_, value)| *value).collect::<Vec<_>>().join(&b';');
         let missing = |error: SessionError| Rejection::Unauthorized {
@@ -71,16 +84,16 @@ impl Service {
         session.check(self.host.time_of_day(), &cookies).map_err(missing)?;
         let outcome = self.authenticate(request, Proof::Session(&session, &cookies)).await;
         let message = "this session's access key was disabled, deleted or changed";
-        self.conclude(request, outcome, message, true).await.inspect(arrival.note_login)
+        self.accept_or_reject(request, outcome, message, LoginMethod::ConsoleSession).await.inspect(arrival.note_login)
     }
 
-    /// Counts a failed login, and rejects it with this message.
-    async fn conclude(
+    /// Passes a successful login on. A failed one is counted and rejected with this message, unless the catalog was unavailable.
+    async fn accept_or_reject(
         &self,
         request: &Request<'_>,
         outcome: Result<Login, S3Error>,
         message: &str,
-        is_session: bool,
+        method: LoginMethod,
     ) -> Result<Login, Rejection> {
         match outcome {
             Ok(login) => Ok(login),
@@ -90,6 +103,7 @@ impl Service {
             }
             Err(_) => {
                 self.slow_down(request).await;
+                let is_session = method == LoginMethod::ConsoleSession;
                 Err(Rejection::Unauthorized { is_missing: false, is_session, message: message.to_owned() })
             }
         }

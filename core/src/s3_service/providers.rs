@@ -20,13 +20,13 @@ use crate::auth::openid::{Metadata, Provider, SigningKeys, WebUrl};
 use crate::base::time::Instant;
 
 /// How long a key that a provider has withdrawn may still count.
-const FRESH: Duration = Duration::from_secs(5 * 60);
+const REFRESH_AFTER: Duration = Duration::from_secs(5 * 60);
 
 /// How long the keys count while the provider is down.
-const LASTS: Duration = Duration::from_secs(12 * 60 * 60);
+const MAX_AGE_IN_OUTAGE: Duration = Duration::from_secs(12 * 60 * 60);
 
 /// The least time between two fetches, so that tokens with unknown keys cannot flood the provider.
-const PAUSE: Duration = Duration::from_secs(2);
+const MIN_FETCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The time limit of one request to a provider, including name lookups and redirects.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -35,15 +35,49 @@ const MAX_REDIRECTS: usize = 3;
 
 /// What a server remembers of each provider, by its name.
 #[derive(Default)]
-pub(super) struct Providers(BTreeMap<String, Known>);
+pub(super) struct Providers(BTreeMap<String, ProviderCache>);
 
 #[derive(Default, Clone)]
-struct Known {
-    documents: Option<(Instant, Arc<Documents>)>,
-    /// When the fetch began that has not ended yet.
+struct ProviderCache {
+    documents: Option<CachedDocuments>,
+    /// When the running fetch began, if there is one.
     begun: Option<Instant>,
-    /// When the last fetch ended, and why it failed.
-    ended: Option<(Instant, String)>,
+    last_fetch: Option<EndedFetch>,
+}
+
+#[derive(Clone)]
+struct CachedDocuments {
+    fetched: Instant,
+    documents: Arc<Documents>,
+}
+
+#[derive(Clone)]
+struct EndedFetch {
+    ended: Instant,
+    /// Why it failed. This is empty after a success.
+    error: String,
+}
+
+/// What a login does if the cached documents are not good enough.
+enum NextStep {
+    Fetch,
+    /// Another login is fetching them.
+    Wait,
+    /// The last fetch was only a moment ago.
+    UseCache,
+}
+
+impl ProviderCache {
+    /// Decides on the next step. If that is a fetch, it is recorded as begun.
+    fn claim_fetch(&mut self, now: Instant) -> NextStep {
+        // A request that was dropped never ends its fetch, so the others wait only for a limited time.
+        if self.begun.is_some_and(|begun| now < begun + 2 * TIMEOUT) {
+            return NextStep::Wait;
+        }
+        let is_due = self.last_fetch.as_ref().is_none_or(|last| last.ended + MIN_FETCH_INTERVAL <= now);
+        self.begun = is_due.then_some(now);
+        if is_due { NextStep::Fetch } else { NextStep::UseCache }
+    }
 }
 
 pub(super) struct Documents {
@@ -69,45 +103,39 @@ impl Service {
     /// so that a provider that hangs cannot delay the console's login page.
     pub(super) fn lacks_login_page(&self, provider: &Provider) -> bool {
         let cached = self.host.state(|state| state.providers.0.get(&provider.name)?.documents.clone());
-        cached.is_some_and(|(_, documents)| documents.metadata.authorization_url.is_none())
+        cached.is_some_and(|cached| cached.documents.metadata.authorization_url.is_none())
     }
 
-    /// The documents of a provider. They are fetched again unless they are fresh and `will_do`.
+    /// The documents of a provider. They are fetched again unless they are fresh and `is_sufficient`.
     pub(super) async fn documents(
         &self,
         provider: &Provider,
-        will_do: impl Fn(&Documents) -> bool,
+        is_sufficient: impl Fn(&Documents) -> bool,
     ) -> Result<Arc<Documents>, Failure> {
-        let look = || self.host.state(|state| state.providers.0.get(&provider.name).cloned().unwrap_or_default());
-        let within = |known: &Known, age| {
-            known.documents.clone().filter(|(at, _)| self.host.now() < *at + age).map(|(_, documents)| documents)
+        let read_cache = || self.host.state(|state| state.providers.0.get(&provider.name).cloned().unwrap_or_default());
+        let younger_than = |known: &ProviderCache, age| {
+            let cached = known.documents.as_ref()?;
+            (self.host.now() < cached.fetched + age).then(|| Arc::clone(&cached.documents))
         };
-        if let Some(documents) = within(&look(), FRESH).filter(|documents| will_do(documents)) {
+        if let Some(documents) = younger_than(&read_cache(), REFRESH_AFTER).filter(|documents| is_sufficient(documents))
+        {
             return Ok(documents);
         }
         loop {
             let now = self.host.now();
-            let turn = self.host.state(|state| {
-                let known = state.providers.0.entry(provider.name.clone()).or_default();
-                // A request that was dropped never ends its fetch.
-                if known.begun.is_some_and(|at| now < at + 2 * TIMEOUT) {
-                    return None;
-                }
-                let is_due = known.ended.as_ref().is_none_or(|(at, _)| *at + PAUSE <= now);
-                known.begun = is_due.then_some(now);
-                Some(is_due)
-            });
-            match turn {
-                Some(true) => self.fetch_documents(provider).await,
-                Some(false) => {}
-                None => {
+            let step =
+                self.host.state(|state| state.providers.0.entry(provider.name.clone()).or_default().claim_fetch(now));
+            match step {
+                NextStep::Fetch => self.fetch_documents(provider).await,
+                NextStep::UseCache => {}
+                NextStep::Wait => {
                     self.host.sleep(Duration::from_millis(50)).await;
                     continue;
                 }
             }
-            let known = look();
-            return within(&known, LASTS)
-                .ok_or_else(|| unreachable_provider(provider, known.ended.as_ref().map_or("", |(_, why)| why)));
+            let known = read_cache();
+            let error = known.last_fetch.as_ref().map_or("", |last| &last.error);
+            return younger_than(&known, MAX_AGE_IN_OUTAGE).ok_or_else(|| unreachable_provider(provider, error));
         }
     }
 
@@ -120,13 +148,20 @@ impl Service {
                 metadata,
             })
         };
-        let (fetched, now) = (fetched.await, self.host.now());
-        let why = fetched.as_ref().err().cloned();
-        why.iter().for_each(|reason| self.host.report(Event::SignOnFailed { provider: &provider.name, reason }));
+        let fetched = fetched.await;
+        let now = self.host.now();
+        let error = fetched.as_ref().err().cloned();
+        if let Some(reason) = &error {
+            self.host.report(Event::SignOnFailed { provider: &provider.name, reason });
+        }
         self.host.state(|state| {
             let known = state.providers.0.entry(provider.name.clone()).or_default();
-            (known.begun, known.ended) = (None, Some((now, why.unwrap_or_default())));
-            known.documents = fetched.ok().map(|documents| (now, Arc::new(documents))).or(known.documents.take());
+            known.begun = None;
+            known.last_fetch = Some(EndedFetch { ended: now, error: error.unwrap_or_default() });
+            // After a failure, the old documents stay in use.
+            if let Ok(documents) = fetched {
+                known.documents = Some(CachedDocuments { fetched: now, documents: Arc::new(documents) });
+            }
         });
     }
 
@@ -164,7 +199,10 @@ impl Service {
                 307 | 308 => true,
                 _ => false,
             };
-            let Some(location) = response.location.as_ref().filter(|_| is_followed) else { return Ok(response) };
+            let location = match &response.location {
+                Some(location) if is_followed => location,
+                Some(_) | None => return Ok(response),
+            };
             request.url = request.url.redirected_to(location).ok_or_else(|| {
                 format!(
                     "{} redirects to {location:.200}, but Lode follows only redirects to the same scheme, host and \
@@ -176,7 +214,8 @@ impl Service {
         Err(format!("{} redirects more than {MAX_REDIRECTS} times", request.url))
     }
 
-    pub(super) fn unusable(&self, provider: &Provider, reason: &str) -> Failure {
+    /// Logs why the provider cannot be used, and returns the error for the client.
+    pub(super) fn report_unusable(&self, provider: &Provider, reason: &str) -> Failure {
         self.host.report(Event::SignOnFailed { provider: &provider.name, reason });
         unreachable_provider(provider, reason)
     }

@@ -1,7 +1,8 @@
-//! Replication: the survey of [replicas](crate::auth::replica), and what clients hear of them.
+//! Runs replication inside the server, and reports its state to clients and operators.
 //!
-//! Each change for a target waits in one of its [queues](Lane), or a due or running [scan] will find it. So code that drops entries
-//! asks for a scan first. A [courier] empties the queues.
+//! A [replica](crate::auth::replica) has a rule, which names the target, and a [`Standing`], which is its stored progress. Every
+//! change for it either waits in one of its [queues](Lane), or will be found by a [scan] that is due or running. So code that drops
+//! queue entries requests a scan first. A [courier] is the task that empties the queues.
 
 mod circles;
 mod courier;
@@ -9,20 +10,20 @@ mod failures;
 mod job;
 mod ledger;
 mod own_bucket;
+mod report;
 mod scan;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-
-use serde_json::{Value, json};
 
 pub(super) use self::circles::{SAME_BUCKET, find_circle, unique_site};
 pub(super) use self::courier::run;
 pub(super) use self::failures::Resolution;
 use self::ledger::CatalogLedger;
+use self::own_bucket::OpenedSource;
 use super::{Service, State};
 use crate::auth::access_key::SecretKey;
 use crate::auth::identity::{Identity, Name};
@@ -36,18 +37,24 @@ use crate::object::{Bucket, ObjectPath, Version};
 use crate::replication::{Mirror, Rules};
 use crate::s3::client::{Credentials, Endpoint, Error, Remote, Store};
 use crate::s3::error::{ErrorCode, S3Error};
-use crate::s3::timestamp::Timestamp;
 
-/// How often a record is changed while others change it. Each round has a winner.
+/// How often a change of a record is tried while others change it, too. One of them succeeds in each round.
 const ATTEMPTS: usize = 20;
 
 /// The value of `x-amz-replication-status` for one version.
-pub(super) struct Status(Option<Version>, &'static str);
+pub(super) struct Status {
+    /// The version that the value is about.
+    version: Option<Version>,
+    value: &'static str,
+}
 
 impl Status {
-    /// Another version was written after the queues were read.
+    /// The status when the queues cannot be read. It is about no version, so every version is reported as pending.
+    const UNKNOWN: Self = Self { version: None, value: "" };
+
+    /// The header's value for this version. Any other than the expected one was written after the queues were read, and is pending.
     pub(super) fn of(&self, version: Version) -> &'static str {
-        if self.0 == Some(version) { self.1 } else { "PENDING" }
+        if self.version == Some(version) { self.value } else { "PENDING" }
     }
 }
 
@@ -60,6 +67,7 @@ impl State {
     }
 }
 
+/// The *site* of a bucket, which tells it from other buckets with the same name by its time of creation.
 pub(super) fn site_of(record: &BucketRecord) -> Site {
     Site::own(record.bucket.as_str(), record.created)
 }
@@ -83,7 +91,7 @@ impl Service {
         for record in records {
             let (Name::Progress(id), Identity::Standing(standing)) = record else { continue };
             let bucket = self.query_directly(query::bucket_records(Some(standing.bucket.clone()))).await?.pop();
-            let stop = match rules.get(id) {
+            let stop_reason = match rules.get(id) {
                 None => Some("its access key is not in the catalog"),
                 Some(rule) => (bucket.as_ref().map(site_of) != Some(rule.site)).then_some("its bucket was deleted"),
             };
@@ -93,16 +101,17 @@ impl Service {
                 rule: rules.get(id).copied().cloned(),
                 standing: Standing::clone(standing),
                 backlogs: Lane::ALL.map(|lane| queues.replicas.get(&(id.clone(), lane)).copied()),
-                is_stopped: stop.is_some(),
-                error: stop.or(error).map(String::from),
+                is_stopped: stop_reason.is_some(),
+                error: stop_reason.or(error).map(String::from),
                 time: queues.now,
             });
         }
         if let Some(any) = reports.first() {
             // A recovered catalog has lost its queues. That shows before a courier has stored it.
             let catalog = self.query_directly(outbox::look(&any.id, "")).await?.catalog;
-            let recovered = reports.iter_mut().filter(|report| report.standing.catalog != catalog);
-            recovered.for_each(|report| report.standing.start_over(queues.now));
+            for report in reports.iter_mut().filter(|report| report.standing.catalog != catalog) {
+                report.standing.start_over(queues.now);
+            }
         }
         reports.sort_by(|one, other| (one.bucket(), one.url()).cmp(&(other.bucket(), other.url())));
         self.host.state(|state| state.replicas.clone_from(&reports));
@@ -116,9 +125,12 @@ impl Service {
                 self.query_directly(outbox::clear(id)).await?;
                 continue;
             };
-            let limit =
-                report.rule.filter(|_| *lane == Lane::Changes).map_or(DEFAULT_QUEUE_LIMIT, |rule| rule.queue_limit);
-            let (queue, mut excess) = (Queue::Replica(id.clone(), *lane), backlog.events.saturating_sub(limit));
+            let limit = match report.rule {
+                Some(rule) if *lane == Lane::Changes => rule.queue_limit,
+                Some(_) | None => DEFAULT_QUEUE_LIMIT,
+            };
+            let queue = Queue::Replica(id.clone(), *lane);
+            let mut excess = backlog.events.saturating_sub(limit);
             while excess > 0 {
                 let oldest = self.query_directly(outbox::excess(queue.clone(), limit)).await?;
                 let Some(since) = oldest.iter().map(|(_, time)| *time).min() else { break };
@@ -135,7 +147,8 @@ impl Service {
         self.host.state(|state| state.replicas.iter().find(|report| report.id == *id).cloned())
     }
 
-    /// Returns the new standing. It does not wait for the change log, because a recovery starts over anyway.
+    /// Edits a replica's stored progress, and returns the result. It does not wait for the change log, because replication starts
+    /// over after a recovery anyway.
     pub(super) async fn change_standing(
         &self,
         id: &TargetId,
@@ -144,9 +157,13 @@ impl Service {
         for _ in 0..ATTEMPTS {
             self.rely_on_catalog().await?;
             let sight = self.query_directly(outbox::look(id, "")).await?;
-            let Some(old) = sight.standing().filter(|_| !sight.is_stale) else { break };
+            if sight.is_stale {
+                break;
+            }
+            let Some(old) = sight.standing() else { break };
             let mut new = Standing { catalog: sight.catalog, ..old.clone() };
             if new.catalog != old.catalog {
+                // The catalog was recovered, and has lost its queues.
                 new.start_over(self.host.time_of_day());
                 new.lacks_events = true;
             }
@@ -160,7 +177,8 @@ impl Service {
             .with_message("The replication rule or the catalog is being changed."))
     }
 
-    /// Makes the setting of a bucket agree with its rules. A replica whose feed was missing gets a scan.
+    /// Makes a bucket's *feeds* agree with its replication rules. A feed is the entry in the bucket's settings that makes the
+    /// catalog queue changes for one replica. A replica whose feed was missing gets a scan.
     pub(super) async fn align_feeds(&self, bucket: &Bucket) -> Result<(), S3Error> {
         for _ in 0..ATTEMPTS {
             let Some(settings) = self.query(query::bucket_configuration(bucket.clone())).await? else { return Ok(()) };
@@ -195,39 +213,46 @@ impl Service {
         Ok((Store::new(self.host.transport_to(rule)?, endpoint, Some(key)), bucket.unwrap_or_default()))
     }
 
-    /// The engine for a rule, and whether the catalog is whole.
+    /// Returns the replication engine for a rule, and whether the catalog is *whole*. It is not if a recovery may have lost objects.
     pub(super) async fn mirror(&self, id: &TargetId, rule: &Replica, target: Remote) -> Result<(Mirror, bool), Error> {
         circles::refuse_loop(rule.site, &target).map_err(Error::broken)?;
-        let (source, is_whole) = own_bucket::open(self, id, rule).await?;
+        let OpenedSource { source, is_whole } = own_bucket::open(self, id, rule).await?;
         let mut rules = Rules::replica(rule.site);
-        (rules.prefix, rules.part_bytes) = (rule.prefix.clone(), rule.part_bytes.unwrap_or(rules.part_bytes));
-        (rules.deletes, rules.removes_versions) = (rule.deletes, rule.removes_versions);
+        rules.prefix = rule.prefix.clone();
+        rules.part_bytes = rule.part_bytes.unwrap_or(rules.part_bytes);
+        rules.deletes = rule.deletes;
+        rules.removes_versions = rule.removes_versions;
         rules.target = rule.target.clone();
         let mut mirror = Mirror::new(source, target.below(&rule.target.prefix), rules);
         mirror.ledger = Some(Box::new(CatalogLedger::open(self, id, &rule.bucket).await?));
         Ok((mirror, is_whole))
     }
 
-    /// The worst status of a version at its replicas, if it has any. It is pending while anything of its key is.
+    /// The worst status of a version at its replicas, if it has any. It is pending while any change of its key is queued.
     pub(super) async fn replication_status(
         &self,
         settings: &BucketSettings,
         path: &ObjectPath,
         wanted: Option<Version>,
     ) -> Option<Status> {
-        let (key, mut feeds) = (path.key.as_str(), Feed::all_of(settings));
+        let key = path.key.as_str();
+        let mut feeds = Feed::all_of(settings);
         feeds.retain(|feed| key.starts_with(&feed.prefix) && !path.bucket.is_hidden());
-        feeds.first()?;
+        if feeds.is_empty() {
+            return None;
+        }
         // The version is read first, so that the queues have heard of it.
         let found = self.query_directly(query::version(path.clone(), None)).await.ok().flatten();
         let current = found.map(|found| found.record.version);
-        let (version, mut worst) = (wanted.or(current).filter(|_| wanted <= current), None);
+        let version = if wanted <= current { wanted.or(current) } else { None };
+        let mut worst = None;
         for Feed { id, .. } in feeds {
-            let Ok(sight) = self.query_directly(outbox::look(&id, key)).await else { return Some(Status(None, "")) };
+            let Ok(sight) = self.query_directly(outbox::look(&id, key)).await else { return Some(Status::UNKNOWN) };
             let Some(standing) = sight.standing() else { continue };
             let is_sure = standing.covers(key) && standing.catalog == sight.catalog && !sight.is_stale;
+            // These are the key's entries in the three queues: changes, found by a scan, and failed.
             match sight.entries {
-                [.., Some(_)] => return Some(Status(version, "FAILED")),
+                [.., Some(_)] => return Some(Status { version, value: "FAILED" }),
                 // This key may be one of those whose failures were dropped.
                 [None, None, None] if is_sure && standing.dropped > 0 => return None,
                 // Nothing is known about an old version there.
@@ -236,7 +261,7 @@ impl Service {
                 _ => worst = Some("PENDING"),
             }
         }
-        worst.map(|worst| Status(version, worst))
+        worst.map(|value| Status { version, value })
     }
 }
 
@@ -245,32 +270,4 @@ fn rules_in(records: &[(Name, Identity)]) -> impl Iterator<Item = (&TargetId, &A
         (Name::Target(id), Identity::Replica(rule)) => Some((id, rule)),
         (_, _) => None,
     })
-}
-
-impl ReplicaReport {
-    /// As the calls of administration and `GET /cluster` show it. It has no secret.
-    #[must_use]
-    pub fn to_json(&self) -> Value {
-        let states = [
-            (self.is_stopped, "stopped"),
-            (self.error.is_some() || self.failed() > 0, "failing"),
-            (self.held_removals() > 0, "held"),
-            (self.is_scanning(), "scanning"),
-            (self.waiting() > 0, "copying"),
-        ];
-        let (rule, time) = (self.rule.as_ref(), |time| Timestamp(time).to_string());
-        let (keys, bytes) = self.standing.scan.as_ref().map_or((0, 0), |scan| (scan.keys, scan.bytes));
-        json!({
-            "id": self.id.to_string(), "bucket": self.bucket().as_str(), "url": self.url(),
-            "prefix": rule.map_or("", |rule| &rule.prefix), "rate": rule.and_then(|rule| rule.rate),
-            "deletes": rule.is_some_and(|rule| rule.deletes), "removes_versions": rule.is_some_and(|rule| rule.removes_versions),
-            "state": states.into_iter().find(|(holds, _)| *holds).map_or("current", |(_, state)| state),
-            "backlog": self.waiting(), "oldest": self.oldest().map(time), "lag_seconds": self.lag_seconds(),
-            "scan": self.standing.open_since().map(|since| json!({ "since": time(since), "keys": keys, "bytes": bytes })),
-            "failed": self.failed(), "failures": [], "held_removals": self.held_removals(), "error": self.error,
-            "target_prefix": rule.map_or("", |rule| &rule.target.prefix),
-            "storage_class": rule.and_then(|rule| rule.target.storage_class.as_ref()),
-            "omitted": self.standing.omitted, "dropped": self.standing.dropped,
-        })
-    }
 }

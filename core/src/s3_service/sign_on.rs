@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use serde::Deserialize;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
@@ -18,6 +19,7 @@ use super::auth::Candidate;
 use super::providers::Documents;
 use super::{Event, Fetch, Fetched, Login, Request, Service};
 use crate::auth::openid::{IdToken, Person, Provider, Redirect};
+use crate::base::json::{self, or_default};
 use crate::base::name::escape::{escape_except, is_unreserved};
 use crate::s3::access::denied;
 use crate::s3::error::{ErrorCode, S3Error};
@@ -36,6 +38,17 @@ pub struct SignOnReturn<'a> {
     pub verifier: &'a str,
     pub code: &'a str,
     pub state: &'a str,
+}
+
+/// The response of a provider's token endpoint. There is no `Debug`, because it has secrets.
+#[derive(Default, Deserialize)]
+struct TokenResponse {
+    #[serde(default, deserialize_with = "or_default")]
+    id_token: Option<String>,
+    #[serde(default, deserialize_with = "or_default")]
+    access_token: Option<String>,
+    #[serde(default, deserialize_with = "or_default")]
+    error: Option<String>,
 }
 
 impl Service {
@@ -67,14 +80,14 @@ impl Service {
             .metadata
             .authorization_url
             .as_ref()
-            .ok_or_else(|| self.unusable(provider, "it has no authorization endpoint").error)?;
+            .ok_or_else(|| self.report_unusable(provider, "it has no authorization endpoint").error)?;
         let verifier = [self.random_secret()?.expose(), self.random_secret()?.expose()].concat();
         let scopes = if start.basic_scopes {
             provider.scopes.clone()
         } else {
             provider.scopes_with_claim(&documents.metadata.supported_scopes)
         };
-        let query = form(&[
+        let query = encode_form(&[
             ("response_type", "code"),
             ("client_id", &provider.client_id),
             ("redirect_uri", &redirect),
@@ -98,11 +111,11 @@ impl Service {
             return Err(denied("This login was not started in this browser tab. Log in again."));
         }
         let signed_on = async {
-            let tokens = self.redeem(provider, back, &redirect).await?;
+            let tokens = self.redeem_code(provider, back, &redirect).await?;
             let id_token =
-                tokens["id_token"].as_str().ok_or_else(|| self.unusable(provider, "it has sent no ID token"))?;
+                tokens.id_token.as_deref().ok_or_else(|| self.report_unusable(provider, "it has sent no ID token"))?;
             let nonce = hash(&["nonce", back.verifier]);
-            let person = self.vouched(provider, id_token, tokens["access_token"].as_str(), Some(&nonce)).await?;
+            let person = self.verify_id_token(provider, id_token, tokens.access_token.as_deref(), Some(&nonce)).await?;
             self.begin_console_session(request, provider, person).await
         };
         match signed_on.await {
@@ -120,14 +133,16 @@ impl Service {
         request: &Request<'_>,
         identity: &WebIdentity,
     ) -> Result<(&Provider, Person), Failure> {
-        let (all, token) = (&self.config.providers, IdToken::read(&identity.id_token).map_err(invalid_token)?);
+        let all = &self.config.providers;
+        let token = IdToken::read(&identity.id_token).map_err(invalid_token)?;
         let has_role = |provider: &&Provider| identity.role_arn.as_deref().is_some_and(|arn| provider.has_role(arn));
         let mut fitting: Vec<_> = all.iter().filter(has_role).collect();
         // Amazon's SDKs insist on a role, so one that does not exist is ignored.
         if fitting.is_empty() {
             fitting.extend(all.iter().filter(|provider| provider.role.is_none() && token.is_for(provider)));
         }
-        // Two providers may have given this store the same client id. One that hangs must not delay the other.
+        // Two providers may have given this store the same client id. The token's issuer is tried first, so that the
+        // other provider cannot delay the login if it hangs.
         let issuer = token.issuer().unwrap_or_default().trim_end_matches('/');
         fitting.sort_by_key(|provider| !provider.config_url.to_string().starts_with(issuer));
         let mut failure =
@@ -136,7 +151,7 @@ impl Service {
                 None => "its audience does not match the client id of any configured provider".to_owned(),
             });
         for provider in fitting {
-            match self.vouched(provider, &identity.id_token, identity.access_token.as_deref(), None).await {
+            match self.verify_id_token(provider, &identity.id_token, identity.access_token.as_deref(), None).await {
                 Ok(person) => return Ok((provider, person)),
                 Err(refused) if refused.name == Some(INVALID_TOKEN) || refused.status == 503 => failure = refused,
                 Err(other) => return Err(other),
@@ -148,7 +163,7 @@ impl Service {
         Err(failure)
     }
 
-    /// The provider, and the address to which it sends the browser back. That is never made of the header `Host`.
+    /// The provider, and the address to which it sends the browser back. It is never built from the `Host` header.
     fn provider_of_console(&self, request: &Request<'_>, name: &str) -> Result<(&Provider, String), S3Error> {
         let invalid = |message| S3Error::new(ErrorCode::InvalidRequest).with_message(message);
         let provider = self.config.providers.iter().find(|provider| provider.name == name);
@@ -163,10 +178,18 @@ impl Service {
     }
 
     /// Gives the code to the provider, and returns its tokens.
-    async fn redeem(&self, provider: &Provider, back: &SignOnReturn<'_>, redirect: &str) -> Result<Value, Failure> {
+    async fn redeem_code(
+        &self,
+        provider: &Provider,
+        back: &SignOnReturn<'_>,
+        redirect: &str,
+    ) -> Result<TokenResponse, Failure> {
         let documents = self.documents(provider, |_| true).await?;
-        let url =
-            documents.metadata.token_url.as_ref().ok_or_else(|| self.unusable(provider, "it has no token endpoint"))?;
+        let url = documents
+            .metadata
+            .token_url
+            .as_ref()
+            .ok_or_else(|| self.report_unusable(provider, "it has no token endpoint"))?;
         let mut fields = Vec::from([
             ("grant_type", "authorization_code"),
             ("code", back.code),
@@ -178,21 +201,25 @@ impl Service {
             Some(secret) if !documents.metadata.wants_secret_in_form => {
                 authorization = Some(format!(
                     "Basic {}",
-                    STANDARD.encode(format!("{}:{}", escaped(&provider.client_id), escaped(secret)))
+                    STANDARD.encode(format!("{}:{}", percent_encode(&provider.client_id), percent_encode(secret)))
                 ));
             }
-            secret => fields.extend(
-                [("client_id", &*provider.client_id)].into_iter().chain(secret.map(|secret| ("client_secret", secret))),
-            ),
+            secret => {
+                fields.push(("client_id", &provider.client_id));
+                if let Some(secret) = secret {
+                    fields.push(("client_secret", secret));
+                }
+            }
         }
-        let request = Fetch { form: Some(form(&fields)), authorization, ..Fetch::get(provider, url) };
+        let request = Fetch { form: Some(encode_form(&fields)), authorization, ..Fetch::get(provider, url) };
         let Fetched { status, body, .. } =
-            self.call_provider(request).await.map_err(|why| self.unusable(provider, &why))?;
-        let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
-        match (status, answer["error"].as_str().unwrap_or("no reason")) {
+            self.call_provider(request).await.map_err(|why| self.report_unusable(provider, &why))?;
+        let document: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let answer: TokenResponse = json::read(&document).unwrap_or_default();
+        match (status, answer.error.as_deref().unwrap_or("no reason")) {
             (200, _) => Ok(answer),
             (_, "invalid_grant") => Err(denied("The provider does not know this login any more. Log in again.").into()),
-            (_, why) => Err(self.unusable(
+            (_, why) => Err(self.report_unusable(
                 provider,
                 &format!("it refuses this store with the status {status} ({why:.60}): check the client id and secret"),
             )),
@@ -200,7 +227,7 @@ impl Service {
     }
 
     /// Checks an ID token, and returns the person whom it is about.
-    async fn vouched(
+    async fn verify_id_token(
         &self,
         provider: &Provider,
         text: &str,
@@ -218,6 +245,7 @@ impl Service {
                 .fitting(token.algorithm, token.key_id.as_deref())
                 .any(|key| self.host.has_signed(key, &token))
         };
+        // If the issuer matches but no cached key has signed the token, the provider may have new keys, so they are fetched.
         let documents = self
             .documents(provider, |known| token.issuer() != Some(&known.metadata.issuer) || is_signed(known))
             .await?;
@@ -229,18 +257,19 @@ impl Service {
             access_token.filter(|token| provider.asks_userinfo && token.bytes().all(|byte| byte.is_ascii_graphic()));
         if let Some((url, access_token)) = documents.metadata.userinfo_url.as_ref().zip(access_token) {
             let request = Fetch { authorization: Some(format!("Bearer {access_token}")), ..Fetch::get(provider, url) };
-            let more = self.download(request).await.map_err(|why| self.unusable(provider, &why))?;
+            let more = self.download(request).await.map_err(|why| self.report_unusable(provider, &why))?;
             token.add_userinfo(&more).map_err(refused)?;
         }
         let mut person = token.person(provider, self.host.time_of_day());
-        // The claim may be only in what was not asked, so the user must not lose their policies.
-        if provider.asks_userinfo && access_token.is_none() && person.policies.is_empty() {
+        let lacks_userinfo = provider.asks_userinfo && access_token.is_none();
+        // The claim with the policies may be only in the user info, and the user must not lose their policies for lack of it.
+        if lacks_userinfo && person.policies.is_empty() {
             return Err(Failure::invalid(
                 "The token names no policy. Send WebIdentityAccessToken, too, so that the provider can be asked.",
             ));
         }
-        // Otherwise a client could get around a Deny by withholding its access token.
-        if provider.asks_userinfo && access_token.is_none() {
+        // The claims are marked as partial, or a client could get around a Deny by withholding its access token.
+        if lacks_userinfo {
             person.claims = person.claims.into_partial();
         }
         Ok(person)
@@ -257,10 +286,10 @@ fn hash(parts: &[&str]) -> String {
     URL_SAFE_NO_PAD.encode(Sha256::digest(parts.join("\n")))
 }
 
-fn escaped(text: &str) -> String {
+fn percent_encode(text: &str) -> String {
     escape_except(text.as_bytes(), is_unreserved)
 }
 
-fn form(fields: &[(&str, &str)]) -> String {
-    fields.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect::<Vec<_>>().join("&")
+fn encode_form(fields: &[(&str, &str)]) -> String {
+    fields.iter().map(|(name, value)| format!("{name}={}", percent_encode(value))).collect::<Vec<_>>().join("&")
 }

@@ -1,4 +1,4 @@
-//! Hands out [temporary keys](crate::auth::token).
+//! Implements the STS calls `AssumeRole` and `AssumeRoleWithWebIdentity`, which issue [temporary keys](crate::auth::token).
 
 use alloc::format;
 use alloc::string::String;
@@ -20,7 +20,7 @@ use crate::s3::signature::{Claim, Payload};
 use crate::s3::sts::{self, MAX_FORM_BYTES, StsCall};
 
 /// How long the key of `AssumeRole` works unless the client says otherwise.
-const USUAL: Duration = Duration::from_secs(60 * 60);
+const DEFAULT_LIFETIME: Duration = Duration::from_secs(60 * 60);
 
 /// A session token as the client gets it, and the secret that goes with it.
 pub(super) struct SealedToken {
@@ -42,8 +42,9 @@ impl Login {
         Token { id, parent: self.key.id.clone(), serial, expires, policy: None, sign_in, is_for_console: false }
     }
 
-    pub(super) fn seal(&self, token: Token, of_store: &SecretKey) -> Result<SealedToken, Failure> {
-        let text = token.seal(of_store);
+    /// Seals a token with the store's secret, and derives the secret of the temporary key from it.
+    pub(super) fn seal(&self, token: Token, store_secret: &SecretKey) -> Result<SealedToken, Failure> {
+        let text = token.seal(store_secret);
         if text.len() > MAX_TOKEN_BYTES {
             let message = format!(
                 "The session token would have more than {MAX_TOKEN_BYTES} bytes: let the provider send fewer claims, or use fewer \
@@ -51,13 +52,13 @@ impl Login {
             );
             return Err(Failure::named("PackedPolicyTooLarge", 400, message));
         }
-        Ok(SealedToken { secret: Token::secret(&text, of_store, &self.key.secret), text, token })
+        Ok(SealedToken { secret: Token::secret(&text, store_secret, &self.key.secret), text, token })
     }
 }
 
 impl Service {
     pub(super) async fn serve_sts(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Reply {
-        match self.hand_out(request, exchange).await {
+        match self.issue_credentials(request, exchange).await {
             Ok(reply) => reply.header("cache-control", "no-store"),
             Err(Failure { name, status, error }) => {
                 let name = name.unwrap_or(if error.code() == ErrorCode::InvalidArgument {
@@ -71,7 +72,7 @@ impl Service {
         }
     }
 
-    async fn hand_out(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<Reply, Failure> {
+    async fn issue_credentials(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<Reply, Failure> {
         let form = match request.body_bytes {
             Some(0) => Vec::new(),
             bytes => {
@@ -82,25 +83,27 @@ impl Service {
         };
         let call = StsCall::read(&request.head, &form)?;
         exchange.note(Note::Administration(call.action()));
-        let vouched = match &call.identity {
+        let web_identity = match &call.identity {
             Some(identity) => Some(self.assume_web_identity(request, identity).await?),
             None => None,
         };
-        let subject = vouched.as_ref().and_then(|(_, person)| person.sign_on.claims.get("sub")?.first().cloned());
+        let subject = web_identity.as_ref().and_then(|(_, person)| person.sign_on.claims.get("sub")?.first().cloned());
         // Clients are told whole seconds.
         let now_seconds = self.host.time_of_day().as_millis() / 1000;
-        let default_seconds = vouched
-            .as_ref()
-            .map_or(USUAL.as_secs(), |(_, person)| (person.expires.as_millis() / 1000).saturating_sub(now_seconds));
-        let issue = |login: &Login, of_store: &SecretKey| {
+        let default_seconds = web_identity.as_ref().map_or(DEFAULT_LIFETIME.as_secs(), |(_, person)| {
+            (person.expires.as_millis() / 1000).saturating_sub(now_seconds)
+        });
+        // For a new single sign-on user, this first runs as a trial, so that a refused request creates no user.
+        let issue = |login: &Login, store_secret: &SecretKey| {
             let seconds = self.lifetime_seconds(request, login, &call, default_seconds)?;
             let expires = WallTime::from_millis((now_seconds + seconds) * 1000);
-            login.seal(Token { policy: call.session_policy()?, ..login.token(self.random_id()?, expires) }, of_store)
+            login
+                .seal(Token { policy: call.session_policy()?, ..login.token(self.random_id()?, expires) }, store_secret)
         };
-        let login = match vouched {
+        let login = match web_identity {
             Some((provider, person)) => {
-                let of_store = self.secret_of_tokens().await?;
-                self.admit_person(provider, person, |login| issue(login, &of_store).map(drop)).await?
+                let store_secret = self.secret_of_tokens().await?;
+                self.admit_person(provider, person, |login| issue(login, &store_secret).map(drop)).await?
             }
             None => self.log_in_to_sts(request, &form).await?,
         };
@@ -128,6 +131,7 @@ impl Service {
         if check(1).is_err() {
             return Err(refusal);
         }
+        // A binary search finds the longest lifetime that the policies allow.
         let mut allowed = 1;
         let mut refused = wanted;
         while allowed + 1 < refused {
@@ -159,7 +163,7 @@ impl Service {
         let claim = Claim::read_for_sts(&request.head, form, self.host.time_of_day())?;
         let claim = claim.ok_or_else(|| denied("AssumeRole needs Signature Version 4 in the Authorization header."))?;
         let login = self.authenticate(request, Proof::Signature(&claim)).await?;
-        // The new key would not have their limits, and could outlive them.
+        // The new key would not inherit the limits of a service account or temporary key, and could outlive it.
         if login.member.as_ref().is_some_and(|member| member.kind != Kind::User) {
             return Err(denied(
                 "A service account or a temporary access key cannot create temporary access keys: sign the \
@@ -169,12 +173,14 @@ impl Service {
         Ok(login)
     }
 
-    /// The first temporary key of a store makes it.
+    /// The secret with which the store seals session tokens. It is created when it is first needed.
     pub(super) async fn secret_of_tokens(&self) -> Result<SecretKey, S3Error> {
         let found = match self.identity(&Name::Tokens).await? {
             None => {
                 let new = Identity::Tokens(self.random_secret()?);
-                self.change_identity(&Name::Tokens, |old| Ok::<_, S3Error>(Some(old.unwrap_or(&new).clone()))).await?.1
+                let keep_or_create = |old: Option<&Identity>| Ok::<_, S3Error>(Some(old.unwrap_or(&new).clone()));
+                let (_, stored) = self.change_identity(&Name::Tokens, keep_or_create).await?;
+                stored
             }
             found => found,
         };

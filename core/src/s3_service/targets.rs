@@ -1,5 +1,8 @@
-//! Events for [targets](crate::auth::target): the rules of buckets, and the survey that keeps the [outbox](crate::catalog::outbox)
-//! bounded and finds gaps. Each API server runs that survey, and a [courier] for each target.
+//! Manages event notifications for [targets](crate::auth::target), such as webhooks: the buckets' rules, and the delivery tasks.
+//!
+//! The catalog queues events in its [outbox](crate::catalog::outbox). Each API server runs a [courier] for each target, which
+//! delivers them. It also runs a periodic *survey*, which keeps the queues bounded and records *gaps*: spans of time whose events
+//! may have been lost. An event is *held* if the target has refused it, or an earlier one of the same object key.
 //!
 //! | the survey finds | and so |
 //! |---|---|
@@ -9,6 +12,7 @@
 
 mod courier;
 mod lookahead;
+mod report;
 mod retries;
 mod sending;
 
@@ -23,9 +27,8 @@ use core::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::future::{poll_fn, select};
 use futures_util::stream::FuturesUnordered;
-use serde_json::{Value, json};
 
-pub(super) use self::courier::{BACKOFF, Courier, POLL, TURN};
+pub(super) use self::courier::{Courier, MAX_BACKOFF, MIN_BACKOFF, POLL, TURN};
 pub(super) use self::sending::{SEND_TIMEOUT, no_answer};
 use super::{Reply, Service, State, answer, replicas};
 use crate::auth::identity::{Identity, Name};
@@ -37,7 +40,6 @@ use crate::catalog::query::{self, outbox};
 use crate::object::Bucket;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::notification::{self, Publisher};
-use crate::s3::timestamp::Timestamp;
 
 const SURVEY_PERIOD: Duration = Duration::from_secs(2);
 
@@ -50,7 +52,8 @@ pub(super) struct Targets {
     reports: Vec<TargetReport>,
     /// Whether any server had listeners at the last survey.
     pub(super) has_listeners: bool,
-    /// The time of the last event that it has delivered to each. Beyond that the progress rests, so an idle store writes nothing.
+    /// The time of the last event that this server has delivered to each target. The progress is not advanced beyond that, so an
+    /// idle store writes nothing.
     latest: BTreeMap<TargetId, WallTime>,
 }
 
@@ -67,11 +70,12 @@ impl Service {
     /// Delivers events to their targets and objects to their replicas, and never returns. The driver of a server with a catalog
     /// runs this once. It can be dropped at any time.
     pub async fn deliver_events(&self) {
-        let (mut couriers, mut served) = (FuturesUnordered::new(), BTreeSet::new());
+        let mut couriers = FuturesUnordered::new();
+        let mut served = BTreeSet::new();
         loop {
             let survey = Box::pin(async {
                 self.host.sleep(SURVEY_PERIOD).await;
-                // The verdict tells of a catalog that fails.
+                // The error is ignored, because the health status already reports a failing catalog.
                 _ = self.survey_targets().await;
             });
             let deliveries = poll_fn(|cx| {
@@ -95,7 +99,7 @@ impl Service {
     }
 
     async fn survey_targets(&self) -> Result<(), S3Error> {
-        // Read first: what was read from a catalog before its recovery must not count for the one after it.
+        // The catalog's ID is read first, so that what was read before a recovery does not count for the recovered catalog.
         let is_used = self.host.state(|state| !state.targets.reports.is_empty());
         let catalog = if is_used { self.current_catalog().await.ok() } else { None };
         let (reports, queues @ Backlogs { now, .. }) = self.read_targets().await?;
@@ -110,6 +114,7 @@ impl Service {
             if progress.is_none() && backlog.is_none() && latest.is_none() {
                 continue;
             }
+            // No event from before this time is still queued.
             let open_since = backlog.map_or(now, |backlog| backlog.oldest.min(now));
             let mut new = progress.unwrap_or(progress_at(catalog, open_since));
             if new.catalog != catalog {
@@ -137,13 +142,13 @@ impl Service {
             while excess > 0 {
                 let oldest = self.query_directly(outbox::excess(queue.clone(), limit)).await?;
                 excess = if oldest.is_empty() { 0 } else { excess.saturating_sub(oldest.len() as u64) };
-                self.give_up(id, oldest, now).await?;
+                self.drop_events(id, oldest, now).await?;
             }
         }
         Ok(())
     }
 
-    /// What events say about this server.
+    /// The fields with which events identify this server.
     pub(super) async fn publisher(&self) -> Result<Publisher, S3Error> {
         let catalog = self.query_directly(query::catalog_status()).await?;
         Ok(Publisher::new(&self.config.region, &self.config.own_url, &catalog.id.to_string()))
@@ -157,10 +162,12 @@ impl Service {
     }
 
     /// Notes a gap until `now`, and drops the entries with these sequences and times.
-    async fn give_up(&self, id: &TargetId, entries: Vec<(u64, WallTime)>, now: WallTime) -> Result<(), S3Error> {
+    async fn drop_events(&self, id: &TargetId, entries: Vec<(u64, WallTime)>, now: WallTime) -> Result<(), S3Error> {
         let Some(old) = self.progress(id).await? else { return Ok(()) };
         let mut new = old;
-        entries.iter().for_each(|(_, time)| new.miss(*time, now));
+        for (_, time) in &entries {
+            new.miss(*time, now);
+        }
         if self.swap_progress(id, Some(old), new).await? {
             let sequences = entries.into_iter().map(|(sequence, _)| sequence).collect();
             self.query_directly(outbox::settle_events(id, sequences, Vec::new())).await?;
@@ -172,9 +179,10 @@ impl Service {
         Ok(self.identity(&Name::Progress(id.clone())).await?.and_then(|record| record.as_progress()))
     }
 
-    /// It does not wait for the change log: an older progress only makes a gap wider.
+    /// Replaces the progress if it is still `old`. It does not wait for the change log, because an older progress only makes a gap wider.
     async fn swap_progress(&self, id: &TargetId, old: Option<Progress>, new: Progress) -> Result<bool, S3Error> {
-        let (old, new) = (old.map(Identity::Progress), Some(Identity::Progress(new)));
+        let old = old.map(Identity::Progress);
+        let new = Some(Identity::Progress(new));
         self.query_directly(query::swap_identity(Name::Progress(id.clone()), old, new)).await
     }
 
@@ -208,16 +216,19 @@ impl Service {
         for (name, record) in records {
             let Some(report) = name.as_target().map(|id| entry(&mut all, id)) else { continue };
             report.progress = report.progress.or(record.as_progress());
+            // A target from the server's environment variables takes precedence over a stored one with the same ID.
             if let (None, Identity::Target(target)) = (&report.target, record) {
-                (report.target, report.is_stored) = (Some(target), true);
+                report.target = Some(target);
+                report.is_stored = true;
             }
         }
         let backlogs = self.query_directly(outbox::backlogs()).await?;
         let is_idle = backlogs.targets.is_empty() && replicas.is_empty();
         let errors = if is_idle { Vec::new() } else { self.query_directly(outbox::errors()).await? };
         for (id, backlog) in &backlogs.targets {
-            let (report, error) = (entry(&mut all, id), errors.iter().find(|(failed, _)| failed == id));
-            (report.backlog, report.error) = (Some(*backlog), error.map(|(_, error)| error.clone()));
+            let report = entry(&mut all, id);
+            report.backlog = Some(*backlog);
+            report.error = errors.iter().find(|(failed, _)| failed == id).map(|(_, error)| error.clone());
         }
         for (id, held) in &backlogs.held {
             let oldest = self.query_directly(outbox::held_events(id, None, 0, 1)).await?.pop();
@@ -235,15 +246,18 @@ impl Service {
         let mut found = Vec::new();
         for (bucket, _) in self.query(query::buckets()).await? {
             let settings = self.query(query::bucket_configuration(bucket.clone())).await?;
-            found.extend(settings.iter().flat_map(Rule::all_of).any(|rule| rule.target == *id).then_some(bucket));
+            if settings.iter().flat_map(Rule::all_of).any(|rule| rule.target == *id) {
+                found.push(bucket);
+            }
         }
         Ok(found)
     }
 
     /// PutBucketNotificationConfiguration. It does not call the targets, which may start later than this store.
     pub(super) async fn set_event_rules(&self, settings: &BucketSettings, document: &[u8]) -> Result<Reply, S3Error> {
-        let (rules, before) = (notification::read(document)?, Rule::all_of(settings));
-        // Clients send all rules to remove one, so those of a target that has gone may stay.
+        let rules = notification::read(document)?;
+        let before = Rule::all_of(settings);
+        // Only new rules are checked. A client sends all remaining rules to remove one, even those whose target no longer exists.
         let new: BTreeSet<_> =
             rules.iter().filter(|rule| !before.contains(rule)).map(|rule| rule.target.clone()).collect();
         if !new.is_empty() {
@@ -269,23 +283,4 @@ impl Service {
 fn progress_at(catalog: u64, time: WallTime) -> Progress {
     let until = WallTime::from_millis(time.as_millis().saturating_sub(MARGIN.as_secs() * 1000));
     Progress { catalog, until, gap: None, resend: None }
-}
-
-impl TargetReport {
-    /// As the calls of administration and `GET /cluster` show it. It has no secret.
-    #[must_use]
-    pub fn to_json(&self) -> Value {
-        let ((name, kind), time) = (self.id.name_and_kind(), |time| Timestamp(time).to_string());
-        let source = if self.is_stored { "stored" } else { self.target.as_ref().map_or("missing", |_| "variables") };
-        json!({
-            "id": self.id.to_string(), "name": name, "kind": kind, "arn": self.id.arn(), "source": source,
-            "address": self.target.as_ref().map(|target| &target.address),
-            "backlog": self.waiting(),
-            "oldest": self.backlog.map(|backlog| time(backlog.oldest)),
-            "held": self.held,
-            "error": self.error.as_ref().or(self.refusal.as_ref()),
-            "gap": self.gap().map(|gap| json!({ "since": time(gap.since), "until": time(gap.until) })),
-            "resending": self.is_resending(),
-        })
-    }
 }

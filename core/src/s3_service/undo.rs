@@ -1,4 +1,5 @@
-//! Carries out an undo. The [catalog](crate::catalog::history) decides, and moves versions. This writes what needs a new blob.
+//! Carries out an undo. The [catalog](crate::catalog::history) decides what each key needs, and restores versions itself where it
+//! can. This module writes the versions and delete markers that need a new blob. It also gives new buckets their undo window.
 
 use alloc::format;
 use alloc::string::String;
@@ -28,7 +29,7 @@ use crate::s3::error::{ErrorCode, S3Error};
 pub const UNDO_HEADER: &str = "x-lode-undo";
 
 /// How many versions are written concurrently.
-const AT_A_TIME: usize = 16;
+const CONCURRENT_WRITES: usize = 16;
 
 /// For how long a client may repeat a request that has created a bucket, and has failed before it set the window.
 const REPEATED_WITHIN: Duration = Duration::from_secs(60);
@@ -36,7 +37,7 @@ const REPEATED_WITHIN: Duration = Duration::from_secs(60);
 /// For how long a server remembers whether versions are kept. A full store refuses many requests.
 const REMEMBERED_FOR: Duration = Duration::from_secs(10);
 
-/// What belongs to one version, and not to its content.
+/// The properties that belong to one version and not to its content, so a new version with that content does not get them.
 pub(super) const NOT_COPIED: [&str; 7] = [
     Properties::RETENTION,
     Properties::LEGAL_HOLD,
@@ -47,9 +48,15 @@ pub(super) const NOT_COPIED: [&str; 7] = [
     COMPLETED,
 ];
 
-/// Whether any bucket has kept versions, and when that was asked.
+/// Caches whether any bucket has kept versions.
 #[derive(Default)]
-pub(super) struct HasKept(Option<(Instant, bool)>);
+pub(super) struct HasKept(Option<KeptAnswer>);
+
+#[derive(Clone, Copy)]
+struct KeptAnswer {
+    asked: Instant,
+    has_kept: bool,
+}
 
 impl Service {
     /// Writes the versions and delete markers that these keys need. A key that was changed meanwhile becomes `Overtaken`.
@@ -66,17 +73,17 @@ impl Service {
             self.for_write(&id.bucket).await?.note_local_change(&changed).await?;
         }
         let needs_blob = |key: &&mut KeyUndo| matches!(key.action, Action::Copy { .. } | Action::Mark { .. });
-        let mut left: Vec<_> = keys.iter_mut().filter(needs_blob).collect();
-        if left.is_empty() {
+        let mut unwritten: Vec<_> = keys.iter_mut().filter(needs_blob).collect();
+        if unwritten.is_empty() {
             return Ok(());
         }
-        // With these settings, all content is shared.
+        // With this threshold, every object counts as large, so its content is shared instead of copied.
         let config = Arc::new(Settings { large_object_bytes: 1, ..Settings::clone(&self.config) });
         let writer = Self { config, ..self.for_write(&id.bucket).await? };
-        for some in left.chunks_mut(AT_A_TIME) {
-            let writes: Vec<_> = some.iter().map(|key| writer.write_for_undo(id, key, cause)).collect();
+        for batch in unwritten.chunks_mut(CONCURRENT_WRITES) {
+            let writes: Vec<_> = batch.iter().map(|key| writer.write_for_undo(id, key, cause)).collect();
             let outcomes = join_all(writes).await;
-            for (key, outcome) in some.iter_mut().zip(outcomes) {
+            for (key, outcome) in batch.iter_mut().zip(outcomes) {
                 match outcome {
                     Err(error) if matches!(error.status(), 404 | 409 | 412) => key.action = Action::Overtaken,
                     outcome => outcome?,
@@ -100,11 +107,12 @@ impl Service {
     /// Shares the content of a version, and stores its blob again: that is a manifest then. A small encrypted object cannot be
     /// shared, because parts have other keys. Its ciphertext is stored as it is, so no key is needed.
     async fn write_again(&self, path: ObjectPath, from: &VersionRecord, conditions: Conditions) -> Result<(), S3Error> {
-        let (State::Object(old), version) = (&from.state, from.version) else { return Err(answer::unexpected()) };
+        let State::Object(old) = &from.state else { return Err(answer::unexpected()) };
+        let version = from.version;
         let head = self.look_at(path.clone(), Some(version), head_only()).await?;
         let head = self.share(&path, head).await?;
-        let (mut properties, extents) =
-            (old.metadata.properties().clone(), head.metadata.properties().get(Properties::PIECES));
+        let mut properties = old.metadata.properties().clone();
+        let extents = head.metadata.properties().get(Properties::PIECES);
         let added = [(Properties::PIECES, extents), (ACL_IS_LOGGED, properties.get(ACL).map(|_| "1"))];
         for (name, value) in NOT_COPIED.map(|name| (name, None)).into_iter().chain(added) {
             properties.change(name, value).map_err(|_| ErrorCode::MetadataTooLarge)?;
@@ -140,7 +148,7 @@ impl Service {
         self.decide_on(request, client, bucket, action).map(drop).map_err(denied)
     }
 
-    /// Like [`check_right_on`](Self::check_right_on). Both results are sentences that say why.
+    /// Like [`check_right_on`](Self::check_right_on). Both `Ok` and `Err` hold a sentence that explains the decision.
     pub(super) fn decide_on(
         &self,
         request: &Request<'_>,
@@ -149,7 +157,8 @@ impl Service {
         action: &'static str,
     ) -> Result<String, String> {
         let call = S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::Head };
-        let (need, context) = (Need::named(&call, bucket, action), self.policy_context(request, &request.head, client));
+        let need = Need::named(&call, bucket, action);
+        let context = self.policy_context(request, &request.head, client);
         client
             .as_grants()
             .ok_or("This request needs an access key.")?
@@ -175,13 +184,14 @@ impl Service {
         if length.is_zero() {
             return Ok(());
         }
-        let there = self.current_settings(bucket).await?;
-        let is_repeated = there.size.is_some_and(|size| size.objects == 0)
-            && there.record.created.is_some_and(|created| self.host.time_of_day() < created + REPEATED_WITHIN);
-        if Window::of(&there).is_some() || !(is_new || is_repeated) {
+        let settings = self.current_settings(bucket).await?;
+        let is_repeated = settings.size.is_some_and(|size| size.objects == 0)
+            && settings.record.created.is_some_and(|created| self.host.time_of_day() < created + REPEATED_WITHIN);
+        if Window::of(&settings).is_some() || !(is_new || is_repeated) {
             return Ok(());
         }
-        let set = self.query(query::history::set_window(bucket.clone(), length, false)).await;
+        let at_once = false;
+        let set = self.query(query::history::set_window(bucket.clone(), length, at_once)).await;
         self.forget_settings(bucket);
         set.map(drop)
     }
@@ -189,13 +199,13 @@ impl Service {
     /// Adds to the error for a full store that kept versions take space, if they do.
     pub(super) async fn naming_kept_versions(&self, error: S3Error) -> S3Error {
         let now = self.host.now();
-        let known = self.host.state(|state| state.has_kept.0).filter(|(asked, _)| now < *asked + REMEMBERED_FOR);
-        let has_kept = if let Some((_, has_kept)) = known {
-            has_kept
+        let known = self.host.state(|state| state.has_kept.0).filter(|known| now < known.asked + REMEMBERED_FOR);
+        let has_kept = if let Some(known) = known {
+            known.has_kept
         } else {
             let described = self.query_directly(query::history::describe()).await;
             let has_kept = matches!(described, Ok(Ok((_, all))) if all.iter().any(|one| one.kept.versions > 0));
-            self.host.state(|state| state.has_kept.0 = Some((now, has_kept)));
+            self.host.state(|state| state.has_kept.0 = Some(KeptAnswer { asked: now, has_kept }));
             has_kept
         };
         let message = format!(

@@ -1,13 +1,14 @@
-//! Views: buckets as they were, under [names](crate::s3::view) that any S3 client can use.
+//! Point-in-time views: read-only buckets as they were earlier, under [names](crate::s3::view) that any S3 client can use.
 //!
-//! A client needs what it would need to read the bucket itself, and the right to read its history. Only
-//! [`Service::authorize_named`] leads from a name to a view. So websites and the plain interface never reach one.
+//! A client needs what it would need to read the bucket itself, and the permission to read its history. Only
+//! [`Service::authorize_named`] leads from a name to a view, so websites and the HTTP API never reach one.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::ops::RangeInclusive;
 
 use super::auth::Client;
 use super::buckets::no_such_bucket;
@@ -24,15 +25,30 @@ use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::view::{ViewName, view_name};
 
 /// How many views are remembered.
-const VIEWS: usize = 64;
+const MAX_CACHED_VIEWS: usize = 64;
 
 /// The views that were found a moment ago, by their names.
-pub(super) type RememberedViews = BTreeMap<Bucket, (Instant, View)>;
+pub(super) type RememberedViews = BTreeMap<Bucket, CachedView>;
+
+#[derive(Clone)]
+pub(super) struct CachedView {
+    /// When the lookup of the view began.
+    since: Instant,
+    view: View,
+}
+
+/// The histories of all buckets that have had one name.
+struct Histories {
+    /// The time by the catalog's clock.
+    now: WallTime,
+    all: Vec<History>,
+}
 
 #[derive(Clone)]
 pub(super) struct View {
+    /// The real bucket that the view shows.
     base: Bucket,
-    /// What the catalog is asked for.
+    /// The internal name under which the catalog shows that bucket at the view's time.
     pub(super) at: Bucket,
     /// The last settings of the bucket, if it is deleted.
     pub(super) former: Option<Arc<KnownSettings>>,
@@ -50,14 +66,14 @@ const fn bucket_read_by(call: &mut S3Call) -> Option<&mut Bucket> {
     }
 }
 
-/// The first and the last time at which a bucket can be viewed.
-fn span(history: &History, now: WallTime) -> Option<(WallTime, WallTime)> {
+/// The times at which a bucket can be viewed.
+fn viewable_times(history: &History, now: WallTime) -> Option<RangeInclusive<WallTime>> {
     let window = history.window.as_ref()?;
     let last = match window.deleted {
         Some(deleted) => WallTime::from_millis(deleted.time.as_millis().saturating_sub(1)),
         None => now.max(history.latest.unwrap_or(now)),
     };
-    Some((window.since, last))
+    Some(window.since..=last)
 }
 
 fn without_policy(known: &KnownSettings) -> Arc<KnownSettings> {
@@ -113,7 +129,7 @@ impl Service {
             return Ok(());
         }
         let named = Box::pin(self.histories_named(client, name)).await?;
-        let Some(history) = named.and_then(|(_, mut all)| all.pop()) else { return Ok(()) };
+        let Some(history) = named.and_then(|mut histories| histories.all.pop()) else { return Ok(()) };
         Err(denied(format!(
             "{name} is a read-only view of the bucket {} at a point in time. Copy objects out of it, or use `lode undo`.",
             history.id.bucket
@@ -134,67 +150,71 @@ impl Service {
         client: Client<'_>,
         name: &Bucket,
     ) -> Result<Option<View>, S3Error> {
-        let (asked, known) = (self.host.now(), self.host.state(|state| state.views.get(name).cloned()));
-        if let Some((_, view)) = known.filter(|(since, _)| asked < *since + self.config.settings_max_age) {
-            return Ok(Some(view));
+        let asked = self.host.now();
+        let cached = self.host.state(|state| state.views.get(name).cloned());
+        if let Some(cached) = cached
+            && asked < cached.since + self.config.settings_max_age
+        {
+            return Ok(Some(cached.view));
         }
         let named = ViewName::read(name).zip(self.histories_named(client, name).await?);
-        let Some((ViewName { stem, time }, (now, all))) = named else { return Ok(None) };
+        let Some((ViewName { stem, time }, Histories { now, all })) = named else { return Ok(None) };
         let missing = |why| no_such_bucket(name).with_message(format!("The specified bucket does not exist. {why}."));
         let Some(base) = all.first().map(|history| &history.id.bucket) else {
             return Err(missing(format!(
                 "It is not a point-in-time view either, because no bucket {stem} has an undo window"
             )));
         };
-        let covers =
-            |history: &&History| span(history, now).is_some_and(|(first, last)| (first..=last).contains(&time));
+        let covers = |history: &&History| viewable_times(history, now).is_some_and(|times| times.contains(&time));
         let mut covering: Vec<_> = all.iter().filter(covers).collect();
         if covering.len() > 1 {
+            // The bucket was deleted and created again, so the catalog decides which of them the view shows.
             let created = self.creation_of_viewed(base, time).await?;
             covering.retain(|history| Some(history.id.created) == created);
         }
         let Some(history) = covering.pop() else {
+            // The error reveals the bucket's undo window, so it takes the same permission as the view.
             self.check_history_right(request, client, base)?;
-            let spans = all.iter().rev().take(5).filter_map(|history| span(history, now));
+            let spans = all.iter().rev().take(5).filter_map(|history| viewable_times(history, now));
             let spans: Vec<_> = spans
-                .map(|(first, last)| format!("from {} to {}", view_name(base, first), view_name(base, last)))
+                .map(|times| format!("from {} to {}", view_name(base, *times.start()), view_name(base, *times.end())))
                 .collect();
             return Err(missing(format!("The views of {base} range {}, in UTC", spans.join(", and "))));
         };
         let is_deleted = history.window.as_ref().is_some_and(|window| window.deleted.is_some());
-        let former =
-            history.settings.clone().filter(|_| is_deleted).map(|last| Arc::new(KnownSettings::new(last, None)));
+        let last_settings = if is_deleted { history.settings.clone() } else { None };
+        let former = last_settings.map(|last| Arc::new(KnownSettings::new(last, None)));
         let view = View { base: base.clone(), at: base.at(time), former };
         self.host.state(|state| {
-            if state.views.len() >= VIEWS {
+            if state.views.len() >= MAX_CACHED_VIEWS {
                 state.views.clear();
             }
-            state.views.insert(name.clone(), (asked, view.clone()));
+            state.views.insert(name.clone(), CachedView { since: asked, view: view.clone() });
         });
         Ok(Some(view))
     }
 
-    /// The time of the catalog, and the histories of the bucket that a view's name means. `None` if a real bucket has the name.
-    async fn histories_named(
-        &self,
-        client: Client<'_>,
-        name: &Bucket,
-    ) -> Result<Option<(WallTime, Vec<History>)>, S3Error> {
+    /// The histories of the bucket that a view's name means. `None` if a real bucket has the name.
+    async fn histories_named(&self, client: Client<'_>, name: &Bucket) -> Result<Option<Histories>, S3Error> {
         match self.settings(name).await {
             Err(error) if error.code() == ErrorCode::NoSuchBucket => {}
             real => return real.map(|_| None),
         }
-        let meant = ViewName::read(name).filter(|_| client.0.is_some()).ok_or(ErrorCode::AccessDenied)?;
+        let is_anonymous = client.0.is_none();
+        if is_anonymous {
+            return Err(ErrorCode::AccessDenied.into());
+        }
+        let meant = ViewName::read(name).ok_or(ErrorCode::AccessDenied)?;
         let Ok((now, mut all)) = self.query(query::history::describe()).await? else { return Ok(None) };
         all.retain(|history| history.window.is_some() && meant.is_of(&history.id.bucket));
         // A bucket that is named like the short form of an older one must not take over its views.
         let oldest = all.iter().min_by_key(|history| history.id.created).map(|history| history.id.bucket.clone());
         all.retain(|history| Some(&history.id.bucket) == oldest.as_ref());
-        Ok(Some((now, all)))
+        Ok(Some(Histories { now, all }))
     }
 }
 
 /// Forgets the views of a bucket that was changed or deleted.
 pub(super) fn forget(views: &mut RememberedViews, bucket: &Bucket) {
-    views.retain(|_, (_, view)| view.base != *bucket);
+    views.retain(|_, cached| cached.view.base != *bucket);
 }

@@ -6,7 +6,7 @@
 
 use alloc::string::{String, ToString as _};
 
-use super::PAGE;
+use super::{PAGE, all_subjects};
 use crate::catalog::changes::{self, Entry, Subject};
 use crate::catalog::stale::CatalogId;
 use crate::catalog::{self, VersionRecord, query};
@@ -81,13 +81,14 @@ impl Service {
         metadata
     }
 
+    /// Whether a batch after the version `known` was written by a server with another secret.
     async fn has_foreign_batch_after(&self, known: Option<Version>) -> Result<bool, S3Error> {
         let mut before = None;
         loop {
             let mut batches = self.batches_before(before).await?;
             batches.retain(|batch| Some(batch.version) > known);
             for batch in &batches {
-                if let Some(proof) = proof_of(batch)
+                if let Some(proof) = secret_proof_of(batch)
                     && !self.host.shares_secret(proof).await
                 {
                     return Ok(true);
@@ -101,10 +102,10 @@ impl Service {
     async fn store_all_secrets(&self) -> Result<(), S3Error> {
         let mut after = None;
         loop {
-            let mut page = self.query_directly(query::changes(false, after, PAGE)).await?;
+            let mut page = self.query_directly(all_subjects(after)).await?;
             after = page.changes.get(PAGE - 1).map(|last| last.subject.clone());
             page.changes.retain(|change| matches!(change.subject, Subject::Key(_) | Subject::Identity(_)));
-            let mut entries = self.entries(&page).await?;
+            let mut entries = self.read_entries(&page).await?;
             entries.retain(|entry| entry.fact.has_secret());
             // These batches only repeat others, so they get no proof. Otherwise two servers would answer each other forever.
             self.store_batches(entries, Metadata::default()).await?;
@@ -120,7 +121,7 @@ fn comes_after_all_secrets(subject: &Subject) -> bool {
     !matches!(subject, Subject::Key(_)) && subject.to_string().as_str() > "key "
 }
 
-fn proof_of(batch: &VersionRecord) -> Option<String> {
+fn secret_proof_of(batch: &VersionRecord) -> Option<String> {
     let catalog::State::Object(stored) = &batch.state else { return None };
     let (_, proof) = stored.metadata.iter().find(|(name, _)| *name == SECRET_PROOF)?;
     Some(proof.to_string())

@@ -1,4 +1,6 @@
 //! Keeps buckets from replicating in a circle, in which each copy would come back as a new change.
+//!
+//! A [`Site`] identifies a bucket across stores.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -46,7 +48,8 @@ pub(in crate::s3_service) async fn find_circle(own: Site, target: &Remote) -> Re
 }
 
 impl Service {
-    /// The sites that the targets of a bucket pass its objects on to, as far as they answer. `via` leads to this bucket.
+    /// The sites that the targets of a bucket pass its objects on to, as far as they answer. `via` lists, with commas, the
+    /// sites through which the question has reached this bucket.
     pub(in crate::s3_service) async fn sites_behind_targets(&self, own: Site, via: &str) -> Result<Vec<Site>, S3Error> {
         let mut via: Vec<_> = via.split(',').filter_map(Site::read).collect();
         if via.contains(&own) || via.len() >= MAX_HOPS {

@@ -1,7 +1,9 @@
-//! Empties the queues of one replica, under the lease that the couriers of events have, too.
+//! Empties the queues of one replica. Each API server runs this task, but only the one that holds the replica's lease does the work.
+//! It is the same kind of lease as for [the delivery of events](Courier).
 //!
-//! The entries of a key become one job. They stay in the catalog until it has ended. Each queue has workers of its own, and so have
-//! large objects, so none of them holds up the others. The queues are read in circles, which passes over the keys that are busy.
+//! The entries of an object key become one [`Job`], and stay in the catalog until that has ended. Each queue has its own pool of
+//! workers, and so do large objects, so that none of them holds up the others. The queues are read round and round, skipping the
+//! keys that already have a job.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -17,9 +19,9 @@ use futures_util::StreamExt as _;
 use futures_util::future::{Either, poll_fn, select};
 use futures_util::stream::FuturesUnordered;
 
-use super::failures::Queued;
+use super::failures::{NEW_SEQUENCE, Queued};
 use super::job::{Job, LARGE_BYTES, Link};
-use super::own_bucket::CHANGED;
+use super::own_bucket::SOURCE_CHANGED;
 use super::{find_circle, scan};
 use crate::auth::identity::{Identity, Name};
 use crate::auth::replica::{Replica, Standing};
@@ -31,33 +33,78 @@ use crate::catalog::query::outbox;
 use crate::catalog::records::CourierStep;
 use crate::replication::Features;
 use crate::s3::client::{Error, Remote, Store};
-use crate::s3_service::targets::{BACKOFF, Courier, POLL, TURN};
+use crate::s3_service::targets::{Courier, MAX_BACKOFF, MIN_BACKOFF, POLL, TURN};
 use crate::s3_service::{BoxFuture, Service};
 
 /// How many entries are read at a time.
 const BATCH: usize = 500;
 
-/// How many keys are copied at a time: of each [`Lane`], and of those that are [`LARGE`].
-const WIDTHS: [usize; 4] = [16, 16, 4, 4];
-const LARGE: usize = 3;
+/// How many keys each pool of workers copies at a time. There is a pool for each [`Lane`], and then the [`LARGE_POOL`].
+const POOL_SIZES: [usize; 4] = [16, 16, 4, 4];
+
+/// The index of the pool for large objects.
+const LARGE_POOL: usize = 3;
 
 /// How long jobs rely on a listing of the target. One without versions would lose what a client writes there meanwhile.
 const LISTING_LIFETIME: Duration = Duration::from_secs(60);
 const VERSIONED_LISTING_LIFETIME: Duration = Duration::from_secs(900);
 
-/// How often both buckets are opened to see their settings: at work, and without any.
-const REOPEN: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(300));
+/// How often both buckets are opened again to see their settings while there is work.
+const REOPEN_WHEN_BUSY: Duration = Duration::from_secs(10);
+
+/// How often they are opened without any work. The chain of targets is checked for circles at the same interval.
+const REOPEN_WHEN_IDLE: Duration = Duration::from_secs(300);
 
 /// The longest pause before failed keys are tried again.
-const MAX_RETRY: Duration = Duration::from_secs(60);
+const MAX_RETRY_PAUSE: Duration = Duration::from_secs(60);
 
 /// The pause between two rounds while jobs end.
 const BUSY_POLL: Duration = Duration::from_millis(40);
 
-const PARTIAL: &str = "the last catalog recovery ran without some disks, so only new objects are copied";
+const PARTIAL_CATALOG_MESSAGE: &str =
+    "the last catalog recovery ran without some disks, so only new objects are copied";
 
-/// A job, or a step of the scan, with what has stopped the whole replica.
-type Ended = (Option<Job>, Result<(), Error>);
+/// A job or a step of the scan that has ended.
+struct Ended {
+    /// `None` for a step of the scan.
+    job: Option<Job>,
+    /// For a job, an error here stops the whole replica. The failure of a single key is recorded in the job instead.
+    outcome: Result<(), Error>,
+}
+
+/// What a round hands to the workers.
+struct NewWork<'a> {
+    jobs: Vec<Job>,
+    scan_step: Option<BoxFuture<'a, Ended>>,
+}
+
+/// A pause that doubles with each failure.
+#[derive(Clone, Copy)]
+struct Backoff {
+    until: Instant,
+    length: Duration,
+}
+
+impl Backoff {
+    /// The next pause, which begins now and is twice as long, up to `max_length`.
+    fn doubled(self, now: Instant, max_length: Duration) -> Self {
+        let length = (self.length * 2).clamp(MIN_BACKOFF, max_length);
+        Self { until: now + length, length }
+    }
+}
+
+/// The client for a rule's target. It is kept while the rule stays the same, because all transfers share its rate limit.
+struct TargetClient {
+    rule: Arc<Replica>,
+    store: Store,
+    bucket: String,
+}
+
+/// Why the scan makes no progress.
+struct ScanFailure {
+    error: Error,
+    retry_at: Instant,
+}
 
 #[derive(Default)]
 struct Workers<'a> {
@@ -70,11 +117,11 @@ struct Workers<'a> {
 /// Decides what the workers do.
 struct Dispatcher<'a> {
     courier: &'a Courier<'a>,
-    /// The rule, with the store and the name of its target. All transfers share the rate of that store.
-    far: Option<(Arc<Replica>, Store, String)>,
-    /// After an error: when to go on, and how long the pause was. The same for failed keys.
-    rest: (Instant, Duration),
-    retry: (Instant, Duration),
+    target: Option<TargetClient>,
+    /// The pause of the whole replica after an error.
+    rest: Backoff,
+    /// The pause before failed keys are tried again.
+    retry: Backoff,
     /// What is known about the target since the last scan began.
     features: Arc<Features>,
     /// When to follow the chain of targets again. A store may have been down when a rule closed a circle.
@@ -82,52 +129,56 @@ struct Dispatcher<'a> {
     turn: Turn,
 }
 
-/// What holds for one lease.
+/// The state that lasts for one lease.
 #[derive(Default)]
 struct Turn {
     link: Option<Arc<Link>>,
-    /// The keys of all jobs, with their workers.
+    /// The keys of all waiting and running jobs, each with the index of its pool.
     busy: BTreeMap<String, usize>,
+    /// For each [`Lane`], the sequence at which the next read begins.
     cursors: [u64; 3],
     is_scanning: bool,
-    /// Why the scan does not get on, and when to try again.
-    scan_error: Option<(Instant, Error)>,
+    scan_error: Option<ScanFailure>,
 }
 
 /// Returns when the replica has gone or stopped.
 pub(in crate::s3_service) fn run(service: &Service, id: TargetId) -> BoxFuture<'_, TargetId> {
     Box::pin(async move {
-        let (host, courier) = (&service.host, &Courier { service, id, number: service.host.random() });
-        let (mut look, rest) = (host.now(), (host.now(), Duration::ZERO));
+        let host = &service.host;
+        let courier = &Courier { service, id, number: host.random() };
+        let mut next_idle_check = host.now();
+        let rest = Backoff { until: host.now(), length: Duration::ZERO };
         let mut dispatcher = Dispatcher {
             courier,
-            far: None,
+            target: None,
             rest,
             retry: rest,
             features: Arc::default(),
-            next_circle_check: look,
+            next_circle_check: next_idle_check,
             turn: Turn::default(),
         };
         while let Some(report) = dispatcher.report() {
-            let (now, first) = (host.now(), outbox::read(&courier.id, Lane::Changes, 0, 1));
-            let has_work = now >= look
+            let now = host.now();
+            let first = outbox::read(&courier.id, Lane::Changes, 0, 1);
+            let has_work = now >= next_idle_check
                 || report.is_scanning()
                 || report.error.is_some()
                 || report.count(Lane::Found) > 0
-                || (report.failed() > 0 && now >= dispatcher.retry.0)
+                || (report.failed() > 0 && now >= dispatcher.retry.until)
                 || service.query_directly(first).await.is_ok_and(|entries| !entries.is_empty());
-            if has_work && now >= dispatcher.rest.0 {
+            if has_work && now >= dispatcher.rest.until {
                 if courier.lease(CourierStep::Take).await == Ok(true) {
-                    // The lease comes first, so that a server that was frozen sends no more.
+                    // `select` polls the lease first, so that a server that was frozen notices its expiry before it sends anything.
                     if let Either::Right((error, _)) =
                         select(Box::pin(courier.keep_lease(now)), Box::pin(dispatcher.work())).await
                     {
                         _ = courier.lease(CourierStep::Release(error)).await;
                     }
                 } else {
-                    dispatcher.rest.0 = now + BACKOFF.0;
+                    dispatcher.rest.until = now + MIN_BACKOFF;
                 }
-                (look, dispatcher.turn) = (host.now() + REOPEN.1, Turn::default());
+                next_idle_check = host.now() + REOPEN_WHEN_IDLE;
+                dispatcher.turn = Turn::default();
             }
             host.sleep(POLL).await;
         }
@@ -142,40 +193,48 @@ impl<'a> Dispatcher<'a> {
 
     /// Works until nothing more comes, or until nothing gets through. It then returns why.
     async fn work(&mut self) -> Option<String> {
-        let (courier, host) = (self.courier, &self.courier.service.host);
-        let (mut workers, mut noted, mut active) = (Workers::default(), None, host.now());
+        let courier = self.courier;
+        let host = &courier.service.host;
+        let mut workers = Workers::default();
+        // The error, or its absence, that was last written to the lease. It is `None` until the first write.
+        let mut noted = None;
+        let mut last_active = host.now();
         // A new key or rate holds at once, also for the transfers that are running.
         let rule = self.report()?.rule;
         while self.report()?.rule == rule {
-            let (ended, link) = (take(&mut workers.ended), self.turn.link.clone());
+            let ended = take(&mut workers.ended);
+            let link = self.turn.link.clone();
             let pause = if ended.is_empty() { POLL } else { BUSY_POLL };
-            let error = match workers.during(link.as_ref(), Box::pin(self.round(ended))).await {
+            let error = match workers.run_until(link.as_ref(), Box::pin(self.round(ended))).await {
                 Ok(None) => noted.clone().flatten(),
-                Ok(Some((jobs, scan))) => {
-                    jobs.into_iter().for_each(|job| workers.waiting[job.workers()].push_back(job));
-                    workers.scan.extend(scan);
-                    let partial = self.turn.link.as_ref().filter(|link| !link.is_whole).map(|_| PARTIAL.into());
-                    partial.or(self.turn.scan_error.as_ref().map(|(_, error)| error.to_string()))
+                Ok(Some(NewWork { jobs, scan_step })) => {
+                    for job in jobs {
+                        workers.waiting[job.pool()].push_back(job);
+                    }
+                    workers.scan.extend(scan_step);
+                    let partial =
+                        self.turn.link.as_ref().filter(|link| !link.is_whole).map(|_| PARTIAL_CATALOG_MESSAGE.into());
+                    partial.or(self.turn.scan_error.as_ref().map(|failure| failure.error.to_string()))
                 }
                 Err(error) => {
-                    workers
-                        .waiting
-                        .iter_mut()
-                        .flat_map(take)
-                        .for_each(|job| _ = self.turn.busy.remove(&job.change.key));
-                    (self.turn.link, self.turn.cursors, self.rest) = (None, [0; 3], self.later(self.rest.1, BACKOFF.1));
-                    (error.code != CHANGED).then(|| error.to_string())
+                    // The entries of the waiting jobs are still in the catalog, and are read again after the pause.
+                    for job in workers.waiting.iter_mut().flat_map(take) {
+                        self.turn.busy.remove(&job.change.key);
+                    }
+                    self.turn.link = None;
+                    self.turn.cursors = [0; 3];
+                    self.rest = self.rest.doubled(host.now(), MAX_BACKOFF);
+                    (error.code != SOURCE_CHANGED).then(|| error.to_string())
                 }
             };
             // A scan begins in the round after the buckets were opened, however long that took.
             let is_just_opened = link.is_none();
             // Whole pages of failed keys may not be due yet.
             let is_paging = self.turn.cursors[Lane::Failed as usize] > 0;
-            if !self.turn.busy.is_empty()
-                || ((self.turn.is_scanning || is_just_opened || is_paging) && self.turn.link.is_some())
-            {
-                active = host.now();
-            } else if self.turn.link.is_none() || (host.now() >= active + TURN && self.turn.scan_error.is_none()) {
+            let expects_jobs = self.turn.link.is_some() && (self.turn.is_scanning || is_just_opened || is_paging);
+            if !self.turn.busy.is_empty() || expects_jobs {
+                last_active = host.now();
+            } else if self.turn.link.is_none() || (host.now() >= last_active + TURN && self.turn.scan_error.is_none()) {
                 return error;
             }
             let wait = async {
@@ -184,78 +243,79 @@ impl<'a> Dispatcher<'a> {
                 }
                 host.sleep(pause).await;
             };
-            workers.during(self.turn.link.as_ref(), Box::pin(wait)).await;
+            workers.run_until(self.turn.link.as_ref(), Box::pin(wait)).await;
         }
         None
     }
 
-    /// The end and the length of a pause that is twice as long as the last one.
-    fn later(&self, last: Duration, most: Duration) -> (Instant, Duration) {
-        let pause = (last * 2).clamp(BACKOFF.0, most);
-        (self.courier.service.host.now() + pause, pause)
-    }
-
-    /// Returns new jobs and the next step of the scan, unless it rests.
-    async fn round(&mut self, ended: Vec<Ended>) -> Result<Option<(Vec<Job>, Option<BoxFuture<'a, Ended>>)>, Error> {
+    /// Records the jobs that have ended, and finds new work. Returns `None` during the pause after an error.
+    async fn round(&mut self, ended: Vec<Ended>) -> Result<Option<NewWork<'a>>, Error> {
         let Courier { service, id, .. } = self.courier;
         self.settle(ended).await?;
         let now = service.host.now();
-        if now < self.rest.0 {
+        if now < self.rest.until {
             return Ok(None);
         }
         let mut standing = service.change_standing(id, &|_| ()).await?;
-        let may_scan = !self.turn.is_scanning && self.turn.scan_error.as_ref().is_none_or(|(until, _)| now >= *until);
+        let may_scan =
+            !self.turn.is_scanning && self.turn.scan_error.as_ref().is_none_or(|failure| now >= failure.retry_at);
         let is_due = standing.due.is_some() && standing.scan.is_none();
         if may_scan && is_due && self.turn.link.as_ref().is_some_and(|link| link.is_whole) {
             service.change_standing(id, &Standing::begin_scan).await?;
-            // It must see the rule and the feed that it is meant for.
+            // The buckets are opened again, because the scan must see the rule and the feed that it is meant for.
             self.turn.link = None;
             self.features = Arc::default();
-            self.retry.0 = now;
+            self.retry.until = now;
         }
-        let link = if let Some(link) = self.turn.link.take().filter(|link| now < link.opened + REOPEN.0) {
+        let link = if let Some(link) = self.turn.link.take().filter(|link| now < link.opened + REOPEN_WHEN_BUSY) {
             link
         } else {
-            let opened = Box::pin(self.open()).await?;
-            standing = opened.1;
-            Arc::new(opened.0)
+            let (link, current_standing) = Box::pin(self.open()).await?;
+            standing = current_standing;
+            Arc::new(link)
         };
         self.turn.link = Some(Arc::clone(&link));
-        let mut jobs = self.read().await?;
+        let mut jobs = self.read_jobs().await?;
         Box::pin(find_absent(&link, &mut jobs)).await;
-        let step = standing.scan.filter(|_| may_scan).map(|scan| -> BoxFuture<'a, _> {
-            Box::pin(async move { (None, scan::step(service, id, &link.mirror, scan).await) })
+        let scan = if may_scan { standing.scan } else { None };
+        let scan_step = scan.map(|scan| -> BoxFuture<'a, _> {
+            Box::pin(async move {
+                let outcome = scan::step(service, id, &link.mirror, scan).await;
+                Ended { job: None, outcome }
+            })
         });
-        self.turn.is_scanning |= step.is_some();
-        Ok(Some((jobs, step)))
+        self.turn.is_scanning |= scan_step.is_some();
+        Ok(Some(NewWork { jobs, scan_step }))
     }
 
     /// Opens both buckets, and asks for a scan if anything has changed on which the last one relied.
     async fn open(&mut self) -> Result<(Link, Standing), Error> {
         let Courier { service, id, .. } = self.courier;
         let Some(Identity::Replica(rule)) = service.identity(&Name::Target(id.clone())).await? else {
-            return Err(Error::refused(409, CHANGED, "the rule was removed"));
+            return Err(Error::refused(409, SOURCE_CHANGED, "the rule was removed"));
         };
         service.align_feeds(&rule.bucket).await?;
-        let (store, name) = match self.far.take() {
-            Some((known, store, name)) if known == rule => (store, name),
+        let (store, bucket) = match self.target.take() {
+            Some(known) if known.rule == rule => (known.store, known.bucket),
             Some(_) | None => service.target_store(&rule).map_err(Error::broken)?,
         };
-        let (rule, store, name) = self.far.insert((rule, store, name));
-        let target = store.open(name).await?;
+        let TargetClient { rule, store, bucket } = self.target.insert(TargetClient { rule, store, bucket });
+        let target = store.open(bucket).await?;
         if service.host.now() >= self.next_circle_check {
             if let Some(reason) = find_circle(rule.site, &target).await? {
                 return Err(Error::broken(reason));
             }
-            self.next_circle_check = service.host.now() + REOPEN.1;
+            self.next_circle_check = service.host.now() + REOPEN_WHEN_IDLE;
         }
         let (mut mirror, is_whole) = service.mirror(id, rule, target).await?;
         mirror.features = Arc::clone(&self.features);
-        let (Remote { site, versioning, has_locks, .. }, own) = (&mirror.target, mirror.source.versioning.is_some());
+        let Remote { site, versioning, has_locks, .. } = &mirror.target;
+        let is_source_versioned = mirror.source.versioning.is_some();
         let keeps_versions = versioning.is_some_and(|mode| mode == Versioning::Enabled || site.is_some());
         let site = site.map(|site| site.to_string()).unwrap_or_default();
+        // The terms are stored, and sum up the settings on which a scan's result depends.
         let terms = format!(
-            "{own} {keeps_versions} {has_locks} {} {} {site} {} {} {}",
+            "{is_source_versioned} {keeps_versions} {has_locks} {} {} {site} {} {} {}",
             rule.deletes,
             rule.removes_versions,
             rule.target.allows_unencrypted,
@@ -266,8 +326,9 @@ impl<'a> Dispatcher<'a> {
             if standing.terms != terms || !is_whole {
                 let is_agreed = standing.is_agreed && is_whole;
                 standing.start_over(service.host.time_of_day());
-                (standing.terms, standing.keeps_versions, standing.is_agreed) =
-                    (terms.clone(), keeps_versions, is_agreed);
+                standing.terms = terms.clone();
+                standing.keeps_versions = keeps_versions;
+                standing.is_agreed = is_agreed;
             }
         };
         let link =
@@ -276,24 +337,29 @@ impl<'a> Dispatcher<'a> {
     }
 
     /// Makes jobs of the next entries of each queue whose workers have room.
-    async fn read(&mut self) -> Result<Vec<Job>, Error> {
+    async fn read_jobs(&mut self) -> Result<Vec<Job>, Error> {
         let Courier { service, id, .. } = self.courier;
-        let (mut jobs, mut loads, mut taken) = (Vec::new(), [0; 4], BTreeSet::new());
-        self.turn.busy.values().for_each(|workers| loads[*workers] += 1);
+        let mut jobs = Vec::new();
+        let mut taken = BTreeSet::new();
+        // The number of jobs in each pool.
+        let mut loads = [0; 4];
+        for pool in self.turn.busy.values() {
+            loads[*pool] += 1;
+        }
         // Failed keys come first, or one that is written all the time would never get its turn.
         for lane in Lane::ALL.into_iter().rev() {
-            if loads[lane as usize] > BATCH / 2 || (lane == Lane::Failed && service.host.now() < self.retry.0) {
+            if loads[lane as usize] > BATCH / 2 || (lane == Lane::Failed && service.host.now() < self.retry.until) {
                 continue;
             }
             let entries =
                 service.query_directly(outbox::read(id, lane, self.turn.cursors[lane as usize], BATCH)).await?;
             self.turn.cursors[lane as usize] = entries.get(BATCH - 1).map_or(0, |last| last.sequence + 1);
             if lane == Lane::Failed && entries.len() < BATCH {
-                self.retry = self.later(self.retry.1, MAX_RETRY);
+                self.retry = self.retry.doubled(service.host.now(), MAX_RETRY_PAUSE);
             }
             let mut keys = BTreeMap::new();
             let now = service.host.time_of_day();
-            for queued in entries.iter().map(Queued::of) {
+            for queued in entries.iter().map(Queued::from_entry) {
                 if queued.change.next_attempt().is_some_and(|time| time <= now) {
                     keys.entry(queued.change.key.clone()).or_insert_with(|| Job::new(lane, &queued)).add(lane, queued);
                 }
@@ -302,28 +368,35 @@ impl<'a> Dispatcher<'a> {
                 keys.into_values().filter(|job| !self.turn.busy.contains_key(&job.change.key)).collect();
             found.sort_by_key(|job| job.entries[0]);
             for job in found {
-                if (job.workers() != LARGE || loads[LARGE] < BATCH) && taken.insert(job.change.key.clone()) {
-                    loads[job.workers()] += 1;
+                let has_room = job.pool() != LARGE_POOL || loads[LARGE_POOL] < BATCH;
+                if has_room && taken.insert(job.change.key.clone()) {
+                    loads[job.pool()] += 1;
                     jobs.push(job);
                 }
             }
         }
-        self.turn.busy.extend(jobs.iter().map(|job| (job.change.key.clone(), job.workers())));
+        self.turn.busy.extend(jobs.iter().map(|job| (job.change.key.clone(), job.pool())));
         Ok(jobs)
     }
 
     /// Removes the entries of jobs that have ended, and keeps those that have failed in their own queue.
     async fn settle(&mut self, ended: Vec<Ended>) -> Result<(), Error> {
         let Courier { service, id, .. } = self.courier;
-        let (mut done, mut new, mut stop, mut since) = (Vec::new(), Vec::new(), Ok(()), None);
+        let mut done = Vec::new();
+        let mut new = Vec::new();
+        let mut stop = Ok(());
+        // The times of the first job that needs a scan, and of the first that has found a removal without an event.
+        let mut missed_since = None;
         let mut held_since = None;
-        for (job, outcome) in ended {
+        for Ended { job, outcome } in ended {
             let Some(Job { lane, entries, time, change, recheck, has_held_removal, .. }) = job else {
                 // A page that cannot be listed must not stop the changes.
-                self.turn.link.take_if(|_| outcome.is_err());
-                let error = outcome.err().filter(|error| error.code != CHANGED);
-                (self.turn.is_scanning, self.turn.scan_error) =
-                    (false, error.map(|error| (service.host.now() + TURN, error)));
+                if outcome.is_err() {
+                    self.turn.link = None;
+                }
+                let error = outcome.err().filter(|error| error.code != SOURCE_CHANGED);
+                self.turn.is_scanning = false;
+                self.turn.scan_error = error.map(|error| ScanFailure { error, retry_at: service.host.now() + TURN });
                 continue;
             };
             self.turn.busy.remove(&change.key);
@@ -333,15 +406,23 @@ impl<'a> Dispatcher<'a> {
             }
             let (_, first_sequence) = entries[0];
             done.extend(entries);
-            new.extend(recheck.map(|recheck| (0, time, recheck)));
-            held_since = held_since.or(has_held_removal.then_some(time));
+            if let Some(recheck) = recheck {
+                new.push((NEW_SEQUENCE, time, recheck));
+            }
+            if has_held_removal {
+                held_since.get_or_insert(time);
+            }
             if change.error.is_none() {
-                since = since.or(change.needs_scan.then_some(time));
-                self.rest.1 = Duration::ZERO;
+                if change.needs_scan {
+                    missed_since.get_or_insert(time);
+                }
+                self.rest.length = Duration::ZERO;
                 continue;
             }
-            if lane != Lane::Failed && self.retry.1 > BACKOFF.0 {
-                self.retry = (self.retry.0.min(service.host.now() + BACKOFF.0), BACKOFF.0);
+            // A key that has just failed for the first time is retried soon, however long the others have been failing.
+            if lane != Lane::Failed && self.retry.length > MIN_BACKOFF {
+                let until = self.retry.until.min(service.host.now() + MIN_BACKOFF);
+                self.retry = Backoff { until, length: MIN_BACKOFF };
             }
             new.push((first_sequence, time, change));
         }
@@ -351,7 +432,7 @@ impl<'a> Dispatcher<'a> {
         let omitted: Vec<_> = self.features.omitted().collect();
         let note = |standing: &mut Standing| {
             standing.omitted.extend(omitted.iter().cloned());
-            if let Some(since) = since {
+            if let Some(since) = missed_since {
                 standing.miss(since);
             }
             // If the operator is being asked already, the answer starts a scan.
@@ -359,7 +440,7 @@ impl<'a> Dispatcher<'a> {
                 standing.due = standing.due.or(held_since);
             }
         };
-        if since.is_some() || held_since.is_some() || !omitted.is_empty() {
+        if missed_since.is_some() || held_since.is_some() || !omitted.is_empty() {
             service.change_standing(id, &note).await?;
         }
         service.query_directly(outbox::settle(id, done, new)).await?;
@@ -382,17 +463,18 @@ async fn find_absent(link: &Link, jobs: &mut [Job]) {
 
 impl Workers<'_> {
     /// Lets the jobs run until `other` is ready.
-    async fn during<T>(&mut self, link: Option<&Arc<Link>>, mut other: BoxFuture<'_, T>) -> T {
+    async fn run_until<T>(&mut self, link: Option<&Arc<Link>>, mut other: BoxFuture<'_, T>) -> T {
         poll_fn(|cx| {
-            for ((waiting, running), width) in self.waiting.iter_mut().zip(&mut self.running).zip(WIDTHS) {
+            for ((waiting, running), pool_size) in self.waiting.iter_mut().zip(&mut self.running).zip(POOL_SIZES) {
                 loop {
-                    while let Some(link) = link.filter(|_| running.len() < width)
+                    while running.len() < pool_size
+                        && let Some(link) = link
                         && let Some(mut job) = waiting.pop_front()
                     {
                         let link = Arc::clone(link);
                         running.push(Box::pin(async move {
                             let outcome = job.run(&link).await;
-                            (Some(job), outcome)
+                            Ended { job: Some(job), outcome }
                         }));
                     }
                     let Poll::Ready(Some(ended)) = running.poll_next_unpin(cx) else { break };
@@ -409,7 +491,8 @@ impl Workers<'_> {
 }
 
 impl Job {
-    fn workers(&self) -> usize {
-        if self.change.bytes >= LARGE_BYTES && self.lane != Lane::Failed { LARGE } else { self.lane as usize }
+    /// The index of the pool of workers that runs this job.
+    fn pool(&self) -> usize {
+        if self.change.bytes >= LARGE_BYTES && self.lane != Lane::Failed { LARGE_POOL } else { self.lane as usize }
     }
 }

@@ -17,9 +17,13 @@ const REFUSAL_PAUSES: [u64; 4] = [10, 600, 3600, 86_400];
 /// The number of refusals after which the pause is an hour.
 pub(super) const HOURLY_REFUSALS: u64 = 3;
 
+/// The sequence with which a new entry is queued, so that the catalog assigns it one.
+pub(super) const NEW_SEQUENCE: u64 = 0;
+
 /// How many entries are moved in one transaction.
 const BATCH: usize = 500;
 
+/// What the operator wants done with failed keys.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::s3_service) enum Resolution {
     Retry,
@@ -34,8 +38,8 @@ pub(super) struct Queued {
 }
 
 impl Queued {
-    /// A scan takes the place of a damaged entry.
-    pub(super) fn of(entry: &Entry) -> Self {
+    /// Parses an entry. A damaged one becomes a request for a scan, which finds whatever the entry was about.
+    pub(super) fn from_entry(entry: &Entry) -> Self {
         let change = Change::of(entry).unwrap_or(Change { needs_scan: true, ..Change::default() });
         Self { sequence: entry.sequence, time: entry.time, change }
     }
@@ -61,7 +65,7 @@ impl Service {
     ) -> Result<Option<Queued>, S3Error> {
         let Some(sequence) = sight.entries[lane as usize] else { return Ok(None) };
         let entries = self.query_directly(outbox::read(id, lane, sequence, 1)).await?;
-        Ok(entries.first().map(Queued::of).filter(|queued| queued.change.key == key))
+        Ok(entries.first().map(Queued::from_entry).filter(|queued| queued.change.key == key))
     }
 
     pub(super) async fn failure_of(&self, id: &TargetId, key: &str) -> Result<Option<Queued>, S3Error> {
@@ -85,7 +89,7 @@ impl Service {
         // Keys that fail again return to the end of the queue, so it may never be empty.
         while count < report.failed() {
             let entries = self.query_directly(outbox::read(id, Lane::Failed, 0, BATCH)).await?;
-            count += self.resolve_batch(id, entries.iter().map(Queued::of).collect(), resolution).await?;
+            count += self.resolve_batch(id, entries.iter().map(Queued::from_entry).collect(), resolution).await?;
             if entries.len() < BATCH {
                 break;
             }
@@ -108,7 +112,7 @@ impl Service {
         match resolution {
             Resolution::Retry => {
                 for Queued { time, change, .. } in failures {
-                    retries.push((0, time, Change { error: None, refusals: 0, refused_at: None, ..change }));
+                    retries.push((NEW_SEQUENCE, time, Change { error: None, refusals: 0, refused_at: None, ..change }));
                 }
             }
             Resolution::Drop => {

@@ -17,26 +17,27 @@ use crate::s3_service::Service;
 pub(super) const LARGE_BYTES: u64 = 16 << 20;
 
 /// A failed key remembers so many ids. A scan finds the others again.
-const MOST_IDS: usize = 1000;
+const MAX_REMEMBERED_IDS: usize = 1000;
 
 /// A failed key remembers so many refused versions. `verify` names all.
-const MOST_REFUSED: usize = 100;
+const MAX_REMEMBERED_REFUSALS: usize = 100;
 
-/// Both buckets, as they were a moment ago.
+/// The opened source and target buckets of a replica, with the settings that they had a moment ago.
 pub(super) struct Link {
     pub(super) service: Service,
     pub(super) id: TargetId,
     pub(super) mirror: Mirror,
-    /// Otherwise the catalog may lack objects.
+    /// This is false if a recovery of the catalog may have lost objects. Deletions are not replicated then.
     pub(super) is_whole: bool,
     pub(super) opened: Instant,
 }
 
+/// The work on one object key. It merges that key's queue entries.
 pub(super) struct Job {
     pub(super) lane: Lane,
     /// The queue and the sequence of each entry that it covers.
     pub(super) entries: Vec<(Lane, u64)>,
-    /// That of its first entry.
+    /// The time of its oldest entry.
     pub(super) time: WallTime,
     pub(super) change: Change,
     /// Until when it can rely on a listing in which the target lacked the key.
@@ -68,7 +69,10 @@ impl Job {
         self.change.merge(queued.change);
     }
 
-    /// If only this key fails, the change gets the error.
+    /// Brings the key up to date at the target. A failure that concerns only this key is recorded in `self.change`.
+    ///
+    /// # Errors
+    /// If the failure concerns the whole replica, for example because the target is down.
     pub(super) async fn run(&mut self, link: &Link) -> Result<(), Error> {
         let mirror = &link.mirror;
         // The target may have the only copy of the current version if the catalog lacks objects. The scan that is due does the rest.
@@ -84,7 +88,7 @@ impl Job {
         if !self.change.refused.is_empty() {
             mirror.features.forget_missing_encryption();
         }
-        let (tally, differences) = match mirror.key(&self.change.key, &self.events(link)).await {
+        let (tally, differences) = match mirror.key(&self.change.key, &self.key_events(link)).await {
             Ok(outcome) => outcome,
             Err(error) => {
                 // A full target may still take smaller objects, and deletions.
@@ -97,7 +101,7 @@ impl Job {
             }
         };
         let mut differences = self.defer_removals(differences, tally.removals);
-        // What only the target has is none of our business, unless it was to be deleted.
+        // An object that only the target has is no failure, unless it was to be deleted.
         let at = At { key: &self.change.key, id: None };
         if matches!(differences[..], [Difference { kind: Kind::WrittenAtTarget | Kind::OtherSource, .. }])
             && !self.change.is_deleted
@@ -109,7 +113,8 @@ impl Job {
         Ok(())
     }
 
-    fn events(&self, link: &Link) -> KeyEvents {
+    /// Tells the engine what has happened to the key.
+    fn key_events(&self, link: &Link) -> KeyEvents {
         let change = &self.change;
         let mut events = KeyEvents {
             time: change.latest,
@@ -132,8 +137,10 @@ impl Job {
         events
     }
 
-    /// A removal that is left usually has a later event of its own, and a recheck makes sure of that. `unexplained` counts the
-    /// removals without such an event. Returns the other differences.
+    /// Takes the removals that the engine has not carried out from `differences`, and returns the rest.
+    ///
+    /// Such a removal usually has a later event of its own, and a recheck of the key makes sure of that. `unexplained` counts the
+    /// removals without such an event.
     fn defer_removals(&mut self, differences: Vec<Difference>, unexplained: u64) -> Vec<Difference> {
         let is_removal = |found: &Difference| matches!(found.kind, Kind::Surplus | Kind::Unconfirmed);
         let (mut removals, others): (Vec<_>, Vec<_>) = differences.into_iter().partition(is_removal);
@@ -144,7 +151,8 @@ impl Job {
             return others;
         }
         if self.lane == Lane::Changes {
-            removals.extend(others.iter().find(|found| found.kind == Kind::RolledBack).cloned());
+            let rolled_back = others.iter().find(|found| found.kind == Kind::RolledBack);
+            removals.extend(rolled_back.cloned());
         }
         // A key that keeps failing is not rechecked after each attempt.
         if self.lane == Lane::Changes || others.is_empty() {
@@ -176,13 +184,15 @@ fn note_failure(change: &mut Change, mut differences: Vec<Difference>, now: Wall
             change.refused.insert(id.clone(), kind.to_string());
         }
     }
-    change.error = Some(match change.refused.get(&last.id).filter(|_| last.kind == Kind::Gap) {
-        Some(reason) => format!("version {} was skipped, and the target has later ones: {reason}", last.id),
-        None => last.kind.to_string(),
+    change.error = Some(match change.refused.get(&last.id) {
+        Some(reason) if last.kind == Kind::Gap => {
+            format!("version {} was skipped, and the target has later ones: {reason}", last.id)
+        }
+        Some(_) | None => last.kind.to_string(),
     });
-    let is_lasting =
+    let is_permanent =
         |kind: &Kind| matches!(kind, Kind::Refused(_) | Kind::Gap | Kind::Unencrypted | Kind::Impossible(_));
-    if differences.iter().all(|found| is_lasting(&found.kind)) {
+    if differences.iter().all(|found| is_permanent(&found.kind)) {
         change.refusals += 1;
         change.refused_at = Some(now);
     } else if change.bytes >= LARGE_BYTES && matches!(&last.kind, Kind::Failed(error) if error.is_general()) {
@@ -192,8 +202,8 @@ fn note_failure(change: &mut Change, mut differences: Vec<Difference>, now: Wall
     }
     // With this, the next attempt looks at the whole history.
     change.changed.insert(last.id.clone());
-    change.refused = take(&mut change.refused).into_iter().take(MOST_REFUSED).collect();
-    if change.changed.len() + change.removed.len() > MOST_IDS {
+    change.refused = take(&mut change.refused).into_iter().take(MAX_REMEMBERED_REFUSALS).collect();
+    if change.changed.len() + change.removed.len() > MAX_REMEMBERED_IDS {
         change.changed.clear();
         change.removed.clear();
         change.needs_scan = true;

@@ -1,10 +1,11 @@
-//! Gives the engine what only the catalog knows about a replicated key.
+//! Gives the [replication engine](crate::replication) what only the catalog knows about a replicated key.
 
 use alloc::boxed::Box;
 use alloc::string::{String, ToString as _};
 use alloc::vec;
 use alloc::vec::Vec;
 
+use super::failures::NEW_SEQUENCE;
 use crate::auth::target::TargetId;
 use crate::catalog::State;
 use crate::catalog::outbox::{Change, Lane};
@@ -27,6 +28,7 @@ impl CatalogLedger {
         Ok(Self { service: service.clone(), id: id.clone(), bucket: bucket.clone(), limits_versions })
     }
 
+    /// Whether the key has a queued change, or a deletion that a scan has queued.
     async fn is_queued(&self, key: &str) -> Result<bool, Error> {
         let sight = self.service.query_directly(outbox::look(&self.id, key)).await?;
         if sight.entries[Lane::Changes as usize].is_some() {
@@ -66,7 +68,7 @@ impl Ledger for CatalogLedger {
                 error: Some(reason.to_string()),
                 ..Change::default()
             };
-            let new = vec![(0, self.service.host.time_of_day(), failure)];
+            let new = vec![(NEW_SEQUENCE, self.service.host.time_of_day(), failure)];
             Ok(self.service.query_directly(outbox::settle(&self.id, Vec::new(), new)).await?)
         })
     }

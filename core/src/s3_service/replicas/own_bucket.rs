@@ -1,4 +1,4 @@
-//! Lets the engine read a bucket of this store as it reads any other: by calls of S3, which stay in this process.
+//! Lets the replication engine read a bucket of this store as it reads any other: through S3 calls, which stay in this process.
 
 use alloc::boxed::Box;
 use alloc::string::ToString as _;
@@ -28,42 +28,55 @@ use crate::s3_service::{
     Sealing, Service, Source, Stored,
 };
 
-/// What the engine takes for granted: the bucket, the id of the catalog, and whether that is whole.
-type Ground = (BucketRecord, u64, bool);
+/// What the engine assumes about its source. If any of it changes, the bucket must be opened again.
+#[derive(PartialEq)]
+struct SourceState {
+    bucket: BucketRecord,
+    catalog_id: u64,
+    is_whole: bool,
+}
+
+pub(super) struct OpenedSource {
+    pub(super) source: Remote,
+    /// This is false if a recovery of the catalog may have lost objects.
+    pub(super) is_whole: bool,
+}
 
 struct OwnBucket {
     service: Service,
     id: TargetId,
-    ground: Ground,
+    expected: SourceState,
 }
 
-/// Keeps where the content of a response is, without reading it.
+/// Takes the place of a client's connection. It records where the content of a response is stored, without reading it.
 struct Reader<'a> {
     host: &'a dyn Host,
     sent: Option<(Head, Vec<Source>)>,
 }
 
-/// Also tells whether the catalog is whole.
-pub(super) async fn open(service: &Service, id: &TargetId, rule: &Replica) -> Result<(Remote, bool), Error> {
-    let ground = ground(service, id, &rule.bucket).await?;
-    if site_of(&ground.0) != rule.site {
+/// Opens the source bucket of a rule.
+pub(super) async fn open(service: &Service, id: &TargetId, rule: &Replica) -> Result<OpenedSource, Error> {
+    let expected = read_source_state(service, id, &rule.bucket).await?;
+    if site_of(&expected.bucket) != rule.site {
         return Err(Error::broken("the bucket of this rule was deleted"));
     }
     // Reads must not go by older settings than these.
     service.fresh_settings(&rule.bucket).await?;
-    let (is_whole, region) = (ground.2, Some(service.config.region.clone()));
+    let is_whole = expected.is_whole;
+    let region = Some(service.config.region.clone());
     let endpoint = Endpoint { is_https: false, host: "this store".into(), region, addressing: Addressing::Path };
-    let store = Store::new(Arc::new(OwnBucket { service: service.clone(), id: id.clone(), ground }), endpoint, None);
-    Ok((store.open(rule.bucket.as_str()).await?, is_whole))
+    let store = Store::new(Arc::new(OwnBucket { service: service.clone(), id: id.clone(), expected }), endpoint, None);
+    Ok(OpenedSource { source: store.open(rule.bucket.as_str()).await?, is_whole })
 }
 
-async fn ground(service: &Service, id: &TargetId, bucket: &Bucket) -> Result<Ground, S3Error> {
+async fn read_source_state(service: &Service, id: &TargetId, bucket: &Bucket) -> Result<SourceState, S3Error> {
     service.rely_on_catalog().await?;
     let sight = service.query_directly(outbox::look(id, "")).await?;
     if sight.is_stale {
         return Err(S3Error::from(&Refusal::StaleCatalog));
     }
-    Ok((service.bucket_record(bucket).await?, sight.catalog, !sight.may_lack_objects))
+    let bucket = service.bucket_record(bucket).await?;
+    Ok(SourceState { bucket, catalog_id: sight.catalog, is_whole: !sight.may_lack_objects })
 }
 
 impl Transport for OwnBucket {
@@ -72,7 +85,8 @@ impl Transport for OwnBucket {
         client::Request { method, target, headers, .. }: client::Request,
     ) -> BoxFuture<'_, Result<client::Response, Error>> {
         Box::pin(async move {
-            let (host, bucket) = (&*self.service.host, &self.ground.0.bucket);
+            let host = &*self.service.host;
+            let bucket = &self.expected.bucket.bucket;
             let headers: Vec<_> = headers.0.iter().map(|(name, value)| (name.as_str(), value.as_bytes())).collect();
             let head = RequestHead { method, target: target.as_bytes(), headers: &headers };
             let request =
@@ -88,8 +102,10 @@ impl Transport for OwnBucket {
                 (_, None) => return Err(Error::broken("this store has sent no response")),
             };
             // A listing or a missing version can lead to a removal, so it must be from the bucket and the catalog that are meant.
-            if head.value_of("etag").is_none() && ground(&self.service, &self.id, bucket).await? != self.ground {
-                return Err(Error::refused(409, CHANGED, "the bucket or its catalog has just changed"));
+            if head.value_of("etag").is_none()
+                && read_source_state(&self.service, &self.id, bucket).await? != self.expected
+            {
+                return Err(Error::refused(409, SOURCE_CHANGED, "the bucket or its catalog has just changed"));
             }
             let mut headers = Headers(head.headers().map(|(name, value)| (name.to_string(), value.into())).collect());
             headers.push("content-length", length_bytes);
@@ -107,7 +123,7 @@ impl Transport for OwnBucket {
 }
 
 /// The code of the error after which the bucket only has to be opened again.
-pub(super) const CHANGED: &str = "SourceChanged";
+pub(super) const SOURCE_CHANGED: &str = "SourceChanged";
 
 impl RequestBody for Reader<'_> {
     fn read<'a>(&'a mut self, _: &'a mut [u8]) -> BoxFuture<'a, Result<usize, S3Error>> {
@@ -140,7 +156,8 @@ impl Exchange for Reader<'_> {
                 let found = ObjectInExtents { path, version, selection, head: head.clone() };
                 return Some(ApiResponse::Version(VersionResponse::Pieces(Box::new(found))));
             }
-            let (version, range) = (Some(head.version), selection.range.and(range_of(first, length_bytes)));
+            let version = Some(head.version);
+            let range = selection.range.and(range_of(first, length_bytes));
             self.sent = Some((head_of(head), [Source::Version { path, version, range, length_bytes }].into()));
             None
         })

@@ -1,7 +1,11 @@
 //! Compares a bucket with its replica page by page, and queues the keys that differ. It copies nothing, so no object holds it up.
+//!
+//! A scan that finds objects to remove from the target first only counts them. If that number is acceptable, or if the operator has
+//! agreed to it, a second scan queues the removals. Otherwise they are *held* until the operator decides.
 
 use alloc::vec::Vec;
 
+use super::failures::NEW_SEQUENCE;
 use crate::auth::replica::{Scan, Standing};
 use crate::auth::target::TargetId;
 use crate::base::time::WallTime;
@@ -10,21 +14,24 @@ use crate::catalog::query::outbox;
 use crate::replication::{Difference, Kind, Mirror, Mode, Pass, Tally};
 use crate::s3::client::Error;
 use crate::s3_service::Service;
-use crate::s3_service::targets::BACKOFF;
+use crate::s3_service::targets::MIN_BACKOFF;
 
 /// How many keys a step compares. A little less than a page of a listing, so that it needs no second one.
 const PAGE: u64 = 990;
 
-/// The scan waits while more of its keys do.
-const MOST_FOUND: u64 = 4000;
+/// The scan pauses while more than this many of the keys that it has found are still queued.
+const MAX_QUEUED_KEYS: u64 = 4000;
 
 const LOST_REASON: &str = "the target has probably refused it, but the reason was lost with the queue";
 
 /// Compares the next page of this scan.
 pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan: Scan) -> Result<(), Error> {
-    while !service.query_directly(outbox::excess(Queue::Replica(id.clone(), Lane::Found), MOST_FOUND)).await?.is_empty()
+    while !service
+        .query_directly(outbox::excess(Queue::Replica(id.clone(), Lane::Found), MAX_QUEUED_KEYS))
+        .await?
+        .is_empty()
     {
-        service.host.sleep(BACKOFF.0).await;
+        service.host.sleep(MIN_BACKOFF).await;
     }
     let standing = service.change_standing(id, &|_| ()).await?;
     let pass = Pass {
@@ -34,15 +41,19 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
         max_keys: Some(PAGE),
         ..Pass::new(Mode::Plan)
     };
-    let (mut next, mut found, mut before) = (scan.clone(), Vec::new(), Tally::default());
+    let mut next = scan.clone();
+    let mut found = Vec::new();
+    // The engine reports running totals after each key, so a key's own counts are the difference to the totals before it.
+    let mut before = Tally::default();
     let mut has_gaps = false;
     // A lost event may be of any age, so it outweighs nothing that others have written there.
     let latest = standing.lacks_events.then_some(WallTime::EPOCH);
     let may_have_lost_refusals = standing.has_skipped && standing.lacks_events;
-    let mut note = |total: &Tally, differences: &[Difference]| {
+    let mut note_key = |total: &Tally, differences: &[Difference]| {
         let removals = total.removals - before.removals;
         let unconfirmed = if scan.is_confirmed { 0 } else { total.unconfirmed - before.unconfirmed };
         let known = removals - unconfirmed;
+        // The key's removals are queued only if they all fit into what this scan may still remove.
         let is_deleted = (1..=next.allowed).contains(&known);
         let queued = if is_deleted { known } else { 0 };
         next.allowed -= queued;
@@ -56,7 +67,7 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
             ..Change::default()
         };
         for Difference { key, id, kind } in differences {
-            // What only the target has, and not from here, is none of our business.
+            // An object that only the target has, and that did not come from this bucket, is left alone.
             let is_foreign = total.keys == before.keys && matches!(kind, Kind::WrittenAtTarget | Kind::OtherSource);
             // The target may let old versions expire, and they cannot be put in again.
             has_gaps |= *kind == Kind::Gap;
@@ -67,14 +78,18 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
             let is_held = !is_deleted && matches!(kind, Kind::Surplus | Kind::Unconfirmed);
             if !is_foreign && *kind != Kind::Gap && !is_held {
                 change.key.clone_from(key);
-                change.changed.extend((*kind != Kind::Missing).then(|| id.clone()));
+                if *kind != Kind::Missing {
+                    change.changed.insert(id.clone());
+                }
                 change.needs_scan |= matches!(kind, Kind::Failed(_));
             }
         }
-        found.extend((!change.key.is_empty()).then_some((0, scan.since, change)));
+        if !change.key.is_empty() {
+            found.push((NEW_SEQUENCE, scan.since, change));
+        }
         before = *total;
     };
-    let (tally, after) = mirror.pass(&pass, &mut note).await?;
+    let (tally, after) = mirror.pass(&pass, &mut note_key).await?;
     next.after = after;
     next.keys += tally.keys;
     next.bytes += tally.bytes;
@@ -93,6 +108,7 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
     Ok(())
 }
 
+/// Records a scan's progress. After its last page, this either starts the scan that queues the removals, or holds them.
 fn advance(standing: &mut Standing, scan: &Scan) {
     let Scan { removals, unconfirmed, target_versions, .. } = *scan;
     let is_confirmed = standing.is_agreed && standing.agreed_limit.is_none_or(|limit| unconfirmed <= limit);
@@ -107,7 +123,9 @@ fn advance(standing: &mut Standing, scan: &Scan) {
         standing.held = 0;
         standing.is_agreed = false;
     } else {
-        (standing.scan, standing.held, standing.is_agreed) = (None, removals, false);
+        standing.scan = None;
+        standing.held = removals;
+        standing.is_agreed = false;
         standing.lacks_events &= standing.due.is_some() || removals > 0;
     }
 }

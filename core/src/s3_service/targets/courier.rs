@@ -36,22 +36,27 @@ const PAGE: usize = 200;
 /// The pause between two looks at a queue. Events gather meanwhile, and share the work of the catalog.
 pub(in crate::s3_service) const POLL: Duration = Duration::from_millis(200);
 
-/// The shortest and the longest pause after a failure.
-pub(in crate::s3_service) const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(8));
+/// The shortest pause after a failure.
+pub(in crate::s3_service) const MIN_BACKOFF: Duration = Duration::from_secs(1);
+
+/// The longest pause after a failure.
+pub(in crate::s3_service) const MAX_BACKOFF: Duration = Duration::from_secs(8);
 
 /// How often the lease is renewed, and how long it is kept without work.
 pub(in crate::s3_service) const TURN: Duration = Duration::from_secs(3);
 
+/// One server's delivery task for a target or a replica. A lease in the catalog lets only one server's courier work at a time.
 pub(in crate::s3_service) struct Courier<'a> {
     pub(in crate::s3_service) service: &'a Service,
     pub(in crate::s3_service) id: TargetId,
+    /// A random number that identifies this courier as the holder of the lease.
     pub(in crate::s3_service) number: u64,
 }
 
-/// How far the versions of a gap are announced. Another courier begins anew.
+/// How far the versions of a gap have been announced. It is not stored, so another courier starts from the beginning.
 struct Cursor {
     gap: Gap,
-    /// Those that are left. The last one is being listed.
+    /// The buckets that are left. The last one is being listed.
     buckets: Vec<Bucket>,
     after: Option<VersionMarker>,
 }
@@ -76,7 +81,7 @@ impl Memory {
     }
 }
 
-/// What holds for one lease.
+/// The state that lasts for one lease.
 struct Turn<'a> {
     publisher: &'a Publisher,
     /// When there was last something to do.
@@ -100,9 +105,10 @@ struct Round {
 /// Returns when the target is gone.
 pub(super) fn run(service: &Service, id: TargetId) -> BoxFuture<'_, TargetId> {
     Box::pin(async move {
-        let (courier, mut memory) = (Courier { service, id, number: service.host.random() }, Memory::default());
+        let courier = Courier { service, id, number: service.host.random() };
+        let mut memory = Memory::default();
         while let Some(report) = courier.report() {
-            let pause = courier.take_turn(report.is_resending(), &mut memory).await.unwrap_or(BACKOFF.0);
+            let pause = courier.take_turn(&report, &mut memory).await.unwrap_or(MIN_BACKOFF);
             service.host.sleep(pause).await;
         }
         courier.id
@@ -124,26 +130,26 @@ impl Courier<'_> {
     }
 
     /// Delivers what there is, unless another courier does. Returns how long to wait then.
-    async fn take_turn(&self, is_resending: bool, memory: &mut Memory) -> Result<Duration, S3Error> {
+    async fn take_turn(&self, report: &TargetReport, memory: &mut Memory) -> Result<Duration, S3Error> {
         let may_retry = self.service.host.now() >= memory.next_retry;
-        if !is_resending && self.next_batch(1, may_retry).await?.is_empty() {
+        if !report.is_resending() && self.next_batch(1, may_retry).await?.is_empty() {
             return Ok(POLL);
         }
         let asked = self.service.host.now();
         if !self.lease(CourierStep::Take).await? {
-            return Ok(BACKOFF.0);
+            return Ok(MIN_BACKOFF);
         }
-        // The lease comes first, so that a server that was frozen sends no more.
+        // `select` polls the lease first, so that a server that was frozen notices its expiry before it sends anything.
         let error = match select(Box::pin(self.keep_lease(asked)), Box::pin(self.work(memory))).await {
-            Either::Left(((), _)) => return Ok(BACKOFF.0),
+            Either::Left(((), _)) => return Ok(MIN_BACKOFF),
             Either::Right((outcome, _)) => outcome?,
         };
-        memory.pause = if error.is_some() { (memory.pause * 2).clamp(BACKOFF.0, BACKOFF.1) } else { POLL };
+        memory.pause = if error.is_some() { (memory.pause * 2).clamp(MIN_BACKOFF, MAX_BACKOFF) } else { POLL };
         self.lease(CourierStep::Release(error)).await?;
         Ok(memory.pause)
     }
 
-    /// Returns when the lease, which was asked for at this time, may be lost.
+    /// Keeps renewing the lease that was requested at the time `asked`. Returns as soon as the lease may be lost.
     pub(in crate::s3_service) async fn keep_lease(&self, mut asked: Instant) {
         let host = &self.service.host;
         while host.now() + TURN * 2 < asked + COURIER_LEASE {
@@ -171,7 +177,7 @@ impl Courier<'_> {
                 turn.last_work = host.now();
             }
             let retried = retries.objects().clone();
-            let round = retries.beside(Box::pin(self.round(report, target, &retried, &mut turn, memory))).await?;
+            let round = retries.run_until(Box::pin(self.round(report, target, &retried, &mut turn, memory))).await?;
             if !turn.due.is_empty() {
                 let due = core::mem::take(&mut turn.due);
                 let objects = due.iter().map(|notice| notice.path.clone()).collect();
@@ -209,7 +215,7 @@ impl Courier<'_> {
         let host = &self.service.host;
         let may_retry = retried.is_empty() && host.now() >= memory.next_retry;
         let Batch { ready, blocked, due } = self.next_batch(BATCH, may_retry).await?;
-        turn.due = self.notices_in(&due).await?;
+        turn.due = self.parse_notices(&due).await?;
         let mut round = Round::default();
         if !ready.is_empty() || !blocked.is_empty() {
             let sender = Sender { service: self.service, target, publisher: turn.publisher };
@@ -242,7 +248,8 @@ impl Courier<'_> {
         memory: &mut Memory,
     ) -> Result<Round, S3Error> {
         let read = ready.len() + blocked.len();
-        let mut notices = self.notices_in(ready).await?;
+        let mut notices = self.parse_notices(ready).await?;
+        // If a full batch keeps failing for an unclear reason, an event from further back shows whether the target is down.
         if read == BATCH
             && memory.observations.is_unclear
             && let Some(later) = memory.lookahead.search(self.service, &self.id).await?
@@ -271,9 +278,9 @@ impl Courier<'_> {
         let has_delivered = !outcome.delivered.is_empty();
         let pause = match target.endpoint {
             _ if has_delivered => Duration::ZERO,
-            Endpoint::Webhook { .. } => BACKOFF.0,
+            Endpoint::Webhook { .. } => MIN_BACKOFF,
             // Each retry is a duplicate for the queues that are not full.
-            Endpoint::Amqp(_) => BACKOFF.1,
+            Endpoint::Amqp(_) => MAX_BACKOFF,
         };
         self.settle(outcome.delivered, outcome.refused).await?;
         if !outcome.undelivered.is_empty() {
@@ -299,8 +306,8 @@ impl Courier<'_> {
         self.service.query_directly(outbox::settle_events(&self.id, delivered, holds)).await
     }
 
-    /// Damaged entries become a gap.
-    async fn notices_in(&self, entries: &[Entry]) -> Result<Vec<Notice>, S3Error> {
+    /// Parses queue entries. Damaged ones are dropped, and recorded as a gap.
+    async fn parse_notices(&self, entries: &[Entry]) -> Result<Vec<Notice>, S3Error> {
         let mut notices = Vec::with_capacity(entries.len());
         let mut damaged = Vec::new();
         for entry in entries {
@@ -310,12 +317,13 @@ impl Courier<'_> {
             }
         }
         if !damaged.is_empty() {
-            self.service.give_up(&self.id, damaged, self.service.host.time_of_day()).await?;
+            self.service.drop_events(&self.id, damaged, self.service.host.time_of_day()).await?;
         }
         Ok(notices)
     }
 
-    /// Puts the next versions of a gap into the queue, and tells whether to go on.
+    /// *Announces* the next versions that were written during a gap, which means that it queues new events for them. Returns
+    /// whether there are more.
     async fn announce(&self, room: u64, cursor: &mut Option<Cursor>) -> Result<bool, S3Error> {
         let service = self.service;
         let Some(progress @ Progress { resend: Some(gap), .. }) = service.progress(&self.id).await? else {
@@ -340,7 +348,7 @@ impl Courier<'_> {
             limit,
         };
         let (page, origins) = service.query(query::origins::list(list)).await?.unwrap_or_default();
-        // A listing does not tell when a version with an origin has come. The catalog compares that.
+        // For an imported or replicated version, a listing does not tell when it arrived here, so the catalog checks that.
         let recent = page
             .versions
             .into_iter()

@@ -47,7 +47,7 @@ impl<'a> Retries<'a> {
     }
 
     /// Lets the round run until `other` is ready.
-    pub(super) async fn beside<T>(&mut self, mut other: BoxFuture<'_, T>) -> T {
+    pub(super) async fn run_until<T>(&mut self, mut other: BoxFuture<'_, T>) -> T {
         poll_fn(|cx| {
             _ = self.poll(cx);
             other.as_mut().poll(cx)

@@ -1,4 +1,7 @@
 //! Sends some events to a target: several keys at a time, and the events of each key in order.
+//!
+//! A failure is either a *refusal* of one event, which is then held, or an *outage* of the target, in which the events stay queued.
+//! Some failures, such as a timeout, are *unclear*. They count as an outage until the target accepts other events.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -69,51 +72,60 @@ struct Attempts<'a> {
     pending: Option<&'a Notice>,
 }
 
+/// What an unclear failure counts as.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum UnclearMeans {
+    Refusal,
+    Outage,
+}
+
 impl Sender<'_> {
     /// Sends events that are not held.
-    pub(super) async fn send_new(&self, notices: &[Notice], seen: &mut Observations) -> Outcome {
+    pub(super) async fn send_new(&self, notices: &[Notice], observations: &mut Observations) -> Outcome {
         let host = &self.service.host;
-        let mut keys = by_key(notices);
-        let was_failing = seen.failures > 0;
+        let mut keys = group_by_key(notices);
+        let was_failing = observations.failures > 0;
         // What looks like an outage may be caused by the first events. So others get their turn, and the newest always does.
         if was_failing && let Some(newest) = keys.pop() {
-            let first = seen.failures.checked_rem(keys.len()).unwrap_or_default();
+            let first = observations.failures.checked_rem(keys.len()).unwrap_or_default();
             keys.rotate_left(first);
             keys.insert(0, newest);
         }
-        let is_trusted = host.now() < seen.trusted_until;
-        let attempts = self.send(&keys, is_trusted).await;
+        let mut unclear =
+            if host.now() < observations.trusted_until { UnclearMeans::Refusal } else { UnclearMeans::Outage };
+        let attempts = self.send(&keys, unclear).await;
         let has_unclear = attempts.failed.iter().any(|(_, error)| error.kind == SendErrorKind::Unclear);
         // At the start of an outage, too, some events succeed and others fail.
         let accepts_others = was_failing && has_unclear && !attempts.delivered.is_empty();
         if accepts_others {
-            seen.trust_from(host.now());
+            observations.trust_from(host.now());
+            unclear = UnclearMeans::Refusal;
         }
-        let outcome = attempts.into_outcome(is_trusted || accepts_others);
-        seen.is_unclear = has_unclear && outcome.outage.is_some();
-        seen.failures = match outcome.undelivered.len() {
+        let outcome = attempts.into_outcome(unclear);
+        observations.is_unclear = has_unclear && outcome.outage.is_some();
+        observations.failures = match outcome.undelivered.len() {
             0 => 0,
             // The newest key is outside the rotation.
-            count => seen.failures.saturating_add(count - usize::from(was_failing)),
+            count => observations.failures.saturating_add(count - usize::from(was_failing)),
         };
         outcome
     }
 
     /// Sends held events. Their keys have failed before, so an unclear failure is blamed on them.
     pub(super) async fn retry(&self, notices: &[Notice]) -> Outcome {
-        self.send(&by_key(notices), true).await.into_outcome(true)
+        self.send(&group_by_key(notices), UnclearMeans::Refusal).await.into_outcome(UnclearMeans::Refusal)
     }
 
-    async fn send<'n>(&self, keys: &[Vec<&'n Notice>], blames_unclear: bool) -> Attempts<'n> {
-        let width = match self.target.endpoint {
+    async fn send<'n>(&self, keys: &[Vec<&'n Notice>], unclear: UnclearMeans) -> Attempts<'n> {
+        let concurrency = match self.target.endpoint {
             Endpoint::Webhook { .. } => 8,
             Endpoint::Amqp(_) => 32,
         };
-        let mut lanes = alloc::vec![Attempts::default(); keys.len().min(width)];
+        let mut lanes = alloc::vec![Attempts::default(); keys.len().min(concurrency)];
         let next = AtomicUsize::new(0);
         let running = FuturesUnordered::new();
         for lane in &mut lanes {
-            running.push(self.send_in_order(keys, &next, lane, blames_unclear));
+            running.push(self.send_in_order(keys, &next, lane, unclear));
         }
         self.service.host.within(BATCH_TIME + SEND_TIMEOUT, running.count()).await;
         let mut all = Attempts::default();
@@ -131,7 +143,7 @@ impl Sender<'_> {
         keys: &[Vec<&'n Notice>],
         next: &AtomicUsize,
         lane: &mut Attempts<'n>,
-        blames_unclear: bool,
+        unclear: UnclearMeans,
     ) {
         let host = &self.service.host;
         let end = host.now() + BATCH_TIME;
@@ -145,11 +157,14 @@ impl Sender<'_> {
                 lane.pending = None;
                 match sent {
                     Ok(()) => lane.delivered.push(notice.sequence),
-                    Err(error) if is_refusal(&error, blames_unclear) => {
+                    Err(error) if is_refusal(&error, unclear) => {
                         lane.failed.push((notice, error));
                         break;
                     }
-                    Err(error) => return lane.failed.push((notice, error)),
+                    Err(error) => {
+                        lane.failed.push((notice, error));
+                        return;
+                    }
                 }
             }
         }
@@ -157,11 +172,11 @@ impl Sender<'_> {
 }
 
 impl Attempts<'_> {
-    fn into_outcome(self, blames_unclear: bool) -> Outcome {
+    fn into_outcome(self, unclear: UnclearMeans) -> Outcome {
         let mut outcome = Outcome { delivered: self.delivered, ..Outcome::default() };
         for (notice, error) in self.failed {
             let text = error.message.chars().filter(|letter| !letter.is_control()).take(MAX_ERROR_CHARACTERS).collect();
-            if is_refusal(&error, blames_unclear) {
+            if is_refusal(&error, unclear) {
                 outcome.refused.push(Hold::new(notice, Some(text)));
             } else {
                 outcome.undelivered.push(notice.sequence);
@@ -172,17 +187,18 @@ impl Attempts<'_> {
     }
 }
 
-const fn is_refusal(error: &SendError, blames_unclear: bool) -> bool {
+const fn is_refusal(error: &SendError, unclear: UnclearMeans) -> bool {
     match error.kind {
         SendErrorKind::Refused => true,
-        SendErrorKind::Unclear => blames_unclear,
+        SendErrorKind::Unclear => matches!(unclear, UnclearMeans::Refusal),
         SendErrorKind::Unavailable => false,
     }
 }
 
 /// The events of each key. The key with the oldest event comes first.
-fn by_key(notices: &[Notice]) -> Vec<Vec<&Notice>> {
-    let (mut places, mut keys) = (BTreeMap::new(), Vec::new());
+fn group_by_key(notices: &[Notice]) -> Vec<Vec<&Notice>> {
+    let mut places = BTreeMap::new();
+    let mut keys = Vec::new();
     for notice in notices {
         let place = *places.entry((notice.path.key.as_str(), notice.path.bucket.as_str())).or_insert(keys.len());
         keys.resize_with(places.len(), Vec::new);
