@@ -24,6 +24,8 @@
 
 mod entry;
 mod field;
+#[cfg(test)]
+mod format_tests;
 mod text;
 
 #[cfg(test)]

@@ -22,6 +22,8 @@
 
 mod contents;
 mod expiry;
+#[cfg(test)]
+mod format_tests;
 mod moves;
 mod redundancy;
 mod request;

@@ -5,6 +5,8 @@
 //!
 //! Writers count nothing, so that they share no row. API servers drop the [excess](OutboxRequest::Excess) every few seconds.
 
+#[cfg(test)]
+mod format_tests;
 mod held;
 mod notice;
 mod replicas;

@@ -19,6 +19,8 @@
 //! Times are milliseconds since 1970 by the catalog's clock. An access key also has `metrics`, unless it sees all of them.
 
 mod couriers;
+#[cfg(test)]
+mod format_tests;
 mod identities;
 mod leases;
 mod runs;

@@ -3,6 +3,9 @@
 //! The text of an entry is a digest of its key in 16 hexadecimal digits, and then its [`Change`] as a JSON array. Catalogs have an
 //! index of these digests. The array may end with an object, which schema 15 has added.
 
+#[cfg(test)]
+mod format_tests;
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString as _};
