@@ -11,7 +11,10 @@
 //! A version was *present* at a time if it was written by then, and was not kept then. The highest present version of each key
 //! makes the view of a bucket, which is read through [`Bucket::at`](crate::object::Bucket::at).
 //!
-//! All logic is here, over [`Tables`]. A catalog carries out a request in one transaction, like this:
+//! The *readers* of a bucket are those who want its events: its history, its targets and its listeners.
+//!
+//! All logic is here, and works on the [`Tables`] that each catalog implements.
+//! A catalog carries out a request in one transaction, like this:
 //!
 //! | request | the catalog calls |
 //! |---|---|
@@ -29,7 +32,6 @@ mod redundancy;
 mod request;
 mod restore;
 mod tables;
-
 mod undo;
 mod view;
 mod watch;
@@ -81,7 +83,7 @@ pub(crate) fn is_change(request: &CatalogRequest) -> bool {
     )
 }
 
-/// How a bucket with readers loses a version that is beyond its limit.
+/// Returns the request that removes a version beyond its bucket's limit of old versions, for a bucket with readers.
 #[must_use]
 pub fn removal_by_limit(path: &ObjectPath, version: Version) -> CatalogRequest {
     let request = CatalogRequest::RemoveVersion { path: path.clone(), version };
@@ -138,7 +140,7 @@ pub async fn answer<T: Tables>(
     Ok(answer.into())
 }
 
-/// The outcome of a procedure over tables that never make it wait.
+/// Runs a procedure to its end, on tables that never make it wait.
 ///
 /// # Panics
 /// If they do.

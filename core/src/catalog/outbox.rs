@@ -3,7 +3,10 @@
 //! The transaction of a change adds an [`Entry`] to each [`Queue`] that wants it. A reader takes the oldest entries, and removes
 //! exactly those that it has passed on. A cursor would miss some, because sequences of different keys commit out of order.
 //!
-//! Writers count nothing, so that they share no row. API servers drop the [excess](OutboxRequest::Excess) every few seconds.
+//! A *listener* is an API server whose clients are listening for events.
+//!
+//! Writers do not count a queue's entries, so that they do not all update one row.
+//! API servers drop the [excess](OutboxRequest::Excess) every few seconds.
 
 #[cfg(test)]
 mod format_tests;
@@ -37,6 +40,9 @@ pub const LISTENER_LEASE: Duration = Duration::from_secs(30);
 
 /// The most entries that one request names as excess.
 const MAX_EXCESS: usize = 10_000;
+
+/// The range of all sequences that a database can store.
+const ALL_SEQUENCES: (u64, u64) = (0, i64::MAX.unsigned_abs());
 
 /// For whom entries wait. Catalogs store its text.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,7 +101,7 @@ pub struct TargetReport {
     pub id: TargetId,
     /// `None` if this server does not know where it is.
     pub target: Option<Arc<Target>>,
-    /// Otherwise it is from the variables.
+    /// Whether the target is stored in the catalog. Otherwise it is configured by environment variables.
     pub is_stored: bool,
     pub backlog: Option<Backlog>,
     /// Why the backlog was not delivered at the last attempt.
@@ -205,6 +211,8 @@ pub struct Audience {
 }
 
 impl Audience {
+    /// Reads the bucket's notification rules, replication rules and listeners.
+    ///
     /// # Errors
     /// If the tables fail.
     pub async fn of<T: Tables>(tables: &mut T, settings: &BucketSettings) -> Result<Self, T::Error> {
@@ -226,18 +234,18 @@ impl Audience {
     /// # Errors
     /// If the tables fail.
     pub async fn tell<T: Tables>(&self, tables: &mut T, event: &Event, record: &VersionRecord) -> Result<(), T::Error> {
-        let mut told = Vec::new();
+        let kind = notice::kind_of(event);
+        let mut notified_targets = Vec::new();
         for rule in &self.rules {
-            if !told.contains(&&rule.target)
-                && let Some(name) =
-                    rule.filter.name_of(notice::kind_of(event), event.cause.source, event.path.key.as_str())
+            if !notified_targets.contains(&&rule.target)
+                && let Some(name) = rule.filter.name_of(kind, event.cause.source, event.path.key.as_str())
             {
-                told.push(&rule.target);
+                notified_targets.push(&rule.target);
                 tables.enqueue(&rule.target.to_string(), notice::entry(event, record, name, &rule.id)).await?;
             }
         }
         for feed in &self.feeds {
-            feed.tell(tables, event).await?;
+            feed.enqueue(tables, event).await?;
         }
         for queue in &self.listeners {
             tables.enqueue(queue, notice::entry(event, record, "", "")).await?;
@@ -268,13 +276,14 @@ pub async fn answer<T: history::Tables>(
         }
         OutboxRequest::Backlogs => {
             let queues = tables.backlogs().await?;
-            OutboxAnswer::Backlogs(Backlogs::of(now, &queues, &tables.listeners(None).await?))
+            let listeners = tables.listeners(None).await?;
+            OutboxAnswer::Backlogs(Backlogs::summarize(now, &queues, &listeners))
         }
         OutboxRequest::Listen { id, buckets } => {
             let queue = Queue::Listener(*id).to_string();
             let names: Vec<_> = buckets.iter().map(|bucket| bucket.as_ref().map_or("", Bucket::as_str)).collect();
             if names.is_empty() {
-                tables.dequeue(&queue, &[(0, i64::MAX.unsigned_abs())]).await?;
+                tables.dequeue(&queue, &[ALL_SEQUENCES]).await?;
             }
             OutboxAnswer::Holds(tables.set_listener(&queue, &names, now + LISTENER_LEASE).await?)
         }
@@ -288,11 +297,13 @@ pub async fn answer<T: history::Tables>(
     Ok(answer.into())
 }
 
+/// Joins consecutive sequences into ranges that include both ends.
 fn ranges_of(mut sequences: Vec<u64>) -> Vec<(u64, u64)> {
     sequences.sort_unstable();
     sequences.chunk_by(|one, next| next - one <= 1).filter_map(|run| Some((*run.first()?, *run.last()?))).collect()
 }
 
+/// Carries out [`OutboxRequest::Announce`].
 async fn announce<T: history::Tables>(
     tables: &mut T,
     target: &TargetId,
@@ -309,7 +320,8 @@ async fn announce<T: history::Tables>(
         let mut rows = tables.live(&ObjectPath { bucket: bucket.clone(), key: key.clone() }, None).await?;
         rows.retain(|row| row.held.record.written >= since);
         for row in rows {
-            let (record, cause) = (&row.held.record, Cause::of(Source::Recovery));
+            let record = &row.held.record;
+            let cause = Cause::of(Source::Recovery);
             let mut event = row.event(versioning, EventKind::of_write(record, versioning), record.written, &cause);
             event.sequence = tables.next_sequence().await?;
             audience.tell(tables, &event, record).await?;
@@ -319,7 +331,7 @@ async fn announce<T: history::Tables>(
 }
 
 impl Backlogs {
-    fn of(now: WallTime, queues: &[(String, Backlog)], listeners: &[Listener]) -> Self {
+    fn summarize(now: WallTime, queues: &[(String, Backlog)], listeners: &[Listener]) -> Self {
         let mut targets = BTreeMap::new();
         let mut held = BTreeMap::new();
         for (queue, backlog) in queues {

@@ -1,30 +1,19 @@
-//! The entries of the change log, and how they are read from a catalog.
+//! The entries of the change log.
 
-use crate::auth::identity::Identity;
-use crate::catalog::history::{Neighbours, Whereabouts};
-use crate::cluster::inventory::CommittedBlob;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use alloc::vec::Vec;
 
-use futures_util::future::{BoxFuture, try_join_all};
-
-use super::{Change, ChangePage, KEPT_FOR, Subject};
-use crate::auth::access_key::AccessKey;
+use super::{Change, KEPT_FOR, Subject};
+use crate::auth::identity::Identity;
 use crate::base::time::WallTime;
-use crate::catalog::query::{self, Query};
+use crate::catalog::history::Whereabouts;
 use crate::catalog::settings_copy::Series;
-use crate::catalog::version_listing::WhichVersion;
-use crate::catalog::{
-    BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Completion, Found, State, Upload, UploadRecord,
-    VersionRecord, share,
-};
+use crate::catalog::{BucketSettings, Completion, State, UploadRecord, VersionRecord};
+use crate::cluster::inventory::CommittedBlob;
 use crate::object::origin::Origin;
-use crate::object::{Bucket, Version, VersionLabel};
-
-/// How many subjects are read concurrently.
-const AT_A_TIME: usize = 8;
+use crate::object::{Bucket, Version};
 
 /// The entries that one blob holds.
 ///
@@ -32,7 +21,7 @@ const AT_A_TIME: usize = 8;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Batch {
-    /// That of the catalog's [copy of the settings](crate::catalog::settings_copy). It tells the buckets and keys of a lost
+    /// The series of the catalog's [copy of the settings](crate::catalog::settings_copy). It tells the buckets and keys of a lost
     /// catalog from those of an empty one that was used in its place.
     pub series: Option<Series>,
     pub entries: Vec<Entry>,
@@ -95,7 +84,7 @@ impl Fact {
         sealed.as_deref()
     }
 
-    /// The last two are about a delete marker.
+    /// Returns the fact for a version. `is_null` and `origin` count only for a delete marker.
     pub(crate) fn of_version(record: VersionRecord, is_null: bool, origin: Option<Origin>) -> Self {
         match origin {
             _ if record.state != State::Tombstone => Self::Version(record),
@@ -147,9 +136,9 @@ impl Entry {
             (Fact::Gone, Subject::Version { path, .. }) if versioned.contains(&path.bucket) => is_old,
             // Whatever has displaced the version tells that it is gone.
             (Fact::Gone, Subject::Version { .. } | Subject::VersionField { .. } | Subject::Sharing { .. }) => true,
-            // The window of its bucket tells that.
+            // The bucket's undo window shows that the version has expired.
             (Fact::Gone, Subject::Kept { .. }) => true,
-            // The entry about the whole bucket tells that.
+            // The entry about the whole bucket shows that the field is gone.
             (Fact::Gone, Subject::BucketField { .. }) => true,
             // No backup may bring back a key that was revoked.
             (Fact::Gone, Subject::Key(_) | Subject::Identity(_)) => false,
@@ -158,117 +147,4 @@ impl Entry {
             (Fact::NullMarker(_) | Fact::ForeignMarker { .. } | Fact::Identity(_) | Fact::Kept(_), _) => false,
         }
     }
-}
-
-/// The catalog that entries are read from.
-pub(crate) trait Source: Sync {
-    fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>>;
-
-    /// Encrypts an access key, if that is possible.
-    fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>>;
-
-    /// Encrypts a text with a secret, if that is possible.
-    fn seal_text(&self, _: String) -> BoxFuture<'_, Option<String>> {
-        Box::pin(core::future::ready(None))
-    }
-}
-
-/// Reads the subjects of a page as they are now.
-///
-/// # Errors
-/// If the catalog fails.
-pub(crate) async fn entries_of(page: &ChangePage, source: &impl Source) -> Result<Vec<Entry>, CatalogFailure> {
-    let mut entries = Vec::with_capacity(page.changes.len());
-    for some in page.changes.chunks(AT_A_TIME) {
-        entries.extend(try_join_all(some.iter().map(|change| entry_of(change, page.is_partial, source))).await?);
-    }
-    Ok(entries)
-}
-
-async fn entry_of(change: &Change, is_partial: bool, source: &impl Source) -> Result<Entry, CatalogFailure> {
-    let mut entry = Entry::new(change.clone(), fact_of(&change.subject, is_partial, source).await?);
-    let (path, completed) = match (&change.subject, &entry.fact) {
-        (Subject::Kept { id, key, .. }, Fact::Kept(_)) => (id.path(key.clone()), None),
-        (Subject::Removal { path, .. }, Fact::GoneAfter(_)) => (path.clone(), None),
-        (_, Fact::Completion(completion)) => (completion.record.path.clone(), Some(completion.made.version)),
-        _ => return Ok(entry),
-    };
-    let latest = fetch(source, query::version(path.clone(), None)).await?.map(|found| found.record.label());
-    entry.labels.extend(latest);
-    if completed.is_some() && completed != latest.map(|latest| latest.version) {
-        entry.labels.extend(fetch(source, query::version(path, completed)).await?.map(|found| found.record.label()));
-    }
-    Ok(entry)
-}
-
-async fn fact_of(subject: &Subject, is_partial: bool, source: &impl Source) -> Result<Fact, CatalogFailure> {
-    let version = |found: Option<Found>| found.map(|found| Fact::Version(found.record));
-    let fact = match subject.clone() {
-        Subject::All | Subject::Deletion { .. } | Subject::Void(_) => None,
-        Subject::Kept { id, key, version, written } => {
-            let found = fetch(source, query::history::locate(id, key, VersionLabel { version, written }))
-                .await?
-                .unwrap_or_default();
-            let without_gaps =
-                |found| if is_partial { Whereabouts { neighbours: Neighbours::default(), ..found } } else { found };
-            found.map(|found| Fact::Kept(without_gaps(found).into()))
-        }
-        Subject::DeletedBucket(id) => {
-            fetch(source, query::history::deleted_bucket(id)).await?.unwrap_or_default().map(Fact::Bucket)
-        }
-        Subject::Removal { .. } if is_partial => None,
-        Subject::Removal { path, version, .. } => {
-            let earlier = fetch(source, query::versions(path, Some(version), 1)).await?;
-            Some(Fact::GoneAfter(earlier.first().map(|record| record.version)))
-        }
-        Subject::Bucket(bucket) | Subject::BucketField { bucket, .. } => {
-            fetch(source, query::bucket_configuration(bucket)).await?.map(Fact::Bucket)
-        }
-        Subject::Key(id) => match fetch(source, query::access_keys(Some(id))).await?.pop() {
-            Some(key) => Some(Fact::Key(LoggedKey { is_enabled: key.is_enabled, sealed: source.seal(key).await })),
-            None => None,
-        },
-        Subject::Identity(name) => match fetch(source, query::identities(Some(&name))).await?.pop() {
-            Some((_, identity)) if identity.has_secret() => {
-                Some(Fact::Identity(LoggedIdentity::Sealed(source.seal_text(identity.to_json().to_string()).await)))
-            }
-            found => found.map(|(_, identity)| Fact::Identity(LoggedIdentity::Plain(identity.into()))),
-        },
-        Subject::Version { path, version: number } | Subject::VersionField { path, version: number, .. } => {
-            match fetch(source, query::version(path.clone(), Some(number))).await? {
-                Some(Found { record, .. }) if record.state == State::Tombstone => {
-                    let which = WhichVersion::Number(number);
-                    let found = match fetch(source, query::origins::find(path.clone(), which)).await? {
-                        // The catalog of another program answers only this.
-                        None => fetch(source, query::listed_version(path, which)).await?.map(|listed| (listed, None)),
-                        found => found,
-                    };
-                    let found = found.filter(|(listed, origin)| listed.is_null || origin.is_some());
-                    found.map(|(listed, origin)| Fact::of_version(record, listed.is_null, origin))
-                }
-                found => version(found),
-            }
-        }
-        Subject::Upload(id) => match fetch(source, query::upload(id)).await? {
-            Some(Upload { record, ended: None, .. }) => Some(Fact::Upload(record.into())),
-            Some(Upload { record, ended: Some(ended), completed, .. }) => {
-                completed.map(|made| Fact::Completion(Box::new(Completion { record, ended, made })))
-            }
-            None => None,
-        },
-        Subject::Sharing { pieces, .. } => match share::part_in(&pieces) {
-            Some(path) => version(fetch(source, query::version(path, None)).await?),
-            None => None,
-        },
-    };
-    Ok(fact.unwrap_or(Fact::Gone))
-}
-
-/// Asks the catalog of the source.
-///
-/// # Errors
-/// If the catalog fails.
-pub(crate) async fn fetch<T>(source: &impl Source, query: Query<T>) -> Result<T, CatalogFailure> {
-    let (request, answer) = query.split();
-    answer.of(source.ask(request).await?)
 }

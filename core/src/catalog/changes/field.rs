@@ -42,7 +42,9 @@ impl BucketField {
             Self::Versioning => to.record.versioning = from.record.versioning,
             Self::Setting(name) => {
                 to.values.remove(name);
-                to.values.extend(from.values.get(name).map(|value| (name.clone(), value.clone())));
+                if let Some(value) = from.values.get(name) {
+                    to.values.insert(name.clone(), value.clone());
+                }
             }
         }
         BucketSettings::new(to.record, to.values)

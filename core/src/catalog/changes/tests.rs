@@ -3,6 +3,7 @@ use alloc::string::{String, ToString as _};
 use proptest::prelude::*;
 
 use super::*;
+use crate::catalog::CatalogAnswer;
 use crate::catalog::model::Catalog;
 
 const BATCH: &str = include_str!("../../../../fuzz/corpus/blob_texts/changes");

@@ -38,6 +38,7 @@ pub struct PastKey {
     pub is_deleted: bool,
 }
 
+/// Returns `None` if the bucket has no view at that time.
 pub(super) async fn page<T: Tables>(tables: &mut T, query: &ContentsQuery) -> Result<Option<ContentsPage>, T::Error> {
     // The content is read through the view, so that must show the same bucket.
     let viewed = window::find_at(tables, &query.id.bucket, query.at).await?;
@@ -51,7 +52,7 @@ pub(super) async fn page<T: Tables>(tables: &mut T, query: &ContentsQuery) -> Re
         let present = view::present_versions(tables, &id, &key, None, query.at).await?;
         let amendments = tables.amendments(&id, &key, query.at).await?;
         let objects = present.into_iter().filter(Row::is_object);
-        let versions: Vec<_> = objects.map(|row| view::before(&amendments, row.held.record)).collect();
+        let versions: Vec<_> = objects.map(|row| view::before_amendments(&amendments, row.held.record)).collect();
         if !versions.is_empty() {
             keys.push(PastKey { key, versions, is_deleted: highest.stored().is_none() });
         }

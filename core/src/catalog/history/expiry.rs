@@ -1,7 +1,7 @@
-//! Drops what a window has passed, or an operator purges.
+//! Drops the events and kept versions that are older than their undo window, or that an operator purges.
 //!
 //! A window must pass twice: by the catalog's clock, and in time that servers have run. So no jump of a clock ends it early.
-//! First the beginning of the history moves on, and then all before it goes.
+//! Expiry first moves the beginning of the history forward, and then drops everything before it.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -22,16 +22,21 @@ pub const TICK: Duration = Duration::from_secs(2);
 pub const MAX_TICK: Duration = Duration::from_secs(5);
 
 /// How many versions one request drops. Other writers may have to wait for it.
-const AT_A_TIME: usize = 250;
+const VERSIONS_PER_REQUEST: usize = 250;
 
-/// In so many steps, the beginning of a history moves through one window. Each step changes a setting.
+const EVENTS_PER_REQUEST: usize = 8 * VERSIONS_PER_REQUEST;
+
+/// The beginning of a history moves at most about this often per window, because each step changes a setting.
 const STEPS: u32 = 100;
 
 const END_OF_TIME: WallTime = WallTime::from_millis(u64::MAX);
 
+/// Advances the time that servers have run to what one of them claims, but by at most [`MAX_TICK`].
 pub(super) async fn tick<T: Tables>(tables: &mut T, claimed: Duration) -> Result<HistoryAnswer, T::Error> {
     let before = tables.clocks().await?.ran;
-    let ran = Duration::from_millis((WallTime::EPOCH + claimed.clamp(before, before + MAX_TICK)).as_millis());
+    let limited = claimed.clamp(before, before + MAX_TICK);
+    // Catalogs store whole milliseconds.
+    let ran = Duration::from_millis((WallTime::EPOCH + limited).as_millis());
     tables.note_ran(ran).await?;
     Ok(HistoryAnswer::Ran(ran))
 }
@@ -41,8 +46,8 @@ pub(super) async fn expire<T: Tables>(tables: &mut T, now: WallTime, id: &Bucket
     if !tables.is_whole().await? {
         return Ok(nothing);
     }
-    // As a rule there is nothing to do, and writers need not wait.
-    let (changed, until) = due(tables, now, id).await?;
+    // Usually there is nothing to do. So this is checked first without the lock, for which writers would have to wait.
+    let Due { changed, until } = due(tables, now, id).await?;
     if changed.is_none()
         && tables.first_event(id, until, Duration::ZERO).await?.is_none()
         && tables.kept(KeptQuery::Gone { id, prefix: "", until, limit: 1 }).await?.is_empty()
@@ -50,23 +55,29 @@ pub(super) async fn expire<T: Tables>(tables: &mut T, now: WallTime, id: &Bucket
         return Ok(nothing);
     }
     tables.hold(&id.bucket).await?;
-    let (changed, until) = due(tables, now, id).await?;
+    let Due { changed, until } = due(tables, now, id).await?;
     if let Some((settings, window)) = changed {
         window::store(tables, &settings, &window).await?;
     }
     drop_some(tables, id, "", until).await
 }
 
-/// The window if it changes, and until when its history goes.
-async fn due<T: Tables>(
-    tables: &mut T,
-    now: WallTime,
-    id: &BucketId,
-) -> Result<(Option<(BucketSettings, Window)>, WallTime), T::Error> {
-    let Some((settings, before)) = window::find(tables, id).await? else { return Ok((None, END_OF_TIME)) };
-    let (ran, mut window) = (tables.clocks().await?.ran, before.clone());
+/// What expiry has to do for one bucket.
+struct Due {
+    /// The window to store, if it changes.
+    changed: Option<(BucketSettings, Window)>,
+    /// The history is dropped up to this time.
+    until: WallTime,
+}
+
+async fn due<T: Tables>(tables: &mut T, now: WallTime, id: &BucketId) -> Result<Due, T::Error> {
+    let Some((settings, before)) = window::find(tables, id).await? else {
+        return Ok(Due { changed: None, until: END_OF_TIME });
+    };
+    let ran = tables.clocks().await?.ran;
+    let mut window = before.clone();
     let has_passed = |moment: &mut Moment| {
-        // A recovered catalog counts anew.
+        // A recovered catalog counts its running time from zero again, so the stored moment may lie ahead of it.
         moment.ran = moment.ran.min(ran);
         moment.time + before.length <= now && moment.ran + before.length + MAX_TICK <= ran
     };
@@ -78,7 +89,8 @@ async fn due<T: Tables>(
         window.hold.take_if(|hold| has_passed(&mut hold.asked));
     }
     if window.deleted.as_mut().is_some_and(has_passed) || window.length.is_zero() {
-        return Ok((Some((settings, Window { length: Duration::ZERO, ..window })), END_OF_TIME));
+        let ended = Window { length: Duration::ZERO, ..window };
+        return Ok(Due { changed: Some((settings, ended)), until: END_OF_TIME });
     }
     let oldest = tables.first_event(id, END_OF_TIME, Duration::ZERO).await?.filter(|oldest| *oldest > window.since);
     // The search for the first young event passes all old ones, so it waits until the last step is dropped and the next is due.
@@ -91,10 +103,12 @@ async fn due<T: Tables>(
         }
     }
     let until = window.since;
-    Ok(((window != before).then_some((settings, window)), until))
+    let changed = (window != before).then_some((settings, window));
+    Ok(Due { changed, until })
 }
 
-/// The history is whole from its last dropped event on. A later time could be that of a clock that is far ahead.
+/// Returns the time of the last event before `end`, from which on the history stays complete. `end` itself is not used for that,
+/// because it could come from a clock that is far ahead.
 async fn last_before<T: Tables>(
     tables: &mut T,
     id: &BucketId,
@@ -118,8 +132,9 @@ pub(super) async fn purge<T: Tables>(
     };
     let since =
         if prefix.is_empty() { &mut window.since } else { window.purged.entry(prefix.into()).or_insert(window.since) };
-    if let Some(last) =
-        last_before(tables, id, prefix, until + Duration::from_millis(1)).await?.filter(|last| *last > *since)
+    let last_purged = last_before(tables, id, prefix, until + Duration::from_millis(1)).await?;
+    if let Some(last) = last_purged
+        && last > *since
     {
         *since = last;
         window::store(tables, &settings, &window).await?;
@@ -130,14 +145,14 @@ pub(super) async fn purge<T: Tables>(
     drop_some(tables, id, prefix, until).await
 }
 
-/// Otherwise no later object tells a recovery when this version went, and views would show it until the next write.
+/// Whether a write has displaced the version. If not, no later object tells a recovery when this version left, and views would
+/// show it until the next write.
 async fn was_overwritten<T: Tables>(tables: &mut T, Kept { id, row, gone }: &Kept) -> Result<bool, T::Error> {
-    let after = WallTime::from_millis(gone.as_millis().saturating_sub(1));
-    let before = Some((*gone + Duration::from_millis(1), 0));
-    let query = EventQuery { keys: Keys::One(row.held.path.key.clone()), after, before, limit: 1 };
+    let query = EventQuery::last_at(row.held.path.key.clone(), *gone);
     Ok(tables.events(id, &query).await?.iter().any(|event| event.kind == EventKind::Written))
 }
 
+/// Drops one batch of the kept versions up to this time. The events follow when no such versions are left.
 async fn drop_some<T: Tables>(
     tables: &mut T,
     id: &BucketId,
@@ -145,7 +160,7 @@ async fn drop_some<T: Tables>(
     until: WallTime,
 ) -> Result<HistoryAnswer, T::Error> {
     let bucket = tables.settings(&id.bucket).await?.map(|live| live.record).filter(|live| BucketId::of(live) == *id);
-    let dropped = tables.kept(KeptQuery::Gone { id, prefix, until, limit: AT_A_TIME }).await?;
+    let dropped = tables.kept(KeptQuery::Gone { id, prefix, until, limit: VERSIONS_PER_REQUEST }).await?;
     for kept in &dropped {
         tables.release(kept, true).await?;
         let HeldBlob { path, record, .. } = &kept.row.held;
@@ -156,15 +171,16 @@ async fn drop_some<T: Tables>(
             }
             continue;
         };
-        // A copy that is left somewhere must not come back in a recovery. Without old versions, a later object sees to that.
+        // A copy that is left on some disk must not come back in a recovery, so the removal is logged. That is unnecessary if the
+        // bucket keeps no old versions and a later object has overwritten this one.
         let live = if bucket.retention.keeps(1) { Vec::new() } else { tables.live(path, None).await? };
-        if !live.last().is_some_and(|row: &Row| row.is_object() && row.held.record.version > record.version)
-            || !was_overwritten(tables, kept).await?
-        {
+        let has_later_object =
+            live.last().is_some_and(|row: &Row| row.is_object() && row.held.record.version > record.version);
+        if !has_later_object || !was_overwritten(tables, kept).await? {
             tables.mark(kept.row.removal()).await?;
         }
     }
-    let has_more =
-        dropped.len() == AT_A_TIME || tables.drop_events(id, prefix, until, 8 * AT_A_TIME).await? == 8 * AT_A_TIME;
+    let has_more = dropped.len() == VERSIONS_PER_REQUEST
+        || tables.drop_events(id, prefix, until, EVENTS_PER_REQUEST).await? == EVENTS_PER_REQUEST;
     Ok(HistoryAnswer::Dropped(dropped.iter().collect(), has_more))
 }

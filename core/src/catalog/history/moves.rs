@@ -32,8 +32,11 @@ impl Row {
 
     /// The id by which S3 clients know it. `None` for `null`.
     pub(crate) fn id(&self, rules: VersionRules) -> Option<String> {
-        let foreign = self.origin().and_then(|origin| Some(origin.foreign_id()?.as_str().into()));
-        (!self.is_null(rules)).then(|| foreign.unwrap_or_else(|| self.held.record.version.to_string()))
+        if self.is_null(rules) {
+            return None;
+        }
+        let foreign_id = self.origin().and_then(|origin| Some(origin.foreign_id()?.as_str().into()));
+        Some(foreign_id.unwrap_or_else(|| self.held.record.version.to_string()))
     }
 
     /// Whether it is an object, or may have hidden one. Other tombstones only serve a recovery.
@@ -51,11 +54,11 @@ impl Row {
     }
 
     pub(crate) fn event(&self, rules: VersionRules, kind: EventKind, time: WallTime, cause: &Arc<Cause>) -> Event {
-        let event = Event::about(&self.held.path, (&self.held.record, !self.is_null(rules)), kind, time, cause);
-        Event { origin: self.origin(), ..event }
+        let event = Event::about(&self.held.path, &self.held.record, kind, time, cause);
+        Event { has_id: !self.is_null(rules), origin: self.origin(), ..event }
     }
 
-    /// The subject which says that it is gone for good.
+    /// The subject which says that it is permanently removed.
     pub(super) fn removal(&self) -> Subject {
         let HeldBlob { path, record, .. } = &self.held;
         Subject::Removal {
@@ -84,14 +87,14 @@ pub(super) async fn bring_back<T: Tables>(tables: &mut T, kept: &Kept) -> Result
     let held = &kept.row.held;
     tables.release(kept, false).await?;
     tables.ask(&CatalogRequest::Restore { versions: alloc::vec![held.clone()] }).await?;
-    for change in
-        origins::restore_marker(&held.path, held.record.version, &kept.row.marker_properties().unwrap_or_default())
-    {
+    let marker_properties = kept.row.marker_properties().unwrap_or_default();
+    for change in origins::restore_marker(&held.path, held.record.version, &marker_properties) {
         tables.ask(&change).await?;
     }
     tables.mark(kept.row.subject(&kept.id)).await
 }
 
+/// Finds a version among the live and the kept ones, and reads what its entry in the change log must say.
 pub(super) async fn locate<T: Tables>(
     tables: &mut T,
     id: &BucketId,
@@ -112,9 +115,10 @@ pub(super) async fn locate<T: Tables>(
             .map(|kept| (kept.row, Some(kept.gone)));
     }
     let Some((Row { held, is_null_marker, marker_origin }, gone)) = found else { return Ok(None) };
-    let exists =
+    // The live versions under this path may belong to a later bucket with the same name.
+    let bucket_exists =
         gone.is_none() || tables.settings(&id.bucket).await?.is_some_and(|live| BucketId::of(&live.record) == *id);
-    let neighbours = if exists { tables.neighbours(&path, version).await? } else { Neighbours::default() };
+    let neighbours = if bucket_exists { tables.neighbours(&path, version).await? } else { Neighbours::default() };
     let absences = tables.absences(id, key, version).await?;
     Ok(Some(Whereabouts { record: held.record, is_null_marker, marker_origin, gone, absences, neighbours }))
 }

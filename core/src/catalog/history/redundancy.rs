@@ -37,6 +37,7 @@ impl SetRedundancy {
         Self { is_forced: true, ..Self::new(change, settings, BTreeSet::new()) }
     }
 
+    /// Whether the change applies to this bucket. A change of the store's setting applies to all that have none of their own.
     fn affects(&self, settings: &BucketSettings, window: &Window) -> bool {
         match self.change.bucket {
             Some(_) => window.deleted.is_none() || self.is_forced,
@@ -60,8 +61,11 @@ impl SetRedundancy {
         if is_safe || self.is_forced {
             return None;
         }
-        let repeated = window.hold.filter(|_| before == after);
-        Some(repeated.unwrap_or(Hold { keeps, asked: now }))
+        // Repeating the same request does not restart the wait.
+        if before == after && window.hold.is_some() {
+            return window.hold;
+        }
+        Some(Hold { keeps, asked: now })
     }
 }
 
@@ -90,9 +94,10 @@ pub(super) async fn set<T: Tables>(
             // The settings of a deleted bucket are stored together with its window.
             let sets_deleted = window.deleted.is_some() && change.bucket.is_some();
             if sets_deleted {
-                let value = change.to.and_then(|to| to.to_string().parse().ok());
                 settings.values.remove(Settings::OF_BUCKET);
-                settings.values.extend(value.map(|value| (change.setting_name(), value)));
+                if let Some(value) = change.to.and_then(|to| to.to_string().parse().ok()) {
+                    settings.values.insert(change.setting_name(), value);
+                }
                 answer = HistoryAnswer::Done;
             }
             if sets_deleted || hold != window.hold {

@@ -43,7 +43,7 @@ pub enum HistoryRequest {
     },
     /// Changes a setting of redundancy. Buckets with a window keep a stronger one until the window has passed.
     SetRedundancy(SetRedundancy),
-    /// Brings a deleted bucket back, empty, with its settings. These get another value, or none.
+    /// Brings a deleted bucket back, empty, with its settings. Those in `instead` get another value, or none.
     Revive {
         id: BucketId,
         instead: Vec<(SettingName, Option<SettingValue>)>,
@@ -61,6 +61,7 @@ pub enum HistoryRequest {
         columns: u32,
     },
     Undo(Undo),
+    /// Lists the versions that a bucket had at some time.
     Contents(ContentsQuery),
     /// Raises the time that servers have run to this, and tells it.
     Tick {
@@ -236,13 +237,13 @@ pub struct Whereabouts {
 /// Something that a recovery has found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Recovered {
-    /// With whether the log lacks it.
+    /// A kept version, and whether the change log lacks it.
     Kept(Kept, bool),
     /// If the catalog keeps this blob, it forgets it, so that it can be restored.
     Returned(BlobId),
     /// If the catalog keeps this blob, it is garbage.
     Dropped(BlobId),
-    /// Unless the catalog has it. It gets a new sequence.
+    /// An event, which is added with a new sequence unless the catalog already has it.
     Event(BucketId, Event),
     /// The settings of a deleted bucket, or that it needs none any more.
     Deleted(BucketId, Option<BucketSettings>),

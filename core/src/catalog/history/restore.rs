@@ -2,11 +2,9 @@
 
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use super::request::{HistoryAnswer, Recovered};
-use super::tables::{BucketId, EventQuery, Kept, KeptQuery, Keys, Tables};
-use crate::base::time::WallTime;
+use super::tables::{BucketId, EventQuery, Kept, KeptQuery, Tables};
 use crate::catalog::changes::bucket_to_json;
 use crate::catalog::{CatalogRequest, HeldBlob};
 use crate::object::event::Event;
@@ -22,10 +20,11 @@ pub(super) async fn recover<T: Tables>(tables: &mut T, all: &[Recovered]) -> Res
             }
             Recovered::Returned(blob) | Recovered::Dropped(blob) => {
                 for kept in tables.kept(KeptQuery::Blobs(&[*blob])).await? {
-                    tables.release(&kept, matches!(recovered, Recovered::Dropped(_))).await?;
+                    let as_garbage = matches!(recovered, Recovered::Dropped(_));
+                    tables.release(&kept, as_garbage).await?;
                 }
             }
-            Recovered::Event(id, event) if has(tables, id, event).await? => {}
+            Recovered::Event(id, event) if has_event(tables, id, event).await? => {}
             Recovered::Event(id, event) => {
                 let sequence = tables.next_sequence().await?;
                 tables.add_event(id, &Event { sequence, ..event.clone() }).await?;
@@ -39,6 +38,7 @@ pub(super) async fn recover<T: Tables>(tables: &mut T, all: &[Recovered]) -> Res
     Ok(HistoryAnswer::Done)
 }
 
+/// Keeps a recovered version. If the catalog already has its blob, as kept or as live, that is replaced and its holders stay.
 async fn keep<T: Tables>(tables: &mut T, kept: &Kept) -> Result<(), T::Error> {
     let HeldBlob { path, record, .. } = &kept.row.held;
     let mut held = Vec::new();
@@ -52,13 +52,14 @@ async fn keep<T: Tables>(tables: &mut T, kept: &Kept) -> Result<(), T::Error> {
         held = live.held.holders;
     }
     tables.keep(kept).await?;
-    // Some of these may not have been read.
+    // The recovery may not have read all data servers that the catalog knew as holders.
     tables.ask(&CatalogRequest::NoteHolders { blob: record.blob, held, gone: Vec::new() }).await?;
     tables.use_number(path, record.version).await
 }
 
-/// Whether the history has this return, or else any event of the key at that time.
-async fn has<T: Tables>(
+/// Whether the history already has this event. The return of a version must match exactly. For other events, any event of the
+/// key at that time counts.
+async fn has_event<T: Tables>(
     tables: &mut T,
     id: &BucketId,
     Event { path, time, version, gone, .. }: &Event,
@@ -66,7 +67,5 @@ async fn has<T: Tables>(
     if let Some(gone) = gone {
         return Ok(tables.absences(id, &path.key, *version).await?.contains(&(*gone, *time)));
     }
-    let (after, before) =
-        (WallTime::from_millis(time.as_millis().saturating_sub(1)), Some((*time + Duration::from_millis(1), 0)));
-    Ok(!tables.events(id, &EventQuery { keys: Keys::One(path.key.clone()), after, before, limit: 1 }).await?.is_empty())
+    Ok(!tables.events(id, &EventQuery::last_at(path.key.clone(), *time)).await?.is_empty())
 }

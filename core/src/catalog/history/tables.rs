@@ -14,7 +14,7 @@ use crate::object::event::{Event, EventKind};
 use crate::object::origin::{Origin, OriginId};
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};
 
-/// One bucket among all that have had its name.
+/// Identifies one bucket among all that have had the same name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BucketId {
     pub bucket: Bucket,
@@ -47,6 +47,7 @@ pub struct Row {
 pub struct Kept {
     pub id: BucketId,
     pub row: Row,
+    /// When it left.
     pub gone: WallTime,
 }
 
@@ -68,9 +69,10 @@ impl<'a> FromIterator<&'a Kept> for Usage {
     }
 }
 
+/// The counters that a catalog keeps for its histories.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Clocks {
-    /// That of the last event.
+    /// The sequence number of the last event.
     pub sequence: u64,
     /// For how long servers have run while there were windows, in whole milliseconds.
     pub ran: Duration,
@@ -92,7 +94,7 @@ pub enum Keys {
     One(Key),
 }
 
-/// Some events of a bucket, latest first by time and sequence.
+/// Selects events of a bucket. They come latest first, by time and sequence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EventQuery {
     pub keys: Keys,
@@ -103,7 +105,16 @@ pub struct EventQuery {
     pub limit: usize,
 }
 
-/// Some kept versions. They come in the order of their blobs, unless the variant names another.
+impl EventQuery {
+    /// Selects the last event of a key in this very millisecond.
+    pub(super) fn last_at(key: Key, time: WallTime) -> Self {
+        let after = WallTime::from_millis(time.as_millis().saturating_sub(1));
+        let before = Some((time + Duration::from_millis(1), 0));
+        Self { keys: Keys::One(key), after, before, limit: 1 }
+    }
+}
+
+/// Selects kept versions. They come in the order of their blobs, unless the variant names another.
 #[derive(Debug, Clone, Copy)]
 pub enum KeptQuery<'a> {
     Blobs(&'a [BlobId]),
@@ -152,7 +163,7 @@ pub trait Tables: outbox::Tables {
     /// The buckets that have the [setting](super::SETTING).
     async fn buckets_with_windows(&mut self) -> Result<Vec<Bucket>, Self::Error>;
 
-    /// The texts about deleted buckets: of this name, or all.
+    /// The stored settings of the deleted buckets that still have an undo window: those with this name, or all.
     async fn deleted_buckets(&mut self, only: Option<&Bucket>) -> Result<Vec<(BucketId, String)>, Self::Error>;
 
     async fn set_deleted_bucket(&mut self, id: &BucketId, text: Option<&str>) -> Result<(), Self::Error>;

@@ -1,31 +1,32 @@
-//! Gives keys the state that they had at some time.
+//! An undo gives keys the state that they had at some time. It works on one page of keys at a time.
+//!
+//! For each key that has changed, [`scope`] finds out how far the key goes back. This file then reads the versions of that time,
+//! [`plan`] decides what to do with them, and [`apply`] does it, unless the request only asks for the plan.
 
 mod plan;
+mod scope;
 
-use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-use self::plan::{Past, Plan};
+use self::plan::{Past, Plan, PropertyChange};
+use self::scope::{Removal, Scope};
 use super::request::{Action, HistoryAnswer, Refused, Undo, UndoPage};
-use super::tables::{EventQuery, Kept, KeptQuery, Keys, Tables};
+use super::tables::{BucketId, Kept, KeptQuery, Keys, Row, Tables};
 use super::watch::Readers;
 use super::window::{self, Window};
 use super::{moves, view};
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Subject, VersionField};
 use crate::catalog::listing::{MAX_PAGE, Scan};
-use crate::catalog::{CatalogAnswer, CatalogRequest, VersionRules};
-use crate::object::event::{Cause, Event, EventKind, Source};
-use crate::object::{Key, Version, after_all_with};
+use crate::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, VersionRules};
+use crate::object::event::{Cause, Event, EventKind};
+use crate::object::{Key, after_all_with};
 
-/// So many times its limit, a page may skip keys whose events are all older.
-const SCANS: usize = 16;
-
-/// How many events of a key are read at a time.
-const EVENTS: usize = 64;
+/// A page makes at most this many scans, each of up to its limit of keys. It needs several if most keys have only older events.
+const MAX_SCANS: usize = 16;
 
 pub(super) async fn page<T: Tables>(tables: &mut T, now: WallTime, undo: &Undo) -> Result<HistoryAnswer, T::Error> {
     let id = &undo.id;
@@ -45,11 +46,13 @@ pub(super) async fn page<T: Tables>(tables: &mut T, now: WallTime, undo: &Undo) 
         Some((settings, window)) => (settings.record.rules(), window),
     };
     let sequence = tables.clocks().await?.sequence;
-    let (changed, next) = changed_keys(tables, undo).await?;
+    let ChangedKeys { keys: changed, next } = changed_keys(tables, undo).await?;
     let mut keys = Vec::new();
     for key in changed {
-        let Some(plan) = plan_key(tables, now, (undo, &window, rules), &key).await? else { continue };
-        if let Some((readers, (cause, _))) = readers.as_ref().zip(undo.apply.as_ref()) {
+        let Some(plan) = plan_key(tables, now, undo, &window, rules, &key).await? else { continue };
+        if let Some(readers) = &readers
+            && let Some((cause, _)) = &undo.apply
+        {
             let time = readers.next_time(tables, now, &key, &plan.withdrawn).await?;
             apply(tables, readers, &plan, time, cause).await?;
         }
@@ -58,15 +61,22 @@ pub(super) async fn page<T: Tables>(tables: &mut T, now: WallTime, undo: &Undo) 
     Ok(HistoryAnswer::Undone(UndoPage { keys, next, sequence }))
 }
 
-/// The next keys with events after the time, and where to go on.
-async fn changed_keys<T: Tables>(tables: &mut T, undo: &Undo) -> Result<(Vec<Key>, Option<Key>), T::Error> {
+struct ChangedKeys {
+    keys: Vec<Key>,
+    /// The next page begins after this key. `None` at the end.
+    next: Option<Key>,
+}
+
+/// Finds the next keys that have events after the time to which the undo goes back.
+async fn changed_keys<T: Tables>(tables: &mut T, undo: &Undo) -> Result<ChangedKeys, T::Error> {
     let (first, until) = match &undo.keys {
         Keys::Prefix(prefix) => (prefix.as_str(), after_all_with(prefix)),
         Keys::One(key) => (key.as_str(), view::only(key).until),
     };
-    let (most, mut keys) = (undo.limit.clamp(1, MAX_PAGE), Vec::new());
+    let most = undo.limit.clamp(1, MAX_PAGE);
+    let mut keys = Vec::new();
     let mut after = undo.after.clone().filter(|after| after.as_str() >= first);
-    for _ in 0..SCANS {
+    for _ in 0..MAX_SCANS {
         let from = after.map_or_else(|| Bound::Included(first.into()), |after| Bound::Excluded(after.as_str().into()));
         let found = tables.changed_keys(&undo.id, &Scan { from, until: until.clone(), most }).await?;
         after = found.get(most - 1).map(|(key, _)| key.clone());
@@ -75,99 +85,75 @@ async fn changed_keys<T: Tables>(tables: &mut T, undo: &Undo) -> Result<(Vec<Key
             break;
         }
     }
-    Ok((keys, after))
+    Ok(ChangedKeys { keys, next: after })
 }
 
-/// How far a key goes back.
-#[derive(Default)]
-struct Reach {
-    /// The time whose state it gets.
-    to: Option<WallTime>,
-    /// Whether its current object must stay.
-    is_overtaken: bool,
-    /// The versions that were removed before somebody else's change, and when.
-    removed: Vec<(Version, WallTime)>,
-    /// The old versions that others have removed since. They stay away.
-    spared: BTreeSet<Version>,
-    anonymous: Option<WallTime>,
-}
-
-/// Reads the events of a key backwards. Those of undos belong to nobody, so that an interrupted one can be repeated.
-async fn reach<T: Tables>(tables: &mut T, undo: &Undo, key: &Key) -> Result<Reach, T::Error> {
-    let mut reach = Reach { to: undo.by.is_none().then_some(undo.to), ..Reach::default() };
-    let planned = undo.apply.as_ref().map_or(u64::MAX, |(_, sequence)| *sequence);
-    let mut removed_by_client = None;
-    let mut query = EventQuery { keys: Keys::One(key.clone()), after: undo.to, before: None, limit: EVENTS };
-    let (mut has_other, mut has_more) = (false, undo.by.is_some() || undo.apply.is_some());
-    while has_more {
-        let events = tables.events(&undo.id, &query).await?;
-        (has_more, query.before) = (events.len() == EVENTS, events.last().map(|last| (last.time, last.sequence)));
-        for Event { cause, sequence, time, kind, version, .. } in events {
-            // An attacker can undo, too.
-            let is_meant = undo.by.as_ref().map(|who| cause.is_by(who));
-            match is_meant {
-                _ if cause.source == Source::Undo && is_meant != Some(true) => {}
-                None => return Ok(Reach { is_overtaken: sequence > planned, ..reach }),
-                Some(_) if cause.source == Source::Recovery => return Ok(Reach { anonymous: Some(time), ..reach }),
-                Some(_) if sequence > planned && cause.source != Source::Undo => has_other = true,
-                Some(false) if kind == EventKind::Removed => {
-                    reach.spared.insert(version);
-                    removed_by_client = removed_by_client.max((cause.source != Source::Lifecycle).then_some(version));
-                }
-                Some(false) => has_other = true,
-                Some(true) if has_other || removed_by_client >= Some(version) => {
-                    has_other = true;
-                    reach.is_overtaken |= reach.to.is_none();
-                    reach.removed.extend((kind == EventKind::Removed).then_some((version, time)));
-                }
-                Some(true) => reach.to = Some(WallTime::from_millis(time.as_millis() - 1)),
-            }
-        }
-    }
-    Ok(reach)
-}
-
-/// `None` if there is nothing to do or to tell.
+/// Returns `None` if there is nothing to do or to report.
 async fn plan_key<T: Tables>(
     tables: &mut T,
     now: WallTime,
-    (undo, window, rules): (&Undo, &Window, VersionRules),
+    undo: &Undo,
+    window: &Window,
+    rules: VersionRules,
     key: &Key,
 ) -> Result<Option<Plan>, T::Error> {
-    let (id, path, reach) = (&undo.id, undo.id.path(key.clone()), reach(tables, undo, key).await?);
-    if let Some(time) = reach.anonymous {
+    let id = &undo.id;
+    let path = id.path(key.clone());
+    let scope = Scope::read(tables, undo, key).await?;
+    if let Some(time) = scope.anonymous_change {
         return Ok(Some(Plan::only(Action::Anonymous(time))));
     }
-    if reach.to.is_some_and(|to| to < window.since_for(key)) {
+    if scope.to.is_some_and(|to| to < window.since_for(key)) {
         return Ok(Some(Plan::only(Action::Purged)));
     }
-    if reach.to.is_none() && !reach.is_overtaken {
+    if scope.to.is_none() && !scope.is_overtaken {
         return Ok(None);
     }
     let live = if window.deleted.is_none() { tables.live(&path, None).await? } else { Vec::new() };
-    let mut past = Past::default();
-    if let Some(to) = reach.to {
-        for kept in tables.kept(KeptQuery::Around(id, key, to)).await? {
-            let absences = tables.absences(id, key, kept.row.held.record.version).await?;
-            past.kept.extend((!absences.iter().any(|(gone, back)| (*gone..*back).contains(&to))).then_some(kept));
-        }
-        if live.iter().any(|row| row.held.record.written <= to) {
-            past.live = tables.present(id, false, &view::only(key), to).await?.pop().map(|(_, record)| record.version);
-        }
-        // But the object of that time returns: it became an old version only through what is undone.
-        let current = past.kept.iter().map(|kept| kept.row.held.record.version).max().max(past.live);
-        past.kept.retain(|Kept { row, .. }| {
-            Some(row.held.record.version) == current || !reach.spared.contains(&row.held.record.version)
-        });
-        (past.to, past.amendments) = (Some(to), tables.amendments(id, key, to).await?);
-    }
-    for (version, time) in reach.removed {
+    let mut past = match scope.to {
+        Some(to) => read_past(tables, id, key, to, &live, &scope).await?,
+        None => Past::default(),
+    };
+    for Removal { version, time } in scope.earlier_removals {
         let all = tables.kept(KeptQuery::Number(&path, version)).await?;
         past.older.extend(all.into_iter().filter(|kept| kept.id == *id && kept.gone == time));
     }
-    Ok(if reach.is_overtaken { Some(Plan::overtaken(&live, past, rules)) } else { Plan::of(live, past, rules, now) })
+    if scope.is_overtaken {
+        return Ok(Some(Plan::overtaken(&live, past, rules)));
+    }
+    Ok(Plan::restoring(live, past, rules, now))
 }
 
+/// Reads which versions the key had at the time `to`. `live` has those that it has now.
+async fn read_past<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    key: &Key,
+    to: WallTime,
+    live: &[Row],
+    scope: &Scope,
+) -> Result<Past, T::Error> {
+    let mut past = Past { to: Some(to), ..Past::default() };
+    for kept in tables.kept(KeptQuery::Around(id, key, to)).await? {
+        if !view::was_absent(tables, id, key, kept.row.held.record.version, to).await? {
+            past.kept.push(kept);
+        }
+    }
+    if live.iter().any(|row| row.held.record.written <= to) {
+        past.live = view::present_live(tables, id, &view::only(key), to).await?.pop().map(|(_, record)| record.version);
+    }
+    // Old versions that others have removed stay away. But the current object of that time returns, because it became an old
+    // version only through the changes that are undone.
+    let current = past.kept.iter().map(|kept| kept.row.held.record.version).max().max(past.live);
+    past.kept.retain(|kept| {
+        let version = kept.row.held.record.version;
+        Some(version) == current || !scope.removed_by_others.contains(&version)
+    });
+    past.amendments = tables.amendments(id, key, to).await?;
+    Ok(past)
+}
+
+/// Carries out the steps of a plan, and stores their events with this time and cause.
 async fn apply<T: Tables>(
     tables: &mut T,
     readers: &Readers,
@@ -176,7 +162,7 @@ async fn apply<T: Tables>(
     cause: &Arc<Cause>,
 ) -> Result<(), T::Error> {
     let rules = readers.rules();
-    let has_null = plan.returned.iter().any(|kept| kept.row.is_null(rules));
+    let null_version_returns = plan.returned.iter().any(|kept| kept.row.is_null(rules));
     for row in &plan.withdrawn {
         tables.remove(&row.held.path, row.held.record.version).await?;
         if !row.matters(rules) {
@@ -185,7 +171,8 @@ async fn apply<T: Tables>(
         } else {
             moves::keep(tables, &Kept { id: readers.id.clone(), row: row.clone(), gone: time }).await?;
             // As with a write, clients do not hear of a version `null` that another one replaces.
-            if !(has_null && row.is_null(rules)) {
+            let is_replaced = null_version_returns && row.is_null(rules);
+            if !is_replaced {
                 readers.tell(tables, row.event(rules, EventKind::Removed, time, cause), &row.held.record).await?;
             }
         }
@@ -198,13 +185,12 @@ async fn apply<T: Tables>(
     if let Some(row) = &plan.uncovered {
         readers.announce(tables, row.event(rules, EventKind::Returned, time, cause), &row.held.record).await?;
     }
-    for (row, name, value) in &plan.amended {
-        let (path, record) = (&row.held.path, &row.held.record);
+    for PropertyChange { row, name, value } in &plan.amended {
+        let HeldBlob { path, record, .. } = &row.held;
         let change =
             CatalogRequest::ChangeProperty { path: path.clone(), version: record.version, name, value: value.clone() };
-        if let (CatalogAnswer::Done, Some(kind)) =
-            (tables.ask(&change).await?, EventKind::of_property(name, value.is_some()))
-        {
+        let is_changed = matches!(tables.ask(&change).await?, CatalogAnswer::Done);
+        if is_changed && let Some(kind) = EventKind::for_property_change(name, value.as_deref()) {
             tables.mark(Subject::of_version(path.clone(), record.version, VersionField::of_property(name))).await?;
             let event =
                 Event { old_value: record.property(name).map(String::from), ..row.event(rules, kind, time, cause) };

@@ -1,4 +1,5 @@
-//! Reads a bucket as it was at some time.
+//! Reads a bucket as it was at some time. Such a *view* looks like a bucket without versioning, and answers the ordinary requests
+//! that read one.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -46,11 +47,12 @@ pub(super) fn bucket_read_by(request: &CatalogRequest) -> Option<&Bucket> {
             OriginRequest::Find(path, _) => &path.bucket,
         }
     };
-    bucket.as_view().map(|_| bucket)
+    bucket.as_view().is_some().then_some(bucket)
 }
 
-/// A bucket at a time within its window. It has no `id` otherwise.
+/// A bucket at one time.
 struct View {
+    /// `None` if no undo window of a bucket with this name covers the time.
     id: Option<BucketId>,
     at: WallTime,
     /// Under these prefixes it shows nothing, because it could show what a purged version has hidden.
@@ -61,9 +63,8 @@ pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) 
     // Each object of a view has the id `null`.
     let plain = OriginRequest::of(request).map(OriginRequest::plain);
     let request = plain.as_ref().unwrap_or(request);
-    let Some((name, (bucket, at))) = bucket_read_by(request).and_then(|name| Some((name, name.as_view()?))) else {
-        unreachable!("the request reads a view")
-    };
+    let Some(name) = bucket_read_by(request) else { unreachable!("the request reads a view") };
+    let Some((bucket, at)) = name.as_view() else { unreachable!("the request reads a view") };
     let (id, window) = window::find_at(tables, &bucket, at).await?.unzip();
     let purged = window
         .into_iter()
@@ -106,20 +107,24 @@ pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) 
 }
 
 impl View {
-    fn knows(&self, key: &Key) -> bool {
-        !self.purged.iter().any(|prefix| key.as_str().starts_with(prefix))
+    fn is_purged(&self, key: &Key) -> bool {
+        self.purged.iter().any(|prefix| key.as_str().starts_with(prefix))
     }
 
     async fn read<T: Tables>(&self, tables: &mut T, key: &Key) -> Result<Option<Found>, T::Error> {
-        let Some(id) = self.id.as_ref().filter(|_| self.knows(key)) else { return Ok(None) };
+        let Some(id) = &self.id else { return Ok(None) };
+        if self.is_purged(key) {
+            return Ok(None);
+        }
         let scan = only(key);
-        let live = tables.present(id, false, &scan, self.at).await?.pop().map(|(_, record)| record.version);
-        let row =
-            match tables.present(id, true, &scan, self.at).await?.pop().filter(|(_, kept)| Some(kept.version) > live) {
-                Some((_, kept)) => tables.kept(KeptQuery::Blobs(&[kept.blob])).await?.pop().map(|kept| kept.row),
-                None if live.is_some() => tables.live(&id.path(key.clone()), live).await?.pop(),
-                None => None,
-            };
+        let live = present_live(tables, id, &scan, self.at).await?.pop().map(|(_, record)| record.version);
+        let kept = present_kept(tables, id, &scan, self.at).await?.pop();
+        let higher_kept_blob = kept.filter(|(_, kept)| Some(kept.version) > live).map(|(_, kept)| kept.blob);
+        let row = match higher_kept_blob {
+            Some(blob) => tables.kept(KeptQuery::Blobs(&[blob])).await?.pop().map(|kept| kept.row),
+            None if live.is_some() => tables.live(&id.path(key.clone()), live).await?.pop(),
+            None => None,
+        };
         self.shown(tables, id, row).await
     }
 
@@ -130,7 +135,10 @@ impl View {
         key: &Key,
         version: Version,
     ) -> Result<Option<Found>, T::Error> {
-        let Some(id) = self.id.as_ref().filter(|_| self.knows(key)) else { return Ok(None) };
+        let Some(id) = &self.id else { return Ok(None) };
+        if self.is_purged(key) {
+            return Ok(None);
+        }
         let row = present_versions(tables, id, key, Some(version), self.at).await?.pop();
         self.shown(tables, id, row).await
     }
@@ -143,7 +151,7 @@ impl View {
         row: Option<Row>,
     ) -> Result<Option<Found>, T::Error> {
         let Some(row) = row.filter(|row| row.is_object()) else { return Ok(None) };
-        let mut record = before(&tables.amendments(id, &row.held.path.key, self.at).await?, row.held.record);
+        let mut record = before_amendments(&tables.amendments(id, &row.held.path.key, self.at).await?, row.held.record);
         if let State::Object(stored) = &mut record.state {
             let mut properties = stored.metadata.properties().clone().with_versioning(None);
             let origin = properties.origin().map(|origin| Origin { id: None, ..origin }.to_string());
@@ -157,8 +165,11 @@ impl View {
         let Some(id) = &self.id else { return Ok(None) };
         let mut listing = Listing::new(query);
         while let Some(scan) = listing.scan() {
-            let (mut rows, mut rest) = (Vec::new(), Some(scan.clone()));
-            while let Some(next) = rest.take_if(|_| rows.len() < scan.most) {
+            let mut rows = Vec::new();
+            let mut rest = Some(scan.clone());
+            while rows.len() < scan.most
+                && let Some(next) = rest
+            {
                 rest = self.read_some(tables, id, next, &mut rows).await?;
             }
             rows.truncate(scan.most);
@@ -167,7 +178,7 @@ impl View {
         Ok(Some(listing.page_with_origins()))
     }
 
-    /// Adds the objects of a beginning of the range, and returns the rest of it.
+    /// Adds the objects at the beginning of the range to `rows`, and returns the rest of the range.
     async fn read_some<T: Tables>(
         &self,
         tables: &mut T,
@@ -177,7 +188,7 @@ impl View {
     ) -> Result<Option<Scan>, T::Error> {
         let Highest { all, last } = highest_versions(tables, id, &whole, self.at).await?;
         rows.extend(
-            all.iter().filter(|(key, _)| self.knows(key)).filter_map(|(key, record)| TaggedRow::of(key, record)),
+            all.iter().filter(|(key, _)| !self.is_purged(key)).filter_map(|(key, record)| TaggedRow::of(key, record)),
         );
         Ok(last.map(|last| Scan {
             from: Bound::Excluded(last.as_str().into()),
@@ -205,10 +216,11 @@ pub(super) async fn highest_versions<T: Tables>(
     // Only keys with events have versions that were not present. So this limits how many the database has to skip.
     let changed = tables.changed_keys(id, whole).await?;
     let last = changed.get(whole.most - 1).map(|(key, _)| key.clone());
-    let mut all = tables.present(id, false, &up_to(last.as_ref()), at).await?;
+    let mut all = present_live(tables, id, &up_to(last.as_ref()), at).await?;
     let last = all.get(whole.most - 1).map(|(key, _)| key.clone()).or(last);
     if changed.iter().any(|(_, time)| *time > at) {
-        all.extend(tables.present(id, true, &up_to(last.as_ref()), at).await?);
+        all.extend(present_kept(tables, id, &up_to(last.as_ref()), at).await?);
+        // Each key keeps only the higher of its live and its kept version.
         all.sort_by(|(one, first), (other, second)| one.cmp(other).then(second.version.cmp(&first.version)));
         all.dedup_by(|(one, _), (other, _)| one == other);
     }
@@ -234,28 +246,57 @@ pub(super) async fn present_versions<T: Tables>(
     rows.sort_by_key(|row| row.held.record.version);
     let mut present = Vec::new();
     for row in rows {
-        let absences = tables.absences(id, key, row.held.record.version).await?;
-        if !absences.iter().any(|(gone, back)| (*gone..*back).contains(&at)) {
+        if !was_absent(tables, id, key, row.held.record.version, at).await? {
             present.push(row);
         }
     }
     Ok(present)
 }
 
-/// The range of one key. No key contains NUL.
+/// Whether the version was kept at this time, and an undo has brought it back later.
+pub(super) async fn was_absent<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    key: &Key,
+    version: Version,
+    at: WallTime,
+) -> Result<bool, T::Error> {
+    let absences = tables.absences(id, key, version).await?;
+    Ok(absences.iter().any(|(gone, back)| (*gone..*back).contains(&at)))
+}
+
+/// Calls [`Tables::present`] for the live versions.
+pub(super) async fn present_live<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    scan: &Scan,
+    at: WallTime,
+) -> Result<Vec<(Key, VersionRecord)>, T::Error> {
+    tables.present(id, false, scan, at).await
+}
+
+/// Calls [`Tables::present`] for the kept versions.
+async fn present_kept<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    scan: &Scan,
+    at: WallTime,
+) -> Result<Vec<(Key, VersionRecord)>, T::Error> {
+    tables.present(id, true, scan, at).await
+}
+
+/// Returns the range that contains only this key. No key contains NUL, so none lies between it and the range's end.
 pub(super) fn only(key: &Key) -> Scan {
     Scan { from: Bound::Included(key.as_str().into()), until: Some(format!("{}\u{1}", key.as_str())), most: 1 }
 }
 
 /// A version with the tags and the ACL that it had before these [amendments](Tables::amendments).
-pub(super) fn before(amendments: &[Event], mut record: VersionRecord) -> VersionRecord {
+pub(super) fn before_amendments(amendments: &[Event], mut record: VersionRecord) -> VersionRecord {
     let State::Object(stored) = &mut record.state else { return record };
     for event in amendments.iter().filter(|event| event.version == record.version) {
         let mut properties = stored.metadata.properties().clone();
-        if event
-            .kind
-            .property()
-            .is_some_and(|name| tagging::change(&mut properties, name, event.old_value.as_deref()).is_ok())
+        if let Some(name) = event.kind.property()
+            && tagging::change(&mut properties, name, event.old_value.as_deref()).is_ok()
         {
             stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
         }
@@ -292,6 +333,7 @@ fn as_versions((listed, _): ObjectPage) -> VersionPage {
     }
 }
 
+/// Counts the events under a prefix in consecutive steps of time, the first of which begins at `after`.
 pub(super) async fn timeline<T: Tables>(
     tables: &mut T,
     id: &BucketId,
@@ -304,7 +346,11 @@ pub(super) async fn timeline<T: Tables>(
     for column in &mut all {
         for (kind, count) in tables.count_events(id, prefix, (after, after + step)).await? {
             let is_deletion = matches!(kind, EventKind::Deleted | EventKind::Marked | EventKind::Removed);
-            *(if is_deletion { &mut column.deletions } else { &mut column.writes }) += count;
+            if is_deletion {
+                column.deletions += count;
+            } else {
+                column.writes += count;
+            }
         }
         after = after + step;
     }

@@ -33,10 +33,15 @@ impl Readers {
     /// # Errors
     /// If the tables fail.
     pub async fn of<T: Tables>(tables: &mut T, bucket: &Bucket) -> Result<Option<Self>, T::Error> {
-        let Some(settings) = tables.settings(bucket).await?.filter(|_| !bucket.is_hidden()) else { return Ok(None) };
-        let (window, audience) = (Window::of(&settings), Audience::of(tables, &settings).await?);
+        let Some(settings) = tables.settings(bucket).await? else { return Ok(None) };
+        if bucket.is_hidden() {
+            return Ok(None);
+        }
+        let window = Window::of(&settings);
+        let audience = Audience::of(tables, &settings).await?;
         let id = BucketId::of(&settings.record);
-        Ok((window.is_some() || !audience.is_empty()).then_some(Self { id, settings, window, audience }))
+        let has_readers = window.is_some() || !audience.is_empty();
+        Ok(has_readers.then_some(Self { id, settings, window, audience }))
     }
 
     pub(super) const fn rules(&self) -> VersionRules {
@@ -52,9 +57,10 @@ impl Readers {
         rows: &[Row],
     ) -> Result<WallTime, T::Error> {
         let Some(window) = &self.window else { return Ok(now) };
-        let earlier =
-            tables.last_change(&self.id, key).await?.into_iter().chain(rows.iter().map(|row| row.held.record.written));
-        Ok(now.max(earlier.fold(window.since_for(key), WallTime::max) + Duration::from_millis(1)))
+        let last_change = tables.last_change(&self.id, key).await?;
+        let earlier_times = last_change.into_iter().chain(rows.iter().map(|row| row.held.record.written));
+        let latest = earlier_times.fold(window.since_for(key), WallTime::max);
+        Ok(now.max(latest + Duration::from_millis(1)))
     }
 
     /// Gives the event its sequence, and stores it for all readers.
@@ -84,18 +90,27 @@ impl Readers {
 }
 
 impl Event {
-    /// An event about this version, without a sequence and an origin.
+    /// An event about this version, in which the caller has yet to set `sequence`, `has_id` and `origin`.
     pub(crate) fn about(
         path: &ObjectPath,
-        (record, has_id): (&VersionRecord, bool),
+        record: &VersionRecord,
         kind: EventKind,
         time: WallTime,
         cause: &Arc<Cause>,
     ) -> Self {
-        let content = record.stored().map(|stored| (stored.size_bytes, stored.s3_tag()));
-        let (path, version, cause) = (path.clone(), record.version, Arc::clone(cause));
-        let (origin, old_value, gone) = Default::default();
-        Self { path, time, sequence: 0, kind, version, has_id, origin, content, cause, old_value, gone }
+        Self {
+            path: path.clone(),
+            time,
+            sequence: 0,
+            kind,
+            version: record.version,
+            has_id: false,
+            origin: None,
+            content: record.stored().map(|stored| (stored.size_bytes, stored.s3_tag())),
+            cause: Arc::clone(cause),
+            old_value: None,
+            gone: None,
+        }
     }
 }
 
@@ -108,9 +123,9 @@ impl EventKind {
         }
     }
 
-    pub(super) fn of_property(name: &str, is_set: bool) -> Option<Self> {
+    pub(super) fn for_property_change(name: &str, new_value: Option<&str>) -> Option<Self> {
         match name {
-            TAGGING => Some(if is_set { Self::Tagged } else { Self::Untagged }),
+            TAGGING => Some(if new_value.is_some() { Self::Tagged } else { Self::Untagged }),
             ACL => Some(Self::Acl),
             _ => None,
         }
@@ -141,7 +156,7 @@ enum Change<'a> {
 }
 
 impl<'a> Change<'a> {
-    fn of(request: &'a CatalogRequest) -> Option<Self> {
+    fn made_by(request: &'a CatalogRequest) -> Option<Self> {
         if let CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit) = request {
             Some(Self::Commit(commit))
         } else if let CatalogRequest::RemoveVersion { path, version }
@@ -150,7 +165,7 @@ impl<'a> Change<'a> {
         {
             Some(Self::Version(path, *version, EventKind::Removed))
         } else if let CatalogRequest::ChangeProperty { path, version, name, value } = request {
-            Some(Self::Version(path, *version, EventKind::of_property(name, value.is_some())?))
+            Some(Self::Version(path, *version, EventKind::for_property_change(name, value.as_deref())?))
         } else if let CatalogRequest::Lock(LockRequest::Change { path, version, change, .. }) = request {
             let kind = match change {
                 LockChange::Retention(_) => EventKind::Retention,
@@ -168,7 +183,7 @@ impl<'a> Change<'a> {
 /// The bucket whose readers must hear of this request.
 #[must_use]
 pub fn watched_bucket(request: &CatalogRequest) -> Option<&Bucket> {
-    let bucket = match Change::of(request)? {
+    let bucket = match Change::made_by(request)? {
         Change::Commit(Commit { path, .. }) | Change::Version(path, ..) => &path.bucket,
         Change::Deletion(bucket) => bucket,
     };
@@ -197,7 +212,7 @@ impl<'a> Watch<'a> {
         request: &'a CatalogRequest,
         cause: Option<&Arc<Cause>>,
     ) -> Result<Self, T::Error> {
-        let Some(change) = Change::of(request) else { unreachable!("the request has a watched bucket") };
+        let Some(change) = Change::made_by(request) else { unreachable!("the request has a watched bucket") };
         let (path, rows, cause) = match change {
             Change::Commit(commit @ Commit { path, conditions, .. }) => {
                 let rules = readers.rules().for_origin(commit.origin().as_ref());
@@ -228,7 +243,7 @@ impl<'a> Watch<'a> {
         self.time
     }
 
-    /// Whether this is the removal of a version that is kept. The log must not say that it is gone for good.
+    /// Whether this is the removal of a version that is kept. The log must not say that it is permanently removed.
     #[must_use]
     pub fn marks_itself(&self) -> bool {
         matches!(self.change, Change::Version(_, _, EventKind::Removed)) && self.rows.iter().any(|row| self.keeps(row))
@@ -243,8 +258,11 @@ impl<'a> Watch<'a> {
     /// # Errors
     /// If the tables fail.
     pub async fn end<T: Tables>(self, tables: &mut T, mut answer: CatalogAnswer) -> Result<CatalogAnswer, T::Error> {
-        let (readers, rules) = (self.readers, self.readers.rules());
-        let (mut gone, mut displaced) = (self.time, &mut [][..]);
+        let readers = self.readers;
+        let rules = readers.rules();
+        // The blobs that the request has turned into garbage, and the time at which their versions left the key.
+        let mut displaced = &mut [][..];
+        let mut gone = self.time;
         match (self.change, &mut answer) {
             (Change::Commit(commit), CatalogAnswer::Written(Written { version, written: Some(written), garbage })) => {
                 let record = VersionRecord {
@@ -253,11 +271,13 @@ impl<'a> Watch<'a> {
                     state: commit.state.clone(),
                     written: *written,
                 };
-                let (kind, origin) = (EventKind::of_write(&record, rules), commit.origin());
+                let kind = EventKind::of_write(&record, rules);
+                let origin = commit.origin();
                 let has_id = !rules.is_null(rules.for_origin(origin.as_ref()).mark(), *written);
-                let event = Event::about(&commit.path, (&record, has_id), kind, *written, &self.cause);
-                readers.tell(tables, Event { origin, ..event }, &record).await?;
-                (gone, displaced) = (*written, &mut garbage[..]);
+                let event = Event::about(&commit.path, &record, kind, *written, &self.cause);
+                readers.tell(tables, Event { has_id, origin, ..event }, &record).await?;
+                gone = *written;
+                displaced = &mut garbage[..];
             }
             (Change::Version(path, version, kind), done @ (CatalogAnswer::Done | CatalogAnswer::Removed(Some(_)))) => {
                 if let Some(row) = self.rows.first().filter(|row| row.matters(rules)) {
@@ -280,10 +300,10 @@ impl<'a> Watch<'a> {
             }
             (Change::Commit(_) | Change::Version(..) | Change::Deletion(_), _) => {}
         }
-        let rows: BTreeMap<_, _> =
+        let rows_to_keep: BTreeMap<_, _> =
             self.rows.iter().filter(|row| self.keeps(row)).map(|row| (row.held.record.blob, row)).collect();
         for garbage in displaced {
-            if let Some(&row) = rows.get(&garbage.blob) {
+            if let Some(&row) = rows_to_keep.get(&garbage.blob) {
                 let mut row = row.clone();
                 // A repair may have noted another copy since the row was read.
                 row.held.holders = core::mem::take(&mut garbage.holders);
@@ -293,7 +313,8 @@ impl<'a> Watch<'a> {
                 // Until the log has the deletion, only this tombstone tells a recovery when the object before it went. So
                 // its copies are left to the garbage collection.
                 garbage.holders.clear();
-                // Later this entry does. A disk may have missed the removal of that object at the end of its window.
+                // Afterwards, the log's entry about the tombstone tells it. That is needed because a disk may have missed the
+                // removal of that object at the end of its window.
                 if let Some(tombstone) = self.rows.iter().find(|row| row.held.record.blob == garbage.blob) {
                     tables.mark(tombstone.removal()).await?;
                 }

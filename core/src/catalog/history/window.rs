@@ -1,5 +1,7 @@
 //! The undo window of a bucket. It is one of its settings, which outlive the bucket for as long as the window lasts.
 //!
+//! In this table, a row is a state, and a column is a new length that is requested or something else that happens.
+//!
 //! | a window is | a length that is not shorter | a shorter one | its length passes | its bucket is deleted |
 //! |-------------|------------------------------|---------------|-------------------|-----------------------|
 //! | off         | → open                       | -             | -                 | -                     |
@@ -7,17 +9,17 @@
 //! | shortening  | → open                       | waits anew    | → open, or off    | → deleted             |
 //! | deleted     | has it at once               | -             | → off             | -                     |
 
+mod stored;
+
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde_json::{Value, json};
-
 use super::request::{History, HistoryAnswer, Refused};
 use super::tables::{BucketId, EventQuery, Keys, Tables, Usage};
 use crate::base::time::WallTime;
-use crate::catalog::changes::{BucketField, Subject, bucket_of, bucket_to_json};
+use crate::catalog::changes::{BucketField, Subject, bucket_from_json, bucket_to_json};
 use crate::catalog::runs::RunRequest;
 use crate::catalog::{BucketRecord, BucketSettings, CatalogRequest, SettingName, SettingValue};
 use crate::object::{Bucket, Key, Retention};
@@ -28,16 +30,17 @@ pub const SETTING: &str = "undo";
 
 pub const MAX_WINDOW: Duration = Duration::from_secs(366 * 24 * 60 * 60);
 
+/// For how long a bucket keeps its history, and which changes to that are pending.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Window {
     pub length: Duration,
-    /// The history is whole from this time on.
+    /// The history is complete from this time on.
     pub since: WallTime,
     /// The length that it is going to have, and when that was asked for. Zero is off.
     pub shorter: Option<(Duration, Moment)>,
     /// When the bucket was deleted.
     pub deleted: Option<Moment>,
-    /// For keys with these prefixes, the history is whole only from a later time on.
+    /// For keys with these prefixes, the history is complete only from a later time on.
     pub purged: BTreeMap<String, WallTime>,
     pub hold: Option<Hold>,
 }
@@ -51,7 +54,7 @@ pub struct Hold {
     pub asked: Moment,
 }
 
-/// A time by both clocks.
+/// A time by the catalog's clock, together with the time that servers had run by then. A wait must pass by both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Moment {
     pub time: WallTime,
@@ -70,48 +73,11 @@ impl Window {
         settings.get(SETTING).map(|text| Self::read(text).unwrap_or(Self::new(MAX_WINDOW, WallTime::EPOCH)))
     }
 
-    /// From when on the history of this key is whole.
+    /// From when on the history of this key is complete.
     #[must_use]
     pub fn since_for(&self, key: &Key) -> WallTime {
         let purged = self.purged.iter().filter(|(prefix, _)| key.as_str().starts_with(*prefix));
         purged.fold(self.since, |since, (_, until)| since.max(*until))
-    }
-
-    pub(super) fn read(text: &str) -> Option<Self> {
-        let value: Value = text.parse().ok()?;
-        let length = |value: &Value| value.as_u64().map(Duration::from_millis);
-        let time = |value: &Value| value.as_u64().map(WallTime::from_millis);
-        let moment = |value: &Value| Some(Moment { time: time(&value[0])?, ran: length(&value[1])? });
-        let purged = value["purged"].as_object()?.iter().map(|(prefix, until)| Some((prefix.clone(), time(until)?)));
-        let hold = &value["redundancy_hold"];
-        let keeps = hold["keeps"].as_str().and_then(|text| text.parse().ok());
-        Some(Self {
-            length: length(&value["length"])?.min(MAX_WINDOW),
-            since: time(&value["since"])?,
-            shorter: length(&value["shorter"][0]).zip(moment(&value["shorter"][1])),
-            deleted: moment(&value["deleted"]),
-            purged: purged.collect::<Option<_>>()?,
-            hold: moment(&hold["asked"]).map(|asked| Hold { keeps, asked }),
-        })
-    }
-
-    /// A JSON object. All numbers are milliseconds.
-    pub(crate) fn text(&self) -> String {
-        let length = |length: Duration| (WallTime::EPOCH + length).as_millis();
-        let moment = |Moment { time, ran }| [time.as_millis(), length(ran)];
-        let purged = self.purged.iter().filter(|(_, until)| **until > self.since);
-        let mut value = json!({
-            "length": length(self.length),
-            "since": self.since.as_millis(),
-            "shorter": self.shorter.map(|(to, asked)| (length(to), moment(asked))),
-            "deleted": self.deleted.map(moment),
-            "purged": purged.map(|(prefix, until)| (prefix, until.as_millis())).collect::<BTreeMap<_, _>>(),
-        });
-        if let Some(Hold { keeps, asked }) = self.hold {
-            let keeps = keeps.map(|setting| setting.to_string());
-            value["redundancy_hold"] = json!({ "keeps": keeps, "asked": moment(asked) });
-        }
-        value.to_string()
     }
 }
 
@@ -133,6 +99,8 @@ pub(super) async fn find<T: Tables>(
     Ok(all_named(tables, &id.bucket).await?.into_iter().find(|(settings, _)| BucketId::of(&settings.record) == *id))
 }
 
+/// Parses the stored settings of a deleted bucket. If they are damaged, the bucket gets the longest window, so that nothing is
+/// dropped early.
 pub(super) fn read_deleted(id: &BucketId, text: &str) -> (BucketSettings, Window) {
     let bare = || {
         BucketSettings::new(
@@ -140,7 +108,7 @@ pub(super) fn read_deleted(id: &BucketId, text: &str) -> (BucketSettings, Window
             BTreeMap::new(),
         )
     };
-    let settings = text.parse().ok().and_then(|value| bucket_of(&id.bucket, &value)).unwrap_or_else(bare);
+    let settings = text.parse().ok().and_then(|value| bucket_from_json(&id.bucket, &value)).unwrap_or_else(bare);
     let mut window = Window::of(&settings).unwrap_or(Window::new(MAX_WINDOW, id.created));
     window.deleted.get_or_insert(Moment { time: id.created, ran: Duration::MAX });
     (settings, window)
@@ -170,6 +138,7 @@ pub(super) async fn store<T: Tables>(
     tables.mark(Subject::DeletedBucket(id)).await
 }
 
+/// Carries out [`SetWindow`](super::HistoryRequest::SetWindow).
 pub(super) async fn set<T: Tables>(
     tables: &mut T,
     now: WallTime,
@@ -178,13 +147,16 @@ pub(super) async fn set<T: Tables>(
     at_once: bool,
 ) -> Result<HistoryAnswer, T::Error> {
     tables.hold(bucket).await?;
-    let Some(settings) = tables.settings(bucket).await?.filter(|_| !bucket.is_hidden()) else {
-        return Ok(HistoryAnswer::Refused(Refused::NoSuchBucket));
+    let settings = match tables.settings(bucket).await? {
+        Some(settings) if !bucket.is_hidden() => settings,
+        Some(_) | None => return Ok(HistoryAnswer::Refused(Refused::NoSuchBucket)),
     };
-    let (length, before) = (length.min(MAX_WINDOW), Window::of(&settings).unwrap_or(Window::new(Duration::ZERO, now)));
+    let length = length.min(MAX_WINDOW);
+    let before = Window::of(&settings).unwrap_or(Window::new(Duration::ZERO, now));
     let mut window = before.clone();
     if at_once || length >= window.length {
-        (window.length, window.shorter) = (length, None);
+        window.length = length;
+        window.shorter = None;
     } else if window.shorter.is_none_or(|(wanted, _)| wanted != length) {
         window.shorter = Some((length, Moment { time: now, ran: tables.clocks().await?.ran }));
     }
@@ -194,6 +166,7 @@ pub(super) async fn set<T: Tables>(
     Ok(HistoryAnswer::Done)
 }
 
+/// Carries out [`ExtendDeleted`](super::HistoryRequest::ExtendDeleted).
 pub(super) async fn extend_deleted<T: Tables>(
     tables: &mut T,
     bucket: &Bucket,
@@ -249,6 +222,7 @@ async fn last_use<T: Tables>(
     Ok(Some(tables.events(id, &last).await?.pop().map_or(window.since, |event| event.time)))
 }
 
+/// Brings a deleted bucket back, empty. The settings in `instead` get the value that is given there, or are left out.
 pub(super) async fn revive<T: Tables>(
     tables: &mut T,
     now: WallTime,
@@ -263,13 +237,17 @@ pub(super) async fn revive<T: Tables>(
     let Some((settings, window)) = find(tables, id).await? else {
         return Ok(HistoryAnswer::Refused(Refused::NoWindow));
     };
-    let (record, bucket) = (&settings.record, || id.bucket.clone());
+    let record = &settings.record;
+    let bucket = || id.bucket.clone();
     let mut requests = alloc::vec![CatalogRequest::RestoreBucket { bucket: bucket(), created: record.created }];
-    requests
-        .extend(record.versioning.map(|versioning| CatalogRequest::RestoreVersioning { bucket: bucket(), versioning }));
+    if let Some(versioning) = record.versioning {
+        requests.push(CatalogRequest::RestoreVersioning { bucket: bucket(), versioning });
+    }
     requests.push(CatalogRequest::SetRetention { bucket: bucket(), retention: record.retention });
-    requests
-        .extend(tables.highest_kept(id).await?.map(|last| RunRequest::SkipNumbers { bucket: bucket(), last }.into()));
+    // New versions must not take the numbers of kept ones, which an undo may bring back.
+    if let Some(last) = tables.highest_kept(id).await? {
+        requests.push(RunRequest::SkipNumbers { bucket: bucket(), last }.into());
+    }
     for (name, value) in &settings.values {
         let other = instead.iter().find(|(other, _)| other == name);
         let Some(value) = other.map_or(Some(value), |(_, value)| value.as_ref()) else { continue };
@@ -289,6 +267,7 @@ pub(super) async fn revive<T: Tables>(
     for field in [BucketField::Retention, BucketField::Versioning].into_iter().chain(setting_fields) {
         tables.mark(Subject::BucketField { bucket: bucket(), field }).await?;
     }
+    // This removes the row of the deleted bucket. The window is then stored as a setting of the live one.
     store(tables, &settings, &Window { length: Duration::ZERO, ..window.clone() }).await?;
     // The operator could not cancel a weaker redundancy while the bucket was deleted, so its wait begins again.
     let asked = Moment { time: now, ran: tables.clocks().await?.ran };
@@ -303,6 +282,7 @@ pub(super) async fn latest<T: Tables>(tables: &mut T, id: &BucketId) -> Result<O
     Ok(tables.events(id, &last).await?.pop().map(|event| event.time))
 }
 
+/// Lists the histories of all buckets that have a window, or still have events or kept versions.
 pub(super) async fn describe<T: Tables>(tables: &mut T) -> Result<Vec<History>, T::Error> {
     let mut windows = BTreeMap::new();
     for (id, text) in tables.deleted_buckets(None).await? {

@@ -28,7 +28,7 @@ fn a_notice_keeps_its_bytes() {
     let path = ObjectPath { bucket: "photos".parse().unwrap(), key: "cat".parse().unwrap() };
     let cause = Arc::new(Cause { source: Source::Copy, key: "web".into(), request_id: Some(3), ..Cause::default() });
     let text = |kind| {
-        let event = Event::about(&path, (&record, true), kind, WallTime::EPOCH, &cause);
+        let event = Event { has_id: true, ..Event::about(&path, &record, kind, WallTime::EPOCH, &cause) };
         notice::entry(&event, &record, "name", "rule").notice
     };
     assert_eq!(

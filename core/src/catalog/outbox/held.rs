@@ -75,7 +75,7 @@ pub struct Batch {
 pub enum HeldRequest {
     NextBatch {
         limit: usize,
-        /// Otherwise [`Batch::due`] stays empty.
+        /// If this is false, [`Batch::due`] stays empty.
         with_retries: bool,
     },
     /// Removes events from both queues of the target, and holds others. Those with an error get a retry time.
@@ -160,7 +160,7 @@ pub(super) async fn answer<T: Tables>(
     }
 }
 
-/// The batch has the retries that are due by this time, if one is given.
+/// Reads the next batch. It includes retries only if `due_by` is given, and then those that are due by that time.
 async fn next_batch<T: Tables>(
     tables: &mut T,
     queues: &Queues,
@@ -174,6 +174,7 @@ async fn next_batch<T: Tables>(
         return Ok(Batch { ready, ..Batch::default() });
     }
 
+    // A new event must not overtake a held event of its key.
     let mut blocked: Vec<_> = ready.iter().filter_map(Notice::of).map(|notice| Hold::new(&notice, None)).collect();
     let keys: Vec<_> = blocked.iter().map(|hold| hold.key_digest.clone()).collect();
     let first_events = tables.held(&queues.held, HeldQuery::FirstOfKeys(&keys)).await?;
@@ -191,6 +192,7 @@ async fn next_batch<T: Tables>(
     Ok(Batch { ready, blocked, due })
 }
 
+/// Carries out [`HeldRequest::Settle`].
 async fn settle<T: Tables>(
     tables: &mut T,
     now: WallTime,
@@ -198,7 +200,7 @@ async fn settle<T: Tables>(
     removed: &[u64],
     mut holds: Vec<Hold>,
 ) -> Result<(), T::Error> {
-    // Otherwise an event could line up behind one that is being dropped, and never get a retry time.
+    // Without the lock, an event could line up behind one that is being dropped, and never get a retry time.
     tables.lock_queue(&queues.held).await?;
     let ranges = ranges_of(removed.to_vec());
     tables.dequeue(&queues.new, &ranges).await?;
@@ -225,7 +227,7 @@ async fn settle<T: Tables>(
     set_retry_time(tables, queues, first_events, IMMEDIATELY).await
 }
 
-/// Skips the events that wait for an earlier one.
+/// Gives these events another retry time, except those that wait for an earlier event of their key.
 async fn reschedule<T: Tables>(
     tables: &mut T,
     queues: &Queues,

@@ -1,4 +1,6 @@
 //! What the outbox keeps of an event. It is a JSON array, because that is short and quick to write in a transaction.
+//!
+//! The stored structs are generic over their strings, so that a commit can write them from borrowed ones.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
@@ -6,6 +8,7 @@ use alloc::vec::Vec;
 
 use super::Entry;
 use crate::base::time::WallTime;
+use crate::catalog::changes::json_forms::array_struct;
 use crate::catalog::lock::Lock;
 use crate::catalog::{State, VersionRecord};
 use crate::object::event::{Event, EventKind, Source};
@@ -15,8 +18,71 @@ use crate::object::{ContentType, ObjectPath};
 /// The last element of the array is an object with this one member. The scripts that undo schema 15 find it by this name.
 const DETAILS: &str = "request";
 
-/// The user agent, the request ID, the object's headers, its lock's mode and end, and its legal hold.
-type Details = (String, Option<u64>, Vec<(String, String)>, Option<(String, u64)>, Option<bool>);
+array_struct! {
+    struct StoredNotice<S> {
+        summary: StoredSummary<S>,
+        names: StoredNames<S>,
+        version_id: Option<String>,
+        content: Option<StoredContent<S>>,
+        /// Has the one key [`DETAILS`].
+        details: BTreeMap<S, StoredDetails<S>>,
+    }
+}
+
+array_struct! {
+    /// A notice from before schema 15, which has no details.
+    struct EarlierNotice {
+        summary: StoredSummary<String>,
+        names: StoredNames<String>,
+        version_id: Option<String>,
+        content: Option<StoredContent<String>>,
+    }
+}
+
+array_struct! {
+    struct StoredSummary<S> {
+        kind: S,
+        source: S,
+        bucket: S,
+    }
+}
+
+array_struct! {
+    struct StoredNames<S> {
+        key: S,
+        event_name: S,
+        rule: S,
+        principal: S,
+        address: S,
+    }
+}
+
+array_struct! {
+    struct StoredContent<S> {
+        size_bytes: u64,
+        etag: String,
+        content_type: Option<S>,
+        metadata: Vec<(S, S)>,
+    }
+}
+
+array_struct! {
+    #[derive(Default)]
+    struct StoredDetails<S> {
+        user_agent: S,
+        request_id: Option<u64>,
+        headers: Vec<(S, S)>,
+        retention: Option<StoredRetention<S>>,
+        legal_hold: Option<bool>,
+    }
+}
+
+array_struct! {
+    struct StoredRetention<S> {
+        mode: S,
+        until_millis: u64,
+    }
+}
 
 /// An event as its receivers hear of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,6 +106,7 @@ pub struct Notice {
     pub content: Option<Content>,
 }
 
+/// What a notice says about the object.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Content {
     pub size_bytes: u64,
@@ -59,68 +126,94 @@ pub(super) fn kind_of(event: &Event) -> EventKind {
     if event.kind == EventKind::Returned && event.content.is_none() { EventKind::Marked } else { event.kind }
 }
 
+/// Makes the entry for one queue. `name` and `rule` are the [fields](Notice::name) of the notice.
 pub(super) fn entry(event: &Event, record: &VersionRecord, name: &str, rule: &str) -> Entry {
-    let (kind, cause) = (kind_of(event), &event.cause);
-    let mut headers = Vec::new();
-    let mut lock = Lock::default();
-    let content = match (&record.state, event.content) {
-        (State::Object(stored), Some((size, tag))) if !matches!(kind, EventKind::Deleted | EventKind::Removed) => {
-            let properties = stored.metadata.properties();
-            let is_shown = !properties.needs_client_key();
-            // MinIO leaves out `expires`.
-            headers.extend(properties.headers().filter(|(name, _)| is_shown && *name != "expires"));
-            headers.extend(properties.get(STORAGE_CLASS).map(|class| ("x-amz-storage-class", class)));
-            lock = Lock::of(properties);
-            let content_type = stored.content_type.as_ref().filter(|_| is_shown).map(ContentType::as_str);
-            let metadata: Vec<_> = stored.metadata.iter().filter(|_| is_shown).collect();
-            Some((size, tag.bare().to_string(), content_type, metadata))
-        }
-        (_, _) => None,
+    let kind = kind_of(event);
+    let cause = &event.cause;
+    let mut content = None;
+    let mut details = StoredDetails {
+        user_agent: cause.user_agent.as_str(),
+        request_id: cause.request_id,
+        ..StoredDetails::default()
     };
-    let words = [kind.as_str(), cause.source.as_str(), event.path.bucket.as_str()];
+    let is_deletion = matches!(kind, EventKind::Deleted | EventKind::Removed);
+    if !is_deletion
+        && let State::Object(stored) = &record.state
+        && let Some((size_bytes, etag)) = event.content
+    {
+        let properties = stored.metadata.properties();
+        let mut shown =
+            StoredContent { size_bytes, etag: etag.bare().to_string(), content_type: None, metadata: Vec::new() };
+        // If an object is encrypted with a client's key, only those who have that key may see its metadata.
+        if !properties.needs_client_key() {
+            shown.content_type = stored.content_type.as_ref().map(ContentType::as_str);
+            shown.metadata.extend(stored.metadata.iter());
+            // MinIO leaves out `expires`.
+            details.headers.extend(properties.headers().filter(|(name, _)| *name != "expires"));
+        }
+        if let Some(class) = properties.get(STORAGE_CLASS) {
+            details.headers.push(("x-amz-storage-class", class));
+        }
+        let lock = Lock::of(properties);
+        details.retention = lock.retention.map(|retention| StoredRetention {
+            mode: retention.mode.as_str(),
+            until_millis: retention.until(record.written).as_millis(),
+        });
+        details.legal_hold = lock.legal_hold;
+        content = Some(shown);
+    }
     let principal = if cause.user.is_empty() { &cause.key } else { &cause.user };
-    let texts = [event.path.key.as_str(), name, rule, principal, &cause.address];
-    let retention =
-        lock.retention.map(|retention| (retention.mode.as_str(), retention.until(record.written).as_millis()));
-    let details = (&cause.user_agent, cause.request_id, headers, retention, lock.legal_hold);
-    let fields = (words, texts, event.version_id(), content, BTreeMap::from([(DETAILS, details)]));
-    Entry { sequence: event.sequence, time: event.time, notice: serde_json::to_string(&fields).unwrap_or_default() }
+    let stored = StoredNotice::<&str> {
+        summary: StoredSummary {
+            kind: kind.as_str(),
+            source: cause.source.as_str(),
+            bucket: event.path.bucket.as_str(),
+        },
+        names: StoredNames { key: event.path.key.as_str(), event_name: name, rule, principal, address: &cause.address },
+        version_id: event.version_id(),
+        content,
+        details: BTreeMap::from([(DETAILS, details)]),
+    };
+    Entry { sequence: event.sequence, time: event.time, notice: serde_json::to_string(&stored).unwrap_or_default() }
+}
+
+fn parse_notice(text: &str) -> Option<StoredNotice<String>> {
+    if let Ok(notice) = serde_json::from_str(text) {
+        return Some(notice);
+    }
+    let EarlierNotice { summary, names, version_id, content } = serde_json::from_str(text).ok()?;
+    Some(StoredNotice { summary, names, version_id, content, details: BTreeMap::new() })
 }
 
 impl Notice {
-    /// `None` if the entry is damaged.
+    /// Reads the notice in an entry. Returns `None` if the entry is damaged.
     #[must_use]
     pub fn of(entry: &Entry) -> Option<Self> {
-        // Entries from before schema 15 have no details.
-        let earlier = |_| {
-            serde_json::from_str(&entry.notice)
-                .map(|(words, texts, id, content)| (words, texts, id, content, BTreeMap::new()))
-        };
-        let fields: ([&str; 3], [String; 5], _, Option<_>, BTreeMap<&str, Details>) =
-            serde_json::from_str(&entry.notice).or_else(earlier).ok()?;
-        let ([kind, source, bucket], [key, name, rule, principal, address], version_id, content, mut details) = fields;
-        let (user_agent, request_id, headers, retention, legal_hold) = details.remove(DETAILS).unwrap_or_default();
+        let StoredNotice { summary, names, version_id, content, mut details } = parse_notice(&entry.notice)?;
+        let details = details.remove(DETAILS).unwrap_or_default();
+        let retention =
+            details.retention.map(|retention| (retention.mode, WallTime::from_millis(retention.until_millis)));
         Some(Self {
-            path: ObjectPath { bucket: bucket.parse().ok()?, key: key.parse().ok()? },
+            path: ObjectPath { bucket: summary.bucket.parse().ok()?, key: names.key.parse().ok()? },
             time: entry.time,
             sequence: entry.sequence,
-            kind: EventKind::read(kind)?,
-            source: Source::read(source)?,
-            name,
-            rule,
+            kind: EventKind::read(&summary.kind)?,
+            source: Source::read(&summary.source)?,
+            name: names.event_name,
+            rule: names.rule,
             version_id,
-            principal,
-            address,
-            user_agent,
-            request_id,
-            content: content.map(|(size_bytes, etag, content_type, metadata)| Content {
-                size_bytes,
-                etag,
-                content_type,
-                metadata,
-                headers,
-                retention: retention.map(|(mode, until)| (mode, WallTime::from_millis(until))),
-                legal_hold,
+            principal: names.principal,
+            address: names.address,
+            user_agent: details.user_agent,
+            request_id: details.request_id,
+            content: content.map(|content| Content {
+                size_bytes: content.size_bytes,
+                etag: content.etag,
+                content_type: content.content_type,
+                metadata: content.metadata,
+                headers: details.headers,
+                retention,
+                legal_hold: details.legal_hold,
             }),
         })
     }

@@ -1,10 +1,11 @@
 //! The queues of [replicas](crate::auth::replica).
 //!
-//! The text of an entry is a digest of its key in 16 hexadecimal digits, and then its [`Change`] as a JSON array. Catalogs have an
-//! index of these digests. The array may end with an object, which schema 15 has added.
+//! Each replication rule has three queues, its [lanes](Lane). An entry says what has happened to one object key. [`stored`] has
+//! the text of an entry.
 
 #[cfg(test)]
 mod format_tests;
+mod stored;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -12,14 +13,13 @@ use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use serde_json::{Value, json};
-
-use super::{Backlog, Entry, OutboxAnswer, Tables, notice, ranges_of};
+use self::stored::digest;
+use super::{ALL_SEQUENCES, Backlog, OutboxAnswer, Tables, notice, ranges_of};
 use crate::auth::identity::Name;
 use crate::auth::replica::{Replica, Standing};
 use crate::auth::target::TargetId;
 use crate::base::time::WallTime;
-use crate::catalog::{BucketSettings, history};
+use crate::catalog::history;
 use crate::object::Bucket;
 use crate::object::event::{Event, EventKind};
 use crate::object::origin::Site;
@@ -27,12 +27,12 @@ use crate::object::origin::Site;
 /// The setting with the [feeds](Feed) of a bucket.
 pub const REPLICAS: &str = "replicas";
 
-/// What commits and reads must know of a rule.
+/// What commits and reads must know about a replication rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Feed {
     pub id: TargetId,
     pub prefix: String,
-    /// That of the target, if it is a Lode.
+    /// The target's site, if the target is a Lode store.
     pub site: Option<Site>,
 }
 
@@ -51,7 +51,7 @@ pub enum Lane {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Change {
     pub key: String,
-    /// That of the latest event. What a scan has found has none, unless events were lost.
+    /// The time of the latest event. A change that a scan has found has none, unless events were lost.
     pub latest: Option<WallTime>,
     pub is_written: bool,
     pub is_deleted: bool,
@@ -92,20 +92,12 @@ pub struct Sight {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReplicaRequest {
     /// Reads the first entries from this sequence on.
-    Read {
-        lane: Lane,
-        from: u64,
-        limit: usize,
-    },
-    Look {
-        key: String,
-    },
+    Read { lane: Lane, from: u64, limit: usize },
+    /// Reads the [`Sight`] for this object key.
+    Look { key: String },
     /// Removes entries, and adds others: as failed if they have an error, and else as found. Those with the sequence 0 get one.
-    Settle {
-        done: Vec<(Lane, u64)>,
-        new: Vec<(u64, WallTime, Change)>,
-    },
-    /// Empties the queues, unless the replica has a standing.
+    Settle { done: Vec<(Lane, u64)>, new: Vec<(u64, WallTime, Change)> },
+    /// Empties the queues, unless the replica still has its record of progress, the [`Standing`].
     Clear,
 }
 
@@ -120,42 +112,36 @@ pub struct ReplicaReport {
     pub backlogs: [Option<Backlog>; 3],
     /// Whether it lacks its rule or its bucket.
     pub is_stopped: bool,
-    /// Why it does not get on.
+    /// Why it makes no progress.
     pub error: Option<String>,
     /// When this was read, by the clock of the catalog.
     pub time: WallTime,
 }
 
 impl Feed {
-    #[must_use]
-    pub fn all_of(settings: &BucketSettings) -> Vec<Self> {
-        let all: Option<Vec<[String; 3]>> = settings.get(REPLICAS).and_then(|text| serde_json::from_str(text).ok());
-        let read =
-            |[id, prefix, site]: [String; 3]| Some(Self { id: TargetId::read(&id)?, prefix, site: Site::read(&site) });
-        all.into_iter().flatten().filter_map(read).collect()
-    }
-
-    pub(crate) fn text_of(all: &[Self]) -> Option<String> {
-        let site = |feed: &Self| feed.site.map(|site| site.to_string()).unwrap_or_default();
-        let fields: Vec<_> = all.iter().map(|feed| (feed.id.to_string(), &feed.prefix, site(feed))).collect();
-        serde_json::to_string(&fields).ok().filter(|_| !all.is_empty())
-    }
-
-    pub(super) async fn tell<T: Tables>(&self, tables: &mut T, event: &Event) -> Result<(), T::Error> {
-        let mut change = Change { key: event.path.key.as_str().into(), latest: Some(event.time), ..Change::default() };
+    /// Adds an entry for the event to the replica's queue of changes, if the rule covers it.
+    pub(super) async fn enqueue<T: Tables>(&self, tables: &mut T, event: &Event) -> Result<(), T::Error> {
+        let key = event.path.key.as_str();
+        if !key.starts_with(&self.prefix) {
+            return Ok(());
+        }
+        let mut change = Change { key: key.into(), latest: Some(event.time), ..Change::default() };
         let id = || [event.version_id().unwrap_or_else(|| "null".into())].into();
         match notice::kind_of(event) {
-            _ if !change.key.starts_with(&self.prefix) => return Ok(()),
             EventKind::Acl => return Ok(()),
             EventKind::Written | EventKind::Returned => {
-                (change.is_written, change.bytes) = (true, event.content.map_or(0, |(bytes, _)| bytes));
+                change.is_written = true;
+                change.bytes = event.content.map_or(0, |(bytes, _)| bytes);
                 // It may be an old version, and have other tags than its copy.
                 if event.kind == EventKind::Returned {
                     change.changed = id();
                 }
             }
             EventKind::Deleted | EventKind::Marked => change.is_deleted = true,
-            EventKind::Removed => (change.removed, change.was_imported) = (id(), event.origin.is_some()),
+            EventKind::Removed => {
+                change.removed = id();
+                change.was_imported = event.origin.is_some();
+            }
             EventKind::Tagged | EventKind::Untagged | EventKind::Retention | EventKind::LegalHold => {
                 change.changed = id()
             }
@@ -168,7 +154,12 @@ impl Lane {
     pub const ALL: [Self; 3] = [Self::Changes, Self::Found, Self::Failed];
 
     pub(super) fn queue(self, id: &TargetId) -> String {
-        format!("{id} {}", ["changes", "found", "failed"][self as usize])
+        let name = match self {
+            Self::Changes => "changes",
+            Self::Found => "found",
+            Self::Failed => "failed",
+        };
+        format!("{id} {name}")
     }
 
     pub(super) fn of_queue(queue: &str) -> Option<(TargetId, Self)> {
@@ -177,53 +168,7 @@ impl Lane {
     }
 }
 
-fn digest(key: &str) -> String {
-    Site::of("", key).to_string()
-}
-
 impl Change {
-    /// `None` if the entry is damaged.
-    #[must_use]
-    pub fn of(entry: &Entry) -> Option<Self> {
-        let mut fields: Vec<Value> = serde_json::from_str(entry.notice.get(16..)?).ok()?;
-        let mut more = fields.pop_if(|last| last.is_object()).unwrap_or_default();
-        let (key, latest, is_written, is_deleted, changed, removed, was_imported, bytes, needs_scan, error) =
-            serde_json::from_value(fields.into()).ok()?;
-        Some(Self {
-            key,
-            latest: Option::map(latest, WallTime::from_millis),
-            is_written,
-            is_deleted,
-            changed,
-            removed,
-            was_imported,
-            bytes,
-            needs_scan,
-            error,
-            refused: serde_json::from_value(more["refused"].take()).unwrap_or_default(),
-            refusals: more["refusals"].as_u64().unwrap_or(0),
-            refused_at: more["refused_at"].as_u64().map(WallTime::from_millis),
-            is_confirmed: more["confirmed"] == true,
-            is_recheck: more["recheck"] == true,
-        })
-    }
-
-    fn entry(&self, sequence: u64, time: WallTime) -> Entry {
-        let latest = self.latest.map(WallTime::as_millis);
-        let Self { key, is_written, is_deleted, changed, removed, was_imported, bytes, needs_scan, error, .. } = self;
-        let mut fields =
-            json!([key, latest, is_written, is_deleted, changed, removed, was_imported, bytes, needs_scan, error]);
-        // After a downgrade, an entry with this object causes a scan. So ordinary entries have none.
-        let has_more = !self.refused.is_empty() || self.refusals > 0 || self.is_confirmed || self.is_recheck;
-        if let Some(fields) = fields.as_array_mut().filter(|_| has_more) {
-            fields.push(json!({
-                "refused": self.refused, "refusals": self.refusals, "refused_at": self.refused_at.map(WallTime::as_millis),
-                "confirmed": self.is_confirmed, "recheck": self.is_recheck,
-            }));
-        }
-        Entry { sequence, time, notice: format!("{}{fields}", digest(key)) }
-    }
-
     /// Adds another change of the same key, without its error and its count of refusals.
     pub(crate) fn merge(&mut self, other: Self) {
         self.latest = self.latest.max(other.latest);
@@ -236,7 +181,8 @@ impl Change {
         self.refused.extend(other.refused);
         self.changed.extend(other.changed);
         self.removed.extend(other.removed);
-        (self.key, self.bytes) = (other.key, self.bytes.max(other.bytes));
+        self.key = other.key;
+        self.bytes = self.bytes.max(other.bytes);
     }
 }
 
@@ -257,39 +203,57 @@ pub(super) async fn answer<T: history::Tables>(
 ) -> Result<OutboxAnswer, T::Error> {
     match request {
         ReplicaRequest::Read { lane, from, limit } => {
-            return Ok(OutboxAnswer::Entries(tables.queued(&lane.queue(id), *from, *limit).await?));
+            Ok(OutboxAnswer::Entries(tables.queued(&lane.queue(id), *from, *limit).await?))
         }
-        ReplicaRequest::Look { key } => return Ok(OutboxAnswer::Sight(look(tables, id, key).await?.into())),
+        ReplicaRequest::Look { key } => Ok(OutboxAnswer::Sight(look(tables, id, key).await?.into())),
         ReplicaRequest::Settle { done, new } => {
             for lane in Lane::ALL {
-                let sequences = done.iter().filter(|(of, _)| *of == lane).map(|(_, sequence)| *sequence);
+                let sequences = done.iter().filter(|(other, _)| *other == lane).map(|(_, sequence)| *sequence);
                 tables.dequeue(&lane.queue(id), &ranges_of(sequences.collect())).await?;
             }
-            for (mut sequence, mut time, mut change) in new.iter().cloned() {
-                let queue = if change.error.is_some() { Lane::Failed } else { Lane::Found }.queue(id);
-                if change.error.is_some()
-                    && let [.., Some(earlier)] = look(tables, id, &change.key).await?.entries
-                    && let Some(entry) = tables.queued(&queue, earlier, 1).await?.pop()
-                    && let Some(known) = Change::of(&entry).filter(|known| known.key == change.key)
-                {
-                    change.merge(known);
-                    (sequence, time) = (entry.sequence, entry.time);
-                    tables.dequeue(&queue, &[(sequence, sequence)]).await?;
-                } else if sequence == 0 {
-                    sequence = tables.next_sequence().await?;
-                }
-                tables.enqueue(&queue, change.entry(sequence, time)).await?;
+            for (sequence, time, change) in new.iter().cloned() {
+                add_entry(tables, id, sequence, time, change).await?;
             }
+            Ok(OutboxAnswer::Done)
         }
         ReplicaRequest::Clear => {
-            if look(tables, id, "").await?.record.is_none() {
+            let has_standing = look(tables, id, "").await?.record.is_some();
+            if !has_standing {
                 for lane in Lane::ALL {
-                    tables.dequeue(&lane.queue(id), &[(0, i64::MAX.unsigned_abs())]).await?;
+                    tables.dequeue(&lane.queue(id), &[ALL_SEQUENCES]).await?;
                 }
             }
+            Ok(OutboxAnswer::Done)
         }
     }
-    Ok(OutboxAnswer::Done)
+}
+
+/// Adds one of the new entries of a [`ReplicaRequest::Settle`].
+async fn add_entry<T: history::Tables>(
+    tables: &mut T,
+    id: &TargetId,
+    mut sequence: u64,
+    mut time: WallTime,
+    mut change: Change,
+) -> Result<(), T::Error> {
+    let has_failed = change.error.is_some();
+    let lane = if has_failed { Lane::Failed } else { Lane::Found };
+    let queue = lane.queue(id);
+    // A key has only one failed entry, so a further failure is merged into it. The keys are compared because two of them may
+    // have the same digest.
+    if has_failed
+        && let Some(earlier) = look(tables, id, &change.key).await?.entries[Lane::Failed as usize]
+        && let Some(entry) = tables.queued(&queue, earlier, 1).await?.pop()
+        && let Some(known) = Change::of(&entry).filter(|known| known.key == change.key)
+    {
+        change.merge(known);
+        sequence = entry.sequence;
+        time = entry.time;
+        tables.dequeue(&queue, &[(sequence, sequence)]).await?;
+    } else if sequence == 0 {
+        sequence = tables.next_sequence().await?;
+    }
+    tables.enqueue(&queue, change.entry(sequence, time)).await
 }
 
 impl ReplicaReport {

@@ -7,6 +7,7 @@ use super::Notice;
 use crate::auth::target::TargetId;
 use crate::base::name::escape::unescape;
 use crate::catalog::BucketSettings;
+use crate::catalog::changes::json_forms::array_struct;
 use crate::object::event::{EventKind, Source};
 
 /// The setting with the rules of a bucket. It is a JSON array, because commits read it.
@@ -27,12 +28,12 @@ const ACL: &[&str] = &["s3:ObjectAcl:Put"];
 const RETENTION: &[&str] = &["s3:ObjectCreated:PutRetention"];
 const LEGAL_HOLD: &[&str] = &["s3:ObjectCreated:PutLegalHold"];
 
-/// How the names begin that others have, and Lode never sends.
+/// The beginnings of the event names that Amazon or MinIO have, but Lode never sends. Spaces separate them.
 const NEVER_SENT: &str = "ObjectAccessed: BucketCreated: BucketRemoved: Replication: ObjectRestore: ObjectTransition: Scanner: \
     ObjectRemoved:NoOP ObjectRemoved:DeleteAllVersions LifecycleDelMarkerExpiration: LifecycleTransition IntelligentTiering \
     ReducedRedundancyLostObject";
 
-/// Some events of some keys.
+/// Selects events by their names and their object keys.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Filter {
     /// Names such as `s3:ObjectCreated:Put` or `s3:ObjectRemoved:*`.
@@ -42,18 +43,40 @@ pub struct Filter {
     pub suffix: String,
 }
 
+/// One rule of a bucket's notification configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rule {
     /// It may be empty.
     pub id: String,
     pub target: TargetId,
-    /// The target as the client has written it, and the element in which it has. Clients compare what they get back.
+    /// The target as the client has written it, and the name of the XML element that held it. Both are stored because clients
+    /// compare what they get back.
     pub arn: String,
     pub element: String,
     pub filter: Filter,
 }
 
-fn names_of(kind: EventKind, source: Source) -> &'static [&'static str] {
+array_struct! {
+    /// The [`SETTING`] is an array of these.
+    struct StoredRule<S, Events> {
+        texts: StoredRuleTexts<S>,
+        events: Events,
+    }
+}
+
+array_struct! {
+    struct StoredRuleTexts<S> {
+        id: S,
+        arn: S,
+        element: S,
+        prefix: S,
+        suffix: S,
+    }
+}
+
+/// Returns the names by which a rule can ask for this event.
+fn event_names(kind: EventKind, source: Source) -> &'static [&'static str] {
+    // The second name of a deletion applies only if a lifecycle rule has caused it.
     let of_deletion = if source == Source::Lifecycle { ..2 } else { ..1 };
     match kind {
         EventKind::Written | EventKind::Returned => match source {
@@ -74,6 +97,7 @@ fn names_of(kind: EventKind, source: Source) -> &'static [&'static str] {
     }
 }
 
+/// Whether `wanted` is this name, or a group such as `s3:ObjectCreated:*` that contains it.
 fn includes(wanted: &str, name: &str) -> bool {
     wanted == name || wanted.strip_suffix('*').is_some_and(|group| group.ends_with(':') && name.starts_with(group))
 }
@@ -118,7 +142,7 @@ impl Filter {
         if !in_either_form(&self.prefix, begins) || !in_either_form(&self.suffix, ends) {
             return None;
         }
-        names_of(kind, source).iter().copied().find(|name| self.events.iter().any(|wanted| includes(wanted, name)))
+        event_names(kind, source).iter().copied().find(|name| self.events.iter().any(|wanted| includes(wanted, name)))
     }
 }
 
@@ -131,19 +155,22 @@ impl Rule {
     /// Reads the value of the [`SETTING`].
     #[must_use]
     pub fn all_in(text: &str) -> Option<Vec<Self>> {
-        let read = |([id, arn, element, prefix, suffix], events): ([String; 5], Vec<String>)| {
+        let stored: Vec<StoredRule<String, Vec<String>>> = serde_json::from_str(text).ok()?;
+        let rules = stored.into_iter().map(|StoredRule { texts, events }| {
+            let StoredRuleTexts { id, arn, element, prefix, suffix } = texts;
             Some(Self { id, target: TargetId::of_arn(&arn)?, arn, element, filter: Filter { events, prefix, suffix } })
-        };
-        serde_json::from_str::<Vec<_>>(text).ok()?.into_iter().map(read).collect()
+        });
+        rules.collect()
     }
 
     /// The value of the [`SETTING`].
     #[must_use]
     pub fn text_of(rules: &[Self]) -> String {
-        let fields = rules.iter().map(|Self { id, arn, element, filter, .. }| {
-            ([id, arn, element, &filter.prefix, &filter.suffix], &filter.events)
+        let stored = rules.iter().map(|Self { id, arn, element, filter, .. }| StoredRule {
+            texts: StoredRuleTexts { id, arn, element, prefix: &filter.prefix, suffix: &filter.suffix },
+            events: &filter.events,
         });
-        serde_json::to_string(&fields.collect::<Vec<_>>()).unwrap_or_default()
+        serde_json::to_string(&stored.collect::<Vec<_>>()).unwrap_or_default()
     }
 }
 

@@ -1,13 +1,17 @@
 //! The leases by which one API server at a time delivers to a target, and their last errors.
+//!
+//! The task that delivers a target's events is its *courier*. A record's key is the target's ID.
 
 use alloc::boxed::Box;
 use alloc::string::{String, ToString as _};
 use core::time::Duration;
 
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 
-use super::{Procedure, text, time};
+use super::{Procedure, Records};
 use crate::auth::target::TargetId;
+use crate::base::json::{self, or_default};
+use crate::base::time::WallTime;
 use crate::catalog::outbox::OutboxAnswer;
 use crate::catalog::upkeep::LeaseRequest;
 use crate::catalog::{CatalogAnswer, CatalogRequest};
@@ -15,16 +19,16 @@ use crate::catalog::{CatalogAnswer, CatalogRequest};
 /// How long a lease lasts, and so how long events wait after their courier has died.
 pub const COURIER_LEASE: Duration = Duration::from_secs(10);
 
-/// The text of a target, the number of a courier, and what that does.
+/// A request about couriers. Unless it is [`ERRORS`](Self::ERRORS), it has a target's ID, a courier's number, and its step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CourierRequest(Option<(String, u64, CourierStep)>);
 
-/// None has an effect while another courier has the lease.
+/// What a courier does with its lease. No step has an effect while another courier has the lease.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CourierStep {
     /// Takes or renews the lease.
     Take,
-    /// Also replaces the last error.
+    /// Takes or renews the lease, and replaces the last error.
     Note(Option<String>),
     /// Gives the lease back, and replaces the last error.
     Release(Option<String>),
@@ -46,26 +50,52 @@ impl From<CourierRequest> for CatalogRequest {
     }
 }
 
+/// After its lease was given back, a record has only the error.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct StoredCourier {
+    #[serde(deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
+    holder: Option<u64>,
+    #[serde(deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
+    until: Option<u64>,
+    #[serde(deserialize_with = "or_default")]
+    error: Option<String>,
+}
+
 pub(super) fn couriers(request: &CourierRequest) -> Procedure<'_, CatalogAnswer> {
-    Procedure::new("courier", request.0.as_ref().map(|(target, ..)| target.as_str()), move |records| {
-        let mut found = records.all(|key, value| Some((TargetId::read(key)?, value.clone())))?;
+    let key = request.0.as_ref().map(|(target, ..)| target.as_str());
+    Procedure::new("courier", key, move |records| {
+        let mut found = records.all(|key, value| {
+            let stored: StoredCourier = json::read(value).unwrap_or_default();
+            Some((TargetId::read(key)?, stored))
+        })?;
         let Some((target, by, step)) = &request.0 else {
-            let errors = found.into_iter().filter_map(|(id, value)| Some((id, text(&value["error"])?)));
+            let errors = found.into_iter().filter_map(|(id, stored)| Some((id, stored.error?)));
             return Some(OutboxAnswer::Errors(errors.collect()).into());
         };
-        let (old, end) = (found.pop().map(|(_, value)| value).unwrap_or_default(), records.now + COURIER_LEASE);
-        // A lease that is much too long was taken before the clock was set back.
-        let lasts = time(&old["until"]).is_some_and(|until| records.now < until && until <= end + COURIER_LEASE);
-        if lasts && old["holder"] != *by {
-            return Some(OutboxAnswer::Holds(false).into());
-        }
-        let held = |error: Option<&str>| json!({ "holder": by, "until": end.as_millis(), "error": error });
-        let new = match step {
-            CourierStep::Take => Some(held(old["error"].as_str())),
-            CourierStep::Note(error) => Some(held(error.as_deref())),
-            CourierStep::Release(error) => error.as_ref().map(|error| json!({ "error": error })),
-        };
-        records.write(target, new);
-        Some(OutboxAnswer::Holds(true).into())
+        let old = found.pop().map(|(_, stored)| stored).unwrap_or_default();
+        Some(OutboxAnswer::Holds(try_step(records, target, old, *by, step)).into())
     })
+}
+
+/// Carries out the step and returns true, unless another courier has the lease.
+fn try_step(records: &mut Records, target: &str, old: StoredCourier, by: u64, step: &CourierStep) -> bool {
+    let end = records.now + COURIER_LEASE;
+    let old_end = old.until.map(WallTime::from_millis);
+    // A lease that is much too long was taken before the clock was set back.
+    let is_valid = old_end.is_some_and(|until| records.now < until && until <= end + COURIER_LEASE);
+    if is_valid && old.holder != Some(by) {
+        return false;
+    }
+    let leased = |error| StoredCourier { holder: Some(by), until: Some(end.as_millis()), error };
+    let new = match step {
+        CourierStep::Take => Some(leased(old.error)),
+        CourierStep::Note(error) => Some(leased(error.clone())),
+        CourierStep::Release(Some(error)) => {
+            Some(StoredCourier { error: Some(error.clone()), ..StoredCourier::default() })
+        }
+        CourierStep::Release(None) => None,
+    };
+    records.write(target, new.as_ref().map(json::to_value));
+    true
 }

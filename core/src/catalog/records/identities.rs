@@ -2,10 +2,12 @@
 
 use alloc::string::{String, ToString as _};
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 use super::Procedure;
 use crate::auth::identity::{Identity, Name, Owner};
+use crate::base::json;
 use crate::catalog::CatalogAnswer;
 use crate::catalog::upkeep::UpkeepAnswer;
 
@@ -27,6 +29,13 @@ struct Swap {
     name: Name,
     old: Option<Identity>,
     new: Option<Identity>,
+}
+
+/// The field `owner` of a service account's record, if the owner is a user. Catalogs compare its text with the stored one.
+#[derive(Serialize)]
+struct OwningUser<'a> {
+    name: &'a str,
+    serial: u64,
 }
 
 impl IdentityRequest {
@@ -51,8 +60,8 @@ impl IdentityRequest {
     #[must_use]
     pub fn read_owned_by(owner: &Owner) -> Self {
         let stored = match owner {
-            Owner::Root => json!("root"),
-            Owner::User { name, serial } => json!({ "name": name.as_str(), "serial": serial }),
+            Owner::Root => Value::from("root"),
+            Owner::User { name, serial } => json::to_value(&OwningUser { name: name.as_str(), serial: *serial }),
         };
         Self { owner: Some(stored.to_string()), ..Self::read(None) }
     }
@@ -65,7 +74,7 @@ impl IdentityRequest {
         Self { swap: Some(Swap { name, old, new }), ..read }
     }
 
-    /// The record that it may change.
+    /// Returns the name of the record that the request may change.
     #[must_use]
     pub const fn changed(&self) -> Option<&Name> {
         if let Some(swap) = &self.swap { Some(&swap.name) } else { None }
@@ -87,7 +96,7 @@ pub(in crate::catalog) fn owner_of(kind: &str, record: &str) -> Option<String> {
 pub(super) fn identities(request: &IdentityRequest) -> Procedure<'_, CatalogAnswer> {
     let procedure = Procedure::new(request.kind, request.key.as_deref(), move |records| {
         if request.owner.is_some() {
-            // The catalog of another program has read all identities.
+            // A catalog without an index of owners has read all identities.
             records.found.retain(|_, record| owner_of(request.kind, record) == request.owner);
         }
         let read = |key: &str, value: &Value| {
@@ -102,7 +111,8 @@ pub(super) fn identities(request: &IdentityRequest) -> Procedure<'_, CatalogAnsw
         if present == *old {
             records.write(&name.to_string(), new.as_ref().map(Identity::to_json));
         }
-        Some(CatalogAnswer::Upkeep(UpkeepAnswer::Swapped(present == *old || present == *new)))
+        let is_swapped = present == *old || present == *new;
+        Some(CatalogAnswer::Upkeep(UpkeepAnswer::Swapped(is_swapped)))
     });
     Procedure { owner: request.owner.as_deref(), ..procedure }
 }

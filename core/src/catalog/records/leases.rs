@@ -1,98 +1,109 @@
-//! The leases by which API servers divide the upkeep.
+//! The leases by which API servers divide background maintenance among themselves. Each task has one record.
+//!
+//! One server takes a task's lease, makes a pass, and leaves the result for the others. A *view* is a digest of what a server
+//! knows about the cluster. Servers rely only on the passes of servers with the same view.
 
-use alloc::string::ToString as _;
+use alloc::string::String;
 use core::time::Duration;
 
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
-use super::{Procedure, text, time};
+use super::Procedure;
 use crate::base::id::Incarnation;
+use crate::base::json::{self, or_default};
 use crate::base::time::WallTime;
 use crate::catalog::CatalogAnswer;
+use crate::catalog::changes::json_forms::{Text, present};
 use crate::catalog::upkeep::{LeaseAnswer, LeaseRequest, MoveProgress, PassResult, UpkeepAnswer};
 
-/// Carries out a request about a lease of the upkeep.
+/// A request for a lease of length zero only finds out whether another server has one of up to this length.
+const DEFAULT_LONGEST_LEASE: Duration = Duration::from_secs(60);
+
+/// The record of a task. Its fields stay JSON values, so that a request writes back unchanged whatever it does not replace.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+struct TaskRecord {
+    /// A [`StoredLease`], or null.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    lease: Option<Value>,
+    /// A [`StoredResult`], or null.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    result: Option<Value>,
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    is_paused: Option<Value>,
+    #[serde(flatten)]
+    unknown_fields: Map<String, Value>,
+}
+
+/// The lease of rebalancing has the bytes that were `moved` and are `left`. That of any other task has a `view`.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct StoredLease {
+    #[serde(deserialize_with = "or_default")]
+    holder: Option<Text<Incarnation>>,
+    #[serde(deserialize_with = "or_default")]
+    until: Option<u64>,
+    #[serde(deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
+    view: Option<u64>,
+    #[serde(deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
+    moved: Option<u64>,
+    #[serde(deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
+    left: Option<u64>,
+}
+
+/// The result of a task's last pass, which ended `at` this time and `took` this many milliseconds.
+#[derive(Serialize, Deserialize)]
+struct StoredResult {
+    by: Text<Incarnation>,
+    view: u64,
+    at: u64,
+    took: u64,
+    findings: String,
+}
+
+/// Carries out a request about a lease, or passes it on to the procedure for its kind of record.
 #[must_use]
 pub fn leases(request: &LeaseRequest) -> Procedure<'_, CatalogAnswer> {
     let key = match request {
         LeaseRequest::Take { task, .. } | LeaseRequest::Release { task, .. } => task,
         LeaseRequest::Rebalance { .. } | LeaseRequest::PauseRebalancing(_) => "rebalancing",
-        LeaseRequest::AddOwners(more) => return super::add_owners(more),
+        LeaseRequest::AddOwners(more) => return super::owners::add_owners(more),
         LeaseRequest::Identity(request) => return super::identities::identities(request),
         LeaseRequest::Courier(request) => return super::couriers::couriers(request),
         LeaseRequest::Outbox(_) | LeaseRequest::Origins(_) => {
             return Procedure::new("upkeep", Some(""), |_| Some(CatalogAnswer::Done));
         }
         LeaseRequest::Run(request) => return super::runs::runs(request),
-        // The catalog of another program keeps none.
+        // Only a catalog that another program implements passes this on, and it keeps no history.
         LeaseRequest::History(_) => return Procedure::new("upkeep", Some("history"), |_| Some(CatalogAnswer::Done)),
     };
     Procedure::new("upkeep", Some(key), move |records| {
-        let before = records.all(|_, value| value.is_object().then(|| value.clone()))?.pop().unwrap_or_default();
+        let before = records.all(|_, value| json::read::<TaskRecord>(value).ok())?.pop().unwrap_or_default();
         let mut record = before.clone();
         let answer = apply(request, records.now, &mut record)?;
         if record != before {
-            records.write(key, Some(record));
+            records.write(key, Some(json::to_value(&record)));
         }
         Some(answer)
     })
 }
 
-fn apply(request: &LeaseRequest, now: WallTime, record: &mut Value) -> Option<CatalogAnswer> {
-    let lease = record.get("lease").cloned().unwrap_or_default();
-    let holder = text::<Incarnation>(&lease["holder"]);
-    // A lease that is too long was taken before the clock was set back.
-    let lasts = |lasting| time(&lease["until"]).is_some_and(|until| now < until && until <= now + lasting);
-    let rival = |by, lasting| holder.filter(|holder| *holder != by && lasts(lasting));
+/// Changes the record as the request asks. Returns `None` if the record is damaged.
+fn apply(request: &LeaseRequest, now: WallTime, record: &mut TaskRecord) -> Option<CatalogAnswer> {
     let answer = match *request {
         LeaseRequest::Take { by, lasting, view, max_age, .. } => {
-            let longest = if lasting.is_zero() { core::time::Duration::from_secs(60) } else { lasting };
-            let done = result_of_another(&record["result"], by, now);
-            UpkeepAnswer::Lease(
-                match done.filter(|(result, ago)| result.view == view && result.took + *ago < max_age) {
-                    Some((result, ago)) => LeaseAnswer::Done { result, ago },
-                    None if rival(by, longest).is_none() => {
-                        record["lease"] =
-                            json!({ "holder": by.to_string(), "until": (now + lasting).as_millis(), "view": view });
-                        LeaseAnswer::Proceed
-                    }
-                    None if lease["view"] == view => LeaseAnswer::Wait,
-                    None => LeaseAnswer::Proceed,
-                },
-            )
+            UpkeepAnswer::Lease(match record.recent_result(by, now, view, max_age) {
+                Some(done) => done,
+                None => record.take(by, now, lasting, view),
+            })
         }
         LeaseRequest::Release { by, ref result, .. } => {
-            if holder == Some(by) {
-                let result = result.as_ref().map(|PassResult { view, took, findings }| {
-                    let took = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
-                    json!({ "by": by.to_string(), "view": view, "at": now.as_millis(), "took": took, "findings": findings })
-                });
-                *record = json!({ "result": result });
-            }
+            record.release(by, now, result.as_ref());
             return Some(CatalogAnswer::Done);
         }
-        LeaseRequest::Rebalance { by, lasting, progress } => {
-            let holder = match (rival(by, lasting), progress) {
-                (Some(rival), _) => Some((
-                    rival,
-                    MoveProgress { moved_bytes: lease["moved"].as_u64()?, left_bytes: lease["left"].as_u64()? },
-                )),
-                (None, Some(progress)) => {
-                    record["lease"] = json!({
-                        "holder": by.to_string(), "until": (now + lasting).as_millis(),
-                        "moved": progress.moved_bytes, "left": progress.left_bytes,
-                    });
-                    Some((by, progress))
-                }
-                (None, None) => {
-                    record.get_mut("lease").map(Value::take);
-                    None
-                }
-            };
-            UpkeepAnswer::Rebalancing { is_paused: record["is_paused"] == true, holder }
-        }
+        LeaseRequest::Rebalance { by, lasting, progress } => record.rebalance(by, now, lasting, progress)?,
         LeaseRequest::PauseRebalancing(is_paused) => {
-            record["is_paused"] = is_paused.into();
+            record.is_paused = Some(is_paused.into());
             return Some(CatalogAnswer::Done);
         }
         LeaseRequest::Courier(_)
@@ -108,10 +119,94 @@ fn apply(request: &LeaseRequest, now: WallTime, record: &mut Value) -> Option<Ca
     Some(CatalogAnswer::Upkeep(answer))
 }
 
-/// The result, and how long ago it was left.
-fn result_of_another(value: &Value, asker: Incarnation, now: WallTime) -> Option<(PassResult, Duration)> {
-    text::<Incarnation>(&value["by"]).filter(|by| *by != asker)?;
-    let ago = Duration::from_millis(now.as_millis().checked_sub(value["at"].as_u64()?)?);
-    let took = Duration::from_millis(value["took"].as_u64()?);
-    Some((PassResult { view: value["view"].as_u64()?, took, findings: text(&value["findings"])? }, ago))
+impl TaskRecord {
+    fn lease(&self) -> StoredLease {
+        self.lease.as_ref().and_then(|lease| json::read(lease).ok()).unwrap_or_default()
+    }
+
+    /// Answers `Done` if another server with this view has made a pass that began less than `max_age` ago.
+    fn recent_result(&self, asker: Incarnation, now: WallTime, view: u64, max_age: Duration) -> Option<LeaseAnswer> {
+        let stored: StoredResult = json::read(self.result.as_ref()?).ok()?;
+        let ago = Duration::from_millis(now.as_millis().checked_sub(stored.at)?);
+        let took = Duration::from_millis(stored.took);
+        if stored.by.0 == asker || stored.view != view || took + ago >= max_age {
+            return None;
+        }
+        Some(LeaseAnswer::Done { result: PassResult { view, took, findings: stored.findings }, ago })
+    }
+
+    fn take(&mut self, by: Incarnation, now: WallTime, lasting: Duration, view: u64) -> LeaseAnswer {
+        let lease = self.lease();
+        let longest = if lasting.is_zero() { DEFAULT_LONGEST_LEASE } else { lasting };
+        if lease.other_holder(by, now, longest).is_none() {
+            self.lease = Some(json::to_value(&StoredLease { view: Some(view), ..StoredLease::new(by, now + lasting) }));
+            LeaseAnswer::Proceed
+        } else if lease.view == Some(view) {
+            LeaseAnswer::Wait
+        } else {
+            // The holder's result will be of no use to a server with another view, so that makes its own pass without the lease.
+            LeaseAnswer::Proceed
+        }
+    }
+
+    /// Replaces the whole record by the result, if `by` is the holder of the lease.
+    fn release(&mut self, by: Incarnation, now: WallTime, result: Option<&PassResult>) {
+        if self.lease().holder() != Some(by) {
+            return;
+        }
+        let stored = result.map(|result| StoredResult {
+            by: Text(by),
+            view: result.view,
+            at: now.as_millis(),
+            took: u64::try_from(result.took.as_millis()).unwrap_or(u64::MAX),
+            findings: result.findings.clone(),
+        });
+        *self = Self { result: Some(json::to_value(&stored)), ..Self::default() };
+    }
+
+    /// Takes or renews the lease if there is progress to report, and otherwise clears it. Another server's lease stays.
+    fn rebalance(
+        &mut self,
+        by: Incarnation,
+        now: WallTime,
+        lasting: Duration,
+        progress: Option<MoveProgress>,
+    ) -> Option<UpkeepAnswer> {
+        let lease = self.lease();
+        let holder = if let Some(other) = lease.other_holder(by, now, lasting) {
+            Some((other, MoveProgress { moved_bytes: lease.moved?, left_bytes: lease.left? }))
+        } else if let Some(progress) = progress {
+            self.lease = Some(json::to_value(&StoredLease {
+                moved: Some(progress.moved_bytes),
+                left: Some(progress.left_bytes),
+                ..StoredLease::new(by, now + lasting)
+            }));
+            Some((by, progress))
+        } else {
+            if let Some(stored) = &mut self.lease {
+                *stored = Value::Null;
+            }
+            None
+        };
+        Some(UpkeepAnswer::Rebalancing { is_paused: self.is_paused == Some(Value::Bool(true)), holder })
+    }
+}
+
+impl StoredLease {
+    fn new(holder: Incarnation, until: WallTime) -> Self {
+        Self { holder: Some(Text(holder)), until: Some(until.as_millis()), ..Self::default() }
+    }
+
+    fn holder(&self) -> Option<Incarnation> {
+        self.holder.as_ref().map(|Text(holder)| *holder)
+    }
+
+    /// Returns the holder, if it is not the asker and the lease is still valid.
+    fn other_holder(&self, asker: Incarnation, now: WallTime, longest: Duration) -> Option<Incarnation> {
+        let holder = self.holder()?;
+        let until = WallTime::from_millis(self.until?);
+        // A lease that is too long was taken before the clock was set back.
+        let is_valid = now < until && until <= now + longest;
+        (is_valid && holder != asker).then_some(holder)
+    }
 }

@@ -1,44 +1,59 @@
-//! The [leases of runs](crate::catalog::runs).
+//! The [leases of runs](crate::catalog::runs). Each names the blob IDs of one API server process whose commits may be in doubt.
 
 use alloc::string::ToString as _;
 
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::{Procedure, text};
+use super::Procedure;
+use crate::base::json;
 use crate::catalog::CatalogAnswer;
+use crate::catalog::changes::json_forms::Text;
 use crate::catalog::runs::{BlobRange, Lease, RunRequest};
 use crate::catalog::upkeep::UpkeepAnswer;
+use crate::object::BlobId;
 
+#[derive(Serialize, Deserialize)]
+struct StoredLease {
+    first: Text<BlobId>,
+    last: Text<BlobId>,
+    renewals: u64,
+    is_closed: bool,
+}
+
+/// Carries out a request about a run's lease, and answers with all leases as they were before.
 pub(super) fn runs(request: &RunRequest) -> Procedure<'_, CatalogAnswer> {
     Procedure::new("run", None, move |records| {
-        let leases = records.all(read)?;
-        let change = match *request {
+        let leases = records.all(|_, value| read_lease(value))?;
+        match *request {
             RunRequest::Renew { by, ids } => {
                 let old = leases.iter().find(|lease| lease.run() == by);
-                let renewals = old.map_or(0, |old| old.renewals.wrapping_add(1));
-                let new = ids.map(|ids| Lease { ids, renewals, is_closed: false });
-                old.is_none_or(|old| !old.is_closed).then_some((by, new))
+                if old.is_none_or(|old| !old.is_closed) {
+                    let renewals = old.map_or(0, |old| old.renewals.wrapping_add(1));
+                    let new = ids.map(|ids| Lease { ids, renewals, is_closed: false });
+                    records.write(&by.to_string(), new.map(lease_to_json));
+                }
             }
-            RunRequest::Close(lease) => {
-                leases.contains(&lease).then_some((lease.run(), Some(Lease { is_closed: true, ..lease })))
+            RunRequest::Close(lease) if leases.contains(&lease) => {
+                records.write(&lease.run().to_string(), Some(lease_to_json(Lease { is_closed: true, ..lease })));
             }
-            RunRequest::Forget(lease) => leases.contains(&lease).then_some((lease.run(), None)),
+            RunRequest::Forget(lease) if leases.contains(&lease) => records.write(&lease.run().to_string(), None),
+            // The lease has changed since the caller read it.
+            RunRequest::Close(_) | RunRequest::Forget(_) => {}
+            // These are about other tables than the records.
             RunRequest::Fence(_) | RunRequest::Void(_) | RunRequest::SkipNumbers { .. } => {
                 return Some(CatalogAnswer::Done);
             }
-        };
-        if let Some((run, new)) = change {
-            records.write(&run.to_string(), new.map(write));
         }
         Some(CatalogAnswer::Upkeep(UpkeepAnswer::Runs(leases)))
     })
 }
 
-fn write(Lease { ids, renewals, is_closed }: Lease) -> Value {
-    json!({ "first": ids.first().to_string(), "last": ids.last().to_string(), "renewals": renewals, "is_closed": is_closed })
+fn lease_to_json(Lease { ids, renewals, is_closed }: Lease) -> Value {
+    json::to_value(&StoredLease { first: Text(ids.first()), last: Text(ids.last()), renewals, is_closed })
 }
 
-fn read(_: &str, value: &Value) -> Option<Lease> {
-    let ids = BlobRange::new(text(&value["first"])?, text(&value["last"])?)?;
-    Some(Lease { ids, renewals: value["renewals"].as_u64()?, is_closed: value["is_closed"].as_bool()? })
+fn read_lease(value: &Value) -> Option<Lease> {
+    let StoredLease { first, last, renewals, is_closed } = json::read(value).ok()?;
+    Some(Lease { ids: BlobRange::new(first.0, last.0)?, renewals, is_closed })
 }

@@ -1,13 +1,18 @@
 //! All catalogs share these procedures, so comparing them with each other cannot find a mistake here.
 
 use alloc::vec;
+use core::time::Duration;
 
 use proptest::prelude::*;
 
+use super::access_keys::{key_to_json, read_key};
 use super::*;
-use crate::auth::access_key::Access;
+use crate::auth::access_key::{Access, AccessKey, SecretKey};
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
 use crate::catalog::model::Catalog;
-use crate::catalog::{CatalogRequest, LifecycleRequest};
+use crate::catalog::stale::{CatalogId, Reading};
+use crate::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, LifecycleRequest};
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -3,8 +3,9 @@
 use alloc::format;
 use alloc::string::String;
 
-use super::{Change, Entry, digest};
+use super::{Change, digest};
 use crate::base::time::WallTime;
+use crate::catalog::outbox::Entry;
 
 const TEN_VALUES: &str = r#""cat",5,true,false,["1"],["2"],false,7,true,"down""#;
 const MORE: &str = r#"{"confirmed":true,"recheck":false,"refusals":2,"refused":{"1":"no"},"refused_at":9}"#;

@@ -1,0 +1,143 @@
+//! Reads the present state of marked subjects from a catalog, as entries for the change log.
+
+use alloc::boxed::Box;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+
+use futures_util::future::{BoxFuture, try_join_all};
+
+use super::{Change, ChangePage, Entry, Fact, LoggedIdentity, LoggedKey, Subject};
+use crate::auth::access_key::AccessKey;
+use crate::catalog::history::Neighbours;
+use crate::catalog::query::{self, Query};
+use crate::catalog::version_listing::WhichVersion;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Completion, State, Upload, share};
+use crate::object::{ObjectPath, Version, VersionLabel};
+
+/// How many subjects are read concurrently.
+const AT_A_TIME: usize = 8;
+
+/// The catalog that entries are read from.
+pub(crate) trait Source: Sync {
+    fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>>;
+
+    /// Encrypts an access key, if that is possible.
+    fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>>;
+
+    /// Encrypts a text with a secret, if that is possible.
+    fn seal_text(&self, _: String) -> BoxFuture<'_, Option<String>> {
+        Box::pin(core::future::ready(None))
+    }
+}
+
+/// Reads the subjects of a page as they are now.
+///
+/// # Errors
+/// If the catalog fails.
+pub(crate) async fn entries_of(page: &ChangePage, source: &impl Source) -> Result<Vec<Entry>, CatalogFailure> {
+    let mut entries = Vec::with_capacity(page.changes.len());
+    for some in page.changes.chunks(AT_A_TIME) {
+        entries.extend(try_join_all(some.iter().map(|change| read_entry(change, page, source))).await?);
+    }
+    Ok(entries)
+}
+
+/// Reads a subject's fact, and then the [labels](Entry::labels) of the writes that it may result from.
+async fn read_entry(change: &Change, page: &ChangePage, source: &impl Source) -> Result<Entry, CatalogFailure> {
+    let fact = read_fact(&change.subject, page, source).await?;
+    let mut entry = Entry::new(change.clone(), fact);
+    let (path, completed) = match (&change.subject, &entry.fact) {
+        (Subject::Kept { id, key, .. }, Fact::Kept(_)) => (id.path(key.clone()), None),
+        (Subject::Removal { path, .. }, Fact::GoneAfter(_)) => (path.clone(), None),
+        (_, Fact::Completion(completion)) => (completion.record.path.clone(), Some(completion.made.version)),
+        _ => return Ok(entry),
+    };
+    let latest = fetch(source, query::version(path.clone(), None)).await?.map(|found| found.record.label());
+    entry.labels.extend(latest);
+    if completed.is_some() && completed != latest.map(|latest| latest.version) {
+        entry.labels.extend(fetch(source, query::version(path, completed)).await?.map(|found| found.record.label()));
+    }
+    Ok(entry)
+}
+
+async fn read_fact(subject: &Subject, page: &ChangePage, source: &impl Source) -> Result<Fact, CatalogFailure> {
+    let fact = match subject.clone() {
+        Subject::All | Subject::Deletion { .. } | Subject::Void(_) => None,
+        Subject::Kept { id, key, version, written } => {
+            let locate = query::history::locate(id, key, VersionLabel { version, written });
+            let mut found = fetch(source, locate).await?.unwrap_or_default();
+            // A catalog that may lack versions cannot vouch that none lie between this one and its neighbours.
+            if page.is_partial
+                && let Some(whereabouts) = &mut found
+            {
+                whereabouts.neighbours = Neighbours::default();
+            }
+            found.map(|whereabouts| Fact::Kept(whereabouts.into()))
+        }
+        Subject::DeletedBucket(id) => {
+            fetch(source, query::history::deleted_bucket(id)).await?.unwrap_or_default().map(Fact::Bucket)
+        }
+        // Nor can it vouch that the versions below a removed one are gone.
+        Subject::Removal { .. } if page.is_partial => None,
+        Subject::Removal { path, version, .. } => {
+            let earlier = fetch(source, query::versions(path, Some(version), 1)).await?;
+            Some(Fact::GoneAfter(earlier.first().map(|record| record.version)))
+        }
+        Subject::Bucket(bucket) | Subject::BucketField { bucket, .. } => {
+            fetch(source, query::bucket_configuration(bucket)).await?.map(Fact::Bucket)
+        }
+        Subject::Key(id) => match fetch(source, query::access_keys(Some(id))).await?.pop() {
+            Some(key) => Some(Fact::Key(LoggedKey { is_enabled: key.is_enabled, sealed: source.seal(key).await })),
+            None => None,
+        },
+        Subject::Identity(name) => match fetch(source, query::identities(Some(&name))).await?.pop() {
+            Some((_, identity)) if identity.has_secret() => {
+                Some(Fact::Identity(LoggedIdentity::Sealed(source.seal_text(identity.to_json().to_string()).await)))
+            }
+            found => found.map(|(_, identity)| Fact::Identity(LoggedIdentity::Plain(identity.into()))),
+        },
+        Subject::Version { path, version } | Subject::VersionField { path, version, .. } => {
+            read_version(path, version, source).await?
+        }
+        Subject::Upload(id) => match fetch(source, query::upload(id)).await? {
+            Some(Upload { record, ended: None, .. }) => Some(Fact::Upload(record.into())),
+            Some(Upload { record, ended: Some(ended), completed, .. }) => {
+                completed.map(|made| Fact::Completion(Box::new(Completion { record, ended, made })))
+            }
+            None => None,
+        },
+        Subject::Sharing { pieces, .. } => match share::part_in(&pieces) {
+            Some(path) => fetch(source, query::version(path, None)).await?.map(|part| Fact::Version(part.record)),
+            None => None,
+        },
+    };
+    Ok(fact.unwrap_or(Fact::Gone))
+}
+
+/// Returns `None` if the version is gone, or is a tombstone that has neither the ID `null` nor an origin.
+async fn read_version(path: ObjectPath, number: Version, source: &impl Source) -> Result<Option<Fact>, CatalogFailure> {
+    let Some(record) = fetch(source, query::version(path.clone(), Some(number))).await?.map(|found| found.record)
+    else {
+        return Ok(None);
+    };
+    if record.state != State::Tombstone {
+        return Ok(Some(Fact::Version(record)));
+    }
+    let which = WhichVersion::Number(number);
+    let marker = match fetch(source, query::origins::find(path.clone(), which)).await? {
+        // A catalog that another program implements knows no origins, and answers only this second request.
+        None => fetch(source, query::listed_version(path, which)).await?.map(|listed| (listed, None)),
+        found => found,
+    };
+    let marker = marker.filter(|(listed, origin)| listed.is_null || origin.is_some());
+    Ok(marker.map(|(listed, origin)| Fact::of_version(record, listed.is_null, origin)))
+}
+
+/// Asks the catalog of the source.
+///
+/// # Errors
+/// If the catalog fails.
+pub(crate) async fn fetch<T>(source: &impl Source, query: Query<T>) -> Result<T, CatalogFailure> {
+    let (request, answer) = query.split();
+    answer.of(source.ask(request).await?)
+}

@@ -1,0 +1,139 @@
+//! The text of a [`Subject`], which catalogs and the change log store.
+
+use alloc::string::ToString as _;
+use core::fmt;
+use core::str::FromStr;
+
+use super::{BucketField, ParseChangeError, Subject, VersionField};
+use crate::auth::identity::Name;
+use crate::base::decimal;
+use crate::base::time::WallTime;
+use crate::catalog::history::BucketId;
+use crate::catalog::runs::BlobRange;
+use crate::catalog::uploads::id::UploadId;
+use crate::object::{ObjectPath, Version};
+
+/// A kind and its fields, with spaces between them. A key comes last and is not escaped, so SQL can make the text, too.
+impl fmt::Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::All => f.write_str("all subjects"),
+            Self::Bucket(bucket) => write!(f, "bucket {bucket}"),
+            Self::BucketField { bucket, field } => write!(f, "bucket {bucket} {field}"),
+            Self::Deletion { bucket, created: None } => write!(f, "deletion {bucket}"),
+            Self::Deletion { bucket, created: Some(created) } => write!(f, "deletion {bucket} {}", created.as_millis()),
+            Self::DeletedBucket(id) => write!(f, "former {} {}", id.bucket, id.created.as_millis()),
+            Self::Kept { id, key, version, written } => write!(
+                f,
+                "kept {} {} {} {version} {}",
+                id.created.as_millis(),
+                written.as_millis(),
+                id.bucket,
+                key.as_str()
+            ),
+            Self::Key(id) => write!(f, "key {id}"),
+            Self::Identity(name) => write!(f, "identity {name}"),
+            Self::Void(ids) => write!(f, "void {} {}", ids.first(), ids.last()),
+            Self::Upload(id) => write!(f, "upload {}", id.as_str()),
+            Self::Sharing { path, version, manifest, pieces } => {
+                let pieces = pieces.to_string().replace(' ', "/");
+                write!(f, "sharing {manifest} {pieces} {} {version} {}", path.bucket, path.key.as_str())
+            }
+            Self::Version { path, version } => write!(f, "version {} {version} {}", path.bucket, path.key.as_str()),
+            Self::VersionField { path, version, field } => {
+                write!(f, "property {} {} {version} {}", field.property(), path.bucket, path.key.as_str())
+            }
+            Self::Removal { path, version, blob, written } => {
+                write!(f, "removal {blob}")?;
+                if let Some(written) = written {
+                    write!(f, "@{}", written.as_millis())?;
+                }
+                write!(f, " {} {version} {}", path.bucket, path.key.as_str())
+            }
+        }
+    }
+}
+
+impl FromStr for Subject {
+    type Err = ParseChangeError;
+
+    fn from_str(text: &str) -> Result<Self, ParseChangeError> {
+        read_subject(text).ok_or(ParseChangeError)
+    }
+}
+
+fn read_subject(text: &str) -> Option<Subject> {
+    let (kind, rest) = text.split_once(' ')?;
+    Some(match kind {
+        "all" if rest == "subjects" => Subject::All,
+        "bucket" => match rest.split_once(' ') {
+            Some((bucket, field)) => {
+                Subject::BucketField { bucket: bucket.parse().ok()?, field: BucketField::read(field)? }
+            }
+            None => Subject::Bucket(rest.parse().ok()?),
+        },
+        "deletion" => match rest.split_once(' ') {
+            Some((bucket, created)) => {
+                let created = read_time(created)?;
+                Subject::Deletion { bucket: bucket.parse().ok()?, created: Some(created) }
+            }
+            None => Subject::Deletion { bucket: rest.parse().ok()?, created: None },
+        },
+        "former" => {
+            let (bucket, created) = rest.split_once(' ')?;
+            Subject::DeletedBucket(BucketId { bucket: bucket.parse().ok()?, created: read_time(created)? })
+        }
+        "kept" => {
+            let mut words = rest.splitn(3, ' ');
+            let created = read_time(words.next()?)?;
+            let written = read_time(words.next()?)?;
+            let (ObjectPath { bucket, key }, version) = read_path_and_version(words.next()?)?;
+            Subject::Kept { id: BucketId { bucket, created }, key, version, written }
+        }
+        "key" => Subject::Key(rest.parse().ok()?),
+        "identity" => Subject::Identity(Name::read(rest)?),
+        "upload" => Subject::Upload(UploadId::new(rest)?),
+        "void" => {
+            let (first, last) = rest.split_once(' ')?;
+            Subject::Void(BlobRange::new(first.parse().ok()?, last.parse().ok()?)?)
+        }
+        "sharing" => {
+            let (manifest, rest) = rest.split_once(' ')?;
+            let (pieces, rest) = rest.split_once(' ')?;
+            let (path, version) = read_path_and_version(rest)?;
+            let pieces = pieces.replace('/', " ").parse().ok()?;
+            Subject::Sharing { path, version, manifest: manifest.parse().ok()?, pieces }
+        }
+        "version" => {
+            let (path, version) = read_path_and_version(rest)?;
+            Subject::Version { path, version }
+        }
+        "property" => {
+            let (name, rest) = rest.split_once(' ')?;
+            let (path, version) = read_path_and_version(rest)?;
+            Subject::VersionField { path, version, field: VersionField::of_property(name)? }
+        }
+        "removal" => {
+            let (blob, rest) = rest.split_once(' ')?;
+            let (path, version) = read_path_and_version(rest)?;
+            let (blob, written) = match blob.split_once('@') {
+                Some((blob, written)) => (blob, Some(read_time(written)?)),
+                None => (blob, None),
+            };
+            Subject::Removal { path, version, blob: blob.parse().ok()?, written }
+        }
+        _ => return None,
+    })
+}
+
+/// Reads `BUCKET VERSION KEY`. The key may contain spaces.
+fn read_path_and_version(text: &str) -> Option<(ObjectPath, Version)> {
+    let (bucket, rest) = text.split_once(' ')?;
+    let (version, key) = rest.split_once(' ')?;
+    let path = ObjectPath { bucket: bucket.parse().ok()?, key: key.parse().ok()? };
+    Some((path, version.parse().ok()?))
+}
+
+fn read_time(millis: &str) -> Option<WallTime> {
+    decimal::read(millis).map(WallTime::from_millis)
+}

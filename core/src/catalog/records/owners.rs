@@ -1,0 +1,49 @@
+//! The record of the [`Owners`]: the IDs by which data servers name this store as the owner of their disks.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::{Procedure, parse_set, to_texts};
+use crate::base::json::{self, or_default};
+use crate::catalog::CatalogAnswer;
+use crate::catalog::changes::json_forms::Text;
+use crate::catalog::upkeep::{Owners, UpkeepAnswer};
+use crate::cluster::wire::OwnerId;
+
+const KEY: &str = "owners";
+
+#[derive(Serialize, Deserialize)]
+struct StoredOwners {
+    ids: Vec<String>,
+    shares_all: bool,
+    #[serde(default, deserialize_with = "or_default")]
+    for_new_disks: Option<Text<OwnerId>>,
+}
+
+/// Adds owners to the record, and answers with those that it had before.
+pub(super) fn add_owners(more: &Owners) -> Procedure<'_, CatalogAnswer> {
+    Procedure::new("store", Some(KEY), move |records| {
+        let before = records.all(|_, value| read_owners(value))?.pop().unwrap_or_default();
+        let mut all = before.clone();
+        all.add(more);
+        let stored = StoredOwners {
+            ids: to_texts(&all.ids),
+            shares_all: all.shares_all,
+            for_new_disks: all.for_new_disks.map(Text),
+        };
+        records.write(KEY, Some(json::to_value(&stored)));
+        Some(CatalogAnswer::Upkeep(UpkeepAnswer::Owners(before)))
+    })
+}
+
+fn read_owners(value: &Value) -> Option<Owners> {
+    let stored: StoredOwners = json::read(value).ok()?;
+    Some(Owners {
+        ids: parse_set(&stored.ids)?,
+        shares_all: stored.shares_all,
+        for_new_disks: stored.for_new_disks.map(|Text(id)| id),
+    })
+}
