@@ -295,13 +295,17 @@ impl<'a> UpkeepContext<'a> {
         self.state.absences.awaited().filter(|server| !self.membership.is_forgotten(server)).count()
     }
 
-    /// How many members were given up as sick, but may take copies again. One whose disk is broken will not.
+    /// How many members were given up as sick, but [may recover](Self::may_recover).
     pub(super) fn sick_servers(&self) -> usize {
-        let may_recover = |member: &&Member| {
-            let health = member.health();
-            !member.is_draining() && (health.sick_by_own_word().is_none() || health.has_stuck_disk())
-        };
-        self.state.sick.given_up().filter_map(|server| self.membership.member(server)).filter(may_recover).count()
+        self.state.sick.given_up().filter(|server| self.may_recover(server)).count()
+    }
+
+    /// Whether this member was given up as sick, but may take copies again. One whose disk is broken will not.
+    pub(super) fn may_recover(&self, server: &ServerAddress) -> bool {
+        let Some(member) = self.membership.member(server) else { return false };
+        let health = member.health();
+        let is_broken = health.sick_by_own_word().is_some() && !health.has_stuck_disk();
+        self.state.sick.has_given_up(server) && !member.is_draining() && !is_broken
     }
 
     /// Whether this server is gone and was forgotten.

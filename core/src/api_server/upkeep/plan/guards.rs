@@ -28,7 +28,7 @@ pub(super) fn is_spread_over_machines(
     if is_weaker && situation.away_servers > 0 {
         return false;
     }
-    let places = if is_weaker { situation.stayers() } else { situation.takers(form) };
+    let places = if is_weaker { situation.eventual_places() } else { situation.takers(form) };
     better_place(form, new, 0, &places).is_none()
 }
 

@@ -18,6 +18,8 @@ pub(in crate::api_server::upkeep) struct Site<'a> {
     pub(in crate::api_server::upkeep) position: Position<'a>,
     /// It is neither drained nor given up, so its fragments count.
     pub(in crate::api_server::upkeep) stays: bool,
+    /// It was given up as sick, so its fragments do not count, but it may take some again later.
+    pub(in crate::api_server::upkeep) may_recover: bool,
     /// `None` if it takes nothing now.
     pub(in crate::api_server::upkeep) free_bytes: Option<u64>,
     /// Other sources are preferred.
@@ -27,6 +29,11 @@ pub(in crate::api_server::upkeep) struct Site<'a> {
 impl<'a> Situation<'a> {
     pub(super) fn stayers(&self) -> Vec<Position<'a>> {
         self.sites.iter().filter(|site| site.stays).map(|site| site.position).collect()
+    }
+
+    /// The servers that could have a fragment now or later, even if they are full or sick at the moment.
+    pub(super) fn eventual_places(&self) -> Vec<Position<'a>> {
+        self.sites.iter().filter(|site| site.stays || site.may_recover).map(|site| site.position).collect()
     }
 
     /// The servers that would take a fragment of this form.

@@ -15,7 +15,8 @@ const FORMS: [&str; 7] = ["1", "2", "3", "2+1", "2+2", "3+2", "4+2"];
 struct World {
     wanted: Wanted,
     servers: Vec<OwnedPosition>,
-    /// These three are indexes of servers.
+    /// These four are indexes of servers.
+    given_up_as_sick: Vec<usize>,
     drained: Vec<usize>,
     full: Vec<usize>,
     silent: Vec<usize>,
@@ -31,7 +32,20 @@ impl World {
     fn new(servers: Vec<OwnedPosition>, setting: Option<&str>) -> Self {
         let wanted = Wanted::by(setting.map(|text| text.parse().unwrap()), Copies::Exactly(3));
         let (drained, full, silent, listed, retired, spoilt, wrong, evidence, wanted_move) = Default::default();
-        Self { wanted, servers, drained, full, silent, listed, retired, spoilt, wrong, evidence, wanted_move }
+        Self {
+            wanted,
+            servers,
+            given_up_as_sick: Vec::new(),
+            drained,
+            full,
+            silent,
+            listed,
+            retired,
+            spoilt,
+            wrong,
+            evidence,
+            wanted_move,
+        }
     }
 
     fn server(&self, at: usize) -> ServerAddress {
@@ -50,7 +64,8 @@ impl World {
         let (awaited, held) = self.listed.iter().cloned().partition(is_silent);
         let sites = self.servers.iter().enumerate().map(|(at, server)| Site {
             position: server.get(),
-            stays: !self.drained.contains(&at),
+            stays: !self.drained.contains(&at) && !self.given_up_as_sick.contains(&at),
+            may_recover: self.given_up_as_sick.contains(&at),
             free_bytes: Some(if self.full.contains(&at) { 10 } else { 1000 }),
             is_slow: false,
         });
@@ -236,6 +251,19 @@ fn copies_stay_while_the_machine_that_shards_need_is_full() {
     assert_eq!(world.run(), (Rest::Room, Vec::new()));
     world.full.clear();
     assert_eq!((world.run().0, world.machines_to_lose(Form(Code::for_disks(6)))), (Rest::Done, 2));
+}
+
+#[test]
+fn copies_stay_while_the_machine_that_shards_need_is_sick() {
+    let mut world = World { given_up_as_sick: [3].into(), ..on("aabc", "2+1") };
+    world.wanted.copies = Copies::Exactly(2);
+    world.listed.extend(world.fragments("2", [0, 2]));
+    world.listed.extend(world.fragments("2+1", 0..3));
+    world.run();
+    assert_eq!(world.machines_to_lose(Form(None)), 2);
+    world.given_up_as_sick.clear();
+    assert_eq!(world.run().0, Rest::Done);
+    assert_eq!(world.machines_to_lose(Form(world.wanted.code)), 2);
 }
 
 #[test]

@@ -130,6 +130,7 @@ pub(super) fn sites<'a>(
     let site = |address: &'a ServerAddress| Site {
         position: membership.position(address),
         stays: context.stays(address),
+        may_recover: context.may_recover(address),
         free_bytes: context
             .live(address)
             .filter(|member| member.accepts_writes() && works(address))
