@@ -362,7 +362,9 @@ impl Remote {
             [("tagging", TAG_RIGHTS), ("retention", "s3:GetObjectRetention"), ("legal-hold", "s3:GetObjectLegalHold")];
         for (name, right) in &rights[..if self.has_locks { 3 } else { 1 }] {
             match self.ask(self.object("GET", at, Headers::default()).about(name)).await {
-                Err(error) if error.status == 403 || error.is_transient() => return Err(error.needing(right)),
+                Err(error) if error.status == 403 || error.is_transient() || error.is_general() => {
+                    return Err(error.needing(right));
+                }
                 _ => {}
             }
         }

@@ -139,9 +139,11 @@ impl Remote {
             return Ok(self.make != Make::Google);
         }
         let read = self.ask(self.object("GET", At { key, id: None }, Headers::default()).about("tagging")).await;
-        match read.err().filter(|error| !matches!(error.status, 403 | 404)) {
-            Some(error) => self.is_supported(key, Err(error)).await,
-            None => self.probe_header(key, "x-amz-tagging", "lode=probe").await,
+        // A store that knows the call says that the object is missing, or denies it. A missing bucket or a wrong key says nothing.
+        let knows_call = |error: &Error| matches!(error.status, 403 | 404) && !error.is_general();
+        match read {
+            Err(error) if !knows_call(&error) => self.is_supported(key, Err(error)).await,
+            Ok(_) | Err(_) => self.probe_header(key, "x-amz-tagging", "lode=probe").await,
         }
     }
 
@@ -156,7 +158,7 @@ impl Remote {
         match outcome {
             // The second probe shows that the store does not refuse everything.
             Err(error) if is_unknown_feature(&error) => self.probe_write(key).await.map(|()| false),
-            Err(error) if error.status != 403 => Err(error),
+            Err(error) if error.status != 403 || error.is_general() => Err(error),
             Ok(()) | Err(_) => Ok(true),
         }
     }
