@@ -8,6 +8,7 @@ mod read;
 mod remove;
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::sync::atomic::AtomicU64;
@@ -56,6 +57,9 @@ pub(super) struct Visit<'a> {
     pub(super) differences: Vec<Difference>,
     /// The versions that were copied with altered headers. A new attempt finds the differences again, but would not find these.
     alterations: Vec<Difference>,
+    /// The refused versions that were skipped, by ID, with the target's reasons. Once a later version is copied, a new attempt sees
+    /// only a gap, and cannot tell it from an old version that the target has let expire.
+    pub(super) skipped: BTreeMap<String, String>,
     /// Whether the source has the key although the listing of its bucket lacked it.
     pub(super) was_unlisted: bool,
     /// Whether the target had versions of the key. An attempt that failed may have written them.
@@ -97,6 +101,7 @@ impl<'a> Visit<'a> {
             tally: Tally::default(),
             differences: Vec::new(),
             alterations: Vec::new(),
+            skipped: BTreeMap::new(),
             was_unlisted: false,
             has_found_copies: false,
         }
@@ -106,7 +111,7 @@ impl<'a> Visit<'a> {
     ///
     /// # Errors
     /// If other keys would fail too. An error that concerns only this key becomes one of the differences.
-    pub(super) fn run(mut self, listed: Option<Sides>) -> BoxFuture<'a, Result<Self, Error>> {
+    pub(super) fn run(&mut self, listed: Option<Sides>) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let mut lost_versions = Vec::new();
             if let Some(sides) = &listed {
@@ -148,7 +153,7 @@ impl<'a> Visit<'a> {
             // Alterations are reported together with the differences, but counted separately.
             self.tally.altered = self.alterations.len() as u64;
             self.differences.append(&mut self.alterations);
-            Ok(self)
+            Ok(())
         })
     }
 

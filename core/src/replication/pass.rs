@@ -2,6 +2,7 @@
 //! key that either of them has. [`Mirror::key`] visits a single key.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::sync::atomic::AtomicU64;
@@ -139,8 +140,9 @@ impl Mirror {
         let removals_left = &AtomicU64::new(pass.removals);
         let visits = stream::try_unfold(&mut listings, |listings| async move {
             let Some((key, sides)) = listings.next().await? else { return Ok(None) };
-            let visit = Visit::new(self, key, pass, no_events, removals_left).run(Some(sides));
-            Ok(Some((visit, listings)))
+            let mut visit = Visit::new(self, key, pass, no_events, removals_left);
+            let finished = async move { visit.run(Some(sides)).await.map(|()| visit) };
+            Ok(Some((finished, listings)))
         });
         let mut visits = visits.try_buffer_unordered(self.rules.at_a_time.max(1)).boxed();
         let mut total = Tally::default();
@@ -176,13 +178,24 @@ impl Mirror {
 
     /// Copies one object key after events, and returns what still differs. Nothing else may copy that key meanwhile.
     ///
+    /// The versions that it skips because the target refuses them are added to `refused`, by ID and with the reason. That also
+    /// happens if it fails later.
+    ///
     /// # Errors
     /// If a store is down or would refuse every key.
-    pub async fn key(&self, key: &str, events: &KeyEvents) -> Result<(Tally, Vec<Difference>), Error> {
+    pub async fn key(
+        &self,
+        key: &str,
+        events: &KeyEvents,
+        refused: &mut BTreeMap<String, String>,
+    ) -> Result<(Tally, Vec<Difference>), Error> {
         let pass = Pass { counts_queued: false, ..Pass::new(Mode::Copy) };
         // Without an event for a deletion, removals are only reported.
         let removals_left = AtomicU64::new(if events.has_deletion() { u64::MAX } else { 0 });
-        let visit = Visit::new(self, key.into(), &pass, events, &removals_left).run(None).await?;
+        let mut visit = Visit::new(self, key.into(), &pass, events, &removals_left);
+        let outcome = visit.run(None).await;
+        refused.append(&mut visit.skipped);
+        outcome?;
         Ok((visit.tally, visit.differences))
     }
 }

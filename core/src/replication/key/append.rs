@@ -4,6 +4,7 @@
 //! replication can never copy: it is skipped and reported, so that the key's later changes still arrive.
 
 use alloc::boxed::Box;
+use alloc::string::ToString as _;
 use core::sync::atomic::Ordering;
 
 use super::Visit;
@@ -72,7 +73,7 @@ impl Visit<'_> {
     }
 
     /// Records in the catalog that a refused version is about to be skipped permanently. Fails if the refusal is really an outage.
-    async fn record_skip(&self, version: &Listed, reason: &Error) -> Result<(), Error> {
+    async fn record_skip(&mut self, version: &Listed, reason: &Error) -> Result<(), Error> {
         let Some(ledger) = &self.mirror.ledger else { return Ok(()) };
         // A target that refuses every write in this way has an outage. It might still accept a later delete marker, and then this
         // version could never be added.
@@ -81,6 +82,7 @@ impl Visit<'_> {
         {
             return Err(error);
         }
+        self.skipped.insert(version.id.clone(), reason.to_string());
         ledger.record_skip(version, reason).await
     }
 

@@ -88,7 +88,9 @@ impl Job {
         if !self.change.refused.is_empty() {
             mirror.features.forget_missing_encryption();
         }
-        let (tally, differences) = match mirror.key(&self.change.key, &self.key_events(link)).await {
+        // This job replaces the key's failed entry when it ends, so it must also remember what is skipped now.
+        let events = self.key_events(link);
+        let (tally, differences) = match mirror.key(&self.change.key, &events, &mut self.change.refused).await {
             Ok(outcome) => outcome,
             Err(error) => {
                 // A full target may still take smaller objects, and deletions.
