@@ -86,7 +86,8 @@ class Machines(unittest.TestCase):
         first, second = self.machine(), self.machine()
         first.s3.create_bucket(Bucket="earlier")
         self.change_secret(first)
-        until("the machine with the old secret warns", lambda: self.warns(second, ROOT))
+        # A slow second machine may write its copy last. That one stays for a minute.
+        until("the machine with the old secret warns", lambda: self.warns(second, ROOT), limit=180)
         second.s3.create_bucket(Bucket="photos")
         until("the machine with the new secret warns", lambda: self.warns(first, NEW_ROOT))
         second.kill()
