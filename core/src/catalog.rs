@@ -114,4 +114,4 @@ pub use uploads::table::{
 pub use versioning::{BucketVersioning, VersionRules, Versioning};
 
 #[doc(hidden)]
-pub use crate::old_paths::catalog::*;
+pub use crate::compat::old_paths::catalog::*;

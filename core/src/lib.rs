@@ -178,6 +178,6 @@ pub mod routes;
 pub mod s3;
 pub mod s3_service;
 
-mod old_paths;
+mod compat;
 #[doc(hidden)]
-pub use crate::old_paths::root::*;
+pub use crate::compat::old_paths::root::*;

@@ -148,4 +148,4 @@ pub mod website;
 mod xml;
 
 #[doc(hidden)]
-pub use crate::old_paths::s3::*;
+pub use crate::compat::old_paths::s3::*;

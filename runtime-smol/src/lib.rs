@@ -68,6 +68,6 @@ pub mod outbound;
 pub mod recovery;
 pub mod tls;
 
-mod old_paths;
+mod compat;
 #[doc(hidden)]
-pub use crate::old_paths::root::*;
+pub use crate::compat::old_paths::root::*;

@@ -51,6 +51,6 @@ pub mod shrink;
 pub mod swarm;
 mod world;
 
-mod old_paths;
+mod compat;
 #[doc(hidden)]
-pub use crate::old_paths::root::*;
+pub use crate::compat::old_paths::root::*;

@@ -17,7 +17,7 @@ use super::{CatalogAnswer, Upload, lock};
 use crate::base::time::WallTime;
 
 #[doc(hidden)]
-pub use crate::old_paths::catalog_clearing::*;
+pub use crate::compat::old_paths::catalog_clearing::*;
 
 /// How many keys one request looks at while it searches for old versions. Other writers may wait for that long.
 const KEYS_AT_A_TIME: usize = 1000;

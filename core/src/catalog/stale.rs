@@ -34,7 +34,7 @@ use crate::cluster::wire::OwnerId;
 use crate::object::{BlobId, ObjectPath, Version};
 
 #[doc(hidden)]
-pub use crate::old_paths::catalog_stale::*;
+pub use crate::compat::old_paths::catalog_stale::*;
 
 /// How many commits are remembered for one run of an API server. Commits that run at the same time may be answered in
 /// another order than the catalog carried them out; more than this many rarely run at once.

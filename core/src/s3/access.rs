@@ -52,7 +52,7 @@ pub use crate::auth::access_key::{Access, Right};
 use crate::object::Bucket;
 
 #[doc(hidden)]
-pub use crate::old_paths::s3_access::*;
+pub use crate::compat::old_paths::s3_access::*;
 
 impl Access {
     /// Whether the key may make this call, in a bucket without ACLs. The table of the [module](self) says what each call needs.

@@ -42,7 +42,7 @@ use crate::base::hex;
 use crate::object::{ObjectPath, Properties};
 
 #[doc(hidden)]
-pub use crate::old_paths::s3_encryption::*;
+pub use crate::compat::old_paths::s3_encryption::*;
 
 /// The only method.
 const AES256: &str = "AES256";

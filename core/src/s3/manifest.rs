@@ -54,7 +54,7 @@ use crate::object::etag::s3::S3ETag;
 use crate::object::{Bucket, ObjectPath};
 
 #[doc(hidden)]
-pub use crate::old_paths::s3_manifest::*;
+pub use crate::compat::old_paths::s3_manifest::*;
 
 /// The most extents that an object can have.
 pub const MAX_EXTENTS: usize = 100_000;

@@ -44,7 +44,7 @@ use crate::base::time::WallTime;
 use crate::s3::proxy::Forwarded;
 
 #[doc(hidden)]
-pub use crate::old_paths::s3_signature::*;
+pub use crate::compat::old_paths::s3_signature::*;
 
 /// The maximum difference between the clocks of client and server.
 pub const MAX_SKEW: Duration = Duration::from_secs(15 * 60);

@@ -23,7 +23,7 @@ fn imports_point_down() {
         let floors: Vec<_> = page.lines().filter_map(|line| line.strip_prefix("//! |")?.split('`').nth(1)).collect();
         let modules =
             page.lines().filter_map(|line| line.trim_start_matches("pub ").strip_prefix("mod ")?.strip_suffix(';'));
-        let modules: BTreeSet<_> = modules.filter(|name| *name != "old_paths").collect();
+        let modules: BTreeSet<_> = modules.filter(|name| *name != "compat").collect();
         assert_eq!(modules, floors.iter().copied().collect(), "the table in {folder}/{root} lists each module");
         assert!((1..=MOST_FLOORS).contains(&floors.len()), "{folder}/{root} has the floors {floors:?}");
 
@@ -73,7 +73,7 @@ fn our_own_code_uses_no_old_path() {
     let may_use_old_paths = |file: &File| file.name.ends_with("_paths.rs") || file.name.contains("/released_api/");
     let all: Vec<_> = all.filter(|file| !may_use_old_paths(file)).map(|file| (file.paths(), file.name)).collect();
     for (library, folder) in LIBRARIES {
-        let old = old_names(&read(&format!("{folder}/old_paths.rs")));
+        let old = old_names(&read(&format!("{folder}/compat/old_paths.rs")));
         assert!(!old.is_empty());
         for (paths, name) in &all {
             for path in

@@ -28,7 +28,7 @@ use crate::object::{BlobId, Bucket, ContentType, Description, Metadata, ObjectPa
 use crate::redundancy::erasure::{Layout, Shard, ShardNote};
 
 #[doc(hidden)]
-pub use crate::old_paths::api_server_messages_versions::*;
+pub use crate::compat::old_paths::api_server_messages_versions::*;
 
 /// An event that concerns versions.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use crate::catalog::upkeep::MoveProgress;
 use crate::redundancy::erasure::Code;
 
 #[doc(hidden)]
-pub use crate::old_paths::api_server_upkeep_report::*;
+pub use crate::compat::old_paths::api_server_upkeep_report::*;
 
 /// The copies of the blobs of all versions.
 ///
