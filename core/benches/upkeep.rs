@@ -27,11 +27,13 @@ use lode_core::base::checksum::Checksum;
 use lode_core::base::id::Incarnation;
 use lode_core::base::machine::{Effects, Machine as _};
 use lode_core::base::time::{Instant, WallTime};
-use lode_core::catalog::stale::{CatalogId, CatalogStatus};
-use lode_core::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{
-    BlobOutcome, CatalogAnswer, CatalogRequest, HeldBlob, NotedCopies, State, Stored, VersionRecord,
+use lode_core::catalog::CatalogAnswer;
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, GarbageAnswer, GarbageRequest, RecoveryAnswer,
+    RecoveryRequest, Request, ServerAnswer, ServerRequest,
 };
+use lode_core::catalog::stale::{CatalogId, CatalogStatus};
+use lode_core::catalog::{BlobOutcome, HeldBlob, NotedCopies, State, Stored, VersionRecord};
 use lode_core::cluster::bus::{BusEvent, BusMessage};
 use lode_core::cluster::config::{ApiConfig, UpkeepConfig};
 use lode_core::cluster::inventory::{FullPage, InventoryPage};
@@ -121,7 +123,7 @@ impl Cluster {
     fn complete(&mut self, effect: ApiEffect) {
         let input: ApiInput = match effect {
             ApiEffect::Version(VersionEffect::AskCatalog { ask, what }) => {
-                VersionInput::Catalogued { ask, outcome: Ok(self.ask(what)) }.into()
+                VersionInput::Catalogued { ask, outcome: Ok(self.ask(what.into()).into()) }.into()
             }
             ApiEffect::Upkeep(effect) => answer(effect).into(),
             ApiEffect::Remove { removal, .. } => ApiInput::Removed { removal, outcome: RemoveOutcome::Removed },
@@ -139,49 +141,59 @@ impl Cluster {
         self.inputs.push_back(input);
     }
 
-    fn ask(&mut self, what: CatalogRequest) -> CatalogAnswer {
+    fn ask(&mut self, what: Request) -> Answer {
         match what {
-            CatalogRequest::Blobs { on, after, limit } => {
+            Request::Blob(BlobRequest::List { on, after, limit }) => {
                 let from = after.map_or(0, |after| number_of(after) + 1);
                 // The real catalog finds the blobs of one server through an index.
                 let is_on = |blob: &BlobId| on.as_ref().is_none_or(|on| self.holders(*blob).contains(on));
                 let blobs = (from..self.blobs).map(blob).filter(is_on).take(limit);
-                CatalogAnswer::Blobs(blobs.map(|blob| self.held(blob)).collect())
+                Answer::Blob(BlobAnswer::Listed(blobs.map(|blob| self.held(blob)).collect()))
             }
-            CatalogRequest::ClaimRepair { blob, .. } => {
-                CatalogAnswer::Claimed(Some(NotedCopies { holders: self.holders(blob), retired: Vec::new() }))
+            Request::Blob(BlobRequest::ClaimRepair { blob, .. }) => {
+                Answer::Blob(BlobAnswer::Claimed(Some(NotedCopies {
+                    holders: self.holders(blob),
+                    retired: Vec::new(),
+                })))
             }
-            CatalogRequest::NoteHolders { blob, held, gone } => {
+            Request::Blob(BlobRequest::NoteHolders { blob, held, gone }) => {
                 let mut holders = self.holders(blob);
                 holders.retain(|holder| !gone.contains(holder));
                 holders.extend(held);
                 self.noted.insert(blob, holders);
-                CatalogAnswer::Done
+                Answer::Done
             }
-            CatalogRequest::Register { uploader } => CatalogAnswer::Uploaders(vec![uploader]),
-            CatalogRequest::Settle { blobs, .. } => CatalogAnswer::Settled(
+            Request::Server(ServerRequest::Register { uploader }) => {
+                Answer::Server(ServerAnswer::Uploaders(vec![uploader]))
+            }
+            Request::Blob(BlobRequest::Settle { blobs, .. }) => Answer::Blob(BlobAnswer::Settled(
                 blobs.into_iter().map(|blob| (blob, BlobOutcome::Kept(Version::FIRST))).collect(),
-            ),
-            CatalogRequest::Compare { .. } => {
-                CatalogAnswer::Compared(CatalogStatus { id: CatalogId::new(1), is_stale: false })
+            )),
+            Request::Recovery(RecoveryRequest::Compare { .. }) => {
+                Answer::Recovery(RecoveryAnswer::Compared(CatalogStatus { id: CatalogId::new(1), is_stale: false }))
             }
-            CatalogRequest::Reading => CatalogAnswer::Reading(None),
-            CatalogRequest::ReportSick { .. } => CatalogAnswer::SickReports(Vec::new()),
-            CatalogRequest::FormerIds => CatalogAnswer::FormerIds(Vec::new()),
-            CatalogRequest::Garbage { .. } => CatalogAnswer::Garbage(Vec::new()),
-            CatalogRequest::ForgetGarbage { .. } => CatalogAnswer::Forgotten(0),
-            CatalogRequest::Upkeep(UpkeepRequest::Repairs { by, steps }) => {
-                let answers = steps.into_iter().map(|(blob, step)| self.ask(step.request(blob, by)));
-                CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers.collect()))
+            Request::Recovery(RecoveryRequest::Reading) => Answer::Recovery(RecoveryAnswer::Reading(None)),
+            Request::Server(ServerRequest::ReportSick { .. }) => Answer::Server(ServerAnswer::SickReports(Vec::new())),
+            Request::Recovery(RecoveryRequest::FormerIds) => Answer::Recovery(RecoveryAnswer::FormerIds(Vec::new())),
+            Request::Garbage(GarbageRequest::List { .. }) => Answer::Garbage(GarbageAnswer::Listed(Vec::new())),
+            Request::Garbage(GarbageRequest::Forget { .. }) => Answer::Garbage(GarbageAnswer::Forgotten(0)),
+            Request::Blob(BlobRequest::Repairs { by, steps }) => {
+                let answers = steps
+                    .into_iter()
+                    .map(|(blob, step)| self.ask(Request::Blob(BlobRequest::for_step(step, blob, by))));
+                Answer::Repairs(answers.collect())
             }
-            CatalogRequest::ReleaseRepair { .. } | CatalogRequest::Upkeep(UpkeepRequest::Lease(_)) => {
-                CatalogAnswer::Done
+            Request::Blob(BlobRequest::ReleaseRepair { .. })
+            | Request::Task(_)
+            | Request::Run(_)
+            | Request::Server(ServerRequest::AddOwners(_))
+            | Request::History(_)
+            | Request::Origins(_) => Answer::Done,
+            Request::Garbage(GarbageRequest::Clear { .. } | GarbageRequest::ClearLater { .. }) => {
+                Answer::Garbage(GarbageAnswer::Cleared(false))
             }
-            CatalogRequest::Clear { .. } | CatalogRequest::ClearLater { .. } => CatalogAnswer::Cleared(false),
-            CatalogRequest::Lifecycle(_) => CatalogAnswer::LifecycleTurn(None),
-            CatalogRequest::Upkeep(UpkeepRequest::Redundancy) => {
-                CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(Default::default()))
-            }
+            Request::Lifecycle(_) => Answer::LifecycleTurn(None),
+            Request::Bucket(BucketRequest::Redundancy) => Answer::Bucket(BucketAnswer::Redundancy(Default::default())),
             other => unreachable!("{other:?}"),
         }
     }

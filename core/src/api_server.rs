@@ -76,8 +76,9 @@ use self::upkeep::{Tasks, Upkeep, UpkeepContext};
 use crate::base::id::{Incarnation, OperationId, OperationIds, RequestId};
 use crate::base::machine::{Effects, Machine};
 use crate::base::time::{Instant, earliest};
+use crate::catalog::CatalogFailure;
+use crate::catalog::interface::Answer;
 use crate::catalog::stale::CatalogStatus;
-use crate::catalog::{CatalogAnswer, CatalogFailure};
 use crate::cluster::config::{ApiConfig, ConfigError};
 use crate::cluster::membership::Membership;
 use crate::http::refusal::Refusal;
@@ -314,7 +315,7 @@ impl ApiServer {
             effects.push(ApiEffect::Respond { request, response: ApiResponse::Refused(Refusal::Busy) });
             return;
         }
-        let is_write = matches!(&operation, ApiOperation::Version(operation) if versions::is_write(operation));
+        let is_write = || matches!(&operation, ApiOperation::Version(operation) if versions::is_write(operation));
         if self.upkeep.as_ref().is_some_and(|upkeep| upkeep.holds(now, is_write)) {
             self.deferred.requests.push((request, operation));
             return;
@@ -413,7 +414,7 @@ impl ApiServer {
         &mut self,
         now: Instant,
         ask: OperationId,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
+        outcome: Result<Answer, CatalogFailure>,
         effects: &mut Effects<ApiEffect>,
     ) {
         if matches!(outcome, Err(CatalogFailure::Full { .. })) {
@@ -584,9 +585,11 @@ impl Machine for ApiServer {
                 self.completed(now, upload, Completion::Uploaded(outcome), effects);
             }
             ApiInput::Version(input) => match *input {
-                VersionInput::Catalogued { ask, outcome } => self.catalog_answered(now, ask, outcome, effects),
+                VersionInput::Catalogued { ask, outcome } => {
+                    self.catalog_answered(now, ask, outcome.map(Into::into), effects)
+                }
                 VersionInput::Reconnected { ask, what, generation } => {
-                    self.reconnected(now, (ask, what), generation, effects);
+                    self.reconnected(now, (ask, what.into()), generation, effects);
                 }
                 VersionInput::Described { request, properties } => self.described(now, request, &properties, effects),
                 VersionInput::ReadAhead { read, whole_bytes } => {

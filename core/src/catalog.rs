@@ -7,6 +7,9 @@
 //! simulator uses [`model::Catalog`], which keeps everything in memory; the databases are tested against it. A [`query`] pairs
 //! a request with the type of its answer.
 //!
+//! Lode's own code uses the types in the hidden module `interface`, which are grouped by subject. The two released enums are
+//! adapters for them, and are what other programs see.
+//!
 //! *Every implementation keeps this contract:*
 //!
 //! 1. **Requests are serialized.** Each request is one transaction. The requests of all API servers have one total
@@ -42,9 +45,10 @@
 //! 1. **Write the logic once.** For a few small rows, that is a [`records::Procedure`] on a new kind of record, like
 //!    [`records::access_keys`]. For many rows, it is an `async fn` over a small trait, like [`clearing::Tables`]. The
 //!    [`model`] and the two databases in `runtime-smol/src/catalog` implement that trait. A record needs no new table.
-//! 2. **Add the request and its answer** to [`upkeep::LeaseRequest`] and [`upkeep::UpkeepAnswer`], whatever it is about: programs
-//!    match on [`CatalogRequest`] itself, so that cannot grow. Each catalog calls the logic from its `upkeep.rs`.
-//! 3. **Pair the two in [`query`].** New callers use that function, and never match on a [`CatalogAnswer`].
+//! 2. **Add the request and its answer** to their group in `interface`, or add a group. The compiler then names each catalog that
+//!    must call the logic. The released [`CatalogRequest`] cannot grow, so add the request to those that
+//!    `compat/catalog/conversions.rs` passes on as internal.
+//! 3. **Pair the two in [`query`].** New callers use that function, and never match on an answer.
 //! 4. **Say in `profile.rs`** whether it writes, and whether it may be repeated.
 //! 5. **Migrate.** Each database gets a script in its `MIGRATIONS`, and one that undoes it. Name the table in `sqlite/export.rs`
 //!    and `postgres/import.rs`, which move a catalog, and in `postgres/schema/missing.sql`. What must survive a lost catalog
@@ -52,14 +56,16 @@
 //! 6. **Test** it in `tests/tests/scenarios/catalog`, which compares both databases with the model.
 
 mod access_keys;
-mod answer;
 pub mod changes;
 pub mod clearing;
 pub mod extents;
+mod failure;
 #[doc(hidden)]
 pub mod gathering;
 #[doc(hidden)]
 pub mod history;
+#[doc(hidden)]
+pub mod interface;
 mod lifecycle;
 pub mod listing;
 pub mod lock;
@@ -68,6 +74,7 @@ pub mod model;
 pub mod origins;
 #[doc(hidden)]
 pub mod outbox;
+mod outcome;
 #[doc(hidden)]
 pub mod profile;
 pub mod query;
@@ -78,7 +85,6 @@ pub mod records;
 pub mod redundancy_change;
 #[doc(hidden)]
 pub mod removal;
-mod request;
 #[doc(hidden)]
 pub mod room;
 #[doc(hidden)]
@@ -101,17 +107,19 @@ pub mod write;
 pub const CONDEMNED_FACTOR: u32 = 24;
 
 pub use access_keys::{KeyAnswer, KeyRequest};
-pub use answer::{BlobOutcome, CatalogAnswer, CatalogFailure, Garbage, NotedCopies, SickReport, Written};
+pub use failure::CatalogFailure;
+pub use interface::KEYS_CLEARED_AT_A_TIME;
 pub use lifecycle::{LifecycleRequest, LifecycleTurn};
 pub use lock::{BucketLock, Lock, LockChange, LockRequest};
+pub use outcome::{BlobOutcome, Garbage, NotedCopies, SickReport, Written};
 pub use quota::QUOTA;
 pub use record::{Found, HeldBlob, State, Stored, VersionRecord};
-pub use request::{CatalogRequest, Commit, KEYS_CLEARED_AT_A_TIME};
 pub use settings::{BucketRecord, BucketSettings, MAX_SETTING_BYTES, SettingError, SettingName, SettingValue};
 pub use uploads::table::{
     CompletedUpload, Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRecordError, UploadRequest,
 };
 pub use versioning::{BucketVersioning, VersionRules, Versioning};
 
+pub use crate::compat::catalog::{CatalogAnswer, CatalogRequest, Commit};
 #[doc(hidden)]
 pub use crate::compat::old_paths::catalog::*;

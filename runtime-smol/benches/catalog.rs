@@ -13,8 +13,11 @@ use std::time::{Duration, Instant};
 use futures::future::try_join_all;
 use lode_core::base::address::ServerAddress;
 use lode_core::base::checksum::Checksum;
+use lode_core::catalog::interface::{
+    Answer, BlobRequest, BucketRequest, Commit, GarbageRequest, ListRequest, Request, VersionAnswer, VersionRequest,
+};
 use lode_core::catalog::listing::ListQuery;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, Commit, State, Stored, query};
+use lode_core::catalog::{State, Stored, query};
 use lode_core::http::conditions::Conditions;
 use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath};
 use lode_smol::catalog::Catalog as _;
@@ -74,9 +77,9 @@ fn option(name: &str, default: usize) -> usize {
 impl Bench {
     fn new(file: &Path) -> Outcome<Self> {
         let (catalog, bucket) = (SqliteCatalog::open(file)?, "photos".parse::<Bucket>()?);
-        smol::block_on(catalog.ask(CatalogRequest::CreateBucket { bucket: bucket.clone() }))?;
-        let (request, answer) = query::bucket_records(Some(bucket.clone())).split();
-        let created = answer.of(smol::block_on(catalog.ask(request))?)?.pop().and_then(|record| record.created);
+        smol::block_on(catalog.execute(Request::Bucket(BucketRequest::Create { bucket: bucket.clone() })))?;
+        let (request, reader) = query::bucket_records(Some(bucket.clone())).into_parts();
+        let created = reader.read(smol::block_on(catalog.execute(request))?)?.pop().and_then(|record| record.created);
         let properties = format!("bucket-created={} s3-etag={:032x}", created.ok_or("no bucket")?.as_millis(), 7);
         let metadata = Metadata::default().with_properties(properties.parse()?);
         let object = State::Object(Stored::of_blob(4096, Checksum::new([7; 32]), None, metadata));
@@ -94,19 +97,19 @@ impl Bench {
     /// Adds a sample of objects, and deletes it again.
     fn clients(&self, objects: usize, group: usize) -> Outcome<()> {
         let new = || objects..objects + SAMPLE;
-        let read = |number| Ok(CatalogRequest::Read { path: self.path(number)?, version: None });
+        let read = |number| Ok(Request::Version(VersionRequest::Read { path: self.path(number)?, version: None }));
         self.measure("commit a new key", group, new().map(|number| self.commit(number, number, &self.object)))?;
         self.measure("read a new key", 1, new().map(read))?;
         self.measure("read any key", 1, new().map(|_| read(fastrand::usize(..objects))))?;
         let pages = new().step_by(PAGE).map(|_| {
             let (bucket, after) = (self.bucket.clone(), Some(self.path(fastrand::usize(..objects))?.key.to_string()));
-            Ok(CatalogRequest::ListTagged(ListQuery {
+            Ok(Request::List(ListRequest::TaggedObjects(ListQuery {
                 bucket,
                 prefix: String::new(),
                 delimiter: None,
                 after,
                 limit: PAGE,
-            }))
+            })))
         });
         self.measure("list", 1, pages)?;
         self.measure("delete", group, new().map(|number| self.commit(number, number + SAMPLE, &State::Tombstone)))
@@ -117,32 +120,28 @@ impl Bench {
         let pages = |first: usize| (first..first + SAMPLE).step_by(PAGE).map(|first| first..first + PAGE);
         let (older, server) = (objects / 2, || self.disks[0].clone());
         for (what, on) in [("list blobs", None), ("list blobs of a disk", Some(server()))] {
-            let list = |first| Ok(CatalogRequest::Blobs { on: on.clone(), after: Some(blob(first)), limit: PAGE });
+            let list =
+                |first| Ok(Request::Blob(BlobRequest::List { on: on.clone(), after: Some(blob(first)), limit: PAGE }));
             self.measure(what, 1, pages(older).map(|page| list(page.start)))?;
         }
-        let settle = |blobs| Ok(CatalogRequest::Settle { blobs, held_on: Some(server()) });
+        let settle = |blobs| Ok(Request::Blob(BlobRequest::Settle { blobs, held_on: Some(server()) }));
         for what in ["settle, and note a holder", "settle what is known"] {
             self.measure(what, 1, pages(older).map(|page| settle(page.map(blob).collect())))?;
         }
-        let list = |first| Ok(CatalogRequest::Garbage { after: blob(first).before(), limit: PAGE });
+        let list = |first| Ok(Request::Garbage(GarbageRequest::List { after: blob(first).before(), limit: PAGE }));
         self.measure("list garbage", 1, pages(objects).map(|page| list(page.start)))?;
         let removals = pages(objects).flat_map(|page| self.disks.iter().map(move |disk| (page.clone(), disk)));
         let removals = removals.map(|(page, disk)| {
             let blobs = page.filter(|number| self.holders(*number).any(|holder| holder == disk)).map(blob).collect();
-            Ok(CatalogRequest::NoteRemoved { server: disk.clone(), blobs })
+            Ok(Request::Garbage(GarbageRequest::NoteRemoved { server: disk.clone(), blobs }))
         });
         self.measure("note all copies as removed", 1, removals)?;
-        let forget = |_| Ok(CatalogRequest::ForgetGarbage { garbage_age: Duration::ZERO, limit: PAGE });
+        let forget = |_| Ok(Request::Garbage(GarbageRequest::Forget { garbage_age: Duration::ZERO, limit: PAGE }));
         self.measure("forget garbage", 1, pages(objects).map(forget))
     }
 
     /// Prints the time of all threads, and the time on the clock, for each object of the sample.
-    fn measure(
-        &self,
-        what: &str,
-        group: usize,
-        requests: impl Iterator<Item = Outcome<CatalogRequest>>,
-    ) -> Outcome<()> {
+    fn measure(&self, what: &str, group: usize, requests: impl Iterator<Item = Outcome<Request>>) -> Outcome<()> {
         let used = || Duration::try_from(clock_gettime(ClockId::ProcessCPUTime));
         let (before, begun) = (used()?, Instant::now());
         self.ask_all(group, requests)?;
@@ -151,23 +150,30 @@ impl Bench {
         Ok(())
     }
 
-    fn ask_all(&self, group: usize, mut requests: impl Iterator<Item = Outcome<CatalogRequest>>) -> Outcome<()> {
+    fn ask_all(&self, group: usize, mut requests: impl Iterator<Item = Outcome<Request>>) -> Outcome<()> {
         loop {
             let some: Vec<_> = requests.by_ref().take(group).collect::<Outcome<_>>()?;
             let Some(first) = some.first() else { return Ok(()) };
-            let commits = matches!(first, CatalogRequest::Commit(_));
-            let answers = smol::block_on(try_join_all(some.into_iter().map(|request| self.catalog.ask(request))))?;
+            let commits = matches!(first, Request::Version(VersionRequest::Commit(_)));
+            let answers = smol::block_on(try_join_all(some.into_iter().map(|request| self.catalog.execute(request))))?;
             assert!(
-                !commits || answers.iter().all(|answer| matches!(answer, CatalogAnswer::Written(_))),
+                !commits || answers.iter().all(|answer| matches!(answer, Answer::Version(VersionAnswer::Written(_)))),
                 "{answers:?}"
             );
         }
     }
 
-    fn commit(&self, key: usize, number: usize, state: &State) -> Outcome<CatalogRequest> {
+    fn commit(&self, key: usize, number: usize, state: &State) -> Outcome<Request> {
         let (path, holders, conditions) =
             (self.path(key)?, self.holders(number).cloned().collect(), Conditions::default());
-        Ok(CatalogRequest::Commit(Commit { path, blob: blob(number), state: state.clone(), holders, conditions }))
+        Ok(Request::Version(VersionRequest::Commit(Commit {
+            path,
+            blob: blob(number),
+            state: state.clone(),
+            holders,
+            conditions,
+            options: Default::default(),
+        })))
     }
 
     /// A single copy is always on the first disk.

@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
 use lode_core::base::checksum::Checksum;
-use lode_core::catalog::{CatalogRequest, Commit, State, Stored};
+use lode_core::catalog::interface::{Commit, Request, VersionRequest};
+use lode_core::catalog::{State, Stored};
 use lode_core::http::conditions::Conditions;
 use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath};
 use lode_smol::catalog::postgres::PostgresUrl;
@@ -40,7 +41,10 @@ fn figures(catalog: &PostgresCatalog, in_flight: u64, lasting: Duration) -> Outc
         commit(format!("again-{run}-{worker}"), run + 500 + worker, count)
     })?;
     let reads = per_second(catalog, in_flight, lasting, |worker, count| {
-        Ok(CatalogRequest::Read { path: path(format!("new-{run}-{worker}-{}", count % 100))?, version: None })
+        Ok(Request::Version(VersionRequest::Read {
+            path: path(format!("new-{run}-{worker}-{}", count % 100))?,
+            version: None,
+        }))
     })?;
     println!("{in_flight:>3} in flight: {new:>7} new keys, {again:>7} overwrites, {reads:>7} reads a second");
     Ok(())
@@ -51,13 +55,13 @@ fn per_second(
     catalog: &PostgresCatalog,
     workers: u64,
     lasting: Duration,
-    request: impl Fn(u64, u64) -> Outcome<CatalogRequest>,
+    request: impl Fn(u64, u64) -> Outcome<Request>,
 ) -> Outcome<u64> {
     let began = Instant::now();
     let work = async |worker: u64| {
         let mut count = 0;
         while began.elapsed() < lasting {
-            catalog.ask(request(worker, count)?).await?;
+            catalog.execute(request(worker, count)?).await?;
             count += 1;
         }
         Outcome::Ok(count)
@@ -66,14 +70,21 @@ fn per_second(
     Ok(counts.iter().sum::<u64>() / lasting.as_secs().max(1))
 }
 
-fn commit(key: String, incarnation: u64, number: u64) -> Outcome<CatalogRequest> {
+fn commit(key: String, incarnation: u64, number: u64) -> Outcome<Request> {
     let blob: BlobId = format!("{incarnation:016x}-{number:016x}").parse()?;
     let content_type = Some("text/plain".parse()?);
     let stored =
         Stored { size_bytes: 7, checksum: Checksum::new([7; 32]), content_type, metadata: Metadata::default() };
     let holders = ["10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"].into_iter().map(str::parse).collect::<Result<_, _>>()?;
     let (conditions, state) = (Conditions::default(), State::Object(stored));
-    Ok(CatalogRequest::Commit(Commit { path: path(key)?, blob, state, holders, conditions }))
+    Ok(Request::Version(VersionRequest::Commit(Commit {
+        path: path(key)?,
+        blob,
+        state,
+        holders,
+        conditions,
+        options: Default::default(),
+    })))
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "it is made for this")]

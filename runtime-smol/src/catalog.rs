@@ -15,6 +15,7 @@ pub mod sqlite;
 mod url;
 
 use futures::future::BoxFuture;
+use lode_core::catalog::interface::{Answer, Request};
 use lode_core::catalog::query::{self, Query};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
@@ -81,6 +82,21 @@ pub trait Catalog: Send + Sync + 'static {
         None
     }
 
+    /// Like [`ask`](Catalog::ask), with the types of Lode's own code. Do not implement it: a catalog that wraps another one must
+    /// see all requests in `ask`.
+    #[doc(hidden)]
+    fn execute(&self, request: Request) -> BoxFuture<'_, Result<Answer, CatalogFailure>> {
+        let asked = self.ask(request.into());
+        Box::pin(async move { asked.await.map(Into::into) })
+    }
+
+    /// Like [`ask_at_once`](Catalog::ask_at_once), with the types of Lode's own code. Lode's databases implement it to save the
+    /// copy of each request.
+    #[doc(hidden)]
+    fn execute_at_once(&self, request: &Request) -> Option<Result<Answer, CatalogFailure>> {
+        self.ask_at_once(&request.clone().into()).map(|outcome| outcome.map(Into::into))
+    }
+
     /// Call this after the last request: it moves everything that belongs to the catalog into the one file that people
     /// back up. Blocks for up to a few seconds. Answered writes are durable even without it.
     fn close(&self) {}
@@ -95,8 +111,8 @@ impl dyn Catalog {
     /// # Errors
     /// If the catalog fails.
     pub async fn query<T>(&self, query: Query<T>) -> Result<T, CatalogFailure> {
-        let (request, answer) = query.split();
-        answer.of(self.ask(request).await?)
+        let (request, reader) = query.into_parts();
+        reader.read(self.execute(request).await?)
     }
 
     /// Whether the catalog is stale, or its last recovery has left out data servers.

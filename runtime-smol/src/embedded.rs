@@ -10,7 +10,8 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use lode_core::base::address::DiskId;
-use lode_core::catalog::{CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{BucketRequest, Request};
 use lode_core::cluster::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
 use lode_core::cluster::config::{ApiConfig, DataConfig};
 use lode_core::object::Bucket;
@@ -203,8 +204,8 @@ impl EmbeddedStoreBuilder {
 
         let catalog = Arc::new(SqliteCatalog::open(&self.directory.join("catalog.db"))?);
         for bucket in self.buckets {
-            let request = CatalogRequest::CreateBucket { bucket: bucket.clone() };
-            smol::block_on(catalog.ask(request)).map_err(|error| EmbeddedStoreError::Bucket { bucket, error })?;
+            let request = Request::Bucket(BucketRequest::Create { bucket: bucket.clone() });
+            smol::block_on(catalog.execute(request)).map_err(|error| EmbeddedStoreError::Bucket { bucket, error })?;
         }
 
         let api = ApiServer::builder(FREE_LOOPBACK_PORT, bus)

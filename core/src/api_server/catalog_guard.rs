@@ -24,9 +24,9 @@ use super::versions::context::stops;
 use crate::base::id::{OperationId, RequestId};
 use crate::base::machine::Effects;
 use crate::base::time::Instant;
+use crate::catalog::interface::{Answer, BucketAnswer, Request, UploadAnswer, VersionAnswer};
 use crate::catalog::origins::OriginAnswer;
-use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, KeyAnswer, State};
+use crate::catalog::{CatalogFailure, KeyAnswer, State};
 use crate::http::refusal::Refusal;
 
 impl ApiServer {
@@ -42,7 +42,7 @@ impl ApiServer {
     pub(super) fn reconnected(
         &mut self,
         now: Instant,
-        (ask, what): (OperationId, CatalogRequest),
+        (ask, what): (OperationId, Request),
         generation: u64,
         effects: &mut Effects<ApiEffect>,
     ) {
@@ -81,13 +81,7 @@ impl ApiServer {
     }
 
     /// Makes a request to the catalog again under a new id, if a client waits for it. Returns whether one does.
-    fn ask_again(
-        &mut self,
-        now: Instant,
-        ask: OperationId,
-        what: CatalogRequest,
-        effects: &mut Effects<ApiEffect>,
-    ) -> bool {
+    fn ask_again(&mut self, now: Instant, ask: OperationId, what: Request, effects: &mut Effects<ApiEffect>) -> bool {
         let Some(&Owner::Request(request)) = self.pending.owner(ask) else { return false };
         let mut context = self.context(now, effects);
         context.withdraw(ask);
@@ -127,28 +121,41 @@ fn failure_of(refusal: Refusal) -> CatalogFailure {
 /// programs that synchronize folders delete files for that.
 fn denies_existence(response: &ApiResponse) -> bool {
     if let ApiResponse::Version(VersionResponse::Catalog(answer)) = response {
-        if let CatalogAnswer::Upkeep(UpkeepAnswer::Origins(answer)) = answer {
-            return !matches!(answer, OriginAnswer::Found(found) if found.0.content.is_some());
-        }
-        return matches!(
-            answer,
-            CatalogAnswer::Found(None)
-                | CatalogAnswer::FoundVersion(None)
-                | CatalogAnswer::BucketSettings(None)
-                | CatalogAnswer::NoSuchBucket
-                | CatalogAnswer::NoSuchVersion
-                | CatalogAnswer::AccessKeys(KeyAnswer::NoSuchKey)
-                | CatalogAnswer::NoSuchUpload
-                | CatalogAnswer::Upload(None)
-                | CatalogAnswer::UploadParts(_)
-                | CatalogAnswer::Uploads(_)
-                | CatalogAnswer::Versions(_)
-                | CatalogAnswer::Listed(_)
-                | CatalogAnswer::ListedTagged(_)
-                | CatalogAnswer::ListedVersions(_)
-        ) || matches!(answer, CatalogAnswer::Found(Some(found)) if found.record.state == State::Tombstone)
-            || matches!(answer, CatalogAnswer::FoundVersion(Some(found)) if found.content.is_none())
-            || matches!(answer, CatalogAnswer::BucketRecords(buckets) if buckets.is_empty());
+        return reports_absence(&answer.clone().into());
     }
     matches!(response, ApiResponse::Refused(refusal) if matches!(refusal.status(), 404 | 412))
+}
+
+fn reports_absence(answer: &Answer) -> bool {
+    match answer {
+        Answer::NoSuchBucket | Answer::NoSuchVersion | Answer::NoSuchUpload | Answer::List(_) => true,
+        Answer::Version(VersionAnswer::Found(found)) => {
+            found.as_ref().is_none_or(|found| found.record.state == State::Tombstone)
+        }
+        Answer::Version(VersionAnswer::FoundListed(found)) => {
+            found.as_ref().is_none_or(|found| found.content.is_none())
+        }
+        Answer::Origins(answer) => !matches!(answer, OriginAnswer::Found(found) if found.0.content.is_some()),
+        Answer::Upload(answer) => !matches!(answer, UploadAnswer::Row(Some(_))),
+        Answer::Bucket(BucketAnswer::Settings(settings)) => settings.is_none(),
+        Answer::Bucket(BucketAnswer::Records(records)) => records.is_empty(),
+        Answer::AccessKey(answer) => *answer == KeyAnswer::NoSuchKey,
+        Answer::Done
+        | Answer::Locked
+        | Answer::PreconditionFailed
+        | Answer::Version(_)
+        | Answer::Bucket(_)
+        | Answer::LifecycleTurn(_)
+        | Answer::History(_)
+        | Answer::Identity(_)
+        | Answer::Outbox(_)
+        | Answer::Blob(_)
+        | Answer::Repairs(_)
+        | Answer::Garbage(_)
+        | Answer::Task(_)
+        | Answer::Server(_)
+        | Answer::Run(_)
+        | Answer::Recovery(_)
+        | Answer::ChangeLog(_) => false,
+    }
 }

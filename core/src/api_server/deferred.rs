@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::messages::{ApiOperation, ApiResponse};
 use crate::base::id::{OperationId, RequestId};
 use crate::base::time::Instant;
-use crate::catalog::CatalogRequest;
+use crate::catalog::interface::Request;
 
 /// What waits for the check of the catalog.
 #[derive(Debug, Clone, Default)]
@@ -13,7 +13,7 @@ pub(super) struct Deferred {
     /// Requests that have not begun.
     pub(super) requests: Vec<(RequestId, ApiOperation)>,
     /// Writes to the catalog. Their requests are running, and wait for the completion with this id.
-    pub(super) writes: Vec<(OperationId, CatalogRequest)>,
+    pub(super) writes: Vec<(OperationId, Request)>,
     /// Responses of requests that have ended.
     pub(super) responses: Vec<(RequestId, ApiResponse)>,
 }

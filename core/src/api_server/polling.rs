@@ -16,7 +16,7 @@ use core::time::Duration;
 
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
-use crate::catalog::{CatalogAnswer, CatalogRequest};
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request};
 use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
 use crate::cluster::membership::Membership;
 use crate::object::BlobId;
@@ -83,13 +83,19 @@ impl Polling {
 
     /// The request for the next page of blobs. One page names most servers of a cluster.
     #[must_use]
-    pub const fn next_page(&self) -> CatalogRequest {
-        CatalogRequest::Blobs { on: None, after: self.after, limit: MAX_BLOBS_AT_A_TIME }
+    #[doc(hidden)]
+    pub const fn next_page_request(&self) -> Request {
+        Request::Blob(BlobRequest::List { on: None, after: self.after, limit: MAX_BLOBS_AT_A_TIME })
     }
 
-    /// The data servers that the answer to [`next_page`](Self::next_page) names.
-    pub fn servers_in(&mut self, page: CatalogAnswer) -> BTreeSet<ServerAddress> {
-        let CatalogAnswer::Blobs(blobs) = page else { return BTreeSet::new() };
+    pub(crate) const fn last_listed(&self) -> Option<BlobId> {
+        self.after
+    }
+
+    /// The data servers that the answer to [`next_page_request`](Self::next_page_request) names.
+    #[doc(hidden)]
+    pub fn servers_in_page(&mut self, page: Answer) -> BTreeSet<ServerAddress> {
+        let Answer::Blob(BlobAnswer::Listed(blobs)) = page else { return BTreeSet::new() };
         self.after = blobs.last().filter(|_| blobs.len() == MAX_BLOBS_AT_A_TIME).map(|held| held.record.blob);
         let entries = blobs.iter().flat_map(|held| held.holders.iter().chain(&held.retired));
         entries.map(|entry| Holder::of(entry).server).collect()

@@ -15,7 +15,8 @@ use super::versions::locate::LocateVersion;
 use super::versions::put::PutVersion;
 use super::versions::remove::RemoveVersion;
 use crate::base::id::OperationId;
-use crate::catalog::{CatalogAnswer, CatalogFailure};
+use crate::catalog::CatalogFailure;
+use crate::catalog::interface::Answer;
 use crate::cluster::locate::LocateOutcome;
 use crate::http::transfer::{FetchOutcome, RemoveOutcome, UploadOutcome, Verdict};
 use crate::object::Properties;
@@ -44,7 +45,7 @@ pub(super) enum Completion {
     Fetched(FetchOutcome),
     Relayed(Result<(), RelayFailure>),
     Removed(RemoveOutcome),
-    Catalogued(Result<CatalogAnswer, CatalogFailure>),
+    Catalogued(Result<Answer, CatalogFailure>),
     Labelled(LabelOutcome),
     RelayedBlob(Result<(), BrokenRelay>),
     /// With the fetch that has failed.

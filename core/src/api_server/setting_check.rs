@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 
 use super::ApiServer;
-use crate::catalog::CatalogRequest;
 use crate::catalog::history::{HistoryRequest, SetRedundancy};
+use crate::catalog::interface::Request;
 use crate::catalog::redundancy_change::{Change, ChangeRefusal};
 use crate::redundancy::erasure::{Redundancy, Settings, Wanted};
 use crate::redundancy::placement::domains::Domains;
@@ -36,11 +36,12 @@ impl ApiServer {
     /// The request that stores a client's change, once it is [checked](Self::check_change) against the same settings. Buckets with
     /// an undo window keep a stronger redundancy until their window has passed.
     #[must_use]
-    pub fn change_request(&self, settings: &Settings, change: &Change) -> CatalogRequest {
+    #[doc(hidden)]
+    pub fn change_request(&self, settings: &Settings, change: &Change) -> Request {
         // A stale catalog may have lost windows. Requests about history are refused until it is recovered.
         let is_stale = self.catalog_status().is_some_and(|status| status.is_stale);
         if !settings.has_undo_windows() && !is_stale {
-            return change.request();
+            return change.storing_request();
         }
         let servers = self.staying_servers();
         let form = |setting| Wanted::by(setting, self.config.copies).form();

@@ -78,8 +78,9 @@ use super::pending::{Pending, TaskId};
 use crate::base::address::ServerAddress;
 use crate::base::id::RequestId;
 use crate::base::time::Instant;
+use crate::catalog::Garbage;
+use crate::catalog::interface::Request;
 use crate::catalog::stale::CatalogStatus;
-use crate::catalog::{CatalogRequest, Garbage};
 use crate::cluster::config::{ApiConfig, UpkeepConfig};
 use crate::cluster::membership::Membership;
 use crate::http::refusal::Refusal;
@@ -196,7 +197,7 @@ impl Upkeep {
 
     /// The request that compares the catalog with the latest commits. `None` if it has never answered one: the catalog of a
     /// program that embeds Lode may not support it.
-    pub(super) fn to_compare(&self) -> Option<CatalogRequest> {
+    pub(super) fn to_compare(&self) -> Option<Request> {
         self.catalog_status().map(|_| self.state.last_commits.to_compare())
     }
 
@@ -252,8 +253,8 @@ impl Upkeep {
     }
 
     /// Whether a new request must wait for the check of the catalog.
-    pub(super) fn holds(&self, now: Instant, is_write: bool) -> bool {
-        self.is_checking(now) && (is_write || self.tasks.catalog.may_be_lost())
+    pub(super) fn holds(&self, now: Instant, is_write: impl FnOnce() -> bool) -> bool {
+        self.is_checking(now) && (is_write() || self.tasks.catalog.may_be_lost())
     }
 
     /// Whether this server is registered in the catalog, so that the catalog recognizes its uploads as its own.

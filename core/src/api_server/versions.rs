@@ -25,7 +25,8 @@ use super::context::Context;
 use super::messages::versions::VersionOperation;
 use super::requests::ActiveRequest;
 use crate::base::id::RequestId;
-use crate::catalog::{CatalogRequest, LockRequest, history};
+use crate::catalog::LockRequest;
+use crate::catalog::interface::{Request, VersionRequest};
 use crate::http::refusal::Refusal;
 
 /// Starts an operation for a client.
@@ -57,25 +58,25 @@ pub(super) fn begin(request: RequestId, operation: VersionOperation, context: &m
             write(request, Write::Tombstone { path, conditions, marks: true }, context)
         }
         VersionOperation::Remove { path, version } => {
-            let removal = CatalogRequest::RemoveVersion { path: path.clone(), version };
+            let removal = Request::Version(VersionRequest::Remove { path: path.clone(), version });
             ActiveRequest::RemoveVersion(RemoveVersion::begin(request, path, version, removal, context))
         }
         VersionOperation::RemoveGoverned { path, version } => {
-            let removal = CatalogRequest::Lock(LockRequest::Remove { path: path.clone(), version });
+            let removal = Request::Lock(LockRequest::Remove { path: path.clone(), version });
             ActiveRequest::RemoveVersion(RemoveVersion::begin(request, path, version, removal, context))
         }
         VersionOperation::SetBucket { bucket, retention } => {
             ActiveRequest::AskCatalog(AskCatalog::set_bucket(request, bucket, retention, context))
         }
-        VersionOperation::AskCatalog(what) => ask_catalog(request, what, context),
+        VersionOperation::AskCatalog(what) => ask_catalog(request, what.into(), context),
     }
 }
 
 /// A removal with a cause has no operation of its own, but takes the same steps as one without.
-fn ask_catalog(request: RequestId, what: CatalogRequest, context: &mut Context<'_>) -> ActiveRequest {
-    if let (inner, Some(_)) = history::unwrapped(&what)
-        && let CatalogRequest::RemoveVersion { path, version }
-        | CatalogRequest::Lock(LockRequest::Remove { path, version }) = inner
+fn ask_catalog(request: RequestId, what: Request, context: &mut Context<'_>) -> ActiveRequest {
+    if what.cause().is_some()
+        && let Request::Version(VersionRequest::Remove { path, version })
+        | Request::Lock(LockRequest::Remove { path, version }) = what.without_cause()
     {
         return ActiveRequest::RemoveVersion(RemoveVersion::begin(request, path.clone(), *version, what, context));
     }
@@ -90,7 +91,7 @@ pub(super) fn is_write(operation: &VersionOperation) -> bool {
         | VersionOperation::MarkDeleted { .. }
         | VersionOperation::Remove { .. }
         | VersionOperation::RemoveGoverned { .. } => true,
-        VersionOperation::AskCatalog(what) => changes_objects(what),
+        VersionOperation::AskCatalog(what) => changes_objects(&what.clone().into()),
         VersionOperation::Get { .. }
         | VersionOperation::GetManifest { .. }
         | VersionOperation::GetFound { .. }

@@ -37,7 +37,6 @@ mod watched;
 #[cfg(test)]
 mod tests;
 
-use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -47,8 +46,8 @@ pub use self::entry::{Batch, Entry, Fact, LoggedKey};
 pub use self::field::{BucketField, VersionField};
 pub(crate) use self::source::{Source, entries_of, fetch};
 pub(crate) use self::stored::{bucket_from_json, bucket_to_json, record_of, record_to_json};
+pub(crate) use self::watched::Target;
 pub use self::watched::Watched;
-use super::CatalogRequest;
 use super::extents::Extents;
 use super::history::BucketId;
 use super::runs::BlobRange;
@@ -56,6 +55,7 @@ use crate::auth::access_key::KeyId;
 use crate::auth::identity::Name;
 use crate::base::time::WallTime;
 use crate::catalog::uploads::id::UploadId;
+pub use crate::compat::catalog::ChangeRequest;
 use crate::object::{BlobId, Bucket, Key, LOG_KEY, NOTES, ObjectPath, Version};
 
 /// How long the log says that something is gone, except for access keys and users. A backup of the catalog that is older does not learn of it.
@@ -141,33 +141,11 @@ pub struct Change {
     pub revision: u64,
 }
 
-/// A request about the change log. Like [`CatalogRequest`], it is matched in full, so that no catalog misses a new kind.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ChangeRequest {
-    /// Lists subjects in the order of their texts. Answered by `Changes`.
-    List {
-        /// Whether to leave out those that are logged.
-        only_marked: bool,
-        after: Option<Subject>,
-        limit: usize,
-    },
-    /// Clears the marks of the subjects that still have these revisions. Answered by `Done`.
-    Logged(Vec<Change>),
-    /// Forgets the subjects that still have these revisions. Answered by `Done`.
-    Forget(Vec<Change>),
-    /// Gives these subjects at least these revisions, and marks the [settings](Subject::is_setting) among them. None may occur
-    /// twice. Answered by `Done`.
-    Adopt(Vec<Change>),
-    /// Carries out a request, and marks nothing. A recovery writes in this way: if it is interrupted, what it has done in part
-    /// must not count as later than the log.
-    Unmarked(Box<CatalogRequest>),
-}
-
 /// A page of subjects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangePage {
     pub changes: Vec<Change>,
-    /// Whether the catalog is stale, or [may lack objects](CatalogRequest::HoldPieces). What it does not have may then still
+    /// Whether the catalog is stale, or [may lack objects](crate::catalog::CatalogRequest::HoldPieces). What it does not have may then still
     /// exist. This has no meaning if the page is empty.
     pub is_partial: bool,
 }

@@ -13,9 +13,11 @@ use futures_util::FutureExt as _;
 
 use super::uploads::id::UploadId;
 use super::uploads::single::first_recent_id;
-use super::{CatalogAnswer, Upload, lock};
+use super::{Upload, lock};
 use crate::base::time::WallTime;
+use crate::catalog::interface::{Answer, GarbageAnswer};
 
+pub use crate::compat::catalog::{clear, clear_at_once};
 #[doc(hidden)]
 pub use crate::compat::old_paths::catalog_clearing::*;
 
@@ -105,12 +107,13 @@ pub trait Tables {
 ///
 /// # Errors
 /// If the tables fail.
-pub async fn clear<T: Tables>(
+#[doc(hidden)]
+pub async fn remove_due<T: Tables>(
     tables: &mut T,
     now: WallTime,
     limit: usize,
     parts_after: Duration,
-) -> Result<CatalogAnswer, T::Error> {
+) -> Result<Answer, T::Error> {
     let waits_until = (!parts_after.is_zero()).then(|| now + parts_after);
     let mut budget = Budget { versions: limit, keys: KEYS_AT_A_TIME };
     let tasks = [
@@ -125,7 +128,7 @@ pub async fn clear<T: Tables>(
     for task in &tasks {
         loop {
             if tables.begin().await? {
-                return tables.end(Step::Nothing).await.map(|()| CatalogAnswer::Cleared(false));
+                return tables.end(Step::Nothing).await.map(|()| Answer::Garbage(GarbageAnswer::Cleared(false)));
             }
             let step = match task {
                 Task::Forget => {
@@ -141,27 +144,30 @@ pub async fn clear<T: Tables>(
             match step {
                 Step::Done => {}
                 Step::Nothing => break,
-                Step::Later => return Ok(CatalogAnswer::Cleared(true)),
+                Step::Later => return Ok(Answer::Garbage(GarbageAnswer::Cleared(true))),
             }
         }
     }
-    Ok(CatalogAnswer::Cleared(false))
+    Ok(Answer::Garbage(GarbageAnswer::Cleared(false)))
 }
 
-/// Like [`clear`], for tables that never make it wait.
+/// Like [`remove_due`], for tables that never make it wait.
 ///
 /// # Errors
 /// If the tables fail.
 ///
 /// # Panics
 /// If they make it wait.
-pub fn clear_at_once<T: Tables>(
+#[doc(hidden)]
+pub fn remove_due_at_once<T: Tables>(
     tables: &mut T,
     now: WallTime,
     limit: usize,
     parts_after: Duration,
-) -> Result<CatalogAnswer, T::Error> {
-    clear(tables, now, limit, parts_after).now_or_never().unwrap_or_else(|| unreachable!("these tables do not wait"))
+) -> Result<Answer, T::Error> {
+    remove_due(tables, now, limit, parts_after)
+        .now_or_never()
+        .unwrap_or_else(|| unreachable!("these tables do not wait"))
 }
 
 enum Task {

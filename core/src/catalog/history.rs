@@ -18,10 +18,10 @@
 //!
 //! | request | the catalog calls |
 //! |---|---|
-//! | [`HistoryRequest::By`] | nothing: it goes on with [the request inside](unwrapped) |
-//! | any other [`HistoryRequest`], or a read of a view | [`answer`], if [`is_meant`] says so |
+//! | [`Request::Attributed`] | nothing: it goes on with [the request inside](Request::without_cause) |
+//! | a [`HistoryRequest`], or a read of a view | [`answer`], if [`is_meant`] says so |
 //! | one with a [`watched_bucket`] that has [`Readers`] | [`Watch::begin`], its own code, [`Watch::end`] |
-//! | an [unmarked](super::changes::ChangeRequest::Unmarked) one | its own code |
+//! | an [unmarked](Request::Unmarked) one | its own code |
 
 mod contents;
 mod expiry;
@@ -38,7 +38,6 @@ mod watch;
 mod window;
 
 use alloc::boxed::Box;
-use alloc::sync::Arc;
 
 use futures_util::FutureExt as _;
 
@@ -51,26 +50,15 @@ pub use self::request::{
 pub use self::tables::{BucketId, Clocks, EventQuery, Kept, KeptQuery, Keys, Neighbours, Row, Tables, Usage};
 pub use self::watch::{Readers, Watch, watched_bucket};
 pub use self::window::{Hold, MAX_WINDOW, Moment, SETTING, Window};
-use super::upkeep::{LeaseRequest, UpkeepAnswer, UpkeepRequest};
-use super::{CatalogAnswer, CatalogRequest};
 use crate::base::time::WallTime;
+use crate::catalog::interface::{Answer, Request, VersionRequest};
 use crate::object::event::{Cause, Source};
 use crate::object::{ObjectPath, Version};
 
-/// The request inside a [`HistoryRequest::By`], with its cause. Any other request stays as it is.
-#[must_use]
-pub fn unwrapped(request: &CatalogRequest) -> (&CatalogRequest, Option<&Arc<Cause>>) {
-    if let Some(HistoryRequest::By { cause, request }) = HistoryRequest::of(request) {
-        (request, Some(cause))
-    } else {
-        (request, None)
-    }
-}
-
 /// Whether this is a request about history that moves or drops versions, or changes for how long or how safely they are kept.
-pub(crate) fn is_change(request: &CatalogRequest) -> bool {
+pub(crate) fn is_change(request: &Request) -> bool {
     matches!(
-        HistoryRequest::of(request),
+        request.as_history(),
         Some(
             HistoryRequest::SetWindow { .. }
                 | HistoryRequest::ExtendDeleted { .. }
@@ -85,29 +73,24 @@ pub(crate) fn is_change(request: &CatalogRequest) -> bool {
 
 /// Returns the request that removes a version beyond its bucket's limit of old versions, for a bucket with readers.
 #[must_use]
-pub fn removal_by_limit(path: &ObjectPath, version: Version) -> CatalogRequest {
-    let request = CatalogRequest::RemoveVersion { path: path.clone(), version };
-    HistoryRequest::By { cause: Cause::of(Source::Lifecycle), request }.into()
+pub fn removal_by_limit(path: &ObjectPath, version: Version) -> Request {
+    let request = Request::Version(VersionRequest::Remove { path: path.clone(), version });
+    Request::Attributed { cause: Cause::of(Source::Lifecycle), request: Box::new(request) }
 }
 
-/// Whether [`answer`] carries out this [unwrapped] request.
+/// Whether [`answer`] carries out this request, which has [no cause](Request::without_cause) around it.
 #[must_use]
-pub fn is_meant(request: &CatalogRequest) -> bool {
-    HistoryRequest::of(request).is_some() || view::bucket_read_by(request).is_some()
+pub fn is_meant(request: &Request) -> bool {
+    request.as_history().is_some() || view::bucket_read_by(request).is_some()
 }
 
 /// Carries out a request that [is meant](is_meant) for it.
 ///
 /// # Errors
 /// If the tables fail.
-pub async fn answer<T: Tables>(
-    tables: &mut T,
-    now: WallTime,
-    request: &CatalogRequest,
-) -> Result<CatalogAnswer, T::Error> {
-    let Some(request) = HistoryRequest::of(request) else { return view::answer(tables, request).await };
+pub async fn answer<T: Tables>(tables: &mut T, now: WallTime, request: &Request) -> Result<Answer, T::Error> {
+    let Some(request) = request.as_history() else { return view::answer(tables, request).await };
     let answer = match request {
-        HistoryRequest::By { .. } => HistoryAnswer::Refused(Refused::Unsupported),
         HistoryRequest::Describe => HistoryAnswer::Histories(now, window::describe(tables).await?),
         HistoryRequest::SetWindow { bucket, length, at_once } => {
             window::set(tables, now, bucket, *length, *at_once).await?
@@ -146,28 +129,4 @@ pub async fn answer<T: Tables>(
 /// If they do.
 pub fn at_once<T>(procedure: impl Future<Output = T>) -> T {
     procedure.now_or_never().unwrap_or_else(|| unreachable!("these tables do not wait"))
-}
-
-impl HistoryRequest {
-    /// The request about history that this is, if any.
-    #[must_use]
-    pub fn of(request: &CatalogRequest) -> Option<&Self> {
-        if let CatalogRequest::Upkeep(UpkeepRequest::Lease(LeaseRequest::History(own))) = request {
-            Some(own)
-        } else {
-            None
-        }
-    }
-}
-
-impl From<HistoryRequest> for CatalogRequest {
-    fn from(request: HistoryRequest) -> Self {
-        LeaseRequest::History(Box::new(request)).into()
-    }
-}
-
-impl From<HistoryAnswer> for CatalogAnswer {
-    fn from(answer: HistoryAnswer) -> Self {
-        Self::Upkeep(UpkeepAnswer::History(answer))
-    }
 }

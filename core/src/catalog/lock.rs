@@ -40,8 +40,9 @@ use core::time::Duration;
 pub(super) use self::buckets::apply_defaults;
 pub use self::buckets::{BucketNote, buckets_in, notes_in};
 use super::versioning::Versioning;
-use super::{CatalogAnswer, HeldBlob, SettingName, State, VersionRecord, VersionRules, tagging};
+use super::{HeldBlob, SettingName, State, VersionRecord, VersionRules, tagging};
 use crate::base::decimal;
+use crate::catalog::interface::{Answer, VersionAnswer};
 use crate::object::origin::Way;
 use crate::object::{BlobId, NOTES, ObjectPath, Properties, PropertiesError, Version};
 
@@ -92,7 +93,7 @@ pub enum LockChange {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LockRequest {
     /// Changes the lock of a version. Answered by `Done`, `NoSuchVersion` (also for tombstones), `TooLong`, or
-    /// [`Locked`](CatalogAnswer::Locked) if that would weaken the lock.
+    /// [`Locked`](crate::catalog::CatalogAnswer::Locked) if that would weaken the lock.
     Change {
         path: ObjectPath,
         version: Version,
@@ -243,13 +244,13 @@ impl LockChange {
         written: WallTime,
         now: WallTime,
         bypasses: bool,
-    ) -> Result<Properties, CatalogAnswer> {
+    ) -> Result<Properties, Answer> {
         if !Lock::of(properties).allows(self, written, now, bypasses) {
-            return Err(CatalogAnswer::Locked);
+            return Err(Answer::Locked);
         }
         let (name, value) = self.property();
         let mut changed = properties.clone();
-        changed.change(name, Some(&value)).map_err(|_| CatalogAnswer::TooLong)?;
+        changed.change(name, Some(&value)).map_err(|_| Answer::Version(VersionAnswer::TooLong))?;
         Ok(changed)
     }
 }

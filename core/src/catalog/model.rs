@@ -4,6 +4,7 @@ mod blobs;
 mod buckets;
 mod changes;
 mod clearing;
+mod dispatch;
 mod history;
 mod lifecycle;
 mod locks;
@@ -12,7 +13,6 @@ mod records;
 mod restore;
 mod share;
 mod tombstones;
-mod upkeep;
 mod uploads;
 mod versions;
 
@@ -20,7 +20,6 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Bound;
-use core::time::Duration;
 
 use self::blobs::{Blob, BlobState, Blobs};
 use self::buckets::{Buckets, Kept};
@@ -28,20 +27,18 @@ use self::changes::Changes;
 use self::clearing::Clearing;
 use self::locks::is_locked;
 use super::changes::Subject;
-use super::extents::ID_BYTES;
 use super::history::at_once;
 use super::listing::{ListQuery, Listing, Scan, TaggedRow};
-use super::origins::{self, ObjectPage, Wanted};
-use super::records::{access_keys, former_ids, note_former_id, note_reading, reading, report_sick};
+use super::origins::{self, ObjectPage};
 use super::stale::{CatalogId, CatalogStatus};
+use super::uploads::NeededUpload;
 use super::uploads::table::Progress;
-use super::uploads::{NeededUpload, query_of_uploads};
 use super::write::{self, Before};
-use super::{CatalogAnswer, CatalogRequest, Commit, Found, Garbage, Upload, VersionRecord, Written, lock};
+use super::{Found, Garbage, Upload, VersionRecord, Written, lock};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
-use crate::catalog::removal::Remover;
+use crate::catalog::interface::{Answer, BlobAnswer, Commit, ListAnswer, VersionAnswer};
 use crate::catalog::uploads::id::UploadId;
 
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Properties, Retention, Version};
@@ -114,116 +111,10 @@ impl Catalog {
         self.blobs.false_garbage = Some(blob);
     }
 
-    /// Carries out a request, and marks nothing for the change log.
-    fn carry_out(&mut self, now: WallTime, request: &CatalogRequest) -> CatalogAnswer {
-        match request {
-            CatalogRequest::Commit(commit) => self.commit((now, now), commit, false),
-            CatalogRequest::CommitMarker(commit) => self.commit((now, now), commit, true),
-            CatalogRequest::ShareBlob { manifest, version } => self.share_blob(manifest, *version),
-            CatalogRequest::RemoveVersion { path, version } => self.remove_for(now, path, *version, Remover::Client),
-            CatalogRequest::Read { path, version } => CatalogAnswer::Found(self.read(path, *version)),
-            CatalogRequest::ReadMany { bucket, keys } => {
-                let read = |key: &Key| self.read(&ObjectPath { bucket: bucket.clone(), key: key.clone() }, None);
-                CatalogAnswer::FoundMany(keys.iter().map(read).collect())
-            }
-            CatalogRequest::Versions { path, before, limit } => self.versions(path, *before, *limit),
-            CatalogRequest::List(query) => {
-                CatalogAnswer::Listed(self.list(query, |_| true).map(|(listed, _)| listed.page))
-            }
-            CatalogRequest::ListTagged(query) => origins::objects(self.list(query, |_| true), false),
-            CatalogRequest::ListUploads { after, limit } => {
-                let query = query_of_uploads(after.as_deref(), *limit);
-                CatalogAnswer::Listed(
-                    self.list(&query, |key| key.as_str().len() == ID_BYTES).map(|(listed, _)| listed.page),
-                )
-            }
-            CatalogRequest::Settle { blobs, held_on } => {
-                let settled = blobs.iter().map(|blob| (*blob, self.blobs.settle(now, *blob, held_on.as_ref())));
-                CatalogAnswer::Settled(settled.collect())
-            }
-            CatalogRequest::Register { uploader } => {
-                self.uploaders.insert(*uploader);
-                CatalogAnswer::Uploaders(self.uploaders.iter().copied().collect())
-            }
-            CatalogRequest::NoteHolders { blob, held, gone } => self.blobs.note_holders(*blob, held, gone),
-            CatalogRequest::Blobs { on, after, limit } => self.kept_blobs(on.as_ref(), *after, *limit),
-            CatalogRequest::Garbage { after, limit } => self.blobs.garbage(*after, *limit),
-            CatalogRequest::Retire { blob, by, server, keep } => self.blobs.retire(*blob, *by, server, keep),
-            CatalogRequest::NoteRemoved { server, blobs } => self.blobs.note_removed(server, blobs),
-            CatalogRequest::ForgetGarbage { garbage_age, limit } => {
-                self.blobs.forget_garbage(now, *garbage_age, *limit)
-            }
-            CatalogRequest::ClaimRepair { blob, by, lasting } => self.blobs.claim(now, *blob, *by, *lasting),
-            CatalogRequest::ReleaseRepair { blob, by } => self.blobs.release(*blob, *by),
-            CatalogRequest::Restore { versions } => self.restore(versions),
-            CatalogRequest::SetBucket { bucket, retention } => {
-                self.buckets.create(now, bucket);
-                self.set_retention(bucket, *retention)
-            }
-            CatalogRequest::SetRetention { bucket, retention } => self.set_retention(bucket, *retention),
-            CatalogRequest::CreateBucket { bucket } if self.buckets.create(now, bucket) => CatalogAnswer::BucketCreated,
-            CatalogRequest::CreateBucket { .. } => CatalogAnswer::BucketExists,
-            CatalogRequest::DeleteBucket { bucket } => self.delete_bucket(now, bucket),
-            CatalogRequest::RestoreBucket { bucket, created } => self.buckets.restore(bucket, *created),
-            CatalogRequest::DescribeBuckets { bucket } => self.buckets.describe(bucket.as_ref()),
-            CatalogRequest::SetBucketSetting { bucket, name, value } => {
-                self.buckets.set_one(bucket, name, value.as_ref())
-            }
-            CatalogRequest::Lock(request) => self.lock(now, request),
-            CatalogRequest::BucketSettings { bucket } => self.settings(bucket, true),
-            CatalogRequest::BucketConfiguration { bucket } => self.settings(bucket, false),
-            CatalogRequest::SetVersioning { bucket, versioning } => {
-                self.buckets.change_rules(bucket, |rules| rules.with_mode(*versioning, now))
-            }
-            CatalogRequest::RestoreVersioning { bucket, versioning } => {
-                self.buckets.change_rules(bucket, |rules| rules.restored(*versioning))
-            }
-            CatalogRequest::ListVersions(query) => origins::listed(self.list_versions(query), false),
-            CatalogRequest::FindVersion { path, which } => {
-                origins::found(self.find_version(path, &Wanted::Which(*which)), false)
-            }
-            CatalogRequest::ChangeProperty { path, version, name, value } => {
-                self.change_property(path, *version, name, value.as_deref())
-            }
-            CatalogRequest::Compare { catalog, commits } => {
-                let knows = |blob: &BlobId| self.blobs.was_committed(*blob);
-                self.status.is_stale |= *catalog == Some(self.status.id) && !commits.iter().all(knows);
-                CatalogAnswer::Compared(self.status)
-            }
-            CatalogRequest::Renew { id } => {
-                let former = core::mem::replace(&mut self.status, CatalogStatus { id: *id, is_stale: false });
-                self.run(now, note_former_id(former.id))
-            }
-            CatalogRequest::CompareVersions { versions } => {
-                self.status.is_stale |= versions.iter().any(|held| self.lacks(held));
-                CatalogAnswer::Compared(self.status)
-            }
-            CatalogRequest::NoteReading { servers } => self.run(now, note_reading(servers)),
-            CatalogRequest::Reading => self.run(now, reading()),
-            CatalogRequest::FormerIds => self.run(now, former_ids()),
-            CatalogRequest::Uploaders => CatalogAnswer::Uploaders(self.uploaders.iter().copied().collect()),
-            CatalogRequest::Renumber { path, version, number } => self.renumber(path, *version, *number),
-            CatalogRequest::Buckets => self.buckets.tell(),
-            CatalogRequest::Upkeep(request) => self.upkeep(now, request),
-            CatalogRequest::ReportSick { by, servers, lasting } => self.run(now, report_sick(*by, servers, *lasting)),
-            CatalogRequest::Changes(request) => self.about_changes(now, request),
-            CatalogRequest::AccessKeys(request) => self.run(now, access_keys(request)),
-            CatalogRequest::Clear { limit } => self.clear(now, *limit, Duration::ZERO),
-            CatalogRequest::ClearLater { limit, parts_after } => self.clear(now, *limit, *parts_after),
-            CatalogRequest::Upload(request) => self.upload(now, request),
-            CatalogRequest::BucketSizes => self.sizes(),
-            CatalogRequest::HoldPieces { hold } => {
-                self.clearing.may_lack_objects = *hold;
-                CatalogAnswer::Done
-            }
-            CatalogRequest::Lifecycle(request) => self.lifecycle(now, request),
-            CatalogRequest::ExpireTombstones { paths, age } => self.expire_tombstones(now, paths, *age),
-        }
-    }
-
     /// With `marks`, a tombstone is written even if there is no object, provided that the bucket keeps versions.
-    fn commit(&mut self, (now, earliest): (WallTime, WallTime), commit: &Commit, marks: bool) -> CatalogAnswer {
-        let bucket = self.buckets.get(&commit.path.bucket).filter(|bucket| write::is_meant_for(commit, bucket.created));
+    fn commit(&mut self, (now, earliest): (WallTime, WallTime), commit: &Commit, marks: bool) -> Answer {
+        let bucket =
+            self.buckets.get(&commit.path.bucket).filter(|bucket| write::is_for_bucket(commit, bucket.created));
         let (retention, floor) = (bucket.map(|bucket| bucket.retention), bucket.and_then(|bucket| bucket.floor));
         let origin = commit.origin();
         let rules = bucket.map(Kept::rules).unwrap_or_default().for_origin(origin.as_ref());
@@ -234,18 +125,18 @@ impl Catalog {
             current: versions.and_then(Versions::current),
             blob: self.blobs.outcome(commit.blob),
         };
-        let version = match write::decide_by(rules, commit, marks, before) {
+        let version = match write::decide_version(rules, commit, marks, before) {
             Ok(version) => version,
             Err(why) => return why.into(),
         };
         if let Some(origin) = &origin
             && at_once(origins::is_taken(&mut At { catalog: self, now }, now, &commit.path, origin, rules)) == Ok(true)
         {
-            return CatalogAnswer::PreconditionFailed;
+            return Answer::PreconditionFailed;
         }
         let needed = NeededUpload::of(&commit.path, &commit.state);
         if !self.are_met(&needed) {
-            return CatalogAnswer::NoSuchUpload;
+            return Answer::NoSuchUpload;
         }
         self.clearing.note_unfinished(&needed);
         let state = BlobState::Kept { path: commit.path.clone(), version };
@@ -268,15 +159,15 @@ impl Catalog {
         versions.kept.insert(version, record);
         let surplus: Vec<_> = replaced.into_iter().chain(versions.fall_to(now, &commit.path, kept)).collect();
         let garbage = surplus.into_iter().filter_map(|record| self.becomes_garbage(now, &record)).collect();
-        if let Some(progress) = Progress::of(commit, version, rules) {
+        if let Some(progress) = Progress::for_commit(commit, version, rules) {
             self.advance_upload(written, commit, progress);
         }
-        CatalogAnswer::Written(Written { version, written: Some(written), garbage })
+        Answer::Version(VersionAnswer::Written(Written { version, written: Some(written), garbage }))
     }
 
-    fn remove_version(&mut self, now: WallTime, path: &ObjectPath, version: Version) -> CatalogAnswer {
+    fn remove_version(&mut self, now: WallTime, path: &ObjectPath, version: Version) -> Answer {
         let removed = self.keys.get_mut(path).and_then(|versions| versions.kept.remove(&version));
-        CatalogAnswer::Removed(removed.and_then(|record| self.becomes_garbage(now, &record)))
+        Answer::Version(VersionAnswer::Removed(removed.and_then(|record| self.becomes_garbage(now, &record))))
     }
 
     fn read(&self, path: &ObjectPath, version: Option<Version>) -> Option<Found> {
@@ -289,10 +180,10 @@ impl Catalog {
         Some(Found { record: record.clone(), holders })
     }
 
-    fn versions(&self, path: &ObjectPath, before: Option<Version>, limit: usize) -> CatalogAnswer {
+    fn versions(&self, path: &ObjectPath, before: Option<Version>, limit: usize) -> Answer {
         let kept = self.keys.get(path).into_iter().flat_map(|versions| versions.kept.values().rev());
         let wanted = kept.filter(|record| before.is_none_or(|before| record.version < before));
-        CatalogAnswer::Versions(wanted.take(limit).cloned().collect())
+        Answer::List(ListAnswer::VersionsOfKey(wanted.take(limit).cloned().collect()))
     }
 
     fn list(&self, query: &ListQuery, counts: fn(&Key) -> bool) -> Option<ObjectPage> {
@@ -317,7 +208,7 @@ impl Catalog {
         in_range.filter_map(|(path, versions)| TaggedRow::of(&path.key, versions.current()?)).take(scan.most).collect()
     }
 
-    fn kept_blobs(&self, on: Option<&ServerAddress>, after: Option<BlobId>, limit: usize) -> CatalogAnswer {
+    fn kept_blobs(&self, on: Option<&ServerAddress>, after: Option<BlobId>, limit: usize) -> Answer {
         let wanted = self.blobs.after(after).filter(|(_, blob)| on.is_none_or(|on| blob.is_on(on)));
         let held = wanted.filter_map(|(id, blob)| match &blob.state {
             BlobState::Kept { path, version } => {
@@ -326,7 +217,7 @@ impl Catalog {
             }
             BlobState::Garbage { .. } => None,
         });
-        CatalogAnswer::Blobs(held.take(limit).collect())
+        Answer::Blob(BlobAnswer::Listed(held.take(limit).collect()))
     }
 
     fn becomes_garbage(&mut self, now: WallTime, record: &VersionRecord) -> Option<Garbage> {

@@ -16,10 +16,10 @@ use alloc::vec::Vec;
 use super::history::{Row, Tables};
 use super::listing::{ListQuery, TaggedPage};
 use super::removal::Remover;
-use super::upkeep::{LeaseRequest, UpkeepAnswer, UpkeepRequest};
 use super::version_listing::{ListedVersion, VersionPage, VersionQuery, VersionRow, WhichVersion};
-use super::{BucketVersioning, CatalogAnswer, CatalogRequest, Commit, State, VersionRules, Versioning};
+use super::{BucketVersioning, State, VersionRules, Versioning};
 use crate::base::time::WallTime;
+use crate::catalog::interface::{Answer, Commit, ListAnswer, ListRequest, Request, VersionAnswer, VersionRequest};
 use crate::object::origin::{Origin, OriginId, Way};
 use crate::object::{ObjectPath, Properties, Version};
 
@@ -56,29 +56,16 @@ pub enum OriginAnswer {
 }
 
 impl OriginRequest {
-    #[must_use]
-    pub fn of(request: &CatalogRequest) -> Option<&Self> {
-        if let CatalogRequest::Upkeep(UpkeepRequest::Lease(LeaseRequest::Origins(own))) = request {
-            Some(own)
-        } else {
-            None
-        }
-    }
-
     /// The same question where there are no foreign ids: in a view, and in the catalog of another program.
     #[must_use]
-    pub fn plain(&self) -> CatalogRequest {
+    pub fn plain(&self) -> Request {
         match self {
-            Self::List(query) => CatalogRequest::ListVersions(query.clone()),
-            Self::Objects(query) => CatalogRequest::ListTagged(query.clone()),
-            Self::Find(path, wanted) => CatalogRequest::FindVersion { path: path.clone(), which: wanted.which(None) },
+            Self::List(query) => Request::List(ListRequest::Versions(query.clone())),
+            Self::Objects(query) => Request::List(ListRequest::TaggedObjects(query.clone())),
+            Self::Find(path, wanted) => {
+                Request::Version(VersionRequest::Find { path: path.clone(), which: wanted.which(None) })
+            }
         }
-    }
-}
-
-impl From<OriginRequest> for CatalogRequest {
-    fn from(request: OriginRequest) -> Self {
-        LeaseRequest::Origins(Box::new(request)).into()
     }
 }
 
@@ -123,34 +110,30 @@ pub(super) fn shown((row, origin): WithOrigin<VersionRow>, rules: VersionRules) 
 
 /// The answer to a listing of versions. It is the plain one unless there are origins, and the request asks for them.
 #[must_use]
-pub fn listed(page: Option<OriginPage>, tells_origins: bool) -> CatalogAnswer {
+pub fn listed(page: Option<OriginPage>, tells_origins: bool) -> Answer {
     match page {
         Some(page) if tells_origins && page.1.iter().any(Option::is_some) => {
-            CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Listed(page.into())))
+            Answer::Origins(OriginAnswer::Listed(page.into()))
         }
-        page => CatalogAnswer::ListedVersions(page.map(|(page, _)| page)),
+        page => Answer::List(ListAnswer::Versions(page.map(|(page, _)| page))),
     }
 }
 
 /// Like [`listed`], for objects.
 #[must_use]
-pub fn objects(page: Option<ObjectPage>, tells_origins: bool) -> CatalogAnswer {
+pub fn objects(page: Option<ObjectPage>, tells_origins: bool) -> Answer {
     match page {
-        Some(page) if tells_origins && page.1.contains(&true) => {
-            CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Objects(page.into())))
-        }
-        page => CatalogAnswer::ListedTagged(page.map(|(page, _)| page)),
+        Some(page) if tells_origins && page.1.contains(&true) => Answer::Origins(OriginAnswer::Objects(page.into())),
+        page => Answer::List(ListAnswer::TaggedObjects(page.map(|(page, _)| page))),
     }
 }
 
 /// Like [`listed`], for one version.
 #[must_use]
-pub fn found(found: Option<WithOrigin<ListedVersion>>, tells_origins: bool) -> CatalogAnswer {
+pub fn found(found: Option<WithOrigin<ListedVersion>>, tells_origins: bool) -> Answer {
     match found {
-        Some(found @ (_, Some(_))) if tells_origins => {
-            CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Found(found.into())))
-        }
-        found => CatalogAnswer::FoundVersion(found.map(|(found, _)| found)),
+        Some(found @ (_, Some(_))) if tells_origins => Answer::Origins(OriginAnswer::Found(found.into())),
+        found => Answer::Version(VersionAnswer::FoundListed(found.map(|(found, _)| found))),
     }
 }
 
@@ -174,7 +157,7 @@ impl Commit {
     pub fn origin(&self) -> Option<Origin> {
         match &self.state {
             State::Object(stored) => stored.metadata.properties().origin(),
-            State::Tombstone => self.conditions.marker_origin().cloned(),
+            State::Tombstone => self.options.marker_origin().cloned(),
         }
     }
 
@@ -182,7 +165,7 @@ impl Commit {
     #[doc(hidden)]
     #[must_use]
     pub fn marker_properties(&self, rules: VersionRules) -> Option<Properties> {
-        let origin = self.conditions.marker_origin().filter(|_| rules.retention.keeps(1));
+        let origin = self.options.marker_origin().filter(|_| rules.retention.keeps(1));
         (self.state == State::Tombstone).then(|| of_marker(rules.replaces_null(), origin))?
     }
 
@@ -202,17 +185,17 @@ pub fn of_marker(is_null: bool, origin: Option<&Origin>) -> Option<Properties> {
     (!properties.is_empty()).then_some(properties)
 }
 
-/// Whether a tombstone takes this [change of a property](CatalogRequest::ChangeProperty).
+/// Whether a tombstone takes this [change of a property](crate::catalog::CatalogRequest::ChangeProperty).
 #[must_use]
 pub fn is_for_marker(name: &str, value: Option<&str>) -> bool {
     super::versioning::makes_null(name, value) || (name == Properties::ORIGIN && value.and_then(Origin::read).is_some())
 }
 
 /// The requests that give a restored tombstone [its properties](of_marker) back.
-pub(crate) fn restore_marker(path: &ObjectPath, version: Version, properties: &Properties) -> Vec<CatalogRequest> {
+pub(crate) fn restore_marker(path: &ObjectPath, version: Version, properties: &Properties) -> Vec<Request> {
     let change = |name| {
         let value = Some(properties.get(name)?.into());
-        Some(CatalogRequest::ChangeProperty { path: path.clone(), version, name, value })
+        Some(Request::Version(VersionRequest::ChangeProperty { path: path.clone(), version, name, value }))
     };
     [Properties::VERSIONING, Properties::ORIGIN].into_iter().filter_map(change).collect()
 }

@@ -28,10 +28,10 @@ pub use self::notice::{Content, Notice};
 pub use self::replicas::{Change, Feed, Lane, REPLICAS, ReplicaReport, ReplicaRequest, Sight};
 pub use self::rules::{Filter, Rule, SETTING};
 use super::profile::Effect;
-use super::upkeep::{LeaseRequest, UpkeepAnswer};
-use super::{BucketSettings, CatalogAnswer, CatalogRequest, VersionRecord, history};
+use super::{BucketSettings, VersionRecord, history};
 use crate::auth::target::{Gap, Progress, Target, TargetId};
 use crate::base::time::WallTime;
+use crate::catalog::interface::Answer;
 use crate::object::event::{Cause, Event, EventKind, Source};
 use crate::object::{Bucket, Key, ObjectPath};
 
@@ -262,7 +262,7 @@ pub async fn answer<T: history::Tables>(
     tables: &mut T,
     now: WallTime,
     request: &OutboxRequest,
-) -> Result<CatalogAnswer, T::Error> {
+) -> Result<Answer, T::Error> {
     let answer = match request {
         OutboxRequest::Peek { queue, from, limit } => {
             OutboxAnswer::Entries(tables.queued(&queue.to_string(), *from, *limit).await?)
@@ -407,17 +407,5 @@ impl fmt::Display for Queue {
             Self::Listener(id) => write!(f, "listener {id}"),
             Self::Replica(id, lane) => lane.queue(id).fmt(f),
         }
-    }
-}
-
-impl From<OutboxRequest> for CatalogRequest {
-    fn from(request: OutboxRequest) -> Self {
-        LeaseRequest::Outbox(Box::new(request)).into()
-    }
-}
-
-impl From<OutboxAnswer> for CatalogAnswer {
-    fn from(answer: OutboxAnswer) -> Self {
-        Self::Upkeep(UpkeepAnswer::Outbox(answer))
     }
 }

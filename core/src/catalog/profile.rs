@@ -15,13 +15,16 @@
 //! attempt forgot is missing from the second one's count. The tasks that repair and that collect garbage look at the
 //! current state and decide again.
 
-use super::changes::ChangeRequest;
+use self::Effect::{Compares, Reads, Repeatable, WritesOnce};
 use super::history::HistoryRequest;
+use super::interface::{
+    BlobRequest, BucketRequest, ChangeLogRequest, GarbageRequest, KEYS_CLEARED_AT_A_TIME, ListRequest, RecoveryRequest,
+    Request, ServerRequest, VersionRequest,
+};
 use super::records::CourierRequest;
 use super::runs::RunRequest;
-use super::upkeep::{LeaseRequest, UpkeepRequest};
+use super::uploads::table::UploadRequest;
 use super::version_listing::WhichVersion;
-use super::{CatalogRequest, KEYS_CLEARED_AT_A_TIME, UploadRequest};
 
 /// What a request does to the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,116 +46,168 @@ pub struct Profile {
 
 const MANY: usize = usize::MAX;
 
-impl CatalogRequest {
-    #[doc(hidden)]
+impl Effect {
+    fn on_rows(self, rows: usize) -> Profile {
+        Profile { effect: self, rows: rows.max(1) }
+    }
+}
+
+impl Request {
     #[must_use]
     pub fn profile(&self) -> Profile {
-        use Effect::{Compares, Reads, Repeatable, WritesOnce};
-        let (effect, rows) = match self {
-            Self::Changes(ChangeRequest::Unmarked(request)) => return request.profile(),
-            Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Origins(request))) => return request.plain().profile(),
-            Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::History(request))) => match &**request {
-                HistoryRequest::By { request, .. } => return request.profile(),
-                HistoryRequest::Locate { .. } | HistoryRequest::DeletedBucket(_) | HistoryRequest::KeptAs { .. } => {
-                    (Reads, 1)
-                }
-                HistoryRequest::FindKept(blobs) => (Reads, blobs.len()),
-                HistoryRequest::Describe
-                | HistoryRequest::Contents(_)
-                | HistoryRequest::Events { .. }
-                | HistoryRequest::Timeline { .. } => (Reads, MANY),
-                HistoryRequest::Undo(undo) => (if undo.apply.is_some() { WritesOnce } else { Reads }, MANY),
-                HistoryRequest::Expire { .. } => (Repeatable, 1),
-                HistoryRequest::Recover(_) => (Repeatable, MANY),
-                HistoryRequest::Purge { .. }
-                | HistoryRequest::SetRedundancy(_)
-                | HistoryRequest::ExtendDeleted { .. } => (WritesOnce, MANY),
-                HistoryRequest::SetWindow { .. } | HistoryRequest::Revive { .. } | HistoryRequest::Tick { .. } => {
-                    (WritesOnce, 1)
-                }
-            },
-            Self::List(query) | Self::ListTagged(query) if query.bucket.as_view().is_some() => (Reads, MANY),
-            Self::AccessKeys(request) => (if request.writes() { WritesOnce } else { Reads }, 1),
-            Self::Upload(UploadRequest::Read { .. }) => (Reads, 1),
-            Self::Upload(UploadRequest::End { .. }) => (WritesOnce, 1),
-            Self::Upload(request) if request.writes() => (Repeatable, 1),
-            Self::List(query) | Self::ListTagged(query) if query.delimiter.is_none() => (Reads, query.limit),
-            Self::ReadMany { keys, .. } => (Reads, keys.len()),
-            Self::Versions { limit, .. }
-            | Self::Blobs { on: None, limit, .. }
-            | Self::ListUploads { limit, .. }
-            | Self::Garbage { limit, .. } => (Reads, *limit),
-            Self::Read { .. }
-            | Self::FindVersion { which: WhichVersion::Latest | WhichVersion::Number(_), .. }
-            | Self::DescribeBuckets { bucket: Some(_) }
-            | Self::BucketSettings { .. }
-            | Self::BucketConfiguration { .. }
-            | Self::Reading
-            | Self::FormerIds
-            | Self::Uploaders => (Reads, 1),
-            Self::List(_)
-            | Self::ListTagged(_)
-            | Self::ListVersions(_)
-            | Self::FindVersion { which: WhichVersion::Null, .. }
-            | Self::Blobs { on: Some(_), .. }
-            | Self::Upload(_)
-            | Self::Buckets
-            | Self::BucketSizes
-            | Self::DescribeBuckets { bucket: None }
-            | Self::Changes(ChangeRequest::List { .. })
-            | Self::Upkeep(UpkeepRequest::Redundancy) => (Reads, MANY),
-
-            Self::Compare { .. } => (Compares, 1),
-            Self::CompareVersions { versions } => (Compares, versions.len()),
-
-            Self::Changes(ChangeRequest::Logged(all) | ChangeRequest::Forget(all) | ChangeRequest::Adopt(all)) => {
-                (Repeatable, all.len())
+        match self {
+            Self::Version(request) => version_profile(request),
+            Self::List(request) => list_profile(request),
+            Self::Upload(request) => upload_profile(request),
+            Self::Bucket(request) => bucket_profile(request),
+            Self::History(request) => history_profile(request),
+            Self::Blob(request) => blob_profile(request),
+            Self::Garbage(request) => garbage_profile(request),
+            Self::Recovery(request) => recovery_profile(request),
+            Self::Outbox(request) => {
+                let (effect, rows) = request.profile();
+                effect.on_rows(rows)
             }
-            Self::Settle { blobs, held_on: None } => (Repeatable, blobs.len()),
-            Self::Restore { versions } => (Repeatable, versions.len()),
-            Self::Clear { limit } | Self::ClearLater { limit, .. } => (Repeatable, *limit),
-            Self::Commit(_)
-            | Self::CommitMarker(_)
-            | Self::ShareBlob { .. }
-            | Self::RestoreVersioning { .. }
-            | Self::Register { .. }
-            | Self::NoteReading { .. }
-            | Self::Renumber { .. }
-            | Self::Renew { .. }
-            | Self::RestoreBucket { .. }
-            | Self::ReportSick { .. }
-            | Self::HoldPieces { .. } => (Repeatable, 1),
+            Self::Origins(request) => request.plain().profile(),
+            Self::Unmarked(request) | Self::Attributed { request, .. } => request.profile(),
 
-            Self::Settle { blobs, held_on: Some(_) } | Self::NoteRemoved { blobs, .. } => (WritesOnce, blobs.len()),
-            Self::ForgetGarbage { limit, .. } => (WritesOnce, *limit),
-            Self::ExpireTombstones { paths, .. } => (WritesOnce, paths.len()),
-            Self::DeleteBucket { .. } => (WritesOnce, KEYS_CLEARED_AT_A_TIME),
-            Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Identity(request))) if request.changed().is_none() => {
-                (Reads, if request.reads_many() { MANY } else { 1 })
+            Self::ChangeLog(ChangeLogRequest::List { .. }) => Reads.on_rows(MANY),
+            Self::ChangeLog(
+                ChangeLogRequest::Logged(changes)
+                | ChangeLogRequest::Forget(changes)
+                | ChangeLogRequest::Adopt(changes),
+            ) => Repeatable.on_rows(changes.len()),
+            Self::Server(ServerRequest::Uploaders) => Reads.on_rows(1),
+            Self::Server(ServerRequest::Register { .. } | ServerRequest::ReportSick { .. }) => Repeatable.on_rows(1),
+            Self::Run(RunRequest::Void(ranges)) => WritesOnce.on_rows(ranges.len()),
+            Self::AccessKey(request) if !request.writes() => Reads.on_rows(1),
+            Self::Identity(request) if request.changed().is_none() => {
+                Reads.on_rows(if request.reads_many() { MANY } else { 1 })
             }
-            Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Outbox(request))) => request.profile(),
-            Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Courier(request)))
-                if **request == CourierRequest::ERRORS =>
-            {
-                (Reads, 1)
-            }
-            Self::Upkeep(UpkeepRequest::Repairs { steps, .. }) => (WritesOnce, steps.len()),
-            Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(all)))) => (WritesOnce, all.len()),
-            Self::Upkeep(UpkeepRequest::Lease(_))
-            | Self::RemoveVersion { .. }
+            Self::Courier(request) if **request == CourierRequest::ERRORS => Reads.on_rows(1),
+            Self::AccessKey(_)
+            | Self::Identity(_)
+            | Self::Courier(_)
+            | Self::Server(ServerRequest::AddOwners(_))
+            | Self::Run(_)
+            | Self::Task(_)
             | Self::Lifecycle(_)
-            | Self::Lock(_)
-            | Self::NoteHolders { .. }
-            | Self::Retire { .. }
-            | Self::ClaimRepair { .. }
-            | Self::ReleaseRepair { .. }
-            | Self::SetBucket { .. }
-            | Self::SetRetention { .. }
-            | Self::SetBucketSetting { .. }
-            | Self::SetVersioning { .. }
-            | Self::ChangeProperty { .. }
-            | Self::CreateBucket { .. } => (WritesOnce, 1),
-        };
-        Profile { effect, rows: rows.max(1) }
+            | Self::Lock(_) => WritesOnce.on_rows(1),
+        }
+    }
+}
+
+fn version_profile(request: &VersionRequest) -> Profile {
+    match request {
+        VersionRequest::Read { .. }
+        | VersionRequest::Find { which: WhichVersion::Latest | WhichVersion::Number(_), .. } => Reads.on_rows(1),
+        VersionRequest::Find { which: WhichVersion::Null, .. } => Reads.on_rows(MANY),
+        VersionRequest::ReadMany { keys, .. } => Reads.on_rows(keys.len()),
+        VersionRequest::Commit(_) | VersionRequest::CommitMarker(_) | VersionRequest::ShareBlob { .. } => {
+            Repeatable.on_rows(1)
+        }
+        VersionRequest::Remove { .. } | VersionRequest::ChangeProperty { .. } => WritesOnce.on_rows(1),
+    }
+}
+
+fn list_profile(request: &ListRequest) -> Profile {
+    match request {
+        ListRequest::Objects(query) | ListRequest::TaggedObjects(query) => {
+            let may_skip_rows = query.bucket.as_view().is_some() || query.delimiter.is_some();
+            Reads.on_rows(if may_skip_rows { MANY } else { query.limit })
+        }
+        ListRequest::VersionsOfKey { limit, .. } | ListRequest::UploadMarkers { limit, .. } => Reads.on_rows(*limit),
+        ListRequest::Versions(_) => Reads.on_rows(MANY),
+    }
+}
+
+fn upload_profile(request: &UploadRequest) -> Profile {
+    match request {
+        UploadRequest::Read { .. } => Reads.on_rows(1),
+        UploadRequest::Parts { .. } | UploadRequest::List(_) => Reads.on_rows(MANY),
+        UploadRequest::Begin(_) | UploadRequest::Restore(_) | UploadRequest::RestoreCompletion(_) => {
+            Repeatable.on_rows(1)
+        }
+        UploadRequest::End { .. } => WritesOnce.on_rows(1),
+    }
+}
+
+fn bucket_profile(request: &BucketRequest) -> Profile {
+    match request {
+        BucketRequest::Describe { bucket: Some(_) }
+        | BucketRequest::Settings { .. }
+        | BucketRequest::Configuration { .. } => Reads.on_rows(1),
+        BucketRequest::Describe { bucket: None }
+        | BucketRequest::List
+        | BucketRequest::Sizes
+        | BucketRequest::Redundancy => Reads.on_rows(MANY),
+        BucketRequest::Delete { .. } => WritesOnce.on_rows(KEYS_CLEARED_AT_A_TIME),
+        BucketRequest::Create { .. }
+        | BucketRequest::CreateOrUpdate { .. }
+        | BucketRequest::SetRetention { .. }
+        | BucketRequest::SetSetting { .. }
+        | BucketRequest::SetVersioning { .. } => WritesOnce.on_rows(1),
+    }
+}
+
+fn history_profile(request: &HistoryRequest) -> Profile {
+    match request {
+        HistoryRequest::Locate { .. } | HistoryRequest::DeletedBucket(_) | HistoryRequest::KeptAs { .. } => {
+            Reads.on_rows(1)
+        }
+        HistoryRequest::FindKept(blobs) => Reads.on_rows(blobs.len()),
+        HistoryRequest::Describe
+        | HistoryRequest::Contents(_)
+        | HistoryRequest::Events { .. }
+        | HistoryRequest::Timeline { .. } => Reads.on_rows(MANY),
+        HistoryRequest::Undo(undo) if undo.apply.is_none() => Reads.on_rows(MANY),
+        HistoryRequest::Expire { .. } => Repeatable.on_rows(1),
+        HistoryRequest::Recover(_) => Repeatable.on_rows(MANY),
+        HistoryRequest::Undo(_)
+        | HistoryRequest::Purge { .. }
+        | HistoryRequest::SetRedundancy(_)
+        | HistoryRequest::ExtendDeleted { .. } => WritesOnce.on_rows(MANY),
+        HistoryRequest::SetWindow { .. } | HistoryRequest::Revive { .. } | HistoryRequest::Tick { .. } => {
+            WritesOnce.on_rows(1)
+        }
+    }
+}
+
+fn blob_profile(request: &BlobRequest) -> Profile {
+    match request {
+        BlobRequest::List { on: None, limit, .. } => Reads.on_rows(*limit),
+        BlobRequest::List { on: Some(_), .. } => Reads.on_rows(MANY),
+        BlobRequest::Settle { blobs, held_on: None } => Repeatable.on_rows(blobs.len()),
+        BlobRequest::Settle { blobs, held_on: Some(_) } => WritesOnce.on_rows(blobs.len()),
+        BlobRequest::Repairs { steps, .. } => WritesOnce.on_rows(steps.len()),
+        BlobRequest::NoteHolders { .. }
+        | BlobRequest::Retire { .. }
+        | BlobRequest::ClaimRepair { .. }
+        | BlobRequest::ReleaseRepair { .. } => WritesOnce.on_rows(1),
+    }
+}
+
+fn garbage_profile(request: &GarbageRequest) -> Profile {
+    match request {
+        GarbageRequest::List { limit, .. } => Reads.on_rows(*limit),
+        GarbageRequest::Clear { limit } | GarbageRequest::ClearLater { limit, .. } => Repeatable.on_rows(*limit),
+        GarbageRequest::NoteRemoved { blobs, .. } => WritesOnce.on_rows(blobs.len()),
+        GarbageRequest::Forget { limit, .. } => WritesOnce.on_rows(*limit),
+        GarbageRequest::ExpireTombstones { paths, .. } => WritesOnce.on_rows(paths.len()),
+    }
+}
+
+fn recovery_profile(request: &RecoveryRequest) -> Profile {
+    match request {
+        RecoveryRequest::Reading | RecoveryRequest::FormerIds => Reads.on_rows(1),
+        RecoveryRequest::Compare { .. } => Compares.on_rows(1),
+        RecoveryRequest::CompareVersions { versions } => Compares.on_rows(versions.len()),
+        RecoveryRequest::RestoreVersions { versions } => Repeatable.on_rows(versions.len()),
+        RecoveryRequest::Renew { .. }
+        | RecoveryRequest::NoteReading { .. }
+        | RecoveryRequest::HoldParts { .. }
+        | RecoveryRequest::RestoreBucket { .. }
+        | RecoveryRequest::RestoreVersioning { .. }
+        | RecoveryRequest::Renumber { .. } => Repeatable.on_rows(1),
     }
 }

@@ -43,17 +43,27 @@ use core::str::FromStr;
 
 use serde_json::Value;
 
-pub use self::access_keys::access_keys;
 #[doc(hidden)]
-pub use self::couriers::{COURIER_LEASE, CourierRequest, CourierStep};
+pub use self::access_keys::manage_access_keys;
 #[doc(hidden)]
-pub use self::identities::IdentityRequest;
+pub use self::couriers::{COURIER_LEASE, CourierRequest, CourierStep, couriers};
 pub(super) use self::identities::owner_of;
-pub use self::leases::leases;
+#[doc(hidden)]
+pub use self::identities::{IdentityAnswer, IdentityRequest, identities};
+#[doc(hidden)]
+pub use self::leases::task_leases;
+pub(crate) use self::leases::{REBALANCING, task_leases_of};
 pub use self::lifecycle::take_lifecycle_turn;
-pub use self::recovery::{former_ids, note_former_id, note_reading, reading};
-pub use self::sick_reports::report_sick;
+#[doc(hidden)]
+pub use self::owners::add_owners;
+#[doc(hidden)]
+pub use self::recovery::{add_former_id, read_former_ids, read_reading, store_reading};
+#[doc(hidden)]
+pub use self::runs::run_leases;
+#[doc(hidden)]
+pub use self::sick_reports::exchange_sick_reports;
 use crate::base::time::WallTime;
+pub use crate::compat::catalog::{access_keys, former_ids, leases, note_former_id, note_reading, reading, report_sick};
 
 /// Reads some records of one kind, and decides what to write and what to answer.
 pub struct Procedure<'a, T> {
@@ -93,6 +103,23 @@ impl<'a, T> Procedure<'a, T> {
         decide: impl FnOnce(&mut Records) -> Option<T> + Send + 'a,
     ) -> Self {
         Self { kind, key, owner: None, decide: Box::new(decide) }
+    }
+
+    /// A procedure that writes nothing, and always gives this answer.
+    pub(crate) fn answering(answer: T) -> Self
+    where
+        T: Send + 'a,
+    {
+        Self::new("upkeep", Some(""), |_| Some(answer))
+    }
+
+    /// The same procedure, with its answer converted.
+    pub(crate) fn map<U: 'a>(self, convert: fn(T) -> U) -> Procedure<'a, U>
+    where
+        T: 'a,
+    {
+        let Self { kind, key, owner, decide } = self;
+        Procedure { kind, key, owner, decide: Box::new(move |records| decide(records).map(convert)) }
     }
 
     /// Returns the writes, in their order, and the answer. `found` has the values that were read, by key.

@@ -1,7 +1,8 @@
 //! The rule whether a version may be removed for good. Each catalog gathers the facts in the transaction of the removal.
 
-use super::{CatalogAnswer, VersionRecord, lock};
+use super::{VersionRecord, lock};
 use crate::base::time::WallTime;
+use crate::catalog::interface::{Answer, VersionAnswer};
 use crate::object::ObjectPath;
 
 /// Who wants a version removed.
@@ -39,14 +40,16 @@ impl Remover {
 
     /// The answer if the version must stay.
     #[must_use]
-    pub fn refusal(self, facts: Facts) -> Option<CatalogAnswer> {
+    pub fn refusal(self, facts: Facts) -> Option<Answer> {
         // A catalog that lacks objects may lack the note about a lock, or the version that a tombstone hides.
         let may_be_locked =
             facts.is_locked || (facts.may_lack_objects && facts.bucket_has_locks && !facts.is_tombstone);
         let may_be_missed = facts.is_stale || (facts.is_current && (facts.has_objects || facts.may_lack_objects));
         match self {
-            Self::Client | Self::Governor => may_be_locked.then_some(CatalogAnswer::Locked),
-            Self::Lifecycle => (may_be_locked || may_be_missed).then_some(CatalogAnswer::Removed(None)),
+            Self::Client | Self::Governor => may_be_locked.then_some(Answer::Locked),
+            Self::Lifecycle => {
+                (may_be_locked || may_be_missed).then_some(Answer::Version(VersionAnswer::Removed(None)))
+            }
         }
     }
 }

@@ -8,20 +8,21 @@
 //! | changes a key, a bucket, or the tags, ACL or lock of a version   | accepted | it may revoke access, or protect something |
 //! | is of the upkeep, of the check of the catalog, or of a recovery  | accepted | without these, deletions free no space     |
 
-use super::{CatalogRequest, State, UploadRequest, settings_copy};
+use super::{State, UploadRequest, settings_copy};
+use crate::catalog::interface::{RecoveryRequest, Request, VersionRequest};
 use crate::object::is_log;
 
 /// Whether a catalog carries out this request even if it needs its reserve for that.
 #[must_use]
-pub fn may_use_reserve(request: &CatalogRequest) -> bool {
-    if let CatalogRequest::Commit(commit) = request {
+pub fn may_use_reserve(request: &Request) -> bool {
+    if let Request::Version(VersionRequest::Commit(commit)) = request {
         let is_own = || is_log(&commit.path) || commit.path == settings_copy::path();
         return commit.state == State::Tombstone || (commit.path.bucket.is_hidden() && is_own());
     }
     !matches!(
         request,
-        CatalogRequest::Restore { .. }
-            | CatalogRequest::ShareBlob { .. }
-            | CatalogRequest::Upload(UploadRequest::Begin(_))
+        Request::Recovery(RecoveryRequest::RestoreVersions { .. })
+            | Request::Version(VersionRequest::ShareBlob { .. })
+            | Request::Upload(UploadRequest::Begin(_))
     )
 }

@@ -18,8 +18,6 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::upkeep::{LeaseRequest, UpkeepAnswer};
-use super::{CatalogAnswer, CatalogRequest};
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 use crate::object::{BlobId, Bucket, Version};
@@ -96,37 +94,42 @@ impl Lease {
     }
 }
 
-/// A request about runs. [`records::leases`](super::records::leases) carries out the first three. It answers the others with
-/// `Done`, and then nothing is settled.
+/// A request about runs. The catalog of another program carries out only the first three. It answers the others with `Done`,
+/// and then nothing is settled.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum RunRequest {
-    /// Takes or renews the lease of a run, or gives it back if there are no ids. Answered by [`UpkeepAnswer::Runs`].
+    /// Takes or renews the lease of a run, or gives it back if there are no ids. Answered by `Leases`.
     Renew { by: Incarnation, ids: Option<BlobRange> },
-    /// Closes this lease, unless it has changed. Answered by [`UpkeepAnswer::Runs`].
+    /// Closes this lease, unless it has changed. Answered by `Leases`.
     Close(Lease),
-    /// Removes this lease, unless it has changed. Answered by [`UpkeepAnswer::Runs`].
+    /// Removes this lease, unless it has changed. Answered by `Leases`.
     Forget(Lease),
-    /// From now on, no commit accepts this blob or an earlier one of its run. Answered by [`UpkeepAnswer::Fenced`].
+    /// From now on, no commit accepts this blob or an earlier one of its run. Answered by `Fenced`.
     Fence(BlobId),
-    /// Marks these ranges for the log, unless it has them. None may occur twice. Answered by [`UpkeepAnswer::Voided`].
+    /// Marks these ranges for the log, unless it has them. None may occur twice. Answered by `Voided`.
     Void(Vec<BlobRange>),
     /// Runs may have given out the version numbers up to `last` in this bucket, so new versions get higher ones. `last` is
     /// at most 2^62, which leaves numbers for them. Answered by `Done`.
     SkipNumbers { bucket: Bucket, last: Version },
 }
 
-impl From<RunRequest> for CatalogRequest {
-    fn from(request: RunRequest) -> Self {
-        LeaseRequest::Run(request).into()
-    }
+/// An answer to a [`RunRequest`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RunAnswer {
+    /// All leases, as they were before the request.
+    Leases(Vec<Lease>),
+    Fenced,
+    /// How long ago each range was first named as void. `None` if the catalog is stale.
+    Voided(Option<Vec<Duration>>),
 }
 
-/// The answer to [`RunRequest::Void`], from the revisions of its subjects. A stale catalog marks nothing, and has none.
-#[must_use]
-pub fn voided(now: WallTime, revisions: Option<Vec<u64>>) -> CatalogAnswer {
-    let age = |revision| Duration::from_millis(now.as_millis().saturating_sub(revision));
-    CatalogAnswer::Upkeep(UpkeepAnswer::Voided(revisions.map(|revisions| revisions.into_iter().map(age).collect())))
+impl RunAnswer {
+    /// The answer to [`RunRequest::Void`], from the revisions of its subjects. A stale catalog marks nothing, and has none.
+    #[must_use]
+    pub fn voided(now: WallTime, revisions: Option<Vec<u64>>) -> Self {
+        let age = |revision| Duration::from_millis(now.as_millis().saturating_sub(revision));
+        Self::Voided(revisions.map(|revisions| revisions.into_iter().map(age).collect()))
+    }
 }
 
 #[cfg(test)]

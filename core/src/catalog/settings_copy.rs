@@ -17,12 +17,13 @@ use core::time::Duration;
 
 use super::history::HistoryRequest;
 use super::stale::{CatalogId, Reading};
-use super::upkeep::{LeaseRequest, UpkeepRequest};
-use super::{CatalogRequest, State, VersionRecord};
+use super::{State, VersionRecord};
 use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
 use crate::base::id::{Incarnation, ParseIdError};
 use crate::base::time::{Instant, WallTime};
+use crate::catalog::interface::{BucketRequest, Request};
+pub use crate::compat::catalog::is_outdated_by;
 use crate::object::{BlobId, Metadata, NOTES, ObjectPath};
 
 /// The entry of the object's metadata that has the id of the series.
@@ -89,26 +90,29 @@ pub fn path() -> ObjectPath {
 
 /// Whether the copy may be out of date after this request.
 #[must_use]
-pub const fn is_outdated_by(request: &CatalogRequest) -> bool {
-    if let CatalogRequest::AccessKeys(request) = request {
+#[doc(hidden)]
+pub const fn is_changed_by(request: &Request) -> bool {
+    if let Request::AccessKey(request) = request {
         return request.writes();
     }
-    if let CatalogRequest::Upkeep(UpkeepRequest::Lease(LeaseRequest::History(request))) = request {
+    if let Request::History(request) = request {
         return matches!(**request, HistoryRequest::SetRedundancy(_));
     }
     matches!(
         request,
-        CatalogRequest::CreateBucket { .. }
-            | CatalogRequest::DeleteBucket { .. }
-            | CatalogRequest::SetBucket { .. }
-            | CatalogRequest::SetRetention { .. }
-            | CatalogRequest::SetVersioning { .. }
-            | CatalogRequest::SetBucketSetting { .. }
+        Request::Bucket(
+            BucketRequest::Create { .. }
+                | BucketRequest::Delete { .. }
+                | BucketRequest::CreateOrUpdate { .. }
+                | BucketRequest::SetRetention { .. }
+                | BucketRequest::SetVersioning { .. }
+                | BucketRequest::SetSetting { .. }
+        )
     )
 }
 
 /// Whether the copy that is this version needs no successor. `checksum` is that of a copy made now; `catalog` is the id of the
-/// catalog, if it is known. `reading` is its answer to [`CatalogRequest::Reading`], which names no server after it was accepted.
+/// catalog, if it is known. `reading` is its answer to [`CatalogRequest::Reading`](crate::catalog::CatalogRequest::Reading), which names no server after it was accepted.
 #[must_use]
 pub fn is_current(
     record: &VersionRecord,

@@ -12,8 +12,9 @@
 use super::extents::Extents;
 use super::uploads::single::{is_single, part_path, upload_sharing};
 use super::write::NotWritten;
-use super::{BlobOutcome, Commit, State, Stored, VersionRecord};
-use crate::http::conditions::Conditions;
+use super::{BlobOutcome, State, Stored, VersionRecord};
+use crate::catalog::interface::Commit;
+pub use crate::compat::catalog::{decide_sharing as decide, part_of};
 use crate::object::{BlobId, Metadata, ObjectPath, Properties};
 
 /// A property in the description of the manifest, with the number of the version. The catalog does not get it. It tells a
@@ -27,7 +28,7 @@ pub struct Before {
     pub manifest: Option<BlobOutcome>,
     /// The version to share, if it exists.
     pub source: Option<VersionRecord>,
-    /// Whether the bucket of the [part](part_of) exists.
+    /// Whether the bucket of the [part](part_for) exists.
     pub has_bucket: bool,
     /// Whether the key of the part has a version.
     pub has_part: bool,
@@ -46,22 +47,11 @@ pub struct Shared {
 /// The part that the blob of the version becomes: usually the one that this manifest lists. `None` unless its extents belong to
 /// one single upload.
 #[must_use]
-pub fn part_of(manifest: &Commit) -> Option<ObjectPath> {
+#[doc(hidden)]
+pub fn part_for(manifest: &Commit) -> Option<ObjectPath> {
     let State::Object(stored) = &manifest.state else { return None };
     let listed = part_in(&stored.metadata.properties().pieces()?)?;
-    if exchanges(manifest) { place_of_exchanged(manifest.blob) } else { Some(listed) }
-}
-
-/// With these conditions, a manifest takes the place of an equal one in a version that is shared already. The old one becomes a
-/// part that nothing refers to. A recovery needs this if the old one has no copy.
-#[doc(hidden)]
-#[must_use]
-pub fn exchanging() -> Conditions {
-    Conditions::default().keeping_parts(alloc::collections::BTreeSet::new())
-}
-
-fn exchanges(manifest: &Commit) -> bool {
-    manifest.conditions.kept_parts().is_some()
+    if manifest.options.exchanges_manifest { place_of_exchanged(manifest.blob) } else { Some(listed) }
 }
 
 /// Where the old manifest goes when this one takes its place.
@@ -90,7 +80,8 @@ pub(crate) fn can_be_shared(properties: &Properties) -> bool {
 ///
 /// # Errors
 /// If nothing is written.
-pub fn decide(manifest: &Commit, before: Before) -> Result<Shared, NotWritten> {
+#[doc(hidden)]
+pub fn decide_sharing(manifest: &Commit, before: Before) -> Result<Shared, NotWritten> {
     match before.manifest {
         None => {}
         Some(BlobOutcome::Kept(version) | BlobOutcome::Gone(version)) => {
@@ -112,7 +103,7 @@ fn shared(manifest: &Commit, source: VersionRecord) -> Option<Shared> {
     let metadata = old.metadata.clone().with_properties(properties.clone().with_pieces(&extents).ok()?);
     let of_part = Metadata::default().with_properties(Properties::of_part_for(&manifest.path.bucket));
     let part = State::Object(Stored { content_type: None, metadata: of_part, ..*old });
-    let is_possible = if exchanges(manifest) { new == old } else { can_be_shared(properties) };
+    let is_possible = if manifest.options.exchanges_manifest { new == old } else { can_be_shared(properties) };
     (is_possible && *new == Stored { metadata, ..old.clone() }).then(|| Shared {
         source: VersionRecord { blob: manifest.blob, state: manifest.state.clone(), ..source },
         part: VersionRecord { state: part, ..source },

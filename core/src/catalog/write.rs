@@ -3,8 +3,10 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{BlobOutcome, CatalogAnswer, Commit, State, VersionRecord, VersionRules, Written};
+use super::{BlobOutcome, State, VersionRecord, VersionRules, Written};
 use crate::base::time::WallTime;
+use crate::catalog::interface::{Answer, Commit, VersionAnswer};
+pub use crate::compat::catalog::{decide, decide_by, decide_marker, is_meant_for};
 use crate::http::conditions::{Access, Current, Evaluated};
 use crate::object::{Retention, Version};
 
@@ -36,18 +38,18 @@ pub enum NotWritten {
     NothingToDelete,
 }
 
-impl From<NotWritten> for CatalogAnswer {
+impl From<NotWritten> for Answer {
     /// A blob that was committed before is answered like a successful write, with the version that it has, so a commit
     /// can be repeated. All other reasons are answered as refusals.
     fn from(why: NotWritten) -> Self {
         match why {
             NotWritten::NoSuchBucket => Self::NoSuchBucket,
             NotWritten::WrittenBefore(version) => {
-                Self::Written(Written { version, written: None, garbage: Vec::new() })
+                Self::Version(VersionAnswer::Written(Written { version, written: None, garbage: Vec::new() }))
             }
-            NotWritten::Condemned => Self::Condemned,
+            NotWritten::Condemned => Self::Version(VersionAnswer::Condemned),
             NotWritten::PreconditionFailed => Self::PreconditionFailed,
-            NotWritten::NothingToDelete => Self::NothingToDelete,
+            NotWritten::NothingToDelete => Self::Version(VersionAnswer::NothingToDelete),
         }
     }
 }
@@ -55,7 +57,8 @@ impl From<NotWritten> for CatalogAnswer {
 /// Whether the write is meant for the bucket that was created at `created`. It is not if the bucket was deleted and
 /// created again since the upload began. In that case, set [`Before::bucket`] to `None`.
 #[must_use]
-pub fn is_meant_for(commit: &Commit, created: Option<WallTime>) -> bool {
+#[doc(hidden)]
+pub fn is_for_bucket(commit: &Commit, created: Option<WallTime>) -> bool {
     match &commit.state {
         State::Object(stored) => {
             stored.metadata.properties().bucket_created().is_none_or(|meant| Some(meant) == created)
@@ -64,21 +67,15 @@ pub fn is_meant_for(commit: &Commit, created: Option<WallTime>) -> bool {
     }
 }
 
-/// Decides which version the write becomes.
-///
-/// # Errors
-/// If nothing is written.
-pub fn decide(commit: &Commit, before: Before<'_>) -> Result<Version, NotWritten> {
+/// Decides which version the write becomes, without regard to the bucket's versioning.
+pub(crate) fn decide_write(commit: &Commit, before: Before<'_>) -> Result<Version, NotWritten> {
     let is_absent = before.current.is_none_or(|record| record.state == State::Tombstone);
-    let version = decide_marker(commit, before)?;
+    let version = decide_delete_marker(commit, before)?;
     if commit.state == State::Tombstone && is_absent { Err(NotWritten::NothingToDelete) } else { Ok(version) }
 }
 
-/// Like [`decide`], for a delete marker. It is written even if there is no object.
-///
-/// # Errors
-/// If nothing is written.
-pub fn decide_marker(commit: &Commit, before: Before<'_>) -> Result<Version, NotWritten> {
+/// Like [`decide_write`], for a delete marker. It is written even if there is no object.
+pub(crate) fn decide_delete_marker(commit: &Commit, before: Before<'_>) -> Result<Version, NotWritten> {
     // Check the blob first: the bucket may have been deleted since this blob was first committed.
     match before.blob {
         None => {}
@@ -103,17 +100,24 @@ pub fn decide_marker(commit: &Commit, before: Before<'_>) -> Result<Version, Not
     Ok(Version::after(before.last))
 }
 
-/// Like [`decide`], in a bucket with these rules. With `marks`, a tombstone is a delete marker if the bucket keeps versions.
+/// Decides which version the write becomes, in a bucket with these rules. With `marks`, a tombstone is a delete marker if the bucket keeps versions.
 ///
 /// # Errors
 /// If nothing is written.
-pub fn decide_by(rules: VersionRules, commit: &Commit, marks: bool, before: Before<'_>) -> Result<Version, NotWritten> {
+#[doc(hidden)]
+pub fn decide_version(
+    rules: VersionRules,
+    commit: &Commit,
+    marks: bool,
+    before: Before<'_>,
+) -> Result<Version, NotWritten> {
     let is_versioned = rules.mode().is_some();
-    let version = if marks && is_versioned { decide_marker(commit, before) } else { decide(commit, before) }?;
+    let version =
+        if marks && is_versioned { decide_delete_marker(commit, before) } else { decide_write(commit, before) }?;
     let latest = before.current.filter(|record| record.stored().is_some() || rules.is_delete_marker(record.written));
     let id = commit.origin().and_then(|origin| origin.foreign_id().cloned());
-    if (is_versioned && commit.conditions.forbid_versioning())
-        || !commit.conditions.may_follow(latest.map(|record| record.version))
+    if (is_versioned && commit.options.forbids_versioning)
+        || !commit.options.may_follow(latest.map(|record| record.version))
         || (id.is_some() && !rules.retention.keeps(1))
     {
         return Err(NotWritten::PreconditionFailed);

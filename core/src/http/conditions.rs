@@ -7,17 +7,16 @@
 //! the whole object, which is always correct.
 
 pub(crate) mod date;
-mod for_commit;
 mod tags;
 
 use alloc::boxed::Box;
 
 use date::DateHeader;
-use for_commit::ForCommit;
 use tags::TagList;
 pub use tags::{ConditionError, Current, MAX_TAGS};
 
 use crate::base::time::WallTime;
+use crate::compat::conditions::Carried;
 use crate::object::etag::ETag;
 use crate::object::etag::s3::S3ETag;
 
@@ -31,7 +30,8 @@ pub struct Conditions {
     times: Option<Box<Times>>,
     /// The current S3 entity tag of the object, if it has one and a condition may refer to it.
     s3_tag: Option<Box<S3ETag>>,
-    for_commit: ForCommit,
+    /// No condition of HTTP. Only `compat` reads and writes it.
+    pub(crate) carried: Carried,
 }
 
 /// What the request does to the object.

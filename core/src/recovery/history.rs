@@ -247,7 +247,7 @@ fn after(times: &BTreeSet<WallTime>, start: WallTime) -> impl Iterator<Item = Wa
 impl Io<'_> {
     pub(super) async fn recover_history(self, all: Vec<Recovered>) -> Result<(), RecoveryError> {
         for page in all.chunks(PAGE) {
-            self.driver.ask(HistoryRequest::Recover(page.to_vec()).into()).await?;
+            self.execute(HistoryRequest::Recover(page.to_vec()).into()).await?;
         }
         Ok(())
     }

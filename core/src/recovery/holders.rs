@@ -21,9 +21,10 @@ use super::sort_file::corrupt_sort_file;
 use super::{Io, PAGE, Recovery, RecoveryError, Survey};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
+use crate::catalog::interface::{BlobRequest, Request};
 use crate::catalog::rebuild::FoundCopy;
-use crate::catalog::upkeep::{RepairStep, UpkeepRequest};
-use crate::catalog::{CatalogRequest, HeldBlob, State};
+use crate::catalog::upkeep::RepairStep;
+use crate::catalog::{HeldBlob, State};
 use crate::object::BlobId;
 use crate::redundancy::erasure::{Holder, Shard};
 
@@ -132,7 +133,7 @@ impl Io<'_> {
                 return Ok(count);
             }
             // Unlike a repair, a note about holders needs no claim on the blob. So it does not matter who asks.
-            self.driver.ask(CatalogRequest::Upkeep(UpkeepRequest::Repairs { by: Incarnation::new(0), steps })).await?;
+            self.execute(Request::Blob(BlobRequest::Repairs { by: Incarnation::new(0), steps })).await?;
         }
     }
 }

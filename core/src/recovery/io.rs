@@ -5,9 +5,10 @@ use alloc::string::String;
 
 use super::{BoxFuture, Driver, Event, RecoveryError};
 use crate::auth::access_key::AccessKey;
-use crate::catalog::changes::{self, ChangeRequest};
+use crate::catalog::CatalogFailure;
+use crate::catalog::changes::{self};
+use crate::catalog::interface::{Answer, Request};
 use crate::catalog::query::Query;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
 /// A recovery's access to the catalog, the data servers and the [sort file](super::sort_file).
 #[derive(Clone, Copy)]
@@ -20,10 +21,15 @@ impl<'a> Io<'a> {
         Self { driver }
     }
 
+    /// Sends a request to the catalog.
+    pub(super) async fn execute(self, request: Request) -> Result<Answer, CatalogFailure> {
+        self.driver.ask(request.into()).await.map(Into::into)
+    }
+
     /// Changes the catalog without marking the change for the change log. If the recovery is interrupted, its partial work must
     /// not count as later than the log.
-    pub(super) async fn write(self, request: CatalogRequest) -> Result<CatalogAnswer, RecoveryError> {
-        Ok(self.driver.ask(CatalogRequest::Changes(ChangeRequest::Unmarked(request.into()))).await?)
+    pub(super) async fn write(self, request: Request) -> Result<Answer, RecoveryError> {
+        Ok(self.execute(Request::Unmarked(request.into())).await?)
     }
 
     pub(super) async fn fetch<T>(self, query: Query<T>) -> Result<T, RecoveryError> {
@@ -36,8 +42,8 @@ impl<'a> Io<'a> {
 }
 
 impl changes::Source for Io<'_> {
-    fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
-        self.driver.ask(request)
+    fn ask(&self, request: Request) -> BoxFuture<'_, Result<Answer, CatalogFailure>> {
+        Box::pin(self.execute(request))
     }
 
     /// Entries that come from the catalog need no encrypted access key, because the catalog has the key itself.

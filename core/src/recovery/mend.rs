@@ -23,11 +23,11 @@ use super::{Choices, Event, PAGE, Pass, RecoveryError, Survey};
 use crate::base::id::Incarnation;
 use crate::catalog::changes::{self, BucketField, Change, Fact, Subject};
 use crate::catalog::history::{BucketId, Recovered};
+use crate::catalog::interface::{Answer, RecoveryRequest, Request, RunAnswer, ServerRequest};
+use crate::catalog::query;
 use crate::catalog::rebuild::above_all;
 use crate::catalog::runs::RunRequest;
 use crate::catalog::stale::{CatalogId, UNFINISHED};
-use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{CatalogAnswer, CatalogRequest, query};
 use crate::object::{Bucket, Retention, is_log};
 
 /// How many keys are changed concurrently, so that their transactions share syncs.
@@ -64,7 +64,7 @@ impl Survey<'_> {
         let mut buckets = self.read_and_plan_buckets(choices).await?;
         self.mark_catalog_stale(id).await?;
         // While an earlier recovery's hold lasts, the catalog removes nothing from buckets with Object Lock.
-        io.write(CatalogRequest::HoldPieces { hold: false }).await?;
+        io.write(Request::Recovery(RecoveryRequest::HoldParts { hold: false })).await?;
         io.share_again().await?;
         self.correct_holders().await?;
 
@@ -120,12 +120,12 @@ impl Survey<'_> {
         self.adopt_void_blobs().await?;
         self.forget_run_leases().await?;
         io.ask_for_checkpoint().await?;
-        io.write(CatalogRequest::NoteReading { servers: Vec::new() }).await?;
-        io.write(CatalogRequest::HoldPieces { hold: false }).await?;
+        io.write(Request::Recovery(RecoveryRequest::NoteReading { servers: Vec::new() })).await?;
+        io.write(Request::Recovery(RecoveryRequest::HoldParts { hold: false })).await?;
         for &uploader in &self.options.runs {
-            io.write(CatalogRequest::Register { uploader }).await?;
+            io.write(Request::Server(ServerRequest::Register { uploader })).await?;
         }
-        io.write(CatalogRequest::Renew { id }).await?;
+        io.write(Request::Recovery(RecoveryRequest::Renew { id })).await?;
         Ok(())
     }
 
@@ -141,12 +141,12 @@ impl Survey<'_> {
     /// Makes sure that no server relies on the catalog until the recovery has finished, even if it is interrupted.
     async fn mark_catalog_stale(&self, new_id: CatalogId) -> Result<(), RecoveryError> {
         if self.is_lost {
-            self.io.write(CatalogRequest::Renew { id: UNFINISHED }).await?;
+            self.io.write(Request::Recovery(RecoveryRequest::Renew { id: UNFINISHED })).await?;
         }
         let current_id = self.io.fetch(query::catalog_status()).await?.id;
         // A catalog becomes stale when it hears of a commit that it lacks. So we name a blob that no run has uploaded.
         let commits = alloc::vec![new_id.as_entry()];
-        self.io.write(CatalogRequest::Compare { catalog: Some(current_id), commits }).await?;
+        self.io.write(Request::Recovery(RecoveryRequest::Compare { catalog: Some(current_id), commits })).await?;
         Ok(())
     }
 
@@ -245,7 +245,7 @@ impl Survey<'_> {
     /// Restores the access keys, and the users with everything that belongs to them.
     async fn restore_access(&self) -> Result<(), RecoveryError> {
         for request in self.plan_access_keys().await? {
-            self.io.write(CatalogRequest::AccessKeys(request)).await?;
+            self.io.write(Request::AccessKey(request)).await?;
         }
         let identities = self.plan_identities().await?;
         for request in identities.requests {
@@ -297,9 +297,9 @@ impl Survey<'_> {
     /// decide which of their blobs were never committed.
     async fn forget_run_leases(&self) -> Result<(), RecoveryError> {
         let list_leases = RunRequest::Renew { by: Incarnation::new(0), ids: None };
-        if let CatalogAnswer::Upkeep(UpkeepAnswer::Runs(leases)) = self.io.driver.ask(list_leases.into()).await? {
+        if let Answer::Run(RunAnswer::Leases(leases)) = self.io.execute(list_leases.into()).await? {
             for lease in leases {
-                self.io.driver.ask(RunRequest::Forget(lease).into()).await?;
+                self.io.execute(RunRequest::Forget(lease).into()).await?;
             }
         }
         Ok(())
@@ -318,7 +318,7 @@ impl Survey<'_> {
             let versioned_since = record.created.map_or(versioning.since, |created| created.max(versioning.since));
             if versioned_since + changes::KEPT_FOR <= end {
                 let skip = RunRequest::SkipNumbers { bucket: record.bucket.clone(), last: above_all(end) };
-                self.io.driver.ask(skip.into()).await?;
+                self.io.execute(skip.into()).await?;
             }
         }
         Ok(())
@@ -329,16 +329,19 @@ impl Survey<'_> {
         let io = self.io;
         io.ask_for_checkpoint().await?;
         // Objects on the data servers that were not read may need parts that nothing in this catalog refers to.
-        io.write(CatalogRequest::HoldPieces { hold: self.options.lacks_servers }).await?;
-        io.write(CatalogRequest::NoteReading { servers: self.options.read.iter().cloned().collect() }).await?;
+        io.write(Request::Recovery(RecoveryRequest::HoldParts { hold: self.options.lacks_servers })).await?;
+        io.write(Request::Recovery(RecoveryRequest::NoteReading {
+            servers: self.options.read.iter().cloned().collect(),
+        }))
+        .await?;
         // Unknown blobs of registered runs get deleted. Blobs that a lost catalog has not read must never be.
         let may_lack_objects = self.is_lost && self.options.lacks_servers;
         if !may_lack_objects {
             for uploader in runs {
-                io.write(CatalogRequest::Register { uploader }).await?;
+                io.write(Request::Server(ServerRequest::Register { uploader })).await?;
             }
         }
-        io.write(CatalogRequest::Renew { id }).await?;
+        io.write(Request::Recovery(RecoveryRequest::Renew { id })).await?;
         Ok(())
     }
 

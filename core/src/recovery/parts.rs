@@ -27,10 +27,11 @@ use super::key::{KeyFindings, KeyPlan, RebuildOptions};
 use super::sort_file::corrupt_sort_file;
 use super::{Event, Pass, RecoveryError, Survey};
 use crate::catalog::changes::{Entry, Fact, Subject};
+use crate::catalog::interface::{RecoveryRequest, Request, VersionRequest};
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::is_single;
 use crate::catalog::uploads::{OfUpload, upload_path};
-use crate::catalog::{CatalogRequest, HeldBlob, State, Upload, query};
+use crate::catalog::{HeldBlob, State, Upload, query};
 use crate::object::{Bucket, ObjectPath};
 use crate::redundancy::erasure::Holder;
 use crate::s3::manifest::Manifest;
@@ -184,7 +185,7 @@ impl Survey<'_> {
             }
             let version = held.record.version;
             if mode == Mode::Apply {
-                io.write(CatalogRequest::RemoveVersion { path: held.path.clone(), version }).await?;
+                io.write(Request::Version(VersionRequest::Remove { path: held.path.clone(), version })).await?;
             }
             io.report(Event::Removed { path: &held.path, version });
         }
@@ -194,7 +195,11 @@ impl Survey<'_> {
                 continue;
             }
             if mode == Mode::Apply {
-                io.write(CatalogRequest::RestoreBucket { bucket: Bucket::uploads(), created: None }).await?;
+                io.write(Request::Recovery(RecoveryRequest::RestoreBucket {
+                    bucket: Bucket::uploads(),
+                    created: None,
+                }))
+                .await?;
                 io.forget_garbage([held.record.blob]).await?;
                 io.restore(core::slice::from_ref(held)).await?;
             }

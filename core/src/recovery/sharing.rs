@@ -29,7 +29,10 @@ use crate::base::address::ServerAddress;
 use crate::catalog::changes::{Entry, Fact, Subject};
 use crate::catalog::extents::Extents;
 use crate::catalog::history::Recovered;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Commit, HeldBlob, State, Stored, VersionRecord, query, share};
+use crate::catalog::interface::{
+    Answer, Commit, CommitOptions, RecoveryRequest, Request, VersionAnswer, VersionRequest,
+};
+use crate::catalog::{HeldBlob, State, Stored, VersionRecord, query, share};
 use crate::http::conditions::Conditions;
 use crate::object::{BlobId, Bucket, ObjectPath, VersionLabel};
 use crate::redundancy::erasure::Holder;
@@ -222,33 +225,39 @@ impl Io<'_> {
             let blob = group.name.parse().map_err(|_| corrupt_sort_file())?;
             self.recover_history(alloc::vec![Recovered::Returned(blob)]).await?;
         }
-        self.share_section("unshared", Conditions::default()).await?;
-        self.share_section("exchanged", share::exchanging()).await
+        self.share_section("unshared", CommitOptions::default()).await?;
+        let exchange = CommitOptions { exchanges_manifest: true, ..CommitOptions::default() };
+        self.share_section("exchanged", exchange).await
     }
 
-    async fn share_section(self, section: &str, conditions: Conditions) -> Result<(), RecoveryError> {
+    async fn share_section(self, section: &str, options: CommitOptions) -> Result<(), RecoveryError> {
         let mut sources = self.groups(section);
         while let Some(group) = sources.next()? {
             let Some(Clue::Held(source)) = group.lines.first().and_then(|line| Clue::from_line(line)) else {
                 return Err(corrupt_sort_file());
             };
-            self.share(source, conditions.clone()).await?;
+            self.share(source, options.clone()).await?;
         }
         Ok(())
     }
 
-    async fn share(self, source: HeldBlob, conditions: Conditions) -> Result<(), RecoveryError> {
+    async fn share(self, source: HeldBlob, options: CommitOptions) -> Result<(), RecoveryError> {
         let HeldBlob { path, record: VersionRecord { version, blob, state, .. }, holders, .. } = source;
-        let manifest = Commit { path: path.clone(), blob, state, holders, conditions };
-        let request = CatalogRequest::ShareBlob { manifest, version };
+        let manifest = Commit { path: path.clone(), blob, state, holders, conditions: Conditions::default(), options };
+        let request = Request::Version(VersionRequest::ShareBlob { manifest, version });
         let mut answer = self.write(request.clone()).await?;
-        if !matches!(answer, CatalogAnswer::Written(_)) {
+        if !matches!(answer, Answer::Version(VersionAnswer::Written(_))) {
             // The catalog may lack the hidden bucket for parts, or take the manifest for garbage.
-            self.write(CatalogRequest::RestoreBucket { bucket: Bucket::uploads(), created: None }).await?;
+            self.write(Request::Recovery(RecoveryRequest::RestoreBucket { bucket: Bucket::uploads(), created: None }))
+                .await?;
             self.forget_garbage([blob]).await?;
             answer = self.write(request).await?;
         }
-        if matches!(answer, CatalogAnswer::Written(_)) { Ok(()) } else { Err(RecoveryError::Refused { path, version }) }
+        if matches!(answer, Answer::Version(VersionAnswer::Written(_))) {
+            Ok(())
+        } else {
+            Err(RecoveryError::Refused { path, version })
+        }
     }
 }
 

@@ -20,13 +20,16 @@ use super::*;
 use crate::auth::access_key::{Access, SecretKey};
 use crate::base::checksum::Checksum;
 use crate::base::id::OperationIds;
-use crate::catalog::changes::{self, Batch, ChangeRequest, Subject};
+use crate::catalog::changes::{self, Batch, Subject};
+use crate::catalog::interface::{
+    Answer, BucketAnswer, BucketRequest, ChangeLogRequest, Commit, Request, VersionAnswer, VersionRequest,
+};
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::CatalogId;
 use crate::catalog::uploads::id::UploadId;
+use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::catalog::{
-    Commit, Found, KeyAnswer, KeyRequest, Lock, LockChange, LockRequest, State, Stored, UploadRecord, UploadRequest,
-    Versioning,
+    Found, KeyAnswer, KeyRequest, Lock, LockChange, LockRequest, State, Stored, UploadRecord, UploadRequest, Versioning,
 };
 use crate::http::conditions::Conditions;
 use crate::object::{Described, Description, Metadata, VersionLabel};
@@ -67,15 +70,15 @@ fn at_once<T>(future: impl Future<Output = T>) -> T {
 impl Store {
     fn with_bucket() -> Self {
         let store = Self::default();
-        store.answer(CatalogRequest::CreateBucket { bucket: changes::path().bucket });
-        store.logged(CatalogRequest::CreateBucket { bucket: bucket() });
+        store.answer(Request::Bucket(BucketRequest::Create { bucket: changes::path().bucket }));
+        store.logged(Request::Bucket(BucketRequest::Create { bucket: bucket() }));
         store
     }
 
-    fn answer(&self, request: CatalogRequest) -> CatalogAnswer {
+    fn answer(&self, request: Request) -> Answer {
         let (catalog, millis) = &mut *self.catalog.lock().unwrap();
         *millis += 1000;
-        catalog.answer(WallTime::from_millis(*millis), &request)
+        catalog.execute(WallTime::from_millis(*millis), &request)
     }
 
     fn put(&self, path: ObjectPath, content: String) -> Version {
@@ -99,7 +102,7 @@ impl Store {
         self.commit(path, State::Object(stored), content, conditions)
     }
 
-    fn commit(&self, path: ObjectPath, state: State, content: String, conditions: Conditions) -> Version {
+    fn commit(&self, path: ObjectPath, state: State, content: String, mut conditions: Conditions) -> Version {
         let (mut blobs, mut ids) = (self.blobs.lock().unwrap(), OperationIds::new(Incarnation::new(7)));
         let blob = core::iter::repeat_with(|| BlobId::of_upload(ids.fresh())).nth(blobs.len()).unwrap();
         let (size_bytes, checksum) = (content.len() as u64, Checksum::new([1; 32]));
@@ -107,8 +110,13 @@ impl Store {
             State::Object(stored) => Described::Object { content_type: None, metadata: stored.metadata.clone() },
             State::Tombstone => Described::Tombstone,
         };
-        let commit = Commit { path: path.clone(), blob, state, holders: vec![server()], conditions };
-        let CatalogAnswer::Written(written) = self.answer(CatalogRequest::CommitMarker(commit)) else { panic!() };
+        let options = conditions.take_commit_options();
+        let commit = Commit { path: path.clone(), blob, state, holders: vec![server()], conditions, options };
+        let Answer::Version(VersionAnswer::Written(written)) =
+            self.answer(Request::Version(VersionRequest::CommitMarker(commit)))
+        else {
+            panic!()
+        };
         let (version, stored, description) = (written.version, written.written.unwrap(), Description { path, what });
         let label = Some(VersionLabel { version, written: stored });
         blobs.insert(
@@ -119,22 +127,22 @@ impl Store {
     }
 
     /// Carries out the request, and stores what is marked as a batch.
-    fn logged(&self, request: CatalogRequest) {
+    fn logged(&self, request: Request) {
         self.logged_as(request, None);
     }
 
     /// With a subject, the batch names that one, as before schema 8.
-    fn logged_as(&self, request: CatalogRequest, subject: Option<Subject>) {
+    fn logged_as(&self, request: Request, subject: Option<Subject>) {
         self.answer(request);
-        let marked = ChangeRequest::List { only_marked: true, after: None, limit: PAGE };
-        let CatalogAnswer::Changes(page) = self.answer(CatalogRequest::Changes(marked)) else { panic!() };
+        let marked = ChangeLogRequest::List { only_marked: true, after: None, limit: PAGE };
+        let Answer::ChangeLog(page) = self.answer(Request::ChangeLog(marked)) else { panic!() };
         let mut entries = at_once(changes::entries_of(&page, &Io::new(self))).unwrap();
         if let Some(subject) = subject {
             assert_eq!(entries.len(), 1);
             entries[0].change.subject = subject;
         }
         self.put(changes::path(), Batch { series: None, entries }.to_string());
-        self.answer(CatalogRequest::Changes(ChangeRequest::Logged(page.changes)));
+        self.answer(Request::ChangeLog(ChangeLogRequest::Logged(page.changes)));
     }
 
     /// Takes a backup, calls `later`, and restores the backup.
@@ -179,8 +187,8 @@ impl Store {
     }
 
     fn settings(&self, bucket: Bucket) -> BucketSettings {
-        let answer = self.answer(CatalogRequest::BucketConfiguration { bucket });
-        let CatalogAnswer::BucketSettings(Some(settings)) = answer else { panic!("{answer:?}") };
+        let answer = self.answer(Request::Bucket(BucketRequest::Configuration { bucket }));
+        let Answer::Bucket(BucketAnswer::Settings(Some(settings))) = answer else { panic!("{answer:?}") };
         settings
     }
 
@@ -204,7 +212,7 @@ impl Driver for Store {
             Some(0) => Err(CatalogFailure::Unavailable { reason: "it is interrupted".into() }),
             left => {
                 *left = left.map(|left| left - 1);
-                Ok(self.answer(request))
+                Ok(self.answer(request.into()).into())
             }
         };
         Box::pin(core::future::ready(outcome))
@@ -239,7 +247,7 @@ impl Driver for Store {
 #[test]
 fn a_bucket_whose_deletion_was_given_up_keeps_its_objects() {
     let store = Store::with_bucket();
-    store.set_back(|| store.logged(CatalogRequest::DeleteBucket { bucket: bucket() }));
+    store.set_back(|| store.logged(Request::Bucket(BucketRequest::Delete { bucket: bucket() })));
     at_once(store.survey(false).unwrap().accept(CatalogId::new(98))).unwrap();
     store.put(path(), "later".into());
     store.recover();
@@ -259,7 +267,7 @@ fn a_second_recovery_skips_numbers_for_the_same_uncommitted_blob() {
     let mut removed = Version::FIRST;
     store.set_back(|| {
         removed = store.put(path(), "removed".into());
-        store.logged(CatalogRequest::RemoveVersion { path: path(), version: removed });
+        store.logged(Request::Version(VersionRequest::Remove { path: path(), version: removed }));
         store.collect();
     });
     assert!(removed > Version::FIRST);
@@ -272,11 +280,13 @@ fn closing_a_bucket_in_a_stale_catalog_holds_and_undoes_nothing() {
     let store = Store::with_bucket();
     let name = || BucketSetting::Policy.name().parse().unwrap();
     let value = BucketPolicy::public_read(&bucket()).parse().ok();
-    store.logged(CatalogRequest::SetBucketSetting { bucket: bucket(), name: name(), value });
+    store.logged(Request::Bucket(BucketRequest::SetSetting { bucket: bucket(), name: name(), value }));
     assert!(is_public(&store.settings(bucket())));
-    store
-        .set_back(|| store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }));
-    store.answer(CatalogRequest::SetBucketSetting { bucket: bucket(), name: name(), value: None });
+    store.set_back(|| {
+        store
+            .logged(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }))
+    });
+    store.answer(Request::Bucket(BucketRequest::SetSetting { bucket: bucket(), name: name(), value: None }));
     store.recover();
     let settings = store.settings(bucket());
     assert_eq!((is_public(&settings), settings.record.rules().mark()), (false, Some(Versioning::Enabled)));
@@ -286,8 +296,9 @@ fn closing_a_bucket_in_a_stale_catalog_holds_and_undoes_nothing() {
 fn an_acl_that_is_changed_in_a_stale_catalog_holds_and_undoes_no_tags() {
     let store = Store::with_bucket();
     let version = store.put(path(), "body".into());
-    let change =
-        |name, value: &str| CatalogRequest::ChangeProperty { path: path(), version, name, value: Some(value.into()) };
+    let change = |name, value: &str| {
+        Request::Version(VersionRequest::ChangeProperty { path: path(), version, name, value: Some(value.into()) })
+    };
     store.set_back(|| store.logged(change(TAGGING, "keep=yes")));
     store.answer(change(ACL, "private"));
     store.recover();
@@ -301,13 +312,13 @@ fn a_key_that_is_revoked_during_a_recovery_stays_revoked() {
     let key = AccessKey::new("lode".parse().unwrap(), SecretKey::new("a-secret".into()), String::new(), Access::FULL)
         .unwrap();
     let id = key.id.clone();
-    store.set_back(|| store.logged(CatalogRequest::AccessKeys(KeyRequest::Add(key.clone()))));
-    store.answer(CatalogRequest::AccessKeys(KeyRequest::Add(key)));
+    store.set_back(|| store.logged(Request::AccessKey(KeyRequest::Add(key.clone()))));
+    store.answer(Request::AccessKey(KeyRequest::Add(key)));
     let survey = store.survey(false).unwrap();
-    store.answer(CatalogRequest::AccessKeys(KeyRequest::Enable { id, is_enabled: false }));
+    store.answer(Request::AccessKey(KeyRequest::Enable { id, is_enabled: false }));
     mend(survey);
-    let keys = store.answer(CatalogRequest::AccessKeys(KeyRequest::Read { only: None }));
-    assert!(matches!(&keys, CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)) if !keys[0].is_enabled), "{keys:?}");
+    let keys = store.answer(Request::AccessKey(KeyRequest::Read { only: None }));
+    assert!(matches!(&keys, Answer::AccessKey(KeyAnswer::Keys(keys)) if !keys[0].is_enabled), "{keys:?}");
 }
 
 #[test]
@@ -322,13 +333,13 @@ fn a_damaged_batch_stops_a_recovery_until_the_operator_gives_it_up() {
     assert_eq!(store.object().size_bytes, 4);
 }
 
-fn set(name: &str, value: Option<&str>) -> CatalogRequest {
+fn set(name: &str, value: Option<&str>) -> Request {
     let (name, value) = (name.parse().unwrap(), value.map(|value| value.parse().unwrap()));
-    CatalogRequest::SetBucketSetting { bucket: bucket(), name, value }
+    Request::Bucket(BucketRequest::SetSetting { bucket: bucket(), name, value })
 }
 
-fn lock(change: LockChange) -> CatalogRequest {
-    CatalogRequest::Lock(LockRequest::Change { path: path(), version: Version::FIRST, change, bypasses: true })
+fn lock(change: LockChange) -> Request {
+    Request::Lock(LockRequest::Change { path: path(), version: Version::FIRST, change, bypasses: true })
 }
 
 fn retention(mode: &str, year: u32) -> LockChange {
@@ -336,13 +347,18 @@ fn retention(mode: &str, year: u32) -> LockChange {
     LockChange::read_retention(format!("<Retention><Mode>{mode}</Mode>{until}</Retention>").as_bytes()).unwrap()
 }
 
-fn any_changes() -> impl Strategy<Value = Vec<CatalogRequest>> {
+fn any_changes() -> impl Strategy<Value = Vec<Request>> {
     use proptest::sample::select;
     let value = select(vec![None, Some("a=1"), Some("a=2")]);
     let change = prop_oneof![
         (select(vec!["cors", "tagging", "lifecycle"]), value.clone()).prop_map(|(name, value)| set(name, value)),
         (select(vec![ACL, TAGGING]), value).prop_map(|(name, value)| {
-            CatalogRequest::ChangeProperty { path: path(), version: Version::FIRST, name, value: value.map(Into::into) }
+            Request::Version(VersionRequest::ChangeProperty {
+                path: path(),
+                version: Version::FIRST,
+                name,
+                value: value.map(Into::into),
+            })
         }),
         any::<bool>().prop_map(|holds| lock(LockChange::LegalHold(holds))),
         (2030..2033_u32).prop_map(|year| lock(retention("GOVERNANCE", year))),
@@ -361,7 +377,7 @@ proptest! {
     ) {
         let [store, undisturbed] = [(); 2].map(|()| Store::with_bucket());
         let state = |store: &Store| (store.settings(bucket()), store.object());
-        let log = |store: &Store, changes: &[CatalogRequest]| changes.iter().for_each(|one| store.logged(one.clone()));
+        let log = |store: &Store, changes: &[Request]| changes.iter().for_each(|one| store.logged(one.clone()));
         undisturbed.put(path(), "body".into());
         log(&undisturbed, &[&first[..], &lost, &later].concat());
 
@@ -376,7 +392,7 @@ proptest! {
         store.recover();
         prop_assert_eq!(state(&store), state(&undisturbed));
 
-        store.logged(CatalogRequest::Buckets);
+        store.logged(Request::Bucket(BucketRequest::List));
         store.lose_catalog();
         store.recover();
         prop_assert_eq!(state(&store), state(&undisturbed));
@@ -386,7 +402,7 @@ proptest! {
 #[test]
 fn a_restored_catalog_cannot_weaken_the_locks_that_it_lacks() {
     let store = Store::with_bucket();
-    let versioning = |versioning| CatalogRequest::SetVersioning { bucket: bucket(), versioning };
+    let versioning = |versioning| Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning });
     store.logged(versioning(Versioning::Enabled));
     store.put(path(), "body".into());
     store.set_back(|| {
@@ -405,8 +421,8 @@ fn a_restored_catalog_cannot_weaken_the_locks_that_it_lacks() {
 fn a_setting_of_a_deleted_bucket_does_not_reach_the_next_one_of_its_name() {
     let store = Store::with_bucket();
     store.set_back(|| {
-        store.logged(CatalogRequest::DeleteBucket { bucket: bucket() });
-        store.logged(CatalogRequest::CreateBucket { bucket: bucket() });
+        store.logged(Request::Bucket(BucketRequest::Delete { bucket: bucket() }));
+        store.logged(Request::Bucket(BucketRequest::Create { bucket: bucket() }));
         store.logged(set("tagging", Some("new")));
     });
     store.logged(set("tagging", Some("old")));
@@ -441,10 +457,10 @@ fn a_bucket_that_is_closed_in_a_stale_catalog_is_not_opened_by_an_acl_that_it_la
 #[test]
 fn the_removal_of_a_version_spares_an_earlier_one_that_had_its_number() {
     let store = Store::with_bucket();
-    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.logged(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }));
     store.set_back(|| (0..2).for_each(|_| _ = store.put(path(), "original".into())));
     for version in [(); 2].map(|()| store.put(path(), "again".into())) {
-        store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+        store.logged(Request::Version(VersionRequest::Remove { path: path(), version }));
     }
     for _ in 0..2 {
         store.recover();
@@ -457,7 +473,7 @@ fn the_removal_of_a_version_spares_an_earlier_one_that_had_its_number() {
 fn the_upload_of_an_earlier_release_brings_its_bucket_back_only_if_nothing_else_tells_the_buckets() {
     for has_log in [true, false] {
         let store = if has_log { Store::with_bucket() } else { Store::default() };
-        store.answer(CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
+        store.answer(Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }));
         let marker = ObjectPath { bucket: Bucket::uploads(), key: "1".repeat(48).parse().unwrap() };
         store.put_with(marker, "films/a".into(), " s3-upload-bucket=7:films");
         store.lose_catalog();
@@ -477,7 +493,7 @@ fn the_answer_to_a_completed_upload_outlives_its_version_and_the_catalog() {
     store.logged(UploadRequest::Begin(record.into()).into());
     store.set_back(|| {
         let version = store.put_with(path(), "body".into(), &format!(" s3-completed={}", id.as_str()));
-        store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+        store.logged(Request::Version(VersionRequest::Remove { path: path(), version }));
         completed = row().filter(|row| row.completed.is_some());
     });
     for _ in 0..2 {
@@ -499,7 +515,7 @@ fn an_entry_about_a_whole_bucket_replaces_earlier_ones_about_its_fields() {
 #[test]
 fn a_restored_catalog_cannot_weaken_a_lock_that_an_earlier_release_has_logged() {
     let store = Store::with_bucket();
-    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.logged(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }));
     let whole = Subject::Version { path: path(), version: store.put(path(), "body".into()) };
     store.set_back(|| store.logged_as(lock(retention("COMPLIANCE", 2040)), Some(whole)));
     store.logged(lock(retention("GOVERNANCE", 2030)));

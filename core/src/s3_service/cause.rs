@@ -1,12 +1,14 @@
 //! Attaches a [`Cause`] to each change, which says who made it. The catalog needs that for undo histories and event notifications.
 
+use alloc::boxed::Box;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 
 use super::{Login, Request, Service};
 use crate::api_server::messages::versions::{NewVersion, VersionOperation};
-use crate::catalog::history::{self, HistoryRequest};
-use crate::catalog::{CatalogRequest, LockRequest, outbox};
+use crate::catalog::history::{self};
+use crate::catalog::interface::{self, VersionRequest};
+use crate::catalog::{LockRequest, outbox};
 use crate::http::conditions::Conditions;
 use crate::object::event::{Cause, Source};
 use crate::s3::call::{ObjectCall, S3Call};
@@ -53,10 +55,10 @@ impl Service {
             | VersionOperation::Delete { conditions, .. }
             | VersionOperation::MarkDeleted { conditions, .. } => return self.attribute_commit(conditions),
             VersionOperation::Remove { path, version } => {
-                CatalogRequest::RemoveVersion { path: path.clone(), version: *version }
+                interface::Request::Version(VersionRequest::Remove { path: path.clone(), version: *version })
             }
             VersionOperation::RemoveGoverned { path, version } => {
-                CatalogRequest::Lock(LockRequest::Remove { path: path.clone(), version: *version })
+                interface::Request::Lock(LockRequest::Remove { path: path.clone(), version: *version })
             }
             VersionOperation::Get { .. }
             | VersionOperation::GetManifest { .. }
@@ -66,24 +68,25 @@ impl Service {
             | VersionOperation::AskCatalog(_) => return,
         };
         let removal = self.attributed(removal);
-        if HistoryRequest::of(&removal).is_some() {
-            *operation = VersionOperation::AskCatalog(removal);
+        if removal.cause().is_some() {
+            *operation = VersionOperation::ask_catalog(removal);
         }
     }
 
     /// Each commit gets its cause, because any bucket may have a listener.
     pub(super) fn attribute_commit(&self, conditions: &mut Conditions) {
         if let Some(cause) = &self.cause {
-            *conditions = core::mem::take(conditions).caused_by(Arc::clone(cause));
+            conditions.commit_options_mut().cause = Some(Arc::clone(cause));
         }
     }
 
     /// Wraps a change of a version in its cause. It does so only if the bucket has an undo window or event rules, or if there are
     /// listeners, because these show that the catalog understands such requests.
-    pub(super) fn attributed(&self, request: CatalogRequest) -> CatalogRequest {
-        let (CatalogRequest::RemoveVersion { path, .. }
-        | CatalogRequest::ChangeProperty { path, .. }
-        | CatalogRequest::Lock(LockRequest::Change { path, .. } | LockRequest::Remove { path, .. })) = &request
+    pub(super) fn attributed(&self, request: interface::Request) -> interface::Request {
+        let (interface::Request::Version(
+            VersionRequest::Remove { path, .. } | VersionRequest::ChangeProperty { path, .. },
+        )
+        | interface::Request::Lock(LockRequest::Change { path, .. } | LockRequest::Remove { path, .. })) = &request
         else {
             return request;
         };
@@ -94,6 +97,10 @@ impl Service {
         let has_listeners = || self.host.state(|state| state.targets.has_listeners || !state.listeners.is_empty());
         let Some(cause) = &self.cause else { return request };
         let needs_cause = is_recorded || (!path.bucket.is_hidden() && has_listeners());
-        if needs_cause { HistoryRequest::By { cause: Arc::clone(cause), request }.into() } else { request }
+        if needs_cause {
+            interface::Request::Attributed { cause: Arc::clone(cause), request: Box::new(request) }
+        } else {
+            request
+        }
     }
 }

@@ -20,10 +20,11 @@ use super::{BoxFuture, Service, Source};
 use crate::api_server::messages::versions::NewVersion;
 use crate::auth::access_key::AccessKey;
 use crate::base::time::Instant;
-use crate::catalog::changes::{self, Batch, Change, ChangePage, ChangeRequest, Entry, Subject, entries_of};
+use crate::catalog::changes::{self, Batch, Change, ChangePage, Entry, Subject, entries_of};
+use crate::catalog::interface::{Answer, BucketRequest, ChangeLogRequest, Request};
 use crate::catalog::query::{self, Query};
 use crate::catalog::settings_copy::{self, Series};
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, State, VersionRecord};
+use crate::catalog::{CatalogFailure, State, VersionRecord};
 use crate::http::conditions::Conditions;
 use crate::object::{Bucket, Metadata, Version};
 use crate::s3::error::{ErrorCode, S3Error};
@@ -128,7 +129,7 @@ impl Service {
                 self.host.state(|state| state.writers.with_batch = turn.round);
             }
             after = page.changes.get(PAGE - 1).map(|last| last.subject.clone());
-            self.change_marks(ChangeRequest::Logged, page.changes).await?;
+            self.change_marks(ChangeLogRequest::Logged, page.changes).await?;
             if after.is_none() {
                 self.host.state(|state| state.writers.stored = turn.round);
                 return Ok(());
@@ -235,12 +236,13 @@ impl Service {
             let (expired, needed): (Vec<_>, _) =
                 entries.into_iter().partition(|entry| entry.has_expired(now, &versioned));
             self.store_entries(needed).await?;
-            self.change_marks(ChangeRequest::Forget, expired.into_iter().map(|entry| entry.change).collect()).await?;
+            self.change_marks(ChangeLogRequest::Forget, expired.into_iter().map(|entry| entry.change).collect())
+                .await?;
             if after.is_none() {
                 break;
             }
         }
-        self.change_marks(ChangeRequest::Forget, checkpoint_requests).await?;
+        self.change_marks(ChangeLogRequest::Forget, checkpoint_requests).await?;
         self.host.sleep(self.config.replaced_batches_stay).await;
         while let batches @ [_, ..] = &*self.batches_before(Some(Version::after(last))).await? {
             for record in batches {
@@ -291,14 +293,14 @@ impl Service {
 
     async fn change_marks(
         &self,
-        make_request: fn(Vec<Change>) -> ChangeRequest,
+        make_request: fn(Vec<Change>) -> ChangeLogRequest,
         changes: Vec<Change>,
     ) -> Result<(), S3Error> {
         if changes.is_empty() {
             return Ok(());
         }
         // The API server's state machine sends this only to the catalog that has taken the batch, and not to a standby that lacks it.
-        self.ask_machine(CatalogRequest::Changes(make_request(changes))).await.map(drop)
+        self.ask_machine(Request::ChangeLog(make_request(changes))).await.map(drop)
     }
 
     /// Some batches, latest first.
@@ -340,7 +342,7 @@ impl Service {
         let content = alloc::vec![Source::Bytes(text.into_bytes())];
         match self.store(new.clone(), content.clone(), Vec::new()).await {
             Err(error) if error.code() == ErrorCode::NoSuchBucket => {
-                self.ask_machine(CatalogRequest::CreateBucket { bucket: new.path.bucket.clone() }).await?;
+                self.ask_machine(Request::Bucket(BucketRequest::Create { bucket: new.path.bucket.clone() })).await?;
                 self.store(new, content, Vec::new()).await.map(drop)
             }
             stored => stored.map(drop),
@@ -354,8 +356,8 @@ impl Service {
 }
 
 impl changes::Source for Service {
-    fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
-        self.host.ask_catalog(request)
+    fn ask(&self, request: Request) -> BoxFuture<'_, Result<Answer, CatalogFailure>> {
+        Box::pin(async move { self.host.ask_catalog(request.into()).await.map(Into::into) })
     }
 
     fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>> {

@@ -279,7 +279,8 @@ impl Service {
         let mut conditions = self.with_order_condition(completion.conditions.clone());
         if let Some(manifest) = &manifest {
             let used = manifest.names_of(upload).into_iter().map(|name| Some(name.path(upload)?.key));
-            conditions = conditions.keeping_parts(used.collect::<Option<_>>().ok_or_else(answer::unexpected)?);
+            let used = used.collect::<Option<_>>().ok_or_else(answer::unexpected)?;
+            conditions.commit_options_mut().kept_parts = Some(Arc::new(used));
         }
         let metadata = kept::of_upload(begun.metadata, upload.as_str(), &etag, checksum.as_ref(), extents.as_ref())?;
         let properties = metadata.properties().clone();

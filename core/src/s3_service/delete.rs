@@ -3,11 +3,11 @@
 mod many;
 
 use alloc::boxed::Box;
-use core::convert::identity;
 
 use super::complete::check_conditions;
 use super::{Reply, Service, UnknownOutcome, answer};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
+use crate::catalog::interface::CommitOptions;
 use crate::catalog::version_listing::{ListedVersion, WhichVersion};
 use crate::catalog::{State, VersionRecord, Versioning, query};
 use crate::http::conditions::{Access, Conditions, Evaluated};
@@ -92,7 +92,7 @@ impl Service {
         version: Option<&VersionId>,
         options: DeleteOptions,
     ) -> Result<Deleted, S3Error> {
-        let Some(id) = version else { return self.delete_current(path, options, identity).await };
+        let Some(id) = version else { return self.delete_current(path, options, CommitOptions::default()).await };
         if *id == VersionId::NULL
             && let Some(deleted) = Box::pin(self.delete_unversioned(path, options.clone())).await?
         {
@@ -111,7 +111,8 @@ impl Service {
         if self.settings(&path.bucket).await?.record.rules().mode().is_some() {
             return Ok(None);
         }
-        let outcome = self.delete_current(path, options, Conditions::forbidding_versioning).await;
+        let commit = CommitOptions { forbids_versioning: true, ..CommitOptions::default() };
+        let outcome = self.delete_current(path, options, commit).await;
         let is_refused = match &outcome {
             Ok(deleted) => !deleted.has_tombstone,
             Err(error) => matches!(error.code(), ErrorCode::PreconditionFailed | ErrorCode::ConditionalRequestConflict),
@@ -124,15 +125,15 @@ impl Service {
     }
 
     /// Deletes the current version if it meets all conditions. The catalog compares no sizes, so it is told to delete only
-    /// the version that was compared here. `narrow` adds to the conditions of the commit.
+    /// the version that was compared here.
     async fn delete_current(
         &self,
         path: &ObjectPath,
         DeleteOptions { conditions, expected, .. }: DeleteOptions,
-        narrow: fn(Conditions) -> Conditions,
+        commit: CommitOptions,
     ) -> Result<Deleted, S3Error> {
         if expected.is_empty() {
-            return self.mark_deleted(path, narrow(conditions)).await;
+            return self.mark_deleted(path, conditions.carrying(commit)).await;
         }
         for _ in 0..ATTEMPTS {
             let current = self.current(path).await?;
@@ -144,7 +145,8 @@ impl Service {
             };
             check_conditions(&conditions, Some(record))?;
             expected.check(record)?;
-            match self.mark_deleted(path, narrow(Conditions::only_for(record.modified(), &stored.s3_tag()))).await {
+            let only_this = Conditions::only_for(record.modified(), &stored.s3_tag());
+            match self.mark_deleted(path, only_this.carrying(commit.clone())).await {
                 Err(error) if error.code() == ErrorCode::PreconditionFailed => {}
                 deleted => return deleted,
             }
@@ -169,10 +171,10 @@ impl Service {
         let rules = settings.record.rules();
         let origin = if rules.mode().is_some() { self.origin() } else { None };
         let mode = rules.for_origin(origin).mode();
-        let conditions = match origin {
-            Some(origin) => self.with_order_condition(conditions).with_marker_origin(origin.clone()),
-            None => self.with_order_condition(conditions),
-        };
+        let mut conditions = self.with_order_condition(conditions);
+        if let Some(origin) = origin {
+            conditions.commit_options_mut().copy_mut().marker_origin = Some(origin.clone());
+        }
         let path = path.clone();
         let mut operation = match mode {
             None => VersionOperation::Delete { path: path.clone(), conditions },

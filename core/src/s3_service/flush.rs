@@ -13,9 +13,9 @@ use super::{Service, UnknownOutcome};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::catalog::changes::{BucketField, Subject};
+use crate::catalog::interface::{Answer, RunAnswer};
 use crate::catalog::runs::{Lease, RESERVED_IDS, RunRequest};
-use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{BucketLock, BucketRecord, CatalogAnswer, HeldBlob, query};
+use crate::catalog::{BucketLock, BucketRecord, HeldBlob, query};
 use crate::cluster::inventory::CommittedBlob;
 use crate::object::{BlobId, Bucket};
 use crate::redundancy::erasure::Holder;
@@ -66,7 +66,7 @@ impl Service {
         // This gives back a lease that does not exist. It serves only to get the answer, which lists all leases.
         let read = RunRequest::Renew { by: Incarnation::new(0), ids: None };
         let mut failed = BTreeSet::new();
-        if let CatalogAnswer::Upkeep(UpkeepAnswer::Runs(leases)) = self.ask_machine(read.into()).await? {
+        if let Answer::Run(RunAnswer::Leases(leases)) = self.ask_machine(read.into()).await? {
             for lease in leases {
                 self.flush_run(lease, bucket, &mut failed).await?;
             }

@@ -7,7 +7,8 @@ use alloc::vec::Vec;
 use super::auth::Client;
 use super::{Login, Permit, Request, Service, answer};
 use crate::base::time::WallTime;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Found, Lock, State, Stored, query};
+use crate::catalog::interface::{self, Answer, VersionAnswer, VersionRequest};
+use crate::catalog::{Found, Lock, State, Stored, query};
 use crate::object::{Bucket, ContentType, Key, ObjectPath, Version};
 use crate::s3::access::{HiddenDetails, denied};
 use crate::s3::answer::ListedMetadata;
@@ -75,8 +76,10 @@ impl Service {
             return Ok(Vec::new());
         }
         let keys = entries.iter().map(|entry| entry.key.clone()).collect();
-        let read = self.ask_machine(CatalogRequest::ReadMany { bucket: bucket.clone(), keys }).await?;
-        if let CatalogAnswer::FoundMany(all) = read { Ok(all) } else { Err(answer::unexpected()) }
+        let read = self
+            .ask_machine(interface::Request::Version(VersionRequest::ReadMany { bucket: bucket.clone(), keys }))
+            .await?;
+        if let Answer::Version(VersionAnswer::FoundMany(all)) = read { Ok(all) } else { Err(answer::unexpected()) }
     }
 
     /// Whether the client may read this version with this call. A permit that depends on a version's tags or ACL counts only

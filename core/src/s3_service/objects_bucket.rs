@@ -11,7 +11,8 @@ use super::{Request, Service};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{NewVersion, VersionOperation};
 use crate::base::time::Instant;
-use crate::catalog::{BucketSettings, CatalogRequest, changes, query};
+use crate::catalog::interface::{self, ListRequest};
+use crate::catalog::{BucketSettings, changes, query};
 use crate::http::refusal::Refusal;
 use crate::object::Bucket;
 use crate::routes::access::rule::{KnownRule, Word};
@@ -135,8 +136,9 @@ impl Service {
     /// is about to end.
     pub(super) async fn confirm_catalog(&self) -> Result<(), Refusal> {
         // The machine passes on a listing only from such a catalog. A request also lets it notice a failover.
-        let listing = CatalogRequest::Versions { path: changes::path(), before: None, limit: 1 };
-        match self.host.within(3 * CATALOG_TIMEOUT, self.host.ask(VersionOperation::AskCatalog(listing))).await {
+        let listing =
+            interface::Request::List(ListRequest::VersionsOfKey { path: changes::path(), before: None, limit: 1 });
+        match self.host.within(3 * CATALOG_TIMEOUT, self.host.ask(VersionOperation::ask_catalog(listing))).await {
             None | Some(ApiResponse::Refused(Refusal::OutcomeUnknown { .. })) => Err(unanswered()),
             Some(ApiResponse::Refused(refusal)) if refusal != Refusal::NoSuchBucket => Err(refusal),
             Some(_) => Ok(()),

@@ -130,11 +130,11 @@ impl Service {
     }
 
     /// Adds the condition on the version before this write, if its request has one.
-    pub(super) fn with_order_condition(&self, conditions: Conditions) -> Conditions {
-        match self.terms.as_ref().and_then(|terms| terms.after) {
-            Some(After(latest)) => conditions.only_after(latest),
-            None => conditions,
+    pub(super) fn with_order_condition(&self, mut conditions: Conditions) -> Conditions {
+        if let Some(After(latest)) = self.terms.as_ref().and_then(|terms| terms.after) {
+            conditions.commit_options_mut().copy_mut().only_after = Some(latest);
         }
+        conditions
     }
 
     /// The number of a new version, if its client is a copier.

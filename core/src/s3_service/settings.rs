@@ -12,9 +12,10 @@ use core::ops::Deref;
 use super::buckets::no_such_bucket;
 use super::{Service, answer, is_reserved, views};
 use crate::api_server::messages::ApiResponse;
-use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
+use crate::api_server::messages::versions::{NewVersion, VersionOperation};
 use crate::base::time::Instant;
-use crate::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, SettingValue, query};
+use crate::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request};
+use crate::catalog::{BucketSettings, SettingValue, query};
 use crate::http::refusal::Refusal;
 use crate::object::Bucket;
 use crate::s3::access::BucketGuard;
@@ -212,19 +213,16 @@ impl Service {
     pub(super) async fn learn_settings(&self, bucket: &Bucket) -> Result<Option<Arc<KnownSettings>>, Refusal> {
         let asked = self.host.now();
         let (question, before) = self.host.state(|state| state.settings.ask(bucket));
-        let read = VersionOperation::AskCatalog(CatalogRequest::BucketConfiguration { bucket: bucket.clone() });
-        let settings = match self.host.ask(read).await {
-            ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::BucketSettings(settings))) => settings,
+        let read =
+            VersionOperation::ask_catalog(Request::Bucket(BucketRequest::Configuration { bucket: bucket.clone() }));
+        let settings = match self.host.ask(read).await.into_catalog_answer().map_err(|response| *response) {
+            Ok(Answer::Bucket(BucketAnswer::Settings(settings))) => settings,
             // Nothing is written yet, so the client need not be left in doubt.
-            ApiResponse::Refused(Refusal::OutcomeUnknown { reason }) => {
+            Err(ApiResponse::Refused(Refusal::OutcomeUnknown { reason })) => {
                 return Err(Refusal::CatalogUnavailable { reason });
             }
-            ApiResponse::Refused(refusal) => return Err(refusal),
-            ApiResponse::Version(_)
-            | ApiResponse::Stored { .. }
-            | ApiResponse::Removed
-            | ApiResponse::Located(_)
-            | ApiResponse::AllLocated { .. } => unreachable!("the answer of the catalog fits the request"),
+            Err(ApiResponse::Refused(refusal)) => return Err(refusal),
+            Ok(_) | Err(_) => unreachable!("the answer of the catalog fits the request"),
         };
         let Some(settings) = settings else { return Ok(None) };
         let settings = Arc::new(KnownSettings::new(settings, before.as_deref()));

@@ -8,10 +8,10 @@ use core::time::Duration;
 
 use super::sources::range_of;
 use super::{EncryptedSource, Host, Source};
-use crate::api_server::messages::ApiResponse;
-use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
+use crate::api_server::messages::versions::VersionOperation;
 use crate::base::time::Instant;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Found};
+use crate::catalog::Found;
+use crate::catalog::interface::{Answer, Request, VersionAnswer, VersionRequest};
 use crate::http::select::Selection;
 use crate::object::{Bucket, Key, ObjectPath};
 
@@ -61,9 +61,9 @@ impl SourceQueue {
         self.left.front()?;
         let now = host.now();
         if let Some(keys) = self.next_batch(now) {
-            let read = CatalogRequest::ReadMany { bucket: Bucket::uploads(), keys: keys.clone() };
-            let response = host.ask(VersionOperation::AskCatalog(read)).await;
-            if let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::FoundMany(found))) = response {
+            let read = Request::Version(VersionRequest::ReadMany { bucket: Bucket::uploads(), keys: keys.clone() });
+            let response = host.ask(VersionOperation::ask_catalog(read)).await;
+            if let Ok(Answer::Version(VersionAnswer::FoundMany(found))) = response.into_catalog_answer() {
                 self.learn(now, keys, found);
             } else {
                 // The state machine looks this part up by itself, and says why if that fails, too.

@@ -95,8 +95,8 @@ impl Service {
 
     async fn write_for_undo(&self, id: &BucketId, key: &KeyUndo, cause: &Arc<Cause>) -> Result<(), S3Error> {
         let (Action::Copy { current, .. } | Action::Mark { current }) = &key.action else { return Ok(()) };
-        let conditions =
-            Conditions::exactly(current.modified(), current.state.as_current()).caused_by(Arc::clone(cause));
+        let mut conditions = Conditions::exactly(current.modified(), current.state.as_current());
+        conditions.commit_options_mut().cause = Some(Arc::clone(cause));
         let path = id.path(key.key.clone());
         if let Action::Copy { from, .. } = &key.action {
             return self.write_again(path, from, conditions).await;

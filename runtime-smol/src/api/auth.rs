@@ -10,7 +10,7 @@ use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
 use lode_core::auth::access_key::AccessKey;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::interface::{Answer, BucketRequest, Request};
 use lode_core::http::digest::{Digest, DigestError, RequestedDigests};
 use lode_core::object::Bucket;
 use lode_core::routes::access::{AccessResource, BasicLogin, KEY_REQUIRED, KeyRule, is_of_another_page};
@@ -204,9 +204,9 @@ impl Auth {
         let (Ok(name), Ok(value)) = (KEY_REQUIRED.parse(), value) else {
             unreachable!("the name and the value are those of a setting")
         };
-        let what = CatalogRequest::SetBucketSetting { bucket: Bucket::objects(), name, value };
-        let answered = ask(&self.engine, VersionOperation::AskCatalog(what)).await;
-        if matches!(&answered, ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Done))) {
+        let what = Request::Bucket(BucketRequest::SetSetting { bucket: Bucket::objects(), name, value });
+        let answered = ask(&self.engine, VersionOperation::ask_catalog(what)).await;
+        if answered == ApiResponse::Version(VersionResponse::Catalog(Answer::Done.into())) {
             self.service.note_key_rule(is_required);
             tracing::info!(is_required, "the HTTP API's access key requirement was changed");
         }

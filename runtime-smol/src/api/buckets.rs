@@ -6,7 +6,8 @@ use futures::future::join_all;
 use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
-use lode_core::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, QUOTA};
+use lode_core::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request};
+use lode_core::catalog::{BucketSettings, QUOTA};
 use lode_core::http::refusal::Refusal;
 use lode_core::object::Bucket;
 use lode_core::routes::versions::{VersionResource, VersionResourceError};
@@ -15,6 +16,7 @@ use lode_core::s3::call::BucketSetting;
 use lode_core::s3_service::UnknownOutcome;
 
 use super::node::Node;
+use super::replies::reply_of_catalog;
 use super::replies::{reply_of, reply_of_buckets};
 use super::versions::ask;
 use crate::http::server::Exchange;
@@ -42,14 +44,14 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
     let operation = match resource {
         VersionResource::Buckets => return Ok(list(engine).await),
         VersionResource::BucketAccess { bucket, is_public } => return Ok(set_public(engine, bucket, is_public).await),
-        VersionResource::BucketSizes => VersionOperation::AskCatalog(CatalogRequest::BucketSizes),
+        VersionResource::BucketSizes => VersionOperation::ask_catalog(Request::Bucket(BucketRequest::Sizes)),
         VersionResource::Bucket { bucket, retention } => {
             VersionOperation::SetBucket { bucket, retention: retention.ok_or_else(invalid)? }
         }
         VersionResource::BucketQuota { bucket, quota_bytes } => {
             let value = quota_bytes.map(|bytes| bytes.to_string().parse()).transpose();
             let (Ok(name), Ok(value)) = (QUOTA.parse(), value) else { return Err(invalid()) };
-            VersionOperation::AskCatalog(CatalogRequest::SetBucketSetting { bucket, name, value })
+            VersionOperation::ask_catalog(Request::Bucket(BucketRequest::SetSetting { bucket, name, value }))
         }
         VersionResource::Object { .. }
         | VersionResource::Locate { .. }
@@ -61,9 +63,11 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
 
 /// All buckets, with what they keep, whether everybody may use them, and whether they are websites.
 async fn list(engine: &Engine<Node>) -> Reply {
-    let asked = ask(engine, VersionOperation::AskCatalog(CatalogRequest::Buckets)).await;
-    let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Buckets(buckets))) = asked else {
-        return reply_of(asked);
+    let asked = ask(engine, VersionOperation::ask_catalog(Request::Bucket(BucketRequest::List))).await;
+    let buckets = match asked.into_catalog_answer() {
+        Ok(Answer::Bucket(BucketAnswer::Listed(buckets))) => buckets,
+        Ok(other) => return reply_of_catalog(other),
+        Err(response) => return reply_of(*response),
     };
 
     let (mut public, mut websites) = (BTreeSet::new(), BTreeSet::new());
@@ -98,13 +102,13 @@ async fn set_public(engine: &Engine<Node>, bucket: Bucket, is_public: bool) -> R
         Ok(changes) => changes,
         Err(error) => return unfit(error.message()),
     };
-    let done = ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Done));
+    let done = ApiResponse::Version(VersionResponse::Catalog(Answer::Done.into()));
     for (step, (setting, text)) in changes.into_iter().enumerate() {
         let (Ok(name), Ok(value)) = (setting.name().parse(), text.map(|text| text.parse()).transpose()) else {
             return unfit("its policy is too long");
         };
-        let what = CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name, value };
-        let answered = ask(engine, VersionOperation::AskCatalog(what)).await;
+        let what = Request::Bucket(BucketRequest::SetSetting { bucket: bucket.clone(), name, value });
+        let answered = ask(engine, VersionOperation::ask_catalog(what)).await;
         if answered != done {
             return if step == 0 { reply_of(answered) } else { Reply::unknown_outcome(UnknownOutcome::InPart) };
         }
@@ -113,10 +117,11 @@ async fn set_public(engine: &Engine<Node>, bucket: Bucket, is_public: bool) -> R
 }
 
 async fn settings_of(engine: &Engine<Node>, bucket: &Bucket) -> Result<Option<BucketSettings>, Box<ApiResponse>> {
-    let what = CatalogRequest::BucketSettings { bucket: bucket.clone() };
-    let answered = ask(engine, VersionOperation::AskCatalog(what)).await;
-    let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::BucketSettings(settings))) = answered else {
-        return Err(Box::new(answered));
+    let what = Request::Bucket(BucketRequest::Settings { bucket: bucket.clone() });
+    let answered = ask(engine, VersionOperation::ask_catalog(what)).await;
+    let answer = answered.into_catalog_answer()?;
+    let Answer::Bucket(BucketAnswer::Settings(settings)) = answer else {
+        return Err(Box::new(ApiResponse::Version(VersionResponse::Catalog(answer.into()))));
     };
     Ok(settings)
 }

@@ -6,7 +6,8 @@ use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::versions::{VersionEffect, VersionInput};
 use lode_core::api_server::messages::{ApiEffect, ApiInput};
 use lode_core::base::id::OperationId;
-use lode_core::catalog::{CatalogRequest, settings_copy};
+use lode_core::catalog::interface::Request;
+use lode_core::catalog::settings_copy;
 use lode_core::cluster::bus::BusEvent;
 
 use super::node::Node;
@@ -82,10 +83,12 @@ impl Kind for Node {
         let ApiEffect::Version(VersionEffect::AskCatalog { ask, what }) = effect else {
             unreachable!("only effects of the catalog are handed back");
         };
+        let what = Request::from(what);
         engine.own.count(&what);
-        let changes_settings = settings_copy::is_outdated_by(&what);
+        let changes_settings = settings_copy::is_changed_by(&what);
         let catalog = engine.own.catalog.as_ref().filter(|_| !changes_settings);
-        if let Some(outcome) = catalog.and_then(|catalog| catalog.ask_at_once(&what)) {
+        if let Some(outcome) = catalog.and_then(|catalog| catalog.execute_at_once(&what)) {
+            let outcome = outcome.map(Into::into);
             return Some(VersionInput::Catalogued { ask, outcome }.into());
         }
         engine.spawn(move |engine| async move {
@@ -100,12 +103,12 @@ impl Kind for Node {
 }
 
 /// Sends a request to the generation of the catalog that the machine meant it for.
-async fn ask_catalog(engine: &Engine<Node>, ask: OperationId, what: CatalogRequest) -> VersionInput {
+async fn ask_catalog(engine: &Engine<Node>, ask: OperationId, what: Request) -> VersionInput {
     let Some(catalog) = &engine.own.catalog else {
-        return VersionInput::Catalogued { ask, outcome: engine.own.ask_catalog(what).await };
+        return VersionInput::Catalogued { ask, outcome: engine.own.ask_catalog(what).await.map(Into::into) };
     };
     let generation = engine.driver.look(|machine, _| machine.catalog_generation(ask));
-    match catalog.ask_in(generation, what).await {
+    match catalog.ask_in(generation, what.into()).await {
         Asked::Outcome(outcome) => VersionInput::Catalogued { ask, outcome },
         Asked::Reconnected { generation, request } => VersionInput::Reconnected { ask, what: request, generation },
     }

@@ -12,7 +12,8 @@ use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::losses::Search;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, HeldBlob, UploadRequest, query};
+use lode_core::catalog::interface::{Answer, UploadAnswer};
+use lode_core::catalog::{CatalogFailure, HeldBlob, UploadRequest, query};
 use lode_core::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use lode_core::http::refusal::Refusal;
 use lode_core::http::transfer::TransferFailure;
@@ -123,7 +124,7 @@ async fn losses(engine: &Engine<Node>, server: &ServerAddress, search: Search) -
         found.versions.iter().map(|held| example(&held.path, held.record.version.number())).collect();
     for id in found.uploads {
         let row = engine.own.ask_catalog(UploadRequest::Read { id }.into()).await.map_err(unavailable)?;
-        if let CatalogAnswer::Upload(Some(upload)) = row
+        if let Answer::Upload(UploadAnswer::Row(Some(upload))) = row
             && upload.is_open()
         {
             examples.push(example(&upload.record.path, 0));

@@ -43,8 +43,8 @@ pub(super) async fn ask_when_none_come(engine: &Engine<Node>) {
         };
         known.extend(engine.own.client.disks().entries().into_iter().map(|(disk, _)| disk.into()));
         ask_all(engine, known.iter()).await;
-        if let Ok(page) = engine.own.ask_catalog(polling.next_page()).await {
-            ask_all(engine, polling.servers_in(page).difference(&known)).await;
+        if let Ok(page) = engine.own.ask_catalog(polling.next_page_request()).await {
+            ask_all(engine, polling.servers_in_page(page).difference(&known)).await;
         }
     }
 }

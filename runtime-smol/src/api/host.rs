@@ -14,7 +14,8 @@ use lode_core::auth::target::{SendError, Target};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::{Instant, WallTime};
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 use lode_core::cluster::inventory::CommittedBlob;
 use lode_core::http::refusal::Refusal;
 use lode_core::object::BlobId;
@@ -81,7 +82,7 @@ impl Host for Server {
     }
 
     fn ask_catalog(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
-        Box::pin(self.0.own.ask_catalog(request))
+        Box::pin(async { self.0.own.ask_catalog(request.into()).await.map(Into::into) })
     }
 
     fn relies_on_catalog(&self) -> bool {

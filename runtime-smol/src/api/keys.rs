@@ -4,16 +4,17 @@
 //! they are in no response.
 
 use http_types::{Method, StatusCode};
-use lode_core::api_server::messages::ApiResponse;
-use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
+use lode_core::api_server::messages::versions::VersionOperation;
 use lode_core::auth::access_key::{AccessKey, MetricsScope, SecretKey};
 use lode_core::auth::identity::Name;
+use lode_core::catalog::interface::{Answer, Request};
 use lode_core::catalog::query;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest};
+use lode_core::catalog::{KeyAnswer, KeyRequest};
 use lode_core::routes::keys::{KeyChange, KeyResource, KeyResourceError, escaped_secret};
 use serde::Serialize;
 
 use super::node::Node;
+use super::replies::reply_of_catalog;
 use super::replies::{reply_of, told};
 use super::versions::ask;
 use crate::http::server::Exchange;
@@ -49,9 +50,11 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
             "this ID is already used by a user or a user's access key",
         ));
     }
-    let answered = ask(engine, VersionOperation::AskCatalog(CatalogRequest::AccessKeys(request))).await;
-    let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::AccessKeys(answer))) = answered else {
-        return Ok(reply_of(answered));
+    let answered = ask(engine, VersionOperation::ask_catalog(Request::AccessKey(request))).await;
+    let answer = match answered.into_catalog_answer() {
+        Ok(Answer::AccessKey(answer)) => answer,
+        Ok(other) => return Ok(reply_of_catalog(other)),
+        Err(response) => return Ok(reply_of(*response)),
     };
     Ok(match answer {
         KeyAnswer::Done => Reply::empty(StatusCode::NoContent),

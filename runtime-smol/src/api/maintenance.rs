@@ -6,7 +6,7 @@ use std::time::Duration;
 use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::ApiInput;
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::upkeep::LeaseRequest;
+use lode_core::catalog::interface::{self, TaskRequest};
 use lode_core::http::refusal::Refusal;
 use lode_core::routes::maintenance::{Maintenance, MaintenanceResource, replaced_in};
 use serde_json::Value;
@@ -89,7 +89,7 @@ pub(super) async fn pause_rebalancing(engine: &Engine<Node>, exchange: &Exchange
         return Ok(Reply::error(StatusCode::BadRequest, "bad_target", "this path has no parameters"));
     }
     let is_paused = request::command_method(exchange)? == CommandMethod::Begin;
-    Ok(match engine.own.ask_catalog(LeaseRequest::PauseRebalancing(is_paused).into()).await {
+    Ok(match engine.own.ask_catalog(interface::Request::Task(TaskRequest::PauseRebalancing(is_paused))).await {
         Ok(_) => {
             engine.feed(ApiInput::RebalancingPaused { is_paused });
             tracing::info!("an operator has {} rebalancing", if is_paused { "paused" } else { "resumed" });

@@ -5,10 +5,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use lode_core::base::address::DiskId;
+use lode_core::catalog::CatalogFailure;
 use lode_core::catalog::history::History;
+use lode_core::catalog::interface::{Answer, BucketRequest, Request, VersionRequest};
 use lode_core::catalog::query::Query;
 use lode_core::catalog::query::history::describe;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_core::s3::encryption::OperatorKeys;
 use lode_core::s3::proxy::TrustedProxies;
 use lode_core::s3_service::State;
@@ -89,23 +90,23 @@ pub(super) struct CatalogView {
 }
 
 impl Node {
-    pub(super) async fn ask_catalog(&self, what: CatalogRequest) -> Result<CatalogAnswer, CatalogFailure> {
+    pub(super) async fn ask_catalog(&self, what: Request) -> Result<Answer, CatalogFailure> {
         self.count(&what);
         match &self.catalog {
-            Some(catalog) => catalog.ask(what).await,
+            Some(catalog) => catalog.execute(what).await,
             None => Err(CatalogFailure::Unavailable { reason: "this server has no catalog".to_owned() }),
         }
     }
 
     /// Like [`ask_catalog`](Self::ask_catalog), for a request that fetches something.
     pub(super) async fn query<T>(&self, query: Query<T>) -> Result<T, CatalogFailure> {
-        let (request, answer) = query.split();
-        answer.of(self.ask_catalog(request).await?)
+        let (request, reader) = query.into_parts();
+        reader.read(self.ask_catalog(request).await?)
     }
 
     /// Counts a request to the catalog for the metrics.
-    pub(super) fn count(&self, what: &CatalogRequest) {
-        if matches!(what, CatalogRequest::Read { .. } | CatalogRequest::ReadMany { .. }) {
+    pub(super) fn count(&self, what: &Request) {
+        if matches!(what, Request::Version(VersionRequest::Read { .. } | VersionRequest::ReadMany { .. })) {
             self.catalog_reads.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -142,7 +143,7 @@ impl Node {
 
     /// Why the catalog cannot even be read. Returns `None` if it can, and without a catalog.
     pub(super) async fn silence_of_catalog(&self) -> Option<String> {
-        match within(SIGN_OF_LIFE, self.catalog.as_ref()?.ask(CatalogRequest::Buckets)).await {
+        match within(SIGN_OF_LIFE, self.catalog.as_ref()?.execute(Request::Bucket(BucketRequest::List))).await {
             Some(answered) => answered.err().map(CatalogFailure::into_reason),
             None => Some(format!("it has not answered for {} s", SIGN_OF_LIFE.as_secs())),
         }

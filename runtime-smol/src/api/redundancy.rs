@@ -6,15 +6,14 @@ use std::time::Duration;
 
 use http_types::{Method, StatusCode};
 use lode_core::api_server::ApiServer as Machine;
-use lode_core::api_server::messages::ApiResponse;
-use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
+use lode_core::api_server::messages::versions::VersionOperation;
 use lode_core::api_server::upkeep::report;
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::Instant;
 use lode_core::catalog::history::{HistoryAnswer, Refused};
+use lode_core::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request, TaskAnswer};
 use lode_core::catalog::redundancy_change::{Change, ChangeRefusal};
-use lode_core::catalog::upkeep::{LeaseAnswer, UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::upkeep::LeaseAnswer;
 use lode_core::http::refusal::Refusal;
 use lode_core::object::Bucket;
 use lode_core::redundancy::erasure::{CODED_FROM_BYTES, Settings};
@@ -59,16 +58,15 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
 pub(super) struct Lease {
     /// The rest of the lease is left for the write.
     pub(super) write_by: Instant,
-    release: CatalogRequest,
+    release: Request,
 }
 
 impl Lease {
     /// `None` if another request has it.
     pub(super) async fn take(engine: &Engine<Node>) -> Result<Option<Self>, Reply> {
-        let [take, release] = Change::lease(Incarnation::new(fastrand::u64(..)), LEASE_LASTS);
+        let [take, release] = Change::lease_requests(Incarnation::new(fastrand::u64(..)), LEASE_LASTS);
         let write_by = engine.driver.look(|_, now| now) + LEASE_LASTS / 2;
-        let is_taken =
-            ask_catalog(engine, take).await? == CatalogAnswer::Upkeep(UpkeepAnswer::Lease(LeaseAnswer::Proceed));
+        let is_taken = ask_catalog(engine, take).await? == Answer::Task(TaskAnswer::Lease(LeaseAnswer::Proceed));
         Ok(is_taken.then_some(Self { write_by, release }))
     }
 
@@ -107,18 +105,17 @@ async fn check_and_write(engine: &Engine<Node>, change: &Change, write_by: Insta
 }
 
 pub(super) async fn read(engine: &Engine<Node>) -> Result<Settings, Reply> {
-    let answer = ask_catalog(engine, CatalogRequest::Upkeep(UpkeepRequest::Redundancy)).await?;
-    let CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings)) = answer else {
+    let answer = ask_catalog(engine, Request::Bucket(BucketRequest::Redundancy)).await?;
+    let Answer::Bucket(BucketAnswer::Redundancy(settings)) = answer else {
         unreachable!("the answer of the catalog fits the request")
     };
     Ok(settings)
 }
 
 /// Asks through the machine, which takes note of the settings that are read and written.
-async fn ask_catalog(engine: &Engine<Node>, request: CatalogRequest) -> Result<CatalogAnswer, Reply> {
-    let response = ask(engine, VersionOperation::AskCatalog(request)).await;
-    let ApiResponse::Version(VersionResponse::Catalog(answer)) = response else { return Err(reply_of(response)) };
-    Ok(answer)
+async fn ask_catalog(engine: &Engine<Node>, request: Request) -> Result<Answer, Reply> {
+    let response = ask(engine, VersionOperation::ask_catalog(request)).await;
+    response.into_catalog_answer().map_err(|response| reply_of(*response))
 }
 
 pub(super) fn refused(refusal: ChangeRefusal) -> Reply {

@@ -5,13 +5,14 @@ mod versions;
 use http_types::StatusCode;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::VersionResponse;
-use lode_core::catalog::CatalogAnswer;
+use lode_core::catalog::interface::{Answer, ListAnswer};
 use lode_core::cluster::locate::Holder;
 use lode_core::redundancy::erasure;
 use lode_core::routes::versions::VersionsPage;
 use serde::Serialize;
 
 use self::versions::page_of_versions;
+pub(super) use self::versions::reply_of_catalog;
 pub(super) use self::versions::{reply_of_buckets, told, version_head};
 use crate::http::server::Exchange;
 use crate::node::reply::Reply;
@@ -24,10 +25,14 @@ pub(super) async fn respond(exchange: Exchange, response: ApiResponse) {
         if let Err(error) = answered {
             tracing::debug!(%error, "a client did not receive its answer");
         }
-    } else if let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Versions(records))) = response {
-        let page = VersionsPage::of_target(exchange.target().as_bytes());
-        let reply =
-            page.map_or_else(|error| Reply::misunderstood(&error.into()), |page| page_of_versions(page, records));
+    } else if let ApiResponse::Version(VersionResponse::Catalog(answer)) = response {
+        let answer = Answer::from(answer);
+        let reply = if let Answer::List(ListAnswer::VersionsOfKey(records)) = answer {
+            let page = VersionsPage::of_target(exchange.target().as_bytes());
+            page.map_or_else(|error| Reply::misunderstood(&error.into()), |page| page_of_versions(page, records))
+        } else {
+            reply_of_catalog(answer)
+        };
         request::respond(exchange, reply).await;
     } else {
         request::respond(exchange, reply_of(response)).await;

@@ -12,10 +12,11 @@ use async_io::Timer;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::NewVersion;
 use lode_core::base::checksum::Checksum;
-use lode_core::catalog::changes::{Change, ChangeRequest, MIGRATED, Subject};
+use lode_core::catalog::changes::{Change, MIGRATED, Subject};
+use lode_core::catalog::interface::{BucketRequest, ChangeLogRequest, Request};
 use lode_core::catalog::settings_copy::{self, SecretWatch, Series};
 use lode_core::catalog::stale::{CatalogStatus, Reading};
-use lode_core::catalog::{CatalogRequest, VersionRecord, query};
+use lode_core::catalog::{VersionRecord, query};
 use lode_core::http::refusal::Refusal;
 use lode_core::s3::completion::unchanged;
 use lode_core::s3::error::S3Error;
@@ -184,7 +185,7 @@ impl<'a> Copier<'a> {
         }
         if known.is_none() {
             catalog
-                .ask(CatalogRequest::CreateBucket { bucket: path.bucket.clone() })
+                .execute(Request::Bucket(BucketRequest::Create { bucket: path.bucket.clone() }))
                 .await
                 .map_err(SettingsError::from)?;
         }
@@ -202,8 +203,8 @@ impl<'a> Copier<'a> {
         }
         // Without a change of ours, the secret may be a new one. A checkpoint removes what the old one can decrypt.
         if !self.owes_copy && self.has_users().await? {
-            let wish = ChangeRequest::Adopt(vec![Change { subject: Subject::All, revision: MIGRATED }]);
-            catalog.ask(CatalogRequest::Changes(wish)).await.map_err(SettingsError::from)?;
+            let wish = ChangeLogRequest::Adopt(vec![Change { subject: Subject::All, revision: MIGRATED }]);
+            catalog.execute(Request::ChangeLog(wish)).await.map_err(SettingsError::from)?;
         }
         let (declared_bytes, conditions) = (Some(sealed.len() as u64), unchanged(known.as_ref()));
         let new = NewVersion { path, declared_bytes, conditions, content_type: None, metadata };

@@ -4,7 +4,8 @@ use std::sync::{Mutex, PoisonError};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, model};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::{CatalogFailure, model};
 
 use super::Catalog;
 use crate::base::clock::time_of_day;
@@ -26,8 +27,8 @@ impl MemoryCatalog {
 impl Catalog for MemoryCatalog {
     fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
         let mut catalog = self.catalog.lock().unwrap_or_else(PoisonError::into_inner);
-        let answer = catalog.answer(time_of_day(), &request);
-        futures::future::ready(Ok(answer)).boxed()
+        let answer = catalog.execute(time_of_day(), &request.into());
+        futures::future::ready(Ok(answer.into())).boxed()
     }
 
     fn place(&self) -> String {

@@ -12,8 +12,12 @@ use std::path::Path;
 
 use lode_core::base::time::WallTime;
 use lode_core::catalog::history::{EventQuery, History, Keys};
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, GarbageAnswer, GarbageRequest, ListAnswer,
+    ListRequest, RecoveryRequest, Request, ServerRequest, UploadAnswer,
+};
 use lode_core::catalog::listing::{ListQuery, MAX_PAGE};
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, KeyRequest, UploadQuery, UploadRequest};
+use lode_core::catalog::{CatalogFailure, KeyRequest, UploadQuery, UploadRequest};
 use lode_core::object::Bucket;
 
 use super::postgres::Import;
@@ -62,7 +66,7 @@ pub async fn move_to_postgres(
     mut progress: impl FnMut(MoveProgress),
 ) -> Result<u64, MoveError> {
     let both = Both { from: Export::open(from)?, to };
-    let status = CatalogRequest::Compare { catalog: None, commits: Vec::new() };
+    let status = Request::Recovery(RecoveryRequest::Compare { catalog: None, commits: Vec::new() });
     if let Some(mut import) = Import::begin(to).await? {
         let mut copied = 0;
         let add = async |table, rows, count| {
@@ -72,7 +76,7 @@ pub async fn move_to_postgres(
         };
         both.from.rows(add).await?;
         import.commit().await?;
-    } else if both.from.ask(&status)? != to.ask(status.clone()).await? {
+    } else if both.from.ask(&status)? != to.execute(status.clone()).await? {
         return Err(MoveError::InUse { to: to.place() });
     }
     both.agree("states of the catalog", status).await?;
@@ -90,9 +94,9 @@ struct Both<'a> {
 
 impl Both<'_> {
     /// The answer that both give.
-    async fn agree(&self, what: &'static str, request: CatalogRequest) -> Result<CatalogAnswer, MoveError> {
+    async fn agree(&self, what: &'static str, request: Request) -> Result<Answer, MoveError> {
         let answer = self.from.ask(&request)?;
-        if self.to.ask(request).await? == answer {
+        if self.to.execute(request).await? == answer {
             Ok(answer)
         } else {
             Err(MoveError::Differs { to: self.to.place(), what })
@@ -101,8 +105,8 @@ impl Both<'_> {
 
     async fn compare_versions(&self, mut progress: impl FnMut(u64)) -> Result<u64, MoveError> {
         let (mut after, mut versions) = (None, 0);
-        while let CatalogAnswer::Blobs(page) =
-            self.agree("versions", CatalogRequest::Blobs { on: None, after, limit: MAX_PAGE }).await?
+        while let Answer::Blob(BlobAnswer::Listed(page)) =
+            self.agree("versions", Request::Blob(BlobRequest::List { on: None, after, limit: MAX_PAGE })).await?
             && let Some(last) = page.last()
         {
             after = Some(last.record.blob);
@@ -113,21 +117,23 @@ impl Both<'_> {
     }
 
     async fn compare_the_rest(&self) -> Result<(), MoveError> {
-        self.agree("access keys", CatalogRequest::AccessKeys(KeyRequest::Read { only: None })).await?;
-        self.agree("users and policies", query::identities(None).split().0).await?;
-        self.agree("targets", query::outbox::targets().split().0).await?;
-        self.agree("records of imports", query::import_records().split().0).await?;
+        self.agree("access keys", Request::AccessKey(KeyRequest::Read { only: None })).await?;
+        self.agree("users and policies", query::identities(None).into_parts().0).await?;
+        self.agree("targets", query::outbox::targets().into_parts().0).await?;
+        self.agree("records of imports", query::import_records().into_parts().0).await?;
         self.compare_histories().await?;
-        self.agree("registered API servers", CatalogRequest::Uploaders).await?;
-        self.agree("former ids", CatalogRequest::FormerIds).await?;
-        if let CatalogAnswer::Buckets(buckets) = self.agree("buckets", CatalogRequest::Buckets).await? {
+        self.agree("registered API servers", Request::Server(ServerRequest::Uploaders)).await?;
+        self.agree("former ids", Request::Recovery(RecoveryRequest::FormerIds)).await?;
+        if let Answer::Bucket(BucketAnswer::Listed(buckets)) =
+            self.agree("buckets", Request::Bucket(BucketRequest::List)).await?
+        {
             for (bucket, _) in buckets {
                 self.compare_bucket(bucket).await?;
             }
         }
         let mut after = None;
-        while let CatalogAnswer::Garbage(page) =
-            self.agree("deleted blobs", CatalogRequest::Garbage { after, limit: MAX_PAGE }).await?
+        while let Answer::Garbage(GarbageAnswer::Listed(page)) =
+            self.agree("deleted blobs", Request::Garbage(GarbageRequest::List { after, limit: MAX_PAGE })).await?
             && let Some(last) = page.last()
         {
             after = Some(last.blob);
@@ -137,8 +143,8 @@ impl Both<'_> {
 
     async fn compare_histories(&self) -> Result<(), MoveError> {
         // These answers also have the time of each catalog.
-        let (request, answer) = query::history::describe().split();
-        let all = answer.of(self.from.ask(&request)?)?.map(|(_, all)| all);
+        let (request, reader) = query::history::describe().into_parts();
+        let all = reader.read(self.from.ask(&request)?)?.map(|(_, all)| all);
         if <dyn Catalog>::query(self.to, query::history::describe()).await?.map(|(_, all)| all) != all {
             return Err(MoveError::Differs { to: self.to.place(), what: "undo windows" });
         }
@@ -147,8 +153,8 @@ impl Both<'_> {
             loop {
                 let query =
                     EventQuery { keys: Keys::Prefix(String::new()), after: WallTime::EPOCH, before, limit: MAX_PAGE };
-                let (request, answer) = query::history::events(id.clone(), query).split();
-                let Some(last) = answer.of(self.agree("histories", request).await?)?.unwrap_or_default().pop() else {
+                let (request, reader) = query::history::events(id.clone(), query).into_parts();
+                let Some(last) = reader.read(self.agree("histories", request).await?)?.unwrap_or_default().pop() else {
                     break;
                 };
                 before = Some((last.time, last.sequence));
@@ -158,17 +164,17 @@ impl Both<'_> {
     }
 
     async fn compare_bucket(&self, bucket: Bucket) -> Result<(), MoveError> {
-        self.agree("settings of buckets", CatalogRequest::BucketSettings { bucket: bucket.clone() }).await?;
+        self.agree("settings of buckets", Request::Bucket(BucketRequest::Settings { bucket: bucket.clone() })).await?;
         let mut uploads = Some(UploadQuery::new(bucket.clone(), "", MAX_PAGE));
         while let Some(query) = uploads.take()
-            && let CatalogAnswer::Uploads(page) =
+            && let Answer::Upload(UploadAnswer::Listed(page)) =
                 self.agree("uploads", UploadRequest::List(query.clone()).into()).await?
         {
             uploads = query.next(&page);
         }
         let mut query = ListQuery { bucket, prefix: String::new(), delimiter: None, after: None, limit: MAX_PAGE };
-        while let CatalogAnswer::ListedTagged(Some(listed)) =
-            self.agree("listings", CatalogRequest::ListTagged(query.clone())).await?
+        while let Answer::List(ListAnswer::TaggedObjects(Some(listed))) =
+            self.agree("listings", Request::List(ListRequest::TaggedObjects(query.clone()))).await?
             && listed.page.next.is_some()
         {
             query.after = listed.page.next;

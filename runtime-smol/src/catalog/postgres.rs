@@ -48,12 +48,15 @@ mod outbox;
 mod pool;
 mod primary;
 
+mod dispatch;
 mod read;
 mod records;
 mod remove;
+mod repairs;
 mod restore;
 mod row;
 mod run;
+mod runs;
 mod schema;
 mod session;
 mod settings;
@@ -63,7 +66,6 @@ mod sizes;
 mod tls;
 mod tombstones;
 mod turns;
-mod upkeep;
 mod upload_table;
 mod uploads;
 mod url;
@@ -76,8 +78,11 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{Answer, Request};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 
+use self::ask::Ended;
 use self::deletions::Deletions;
 use self::error::DbError;
 use self::pool::Pool;
@@ -193,7 +198,10 @@ impl PostgresCatalog {
             let reason = self.pool.admission.hindrance().unwrap_or_else(unreached);
             return Asked::Outcome(Err(CatalogFailure::Unavailable { reason }));
         }
-        self.deletions.ask(&self.pool, request, only_in).await
+        match self.deletions.ask(&self.pool, request.into(), only_in).await {
+            Ended::Outcome(outcome) => Asked::Outcome(outcome.map(Into::into)),
+            Ended::Reconnected { generation, request } => Asked::Reconnected { generation, request: request.into() },
+        }
     }
 
     fn not_opened(&self, error: DbError) -> PostgresError {
@@ -219,6 +227,10 @@ impl Catalog for PostgresCatalog {
 
     fn ask_in(&self, generation: u64, request: CatalogRequest) -> BoxFuture<'_, Asked> {
         self.ask_if_open(request, Some(generation)).boxed()
+    }
+
+    fn execute_at_once(&self, _: &Request) -> Option<Result<Answer, CatalogFailure>> {
+        None
     }
 
     fn write_obstacle(&self) -> BoxFuture<'_, Option<String>> {

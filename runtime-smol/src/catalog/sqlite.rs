@@ -54,7 +54,6 @@ mod sizes;
 mod tail;
 mod tombstones;
 mod unfinished;
-mod upkeep;
 mod uploads;
 mod versioning;
 mod vfs;
@@ -65,8 +64,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::future::BoxFuture;
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{Answer, Request};
 use lode_core::catalog::stale::CatalogId;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 
 pub use self::error::OpenError;
 pub(super) use self::export::Export;
@@ -169,13 +170,15 @@ impl Catalog for SqliteCatalog {
             if let Some(reason) = self.end() {
                 return Err(CatalogFailure::Unavailable { reason });
             }
-            self.noting_failure(match way_of(&request) {
+            let request = Request::from(request);
+            let outcome = match way_of(&request) {
                 Way::AtOnce | Way::Apart => match self.readers.ask_at_once(&request) {
                     Some(told) => told,
                     None => self.readers.ask(request).await,
                 },
                 Way::InTurn => self.writer.write(request).await,
-            })
+            };
+            self.noting_failure(outcome).map(Into::into)
         })
     }
 
@@ -192,6 +195,10 @@ impl Catalog for SqliteCatalog {
     }
 
     fn ask_at_once(&self, request: &CatalogRequest) -> Option<Result<CatalogAnswer, CatalogFailure>> {
+        self.execute_at_once(&request.clone().into()).map(|outcome| outcome.map(Into::into))
+    }
+
+    fn execute_at_once(&self, request: &Request) -> Option<Result<Answer, CatalogFailure>> {
         self.end().is_none().then(|| self.readers.ask_at_once(request))?.map(|outcome| self.noting_failure(outcome))
     }
 

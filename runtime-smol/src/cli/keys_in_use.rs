@@ -154,7 +154,8 @@ mod tests {
     use lode_core::base::address::ServerAddress;
     use lode_core::base::checksum::Checksum;
     use lode_core::base::id::{Incarnation, OperationIds};
-    use lode_core::catalog::{CatalogRequest, Commit, Stored};
+    use lode_core::catalog::Stored;
+    use lode_core::catalog::interface::{BucketRequest, Commit, Request, VersionRequest};
     use lode_core::http::conditions::Conditions;
     use lode_core::object::{BlobId, Metadata};
     use lode_core::s3::encryption::NewKey;
@@ -171,7 +172,7 @@ mod tests {
     #[test]
     fn old_keys_are_needed_until_nothing_has_them() {
         let (catalog, mut ids) = (MemoryCatalog::new(), OperationIds::new(Incarnation::new(7)));
-        smol::block_on(catalog.ask(CatalogRequest::CreateBucket { bucket: Bucket::uploads() })).unwrap();
+        smol::block_on(catalog.execute(Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }))).unwrap();
         let encryption = |key: u8| NewKey::Operator(&keys(&[key])).lock([9; 16]).0;
         let object = |key: u8| with_encryption(Metadata::default(), &encryption(key)).unwrap();
         let upload = with_encryption_of_upload(Metadata::default(), &encryption(3)).unwrap();
@@ -189,8 +190,9 @@ mod tests {
                 state: State::Object(Stored::of_blob(2, Checksum::new([7; 32]), None, metadata)),
                 holders: vec!["10.0.0.1:7501".parse::<ServerAddress>().unwrap()],
                 conditions: Conditions::default(),
+                options: Default::default(),
             };
-            smol::block_on(catalog.ask(CatalogRequest::Commit(commit))).unwrap();
+            smol::block_on(catalog.execute(Request::Version(VersionRequest::Commit(commit)))).unwrap();
         }
         let uses = smol::block_on(read(&catalog, &keys(&[1, 2, 3, 4]))).unwrap();
         let text = text(&uses);

@@ -1,6 +1,6 @@
 //! Why a stale catalog stays stale.
 
-use lode_core::catalog::{CatalogAnswer, CatalogFailure};
+use lode_core::catalog::CatalogFailure;
 
 /// Why a catalog could not be brought up to date.
 #[derive(Debug, thiserror::Error)]
@@ -25,7 +25,7 @@ pub enum ReconcileError {
 }
 
 /// The error for an answer that does not belong to the request.
-pub(super) fn invalid_response(answer: &CatalogAnswer) -> ReconcileError {
+pub(super) fn invalid_response(answer: &dyn std::fmt::Debug) -> ReconcileError {
     ReconcileError::Nonsense(format!("{answer:?}"))
 }
 

@@ -5,9 +5,13 @@ use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
 use lode_core::base::id::{Incarnation, OperationIds};
+use lode_core::catalog::HeldBlob;
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, GarbageAnswer, GarbageRequest, RecoveryAnswer, RecoveryRequest, Request,
+    ServerAnswer, ServerRequest,
+};
 use lode_core::catalog::stale::{CatalogId, CatalogStatus, Memory};
-use lode_core::catalog::upkeep::{LeaseRequest, Owners, UpkeepAnswer};
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob};
+use lode_core::catalog::upkeep::Owners;
 use lode_core::cluster::wire::OwnerId;
 use lode_core::object::BlobId;
 use lode_core::redundancy::erasure::Holder;
@@ -31,8 +35,14 @@ pub async fn catalog_status(
     id: Option<CatalogId>,
     last_commits: &[BlobId],
 ) -> Result<CatalogStatus, ReconcileError> {
-    let answer = catalog.ask(CatalogRequest::Compare { catalog: id, commits: last_commits.to_vec() }).await?;
-    if let CatalogAnswer::Compared(status) = answer { Ok(status) } else { Err(invalid_response(&answer)) }
+    let answer = catalog
+        .execute(Request::Recovery(RecoveryRequest::Compare { catalog: id, commits: last_commits.to_vec() }))
+        .await?;
+    if let Answer::Recovery(RecoveryAnswer::Compared(status)) = answer {
+        Ok(status)
+    } else {
+        Err(invalid_response(&answer))
+    }
 }
 
 /// Marks a catalog as stale, whatever it contains. API servers then refuse writes until it is reconciled or accepted.
@@ -92,8 +102,8 @@ pub async fn known_servers(catalog: &dyn Catalog, memory: &Memory) -> Result<BTr
 /// # Errors
 /// If the catalog fails.
 pub async fn former_ids(catalog: &dyn Catalog) -> Result<Vec<CatalogId>, ReconcileError> {
-    let answer = catalog.ask(CatalogRequest::FormerIds).await?;
-    if let CatalogAnswer::FormerIds(ids) = answer { Ok(ids) } else { Err(invalid_response(&answer)) }
+    let answer = catalog.execute(Request::Recovery(RecoveryRequest::FormerIds)).await?;
+    if let Answer::Recovery(RecoveryAnswer::FormerIds(ids)) = answer { Ok(ids) } else { Err(invalid_response(&answer)) }
 }
 
 /// Whether the catalog was rebuilt or reconciled without reading one of these data servers, and so may lack versions
@@ -102,8 +112,8 @@ pub async fn former_ids(catalog: &dyn Catalog) -> Result<Vec<CatalogId>, Reconci
 /// # Errors
 /// If the catalog fails.
 pub async fn is_any_unread(catalog: &dyn Catalog, servers: &[ServerAddress]) -> Result<bool, ReconcileError> {
-    let answer = catalog.ask(CatalogRequest::Reading).await?;
-    let CatalogAnswer::Reading(reading) = answer else { return Err(invalid_response(&answer)) };
+    let answer = catalog.execute(Request::Recovery(RecoveryRequest::Reading)).await?;
+    let Answer::Recovery(RecoveryAnswer::Reading(reading)) = answer else { return Err(invalid_response(&answer)) };
     Ok(reading.is_some_and(|reading| servers.iter().any(|server| !reading.servers.contains(server))))
 }
 
@@ -113,7 +123,7 @@ pub async fn is_any_unread(catalog: &dyn Catalog, servers: &[ServerAddress]) -> 
 /// # Errors
 /// If the catalog fails.
 pub async fn note_reading(catalog: &dyn Catalog, servers: &[ServerAddress]) -> Result<(), ReconcileError> {
-    do_it(catalog, CatalogRequest::NoteReading { servers: servers.to_vec() }).await
+    do_it(catalog, Request::Recovery(RecoveryRequest::NoteReading { servers: servers.to_vec() })).await
 }
 
 /// Says whether the catalog may lack objects after it is reconciled, because some data servers are not read. While it
@@ -122,7 +132,7 @@ pub async fn note_reading(catalog: &dyn Catalog, servers: &[ServerAddress]) -> R
 /// # Errors
 /// If the catalog fails.
 pub async fn set_may_lack_objects(catalog: &dyn Catalog, hold: bool) -> Result<(), ReconcileError> {
-    do_it(catalog, CatalogRequest::HoldPieces { hold }).await
+    do_it(catalog, Request::Recovery(RecoveryRequest::HoldParts { hold })).await
 }
 
 /// Accepts a stale catalog as it is, and gives it a new ID. Earlier commits that it does not know no longer count, and
@@ -143,11 +153,12 @@ pub async fn accept(catalog: &dyn Catalog, last_commits: &[BlobId]) -> Result<()
 /// # Errors
 /// If the catalog fails.
 pub async fn start_afresh(catalog: &dyn Catalog) -> Result<bool, ReconcileError> {
-    let is_unused = catalog.ask(CatalogRequest::Uploaders).await? == CatalogAnswer::Uploaders(Vec::new());
+    let is_unused = catalog.execute(Request::Server(ServerRequest::Uploaders)).await?
+        == Answer::Server(ServerAnswer::Uploaders(Vec::new()));
     if is_unused {
         share_disks(catalog).await?;
         // A catalog is in use once a process has registered with it. This one uploads nothing, so no blob changes its owner.
-        catalog.ask(CatalogRequest::Register { uploader: fresh_incarnation() }).await?;
+        catalog.execute(Request::Server(ServerRequest::Register { uploader: fresh_incarnation() })).await?;
     }
     Ok(is_unused)
 }
@@ -157,15 +168,15 @@ pub async fn start_afresh(catalog: &dyn Catalog) -> Result<bool, ReconcileError>
 /// # Errors
 /// If the catalog fails.
 pub async fn share_disks(catalog: &dyn Catalog) -> Result<(), ReconcileError> {
-    Ok(catalog.ask(LeaseRequest::AddOwners(Owners::ALL).into()).await.map(drop)?)
+    Ok(catalog.execute(Request::Server(ServerRequest::AddOwners(Owners::ALL))).await.map(drop)?)
 }
 
 /// The owner that new disks of this store get. `None` if the catalog cannot tell now.
 #[doc(hidden)]
 pub async fn owner_of_new_disks(catalog: &dyn Catalog) -> Option<OwnerId> {
     let id = catalog_status(catalog, None, &[]).await.ok()?.id;
-    let known = catalog.ask(LeaseRequest::AddOwners(Owners::default()).into()).await;
-    let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Owners(known))) = known else { return None };
+    let known = catalog.execute(Request::Server(ServerRequest::AddOwners(Owners::default()))).await;
+    let Ok(Answer::Server(ServerAnswer::Owners(known))) = known else { return None };
     known.for_new_disks.or(id.as_owner())
 }
 
@@ -173,14 +184,14 @@ pub async fn owner_of_new_disks(catalog: &dyn Catalog) -> Option<OwnerId> {
 pub(super) async fn renew(catalog: &dyn Catalog, last_commits: &[BlobId]) -> Result<(), ReconcileError> {
     let uploaders: BTreeSet<Incarnation> = last_commits.iter().map(|blob| blob.uploader()).collect();
     for uploader in uploaders {
-        catalog.ask(CatalogRequest::Register { uploader }).await?;
+        catalog.execute(Request::Server(ServerRequest::Register { uploader })).await?;
     }
-    do_it(catalog, CatalogRequest::Renew { id: CatalogId::new(fresh_incarnation().number()) }).await
+    do_it(catalog, Request::Recovery(RecoveryRequest::Renew { id: CatalogId::new(fresh_incarnation().number()) })).await
 }
 
-pub(super) async fn do_it(catalog: &dyn Catalog, request: CatalogRequest) -> Result<(), ReconcileError> {
-    let answer = catalog.ask(request).await?;
-    if answer == CatalogAnswer::Done { Ok(()) } else { Err(invalid_response(&answer)) }
+pub(super) async fn do_it(catalog: &dyn Catalog, request: impl Into<Request>) -> Result<(), ReconcileError> {
+    let answer = catalog.execute(request.into()).await?;
+    if answer == Answer::Done { Ok(()) } else { Err(invalid_response(&answer)) }
 }
 
 /// Number of versions that are restored in one transaction.
@@ -191,10 +202,10 @@ pub(super) const PAGE: usize = 500;
 /// # Errors
 /// If it contains any, or if it fails.
 pub async fn assert_new(catalog: &dyn Catalog) -> Result<(), PutBackError> {
-    let blobs = CatalogRequest::Blobs { on: None, after: None, limit: 1 };
-    let garbage = CatalogRequest::Garbage { after: None, limit: 1 };
-    let nothing = [CatalogAnswer::Blobs(Vec::new()), CatalogAnswer::Garbage(Vec::new())];
-    let there_is = [catalog.ask(blobs).await?, catalog.ask(garbage).await?];
+    let blobs = Request::Blob(BlobRequest::List { on: None, after: None, limit: 1 });
+    let garbage = Request::Garbage(GarbageRequest::List { after: None, limit: 1 });
+    let nothing = [Answer::Blob(BlobAnswer::Listed(Vec::new())), Answer::Garbage(GarbageAnswer::Listed(Vec::new()))];
+    let there_is = [catalog.execute(blobs).await?, catalog.execute(garbage).await?];
     if there_is == nothing { Ok(()) } else { Err(PutBackError::NotNew { place: catalog.place() }) }
 }
 
@@ -211,8 +222,8 @@ pub(super) async fn for_each_version(
 ) -> Result<(), ReconcileError> {
     let mut after = None;
     loop {
-        let answer = catalog.ask(CatalogRequest::Blobs { on: None, after, limit: PAGE }).await?;
-        let CatalogAnswer::Blobs(page) = answer else { return Err(invalid_response(&answer)) };
+        let answer = catalog.execute(Request::Blob(BlobRequest::List { on: None, after, limit: PAGE })).await?;
+        let Answer::Blob(BlobAnswer::Listed(page)) = answer else { return Err(invalid_response(&answer)) };
         let Some(last) = page.last() else { return Ok(()) };
         after = Some(last.record.blob);
         page.into_iter().for_each(&mut told);

@@ -24,8 +24,11 @@ use std::time::Duration;
 use lode_core::base::id::{Incarnation, OperationId};
 use lode_core::base::name::ObjectName;
 use lode_core::base::time::{Instant, WallTime};
+use lode_core::catalog::interface::{
+    self, Answer, BlobAnswer, BlobRequest, BucketRequest, GarbageRequest, VersionRequest,
+};
 use lode_core::catalog::model::Catalog;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob, history};
+use lode_core::catalog::{CatalogFailure, HeldBlob};
 use lode_core::object::{BlobId, Bucket, Description};
 use lode_core::redundancy::erasure::Settings;
 
@@ -110,7 +113,7 @@ impl Claim {
 struct Request {
     asker: Party,
     ask: Waiter,
-    what: CatalogRequest,
+    what: interface::Request,
     /// The generation of the catalog that the request is meant for.
     generation: u64,
     began: Instant,
@@ -159,7 +162,7 @@ pub(crate) enum CatalogStep {
     /// The catalog carries out a request whose connection has already broken.
     ActsLate,
     /// The answer reaches the API server.
-    Answers(Box<Result<CatalogAnswer, CatalogFailure>>),
+    Answers(Box<Result<Answer, CatalogFailure>>),
     /// The request times out at the API server.
     GivenUp,
 }
@@ -168,11 +171,14 @@ impl CatalogNode {
     pub(crate) fn of(plan: &Plan) -> Option<Self> {
         let setup = plan.cluster.catalog?;
         let mut model = Catalog::new();
-        let bucket = CatalogRequest::SetBucket { bucket: Bucket::objects(), retention: setup.retention() };
-        model.answer(BEGINNING, &bucket);
+        let bucket = interface::Request::Bucket(BucketRequest::CreateOrUpdate {
+            bucket: Bucket::objects(),
+            retention: setup.retention(),
+        });
+        model.execute(BEGINNING, &bucket);
         if !super::s3::keys(plan).is_empty() {
             for bucket in crate::history::s3_log::BUCKETS.map(super::s3::parsed) {
-                model.answer(BEGINNING, &CatalogRequest::CreateBucket { bucket });
+                model.execute(BEGINNING, &interface::Request::Bucket(BucketRequest::Create { bucket }));
             }
         }
         Some(Self {
@@ -296,22 +302,23 @@ impl World<'_> {
     }
 
     /// Carries out a request at this instant. `None` if the catalog fails at it.
-    fn catalog_acts(&mut self, what: &CatalogRequest) -> Option<CatalogAnswer> {
+    fn catalog_acts(&mut self, what: &interface::Request) -> Option<Answer> {
         if self.recoveries.is_lost() {
             return self.ask_empty_catalog(what);
         }
         if self.meets_damage(what) {
             return None;
         }
-        let before = matches!(what, CatalogRequest::ExpireTombstones { .. }).then(|| self.kept_blobs());
+        let before = matches!(what, interface::Request::Garbage(GarbageRequest::ExpireTombstones { .. }))
+            .then(|| self.kept_blobs());
         let answer = self.look_into_catalog(what)?;
-        let (what, _) = history::unwrapped(what);
+        let what = what.without_cause();
         self.follow_history(what, &answer);
         self.follow_import(Some(what));
         self.note_transaction(what, &answer);
         // Undo windows hold a bucket's earlier redundancy.
-        if matches!(what, CatalogRequest::SetBucketSetting { .. } | CatalogRequest::DeleteBucket { .. })
-            || history::HistoryRequest::of(what).is_some()
+        if matches!(what, interface::Request::Bucket(BucketRequest::SetSetting { .. } | BucketRequest::Delete { .. }))
+            || what.as_history().is_some()
         {
             self.note_settings();
             self.check_held_redundancy();
@@ -359,8 +366,12 @@ impl World<'_> {
         }
     }
 
-    fn take_snapshot_if_due(&mut self, what: &CatalogRequest) {
-        let Some(catalog) = self.catalog.as_mut().filter(|_| matches!(what, CatalogRequest::Commit(_))) else { return };
+    fn take_snapshot_if_due(&mut self, what: &interface::Request) {
+        let Some(catalog) =
+            self.catalog.as_mut().filter(|_| matches!(what, interface::Request::Version(VersionRequest::Commit(_))))
+        else {
+            return;
+        };
         let left = catalog.snapshot.0;
         catalog.snapshot.0 = left.saturating_sub(1);
         if left == 1 {
@@ -371,9 +382,9 @@ impl World<'_> {
     }
 
     /// The answer of the catalog, without any record of the request.
-    pub(crate) fn look_into_catalog(&mut self, what: &CatalogRequest) -> Option<CatalogAnswer> {
+    pub(crate) fn look_into_catalog(&mut self, what: &interface::Request) -> Option<Answer> {
         let wall = self.catalog_wall();
-        self.catalog.as_mut().map(|catalog| catalog.model.answer(wall, what))
+        self.catalog.as_mut().map(|catalog| catalog.model.execute(wall, what))
     }
 
     /// The blobs that belong to versions, with their entries in the catalog.
@@ -388,8 +399,8 @@ impl World<'_> {
     }
 
     fn kept_after(&mut self, after: Option<BlobId>, limit: usize) -> Vec<HeldBlob> {
-        let Some(CatalogAnswer::Blobs(mut blobs)) =
-            self.look_into_catalog(&CatalogRequest::Blobs { on: None, after, limit })
+        let Some(Answer::Blob(BlobAnswer::Listed(mut blobs))) =
+            self.look_into_catalog(&interface::Request::Blob(BlobRequest::List { on: None, after, limit }))
         else {
             return Vec::new();
         };

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use lode_core::catalog::upkeep::LeaseRequest;
-use lode_core::catalog::{CatalogAnswer, State};
+use lode_core::catalog::State;
+use lode_core::catalog::interface::{self, ListAnswer, Request, TaskRequest};
 use lode_core::cluster::locate::Collect;
 use lode_core::data_server::messages::{DataOperation, DrainCommand, ScrubCommand};
 use lode_core::http::range::ByteRange;
@@ -187,16 +187,17 @@ impl World<'_> {
     }
 
     /// The outcome for the client that an answer of the catalog means.
-    fn catalogued(&self, answer: &CatalogAnswer) -> Outcome {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the clients of the HTTP API ask only for these listings")]
+    fn catalogued(&self, answer: &interface::Answer) -> Outcome {
         let content_of = |state: &State| match state {
             State::Object(stored) => super::content_of(stored.checksum),
             State::Tombstone => None,
         };
         match answer {
-            CatalogAnswer::Versions(records) => Outcome::Versions(
+            interface::Answer::List(ListAnswer::VersionsOfKey(records)) => Outcome::Versions(
                 records.iter().map(|record| (record.version.number(), content_of(&record.state))).collect(),
             ),
-            CatalogAnswer::Listed(Some(page)) => Outcome::Listed {
+            interface::Answer::List(ListAnswer::Objects(Some(page))) => Outcome::Listed {
                 objects: page
                     .objects
                     .iter()
@@ -207,51 +208,8 @@ impl World<'_> {
                     .collect(),
                 next: page.next.as_ref().and_then(|next| next.parse().ok()).map(|key| self.name_of_key(&key)),
             },
-            CatalogAnswer::Listed(None) => Outcome::Missing,
-            CatalogAnswer::Written(_)
-            | CatalogAnswer::PreconditionFailed
-            | CatalogAnswer::NothingToDelete
-            | CatalogAnswer::Condemned
-            | CatalogAnswer::NoSuchBucket
-            | CatalogAnswer::NoSuchUpload
-            | CatalogAnswer::Upload(_)
-            | CatalogAnswer::UploadParts(_)
-            | CatalogAnswer::Uploads(_)
-            | CatalogAnswer::Cleared(_)
-            | CatalogAnswer::BucketSizes(_)
-            | CatalogAnswer::Removed(_)
-            | CatalogAnswer::Found(_)
-            | CatalogAnswer::FoundMany(_)
-            | CatalogAnswer::Settled(_)
-            | CatalogAnswer::Blobs(_)
-            | CatalogAnswer::Garbage(_)
-            | CatalogAnswer::Claimed(_)
-            | CatalogAnswer::Uploaders(_)
-            | CatalogAnswer::Forgotten(_)
-            | CatalogAnswer::Retired(_)
-            | CatalogAnswer::Buckets(_)
-            | CatalogAnswer::Compared(_)
-            | CatalogAnswer::Reading(_)
-            | CatalogAnswer::SickReports(_)
-            | CatalogAnswer::Upkeep(_)
-            | CatalogAnswer::FormerIds(_)
-            | CatalogAnswer::ListedTagged(_)
-            | CatalogAnswer::BucketCreated
-            | CatalogAnswer::BucketExists
-            | CatalogAnswer::BucketDeleted
-            | CatalogAnswer::BucketNotEmpty
-            | CatalogAnswer::BucketShrunk
-            | CatalogAnswer::BucketRecords(_)
-            | CatalogAnswer::Changes(_)
-            | CatalogAnswer::AccessKeys(_)
-            | CatalogAnswer::BucketSettings(_)
-            | CatalogAnswer::ListedVersions(_)
-            | CatalogAnswer::FoundVersion(_)
-            | CatalogAnswer::NoSuchVersion
-            | CatalogAnswer::TooLong
-            | CatalogAnswer::LifecycleTurn(_)
-            | CatalogAnswer::Locked
-            | CatalogAnswer::Done => Outcome::Unknown,
+            interface::Answer::List(ListAnswer::Objects(None)) => Outcome::Missing,
+            _ => Outcome::Unknown,
         }
     }
 
@@ -366,7 +324,7 @@ impl World<'_> {
             action @ (Action::PauseRebalancing | Action::ResumeRebalancing) => {
                 let is_paused = action == Action::PauseRebalancing;
                 self.recoveries.pause = Some(is_paused);
-                self.look_into_catalog(&LeaseRequest::PauseRebalancing(is_paused).into());
+                self.look_into_catalog(&Request::Task(TaskRequest::PauseRebalancing(is_paused)));
                 return;
             }
             Action::Put { .. }

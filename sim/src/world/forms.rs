@@ -6,8 +6,8 @@ mod tests;
 use lode_core::base::address::ServerAddress;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::Instant;
-use lode_core::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, State};
+use lode_core::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request};
+use lode_core::catalog::{HeldBlob, State};
 use lode_core::object::{BlobId, Properties};
 use lode_core::redundancy::copies::Copies;
 use lode_core::redundancy::erasure::{Holder, Layout, Redundancy, Settings, Shard, ShardNote};
@@ -80,8 +80,8 @@ impl World<'_> {
 
     /// Records the settings of redundancy if they have changed.
     pub(crate) fn note_settings(&mut self) {
-        let answer = self.look_into_catalog(&CatalogRequest::Upkeep(UpkeepRequest::Redundancy));
-        let Some(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings))) = answer else { return };
+        let answer = self.look_into_catalog(&Request::Bucket(BucketRequest::Redundancy));
+        let Some(Answer::Bucket(BucketAnswer::Redundancy(settings))) = answer else { return };
         if self.settings_since(self.now).next() != Some(&settings) {
             self.hit(Point::RedundancyChanged);
             self.mark(Node::Catalog, MarkKind::Version, || format!("redundancy: {settings:?}"));

@@ -19,12 +19,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::changes::{Subject, Watched};
+use lode_core::catalog::interface::{
+    Answer, BucketRequest, RecoveryRequest, Request, TaskRequest, VersionAnswer, VersionRequest,
+};
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::profile::Effect;
 use lode_core::catalog::rebuild::FoundCopy;
 use lode_core::catalog::stale::CatalogId;
-use lode_core::catalog::upkeep::LeaseRequest;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, State, VersionRecord, query};
+use lode_core::catalog::{HeldBlob, State, VersionRecord, query};
 use lode_core::object::{BlobId, Bucket, Described, Description, ObjectPath};
 
 use self::content::Content;
@@ -108,8 +110,8 @@ impl Recoveries {
 
 /// Whether an undo window keeps the version with this blob.
 fn keeps(catalog: &mut Catalog, blob: BlobId) -> bool {
-    let (request, answer) = query::history::find_kept(vec![blob]).split();
-    matches!(answer.of(catalog.answer(WallTime::EPOCH, &request)), Ok(Ok(kept)) if !kept.is_empty())
+    let (request, reader) = query::history::find_kept(vec![blob]).into_parts();
+    matches!(reader.read(catalog.execute(WallTime::EPOCH, &request)), Ok(Ok(kept)) if !kept.is_empty())
 }
 
 impl World<'_> {
@@ -121,7 +123,7 @@ impl World<'_> {
         if self.can_recover() && !self.recoveries.is_lost() {
             self.replace_catalog();
             let (mut empty, id) = (Catalog::new(), CatalogId::new(1 + self.recoveries.count));
-            empty.answer(self.catalog_wall(), &CatalogRequest::Renew { id });
+            empty.execute(self.catalog_wall(), &Request::Recovery(RecoveryRequest::Renew { id }));
             self.recoveries.empty = Some(empty);
         }
     }
@@ -133,16 +135,16 @@ impl World<'_> {
 
     /// A data server without blobs does not show that the catalog is lost, and API servers would begin a new store. Then the
     /// operator keeps the empty catalog from them.
-    pub(super) fn ask_empty_catalog(&mut self, what: &CatalogRequest) -> Option<CatalogAnswer> {
+    pub(super) fn ask_empty_catalog(&mut self, what: &Request) -> Option<Answer> {
         if self.datas.iter().any(|data| data.disk.blobs.is_empty()) {
             return None;
         }
         self.hit(InnerPoint::FaultCatalogLost);
         let mut machines = (1..=self.plan.cluster.apis).filter_map(|api| self.api(Node::Api(api))?.machine.as_ref());
         let is_hindered = self.faults.len() > 1 || machines.any(|machine| machine.membership().is_empty());
-        self.recoveries.has_unchecked_change |= is_hindered && Watched::of(what).is_some();
+        self.recoveries.has_unchecked_change |= is_hindered && Watched::new(what).is_some();
         let now = self.catalog_wall();
-        Some(self.recoveries.empty.as_mut()?.answer(now, what))
+        Some(self.recoveries.empty.as_mut()?.execute(now, what))
     }
 
     pub(super) fn catalog_is_damaged(&mut self) {
@@ -164,7 +166,7 @@ impl World<'_> {
     }
 
     /// Whether this request would remove or move the damaged version. A database fails when it misses a row in an index.
-    pub(super) fn meets_damage(&self, what: &CatalogRequest) -> bool {
+    pub(super) fn meets_damage(&self, what: &Request) -> bool {
         let (Some(HeldBlob { path, record, .. }), Some(catalog)) = (&self.recoveries.damaged, &self.catalog) else {
             return false;
         };
@@ -173,12 +175,15 @@ impl World<'_> {
         }
         let (mut trial, now) = (catalog.model.clone(), self.catalog_wall());
         let was_kept = keeps(&mut trial, record.blob);
-        trial.answer(now, what);
+        trial.execute(now, what);
         if was_kept {
             return !keeps(&mut trial, record.blob);
         }
-        let read = trial.answer(now, &CatalogRequest::Read { path: path.clone(), version: Some(record.version) });
-        !matches!(read, CatalogAnswer::Found(Some(found)) if found.record == *record)
+        let read = trial.execute(
+            now,
+            &Request::Version(VersionRequest::Read { path: path.clone(), version: Some(record.version) }),
+        );
+        !matches!(read, Answer::Version(VersionAnswer::Found(Some(found))) if found.record == *record)
     }
 
     pub(super) fn watch_damage(&mut self, node: Node) {
@@ -250,9 +255,10 @@ impl World<'_> {
         let (now, Some(catalog)) = (self.catalog_wall(), &mut self.catalog) else { return };
         let (back, retention) = (Content::of(recovered.clone(), now), catalog.setup().retention());
         // The log may have lacked these settings. The operator knows them.
-        recovered.answer(now, &CatalogRequest::SetBucket { bucket: Bucket::objects(), retention });
+        recovered
+            .execute(now, &Request::Bucket(BucketRequest::CreateOrUpdate { bucket: Bucket::objects(), retention }));
         if let Some(is_paused) = self.recoveries.pause {
-            recovered.answer(now, &LeaseRequest::PauseRebalancing(is_paused).into());
+            recovered.execute(now, &Request::Task(TaskRequest::PauseRebalancing(is_paused)));
         }
         catalog.go_on_with(recovered);
         self.note_settings();

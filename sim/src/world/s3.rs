@@ -31,8 +31,9 @@ use lode_core::api_server::messages::upkeep::UpkeepInput;
 use lode_core::api_server::messages::versions::{VersionHead, VersionOperation};
 use lode_core::base::checksum::Checksum;
 use lode_core::base::id::{OperationId, RequestId};
+use lode_core::catalog::CatalogFailure;
 use lode_core::catalog::changes::Subject;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure};
+use lode_core::catalog::interface;
 use lode_core::cluster::config::ApiConfig;
 use lode_core::object::{Bucket, ObjectPath, Version};
 use lode_core::redundancy::erasure::Redundancy;
@@ -367,7 +368,7 @@ impl World<'_> {
         self.s3_step_ends(step, Outcome::Nothing);
     }
 
-    pub(crate) fn s3_catalogued(&mut self, step: u64, outcome: Result<CatalogAnswer, CatalogFailure>) {
+    pub(crate) fn s3_catalogued(&mut self, step: u64, outcome: Result<interface::Answer, CatalogFailure>) {
         self.s3_step_ends(step, Outcome::Catalog(Box::new(outcome)));
     }
 

@@ -9,6 +9,7 @@ mod history;
 mod origins;
 mod postgres;
 mod races;
+mod released;
 mod requests;
 mod sequences;
 mod setback;
@@ -20,7 +21,8 @@ mod traps;
 mod uploads;
 
 use lode_core::base::checksum::Checksum;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, Commit, State, Stored};
+use lode_core::catalog::interface::{Answer, Commit, Request, VersionRequest};
+use lode_core::catalog::{State, Stored};
 use lode_core::http::conditions::Conditions;
 use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath};
 use lode_smol::catalog::Catalog;
@@ -29,9 +31,9 @@ use lode_smol::catalog::Catalog;
 ///
 /// # Panics
 /// If the catalog fails.
-fn ask(catalog: &dyn Catalog, request: CatalogRequest) -> CatalogAnswer {
+fn ask(catalog: &dyn Catalog, request: Request) -> Answer {
     let asked = format!("{request:?}");
-    smol::block_on(catalog.ask(request)).unwrap_or_else(|failure| panic!("{asked}: {failure}"))
+    smol::block_on(catalog.execute(request)).unwrap_or_else(|failure| panic!("{asked}: {failure}"))
 }
 
 /// The blob id of upload `number` of this incarnation.
@@ -51,8 +53,15 @@ fn object(content: u64) -> State {
     State::Object(Stored { size_bytes: content, checksum: Checksum::new(checksum), content_type, metadata })
 }
 
-fn commit(path: &ObjectPath, blob: BlobId, state: State, conditions: &[(&str, &str)]) -> CatalogRequest {
+fn commit(path: &ObjectPath, blob: BlobId, state: State, conditions: &[(&str, &str)]) -> Request {
     let holders = ["10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"].map(|text| text.parse().expect("an address")).into();
     let conditions = Conditions::from_headers(conditions.iter().copied()).expect("conditions");
-    CatalogRequest::Commit(Commit { path: path.clone(), blob, state, holders, conditions })
+    Request::Version(VersionRequest::Commit(Commit {
+        path: path.clone(),
+        blob,
+        state,
+        holders,
+        conditions,
+        options: Default::default(),
+    }))
 }

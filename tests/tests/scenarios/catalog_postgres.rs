@@ -14,7 +14,8 @@ mod starting;
 mod tls;
 
 use lode_core::base::checksum::Checksum;
-use lode_core::catalog::{CatalogRequest, Commit, State, Stored};
+use lode_core::catalog::interface::{Commit, Request, VersionRequest};
+use lode_core::catalog::{State, Stored};
 use lode_core::http::conditions::Conditions;
 use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath};
 use lode_smol::catalog::PostgresCatalog;
@@ -33,10 +34,17 @@ fn path(key: &str) -> ObjectPath {
     ObjectPath { bucket: Bucket::objects(), key: key.parse().expect("a key") }
 }
 
-fn commit(path: &ObjectPath, blob: BlobId, conditions: &[(&str, &str)]) -> CatalogRequest {
+fn commit(path: &ObjectPath, blob: BlobId, conditions: &[(&str, &str)]) -> Request {
     let (content_type, metadata) = (Some("text/plain".parse().expect("a content type")), Metadata::default());
     let state = State::Object(Stored { size_bytes: 7, checksum: Checksum::new([7; 32]), content_type, metadata });
     let holders = ["10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"].map(|text| text.parse().expect("an address")).into();
     let conditions = Conditions::from_headers(conditions.iter().copied()).expect("conditions");
-    CatalogRequest::Commit(Commit { path: path.clone(), blob, state, holders, conditions })
+    Request::Version(VersionRequest::Commit(Commit {
+        path: path.clone(),
+        blob,
+        state,
+        holders,
+        conditions,
+        options: Default::default(),
+    }))
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::{fs, thread};
 
-use lode_core::catalog::CatalogRequest;
+use lode_core::catalog::interface::{BucketRequest, Request};
 use lode_smol::api::ApiServer;
 use lode_smol::api::s3::S3Endpoint;
 use lode_smol::base::shutdown::Shutdown;
@@ -56,10 +56,10 @@ fn buckets_with_host_names_have_rules_too() {
                  </CORSRule></CORSConfiguration>";
     let (name, value) = ("cors".parse().expect("a name"), Some(rules.parse().expect("a value")));
     for request in [
-        CatalogRequest::CreateBucket { bucket: bucket.clone() },
-        CatalogRequest::SetBucketSetting { bucket, name, value },
+        Request::Bucket(BucketRequest::Create { bucket: bucket.clone() }),
+        Request::Bucket(BucketRequest::SetSetting { bucket, name, value }),
     ] {
-        smol::block_on(catalog.ask(request)).expect("the catalog answers");
+        smol::block_on(catalog.execute(request)).expect("the catalog answers");
     }
     let any = || "127.0.0.1:0".parse().expect("an address");
     let key = RootKey::new("lode".to_owned(), "lode-secret".to_owned()).expect("a key");

@@ -3,7 +3,9 @@
 use std::sync::{Arc, Mutex};
 
 use futures::future::BoxFuture;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{self, Answer, BucketRequest};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 use lode_smol::api::ApiServer;
 use lode_smol::api::s3::S3Endpoint;
 use lode_smol::base::shutdown::Shutdown;
@@ -42,9 +44,13 @@ impl Catalog for Noting {
 fn a_put_of_any_size_asks_the_catalog_twice_and_a_completion_four_times() {
     let (folder, catalog, bus) = (Scratch::new(), Arc::new(Noting::default()), Arc::new(EmbeddedBus::new()));
     let (bucket, name) = (|| "photos".parse().expect("a bucket"), "policy".parse().expect("a name"));
-    let open = CatalogRequest::SetBucketSetting { bucket: bucket(), name, value: OPEN_TO_ALL.parse().ok() };
-    for request in [CatalogRequest::CreateBucket { bucket: bucket() }, open] {
-        smol::block_on(catalog.ask(request)).expect("the catalog answers");
+    let open = interface::Request::Bucket(BucketRequest::SetSetting {
+        bucket: bucket(),
+        name,
+        value: OPEN_TO_ALL.parse().ok(),
+    });
+    for request in [interface::Request::Bucket(BucketRequest::Create { bucket: bucket() }), open] {
+        smol::block_on(catalog.execute(request)).expect("the catalog answers");
     }
     let any_port = "127.0.0.1:0".parse().expect("an address");
     let endpoint = S3Endpoint::new(any_port, RootKey::random().expect("a key"));

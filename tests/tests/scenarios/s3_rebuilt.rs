@@ -5,8 +5,11 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use lode_core::catalog::BucketRecord;
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, ListAnswer, ListRequest, Request,
+};
 use lode_core::catalog::version_listing::{VersionPage, VersionQuery};
-use lode_core::catalog::{BucketRecord, CatalogAnswer, CatalogRequest};
 use lode_core::object::Bucket;
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::sqlite::SqliteCatalog;
@@ -28,8 +31,10 @@ type Listed = Vec<(Bucket, String, u64, bool, bool, bool)>;
 /// Reads all buckets, except the hidden ones, and their versions.
 fn read(catalog: &Path) -> (Vec<BucketRecord>, Listed) {
     let catalog = SqliteCatalog::open(catalog).expect("the catalog opens");
-    let ask = |request| smol::block_on(catalog.ask(request)).expect("the catalog answers");
-    let CatalogAnswer::BucketRecords(mut buckets) = ask(CatalogRequest::DescribeBuckets { bucket: None }) else {
+    let ask = |request| smol::block_on(catalog.execute(request)).expect("the catalog answers");
+    let Answer::Bucket(BucketAnswer::Records(mut buckets)) =
+        ask(Request::Bucket(BucketRequest::Describe { bucket: None }))
+    else {
         panic!("it tells buckets")
     };
     buckets.retain(|record| record.versioning.is_some());
@@ -37,8 +42,8 @@ fn read(catalog: &Path) -> (Vec<BucketRecord>, Listed) {
     for record in &buckets {
         let bucket = record.bucket.clone();
         let query = VersionQuery { bucket, prefix: String::new(), delimiter: None, after: None, limit: 1000 };
-        let CatalogAnswer::ListedVersions(Some(VersionPage { versions, .. })) =
-            ask(CatalogRequest::ListVersions(query))
+        let Answer::List(ListAnswer::Versions(Some(VersionPage { versions, .. }))) =
+            ask(Request::List(ListRequest::Versions(query)))
         else {
             panic!("it lists versions")
         };
@@ -463,9 +468,10 @@ fn nothing_counts_as_lost_if_an_upload_with_a_copied_part_was_completed_after_th
     assert!(lode::run(&["catalog", "backup", "--catalog", &url, &backup.display().to_string()]).status.success());
     let versions = |file: &Path| {
         let catalog = SqliteCatalog::open(file).expect("the catalog opens");
-        let all = smol::block_on(catalog.ask(CatalogRequest::Blobs { on: None, after: None, limit: 99 }));
+        let all =
+            smol::block_on(catalog.execute(Request::Blob(BlobRequest::List { on: None, after: None, limit: 99 })));
         catalog.close();
-        let Ok(CatalogAnswer::Blobs(all)) = all else { panic!("{all:?}") };
+        let Ok(Answer::Blob(BlobAnswer::Listed(all))) = all else { panic!("{all:?}") };
         all
     };
     let part = versions(&backup).into_iter().find(|held| held.path.key.as_str().starts_with(&id)).expect("a part");

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::WallTime;
-use lode_core::catalog::{CatalogRequest, HeldBlob, State, Stored, VersionRecord};
+use lode_core::catalog::interface::{RecoveryRequest, Request};
+use lode_core::catalog::{HeldBlob, State, Stored, VersionRecord};
 use lode_core::object::{BlobId, Bucket, ObjectPath, Version};
 use lode_smol::api::ApiServer;
 use lode_smol::base::shutdown::{Shutdown, ShutdownTrigger};
@@ -319,7 +320,7 @@ fn nothing_is_said_to_be_written_later_than_now() {
     let blob = BlobId::from_bytes([1; 16]);
     let record = VersionRecord { version: Version::FIRST, blob, state: State::Object(stored), written };
     let versions = vec![HeldBlob { path, record, holders: Vec::new(), retired: Vec::new() }];
-    smol::block_on(cluster.catalog.ask(CatalogRequest::Restore { versions })).unwrap();
+    smol::block_on(cluster.catalog.execute(Request::Recovery(RecoveryRequest::RestoreVersions { versions }))).unwrap();
     // Sometimes a second passes between the two times.
     wait::until_true(LIMIT, "an object that seems to be written just now", || {
         let head = cluster.curl("/objects/a", &["-I"]).expect(200);

@@ -21,8 +21,9 @@ use crate::api_server::messages::upkeep::RecodeOutcome;
 use crate::base::address::ServerAddress;
 use crate::base::id::{Incarnation, OperationId};
 use crate::base::time::{Instant, earliest};
-use crate::catalog::upkeep::{RepairStep, UpkeepAnswer, UpkeepRequest};
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::catalog::CatalogFailure;
+use crate::catalog::interface::{self, BlobRequest, BucketAnswer, BucketRequest, Request};
+use crate::catalog::upkeep::RepairStep;
 use crate::cluster::inventory::CommittedBlob;
 use crate::http::transfer::{CopyOutcome, RemoveOutcome, TransferFailure};
 use crate::object::BlobId;
@@ -34,7 +35,7 @@ const STRAGGLERS: Duration = Duration::from_millis(250);
 /// The answer to a request of a batch. Outcomes are in the order of its blobs.
 #[derive(Debug, Clone)]
 pub(super) enum Answer {
-    Catalogued(Result<CatalogAnswer, CatalogFailure>),
+    Catalogued(Result<interface::Answer, CatalogFailure>),
     Held(Result<Vec<BlobId>, TransferFailure>),
     Copied(Vec<CopyOutcome>),
     Recoded(RecodeOutcome),
@@ -134,10 +135,10 @@ impl Batch {
         context: &mut UpkeepContext<'_>,
     ) {
         match answer {
-            Answer::Catalogued(Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers)))) => {
+            Answer::Catalogued(Ok(interface::Answer::Repairs(answers))) => {
                 self.step(&blobs, ended, |repair, at| repair.catalog_answered(Ok(answers[at].clone()), context));
             }
-            Answer::Catalogued(Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings)))) => {
+            Answer::Catalogued(Ok(interface::Answer::Bucket(BucketAnswer::Redundancy(settings)))) => {
                 context.note_settings(settings);
                 self.step(&blobs, ended, |repair, _| repair.settings_read(context));
             }
@@ -188,7 +189,7 @@ impl Batch {
             sent(asked.iter().map(|(blob, _)| *blob).collect(), None, context.ask_catalog(task, request_of(asked, by)));
         }
         if !settings_for.is_empty() {
-            sent(settings_for, None, context.ask_catalog(task, CatalogRequest::Upkeep(UpkeepRequest::Redundancy)));
+            sent(settings_for, None, context.ask_catalog(task, Request::Bucket(BucketRequest::Redundancy)));
         }
         for (server, blobs) in questions {
             sent(ids(&blobs), Some(server.clone()), context.ask_held(task, server, blobs));
@@ -209,9 +210,9 @@ impl Batch {
 }
 
 /// A single step needs no transaction of several statements.
-fn request_of(steps: Vec<(BlobId, RepairStep)>, by: Incarnation) -> CatalogRequest {
+fn request_of(steps: Vec<(BlobId, RepairStep)>, by: Incarnation) -> Request {
     match <[_; 1]>::try_from(steps) {
-        Ok([(blob, step)]) => step.request(blob, by),
-        Err(steps) => CatalogRequest::Upkeep(UpkeepRequest::Repairs { by, steps }),
+        Ok([(blob, step)]) => Request::Blob(BlobRequest::for_step(step, blob, by)),
+        Err(steps) => Request::Blob(BlobRequest::Repairs { by, steps }),
     }
 }

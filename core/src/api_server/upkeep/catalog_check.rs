@@ -31,8 +31,10 @@ use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
+use crate::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, RecoveryAnswer, RecoveryRequest, Request, ServerAnswer, ServerRequest,
+};
 use crate::catalog::stale::CatalogId;
-use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::cluster::inventory::{InventoryPage, MAX_BLOBS_AT_A_TIME};
 use crate::http::transfer::TransferFailure;
 use crate::object::BlobId;
@@ -159,7 +161,7 @@ impl Task for CatalogCheck {
         let round = &mut self.round;
         round.catalog_fails = false;
         match (question, outcome) {
-            (Question::Compare { own, told }, Ok(CatalogAnswer::Compared(status))) => {
+            (Question::Compare { own, told }, Ok(Answer::Recovery(RecoveryAnswer::Compared(status)))) => {
                 if round.catalog.is_none() {
                     context.state.settings.hurry(context.now);
                 }
@@ -168,19 +170,21 @@ impl Task for CatalogCheck {
                 told.iter().for_each(|blob| _ = round.told.remove(blob));
             }
             // A rebuild registers the uploaders last, so a lost catalog is not asked for its versions again.
-            (Question::Uploaders, Ok(CatalogAnswer::Uploaders(uploaders))) if self.verdict == Verdict::Lost => {
+            (Question::Uploaders, Ok(Answer::Server(ServerAnswer::Uploaders(uploaders))))
+                if self.verdict == Verdict::Lost =>
+            {
                 round.next_question_at = context.now + POLL_LOST_EVERY;
                 if !uploaders.is_empty() {
                     self.begin_anew(context);
                 }
             }
-            (Question::Uploaders, Ok(CatalogAnswer::Uploaders(uploaders))) => {
+            (Question::Uploaders, Ok(Answer::Server(ServerAnswer::Uploaders(uploaders)))) => {
                 round.usage = if uploaders.is_empty() { Usage::WithoutUploaders } else { Usage::Used };
             }
-            (Question::Blobs, Ok(CatalogAnswer::Blobs(blobs))) => {
+            (Question::Blobs, Ok(Answer::Blob(BlobAnswer::Listed(blobs)))) => {
                 round.usage = if blobs.is_empty() { Usage::WithoutVersions } else { Usage::Used };
             }
-            (Question::Reading, Ok(CatalogAnswer::Reading(reading))) => {
+            (Question::Reading, Ok(Answer::Recovery(RecoveryAnswer::Reading(reading)))) => {
                 round.usage = if reading.is_none() { Usage::Unused } else { Usage::Used };
                 if round.usage == Usage::Unused && round.has_found_blobs {
                     self.verdict = Verdict::Lost;
@@ -348,11 +352,14 @@ impl CatalogCheck {
             Question::Compare { told, .. } => {
                 let commits = &context.state.last_commits;
                 let (catalog, own) = (commits.catalog(), commits.own());
-                CatalogRequest::Compare { catalog, commits: own.chain(told.iter().copied()).collect() }
+                Request::Recovery(RecoveryRequest::Compare {
+                    catalog,
+                    commits: own.chain(told.iter().copied()).collect(),
+                })
             }
-            Question::Uploaders => CatalogRequest::Uploaders,
-            Question::Blobs => CatalogRequest::Blobs { on: None, after: None, limit: 1 },
-            Question::Reading => CatalogRequest::Reading,
+            Question::Uploaders => Request::Server(ServerRequest::Uploaders),
+            Question::Blobs => Request::Blob(BlobRequest::List { on: None, after: None, limit: 1 }),
+            Question::Reading => Request::Recovery(RecoveryRequest::Reading),
         };
         self.round.question = Some((context.ask_catalog(Self::ID, what), question));
     }

@@ -20,7 +20,7 @@ use super::unlogged::may_lack_space;
 use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
-use crate::catalog::{CatalogAnswer, CatalogRequest};
+use crate::catalog::interface::{Answer, GarbageAnswer, GarbageRequest, Request};
 
 /// How many versions one request removes. Other writers may have to wait for it.
 const CLEARED_AT_A_TIME: usize = 500;
@@ -46,14 +46,14 @@ impl Task for Clearing {
             if let Some(time) = self.labelled_until.filter(|_| may_lack_space(context)) {
                 parts_after = parts_after.min(context.now - time);
             }
-            let clear = CatalogRequest::ClearLater { limit: CLEARED_AT_A_TIME, parts_after };
+            let clear = Request::Garbage(GarbageRequest::ClearLater { limit: CLEARED_AT_A_TIME, parts_after });
             context.ask_catalog(Self::ID, clear);
         }
     }
 
     fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let config = &context.state.config;
-        let has_more = matches!(outcome, Ok(CatalogAnswer::Cleared(true)));
+        let has_more = matches!(outcome, Ok(Answer::Garbage(GarbageAnswer::Cleared(true))));
         self.at = Some(context.now + if has_more { config.page_pause } else { config.garbage_every });
     }
 }

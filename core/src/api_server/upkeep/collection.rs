@@ -46,8 +46,11 @@ use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
+use crate::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, GarbageAnswer, GarbageRequest, RecoveryAnswer, Request,
+};
 use crate::catalog::stale::CatalogId;
-use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest, Garbage};
+use crate::catalog::{BlobOutcome, Garbage};
 use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
 use crate::http::transfer::RemoveOutcome;
 use crate::object::BlobId;
@@ -125,7 +128,7 @@ impl Task for Collection {
                     context.pass_begins(Duty::Collection, Duration::ZERO);
                 }
                 let (after, limit) = (self.after, context.state.config.page);
-                context.ask_catalog(Self::ID, CatalogRequest::Garbage { after, limit });
+                context.ask_catalog(Self::ID, Request::Garbage(GarbageRequest::List { after, limit }));
                 self.step = Step::Listing;
             }
             Goes::Forgetting => self.forget(context),
@@ -138,28 +141,30 @@ impl Task for Collection {
             return self.confirm_when_cleared(context);
         }
         match outcome {
-            Ok(CatalogAnswer::Garbage(page)) if page.is_empty() => {
+            Ok(Answer::Garbage(GarbageAnswer::Listed(page))) if page.is_empty() => {
                 if let Some(time) = self.labelled_until.take() {
                     context.tell(News::LabelledUntil(time));
                 }
                 self.forget(context);
             }
-            Ok(CatalogAnswer::Garbage(page)) => {
+            Ok(Answer::Garbage(GarbageAnswer::Listed(page))) => {
                 if page.len() >= context.state.config.page {
                     context.pass_advances(&Duty::Collection);
                 }
                 let blobs = BTreeSet::from_iter(page.iter().map(|garbage| garbage.blob)).into_iter().collect();
-                context.ask_catalog(Self::ID, CatalogRequest::Settle { blobs, held_on: None });
+                context.ask_catalog(Self::ID, Request::Blob(BlobRequest::Settle { blobs, held_on: None }));
                 self.step = Step::Checking { page };
             }
-            Ok(CatalogAnswer::Settled(outcomes)) => self.checked(&outcomes, context),
-            Ok(CatalogAnswer::Compared(status)) if !status.is_stale && self.catalog == Some(status.id) => {
+            Ok(Answer::Blob(BlobAnswer::Settled(outcomes))) => self.checked(&outcomes, context),
+            Ok(Answer::Recovery(RecoveryAnswer::Compared(status)))
+                if !status.is_stale && self.catalog == Some(status.id) =>
+            {
                 if let Step::Confirming(cleared) = &mut self.step {
                     let cleared = core::mem::take(cleared);
                     self.remove(cleared, context);
                 }
             }
-            Ok(CatalogAnswer::Forgotten(forgotten)) if forgotten >= FORGOTTEN_AT_A_TIME => {
+            Ok(Answer::Garbage(GarbageAnswer::Forgotten(forgotten))) if forgotten >= FORGOTTEN_AT_A_TIME => {
                 self.goes_on = Goes::Forgetting;
                 self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Normal) };
             }
@@ -301,7 +306,7 @@ impl Collection {
         let Step::Removing { removals, gone } = &mut self.step else { return };
         if removals.is_empty() {
             for (server, blobs) in core::mem::take(gone) {
-                context.tell_catalog(CatalogRequest::NoteRemoved { server, blobs });
+                context.tell_catalog(Request::Garbage(GarbageRequest::NoteRemoved { server, blobs }));
             }
             self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Normal) };
         }
@@ -309,7 +314,7 @@ impl Collection {
 
     fn forget(&mut self, context: &mut UpkeepContext<'_>) {
         let (garbage_age, limit) = (context.state.config.garbage_age, FORGOTTEN_AT_A_TIME);
-        context.ask_catalog(Self::ID, CatalogRequest::ForgetGarbage { garbage_age, limit });
+        context.ask_catalog(Self::ID, Request::Garbage(GarbageRequest::Forget { garbage_age, limit }));
         self.step = Step::Forgetting;
     }
 

@@ -17,8 +17,9 @@ use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, OperationIds};
 use crate::base::machine::Effects;
 use crate::base::time::Instant;
+use crate::catalog::CatalogFailure;
+use crate::catalog::interface::{RecoveryRequest, Request};
 use crate::catalog::stale::{CatalogId, MAX_SERVERS_AT_A_TIME};
-use crate::catalog::{CatalogFailure, CatalogRequest};
 use crate::cluster::config::ApiConfig;
 use crate::cluster::inventory::{CommittedBlob, InventoryQuery};
 use crate::cluster::membership::{Member, Membership, Trust};
@@ -54,7 +55,7 @@ impl<'a> UpkeepContext<'a> {
     }
 
     /// Sends a write of the copy check to the catalog. If it fails, the next copy check repeats it.
-    pub(super) fn write_for_check(&mut self, task: TaskId, what: CatalogRequest) {
+    pub(super) fn write_for_check(&mut self, task: TaskId, what: Request) {
         let ask = self.ask_catalog(task, what);
         self.state.check_writes.insert(ask);
     }
@@ -75,16 +76,16 @@ impl<'a> UpkeepContext<'a> {
     }
 
     /// Sends a request to the catalog, for which `task` waits.
-    pub(super) fn ask_catalog(&mut self, task: TaskId, what: CatalogRequest) -> OperationId {
+    pub(super) fn ask_catalog(&mut self, task: TaskId, what: Request) -> OperationId {
         let ask = self.await_for(task);
-        self.effects.push(VersionEffect::AskCatalog { ask, what }.into());
+        self.effects.push(VersionEffect::AskCatalog { ask, what: what.into() }.into());
         ask
     }
 
     /// Sends a request to the catalog without waiting for the answer.
-    pub(super) fn tell_catalog(&mut self, what: CatalogRequest) {
+    pub(super) fn tell_catalog(&mut self, what: Request) {
         let ask = self.ids.fresh();
-        self.effects.push(VersionEffect::AskCatalog { ask, what }.into());
+        self.effects.push(VersionEffect::AskCatalog { ask, what: what.into() }.into());
     }
 
     /// Makes a request like a client, for whose answer `task` waits.
@@ -170,7 +171,7 @@ impl<'a> UpkeepContext<'a> {
         // No task needs the answer, but the status in it must be seen.
         self.ask_catalog(
             TaskId("nobody"),
-            CatalogRequest::Compare { catalog: Some(id), commits: alloc::vec![id.as_entry()] },
+            Request::Recovery(RecoveryRequest::Compare { catalog: Some(id), commits: alloc::vec![id.as_entry()] }),
         );
     }
 

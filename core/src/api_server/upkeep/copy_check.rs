@@ -51,7 +51,7 @@ use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
-use crate::catalog::{CatalogAnswer, CatalogRequest};
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request};
 use crate::cluster::config::UpkeepConfig;
 use crate::cluster::membership::Membership;
 use crate::object::BlobId;
@@ -146,7 +146,7 @@ impl Task for CopyCheck {
         self.page_began = context.now;
         let (on, after) = scope.place();
         let limit = context.state.config.page;
-        context.ask_catalog(Self::ID, CatalogRequest::Blobs { on, after, limit });
+        context.ask_catalog(Self::ID, Request::Blob(BlobRequest::List { on, after, limit }));
         self.step = Step::Listing(scope);
     }
 
@@ -156,7 +156,7 @@ impl Task for CopyCheck {
             return;
         }
         if let Step::Asking(_, page) = &mut self.step {
-            if let Ok(CatalogAnswer::Blobs(listed)) = outcome {
+            if let Ok(Answer::Blob(BlobAnswer::Listed(listed))) = outcome {
                 for deleted in page.take_unlisted(&listed, listed.len() < context.state.config.page) {
                     self.censuses().for_each(|census| census.correct(deleted, None));
                 }
@@ -166,7 +166,7 @@ impl Task for CopyCheck {
         let until =
             if outcome.is_ok() { context.rest_after(self.page_began, Priority::Normal) } else { context.rested(true) };
         let Step::Listing(scope) = core::mem::replace(&mut self.step, Step::Resting { until }) else { return };
-        let Ok(CatalogAnswer::Blobs(mut blobs)) = outcome else { return self.agenda.failed(scope) };
+        let Ok(Answer::Blob(BlobAnswer::Listed(mut blobs))) = outcome else { return self.agenda.failed(scope) };
         context.state.uploaders.extend(blobs.iter().map(|held| held.record.blob.uploader()));
         let is_last = blobs.len() < context.state.config.page;
         if !is_last && matches!(scope, Scope::All(_) | Scope::On(..)) {
@@ -420,7 +420,10 @@ impl CopyCheck {
             return;
         }
         if let Some(after) = page.take_first_denied().map(BlobId::before) {
-            context.ask_catalog(Self::ID, CatalogRequest::Blobs { on: None, after, limit: context.state.config.page });
+            context.ask_catalog(
+                Self::ID,
+                Request::Blob(BlobRequest::List { on: None, after, limit: context.state.config.page }),
+            );
             return;
         }
         // Repairs must not run out of work.

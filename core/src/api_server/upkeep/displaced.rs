@@ -33,8 +33,9 @@ use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
+use crate::catalog::Garbage;
+use crate::catalog::interface::{Answer, GarbageRequest, RecoveryAnswer, Request};
 use crate::catalog::stale::CatalogId;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Garbage};
 use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
 use crate::http::transfer::RemoveOutcome;
 use crate::object::BlobId;
@@ -101,7 +102,10 @@ impl Task for Displaced {
         if self.note_at.take_if(|at| *at <= context.now).is_some() {
             for (server, blobs) in core::mem::take(&mut self.gone) {
                 for blobs in blobs.chunks(MAX_BLOBS_AT_A_TIME) {
-                    context.tell_catalog(CatalogRequest::NoteRemoved { server: server.clone(), blobs: blobs.to_vec() });
+                    context.tell_catalog(Request::Garbage(GarbageRequest::NoteRemoved {
+                        server: server.clone(),
+                        blobs: blobs.to_vec(),
+                    }));
                 }
             }
         }
@@ -119,7 +123,7 @@ impl Task for Displaced {
         }
         let confirming = core::mem::take(&mut self.confirming);
         let catalog = match outcome {
-            Ok(CatalogAnswer::Compared(status)) if !status.is_stale => status.id,
+            Ok(Answer::Recovery(RecoveryAnswer::Compared(status))) if !status.is_stale => status.id,
             _ => return,
         };
         let garbage = confirming.into_iter().filter(|named| named.by == Some(catalog)).map(|named| named.garbage);

@@ -8,7 +8,7 @@ use core::time::Duration;
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::Instant;
-use crate::catalog::CatalogRequest;
+use crate::catalog::interface::{RecoveryRequest, Request};
 use crate::catalog::stale::{COMMITS_PER_RUN, CatalogId, Reading};
 use crate::object::BlobId;
 
@@ -99,9 +99,9 @@ impl LastCommits {
     }
 
     /// Returns the request that asks the catalog whether it knows all of these commits.
-    pub(super) fn to_compare(&self) -> CatalogRequest {
+    pub(super) fn to_compare(&self) -> Request {
         let commits = self.own.iter().chain(&self.told).copied().collect();
-        CatalogRequest::Compare { catalog: self.catalog, commits }
+        Request::Recovery(RecoveryRequest::Compare { catalog: self.catalog, commits })
     }
 
     /// Whether a blob of this age may be a version that the catalog lacks, because this server was not read when the

@@ -43,13 +43,15 @@ use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, WallTime};
+use crate::catalog::interface::{
+    Answer, BucketAnswer, BucketRequest, CommitOptions, ListAnswer, ListRequest, Request, UploadAnswer, VersionAnswer,
+    VersionRequest,
+};
 use crate::catalog::listing::{Listed, Page};
 use crate::catalog::origins::OriginAnswer;
-use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::uploads::marker::Adoption;
 use crate::catalog::{
-    BucketSettings, CatalogAnswer, CatalogRequest, Found, LifecycleRequest, LifecycleTurn, State, UploadQuery,
-    UploadRecord, UploadRequest,
+    BucketSettings, Found, LifecycleRequest, LifecycleTurn, State, UploadQuery, UploadRecord, UploadRequest,
 };
 use crate::http::conditions::Conditions;
 use crate::http::refusal::Refusal;
@@ -136,7 +138,7 @@ impl Task for Lifecycles {
         let every = context.state.config.lifecycle_every;
         let Some(pass) = self.pass.as_mut().filter(|pass| context.now - pass.turn.0 < every / 2) else {
             let request = LifecycleRequest::TakeTurn { by: context.ids.incarnation(), lasting: every };
-            self.question = Some(context.ask_catalog(Lifecycles::ID, CatalogRequest::Lifecycle(request)));
+            self.question = Some(context.ask_catalog(Lifecycles::ID, Request::Lifecycle(request)));
             return;
         };
         match pass.next_question(context.state.config.page) {
@@ -153,13 +155,13 @@ impl Task for Lifecycles {
         // An answer to an earlier pass is ignored.
         let Some(job) = pass.running.remove(&ask) else { return };
         match (job, outcome) {
-            (Job::ReadSuccessor(candidate, _), Ok(CatalogAnswer::Found(found))) => {
+            (Job::ReadSuccessor(candidate, _), Ok(Answer::Version(VersionAnswer::Found(found)))) => {
                 if let (Some(Found { record, .. }), Status::Replaced { newer, .. }) = (found, candidate.status) {
                     let status = Status::Replaced { since: record.written, newer };
                     pass.add_if_due(Candidate { status, backdated: None, ..candidate }, context);
                 }
             }
-            (Job::ReadArrival(candidate), Ok(CatalogAnswer::Found(found))) => {
+            (Job::ReadArrival(candidate), Ok(Answer::Version(VersionAnswer::Found(found)))) => {
                 if let Some(Found { record, .. }) = found {
                     let start = record
                         .stored()
@@ -167,19 +169,19 @@ impl Task for Lifecycles {
                     pass.add_if_due(Candidate { lifecycle_start: Some(start), ..candidate }, context);
                 }
             }
-            (Job::ReadTags(candidate), Ok(CatalogAnswer::Found(found))) => {
+            (Job::ReadTags(candidate), Ok(Answer::Version(VersionAnswer::Found(found)))) => {
                 if pass.fits_tags(&candidate, found, context) {
                     pass.waiting.push_front(Job::Remove(candidate));
                 }
             }
             (Job::Adopt(adoption), Ok(answer)) => pass.waiting.extend(adoption.answered(answer).map(Job::Adopt)),
-            (Job::Remove(_), Ok(CatalogAnswer::Removed(removed))) => {
+            (Job::Remove(_), Ok(Answer::Version(VersionAnswer::Removed(removed)))) => {
                 let count = u64::from(removed.is_some());
                 pass.done.versions += count;
                 context.state.counters.versions_expired += count;
             }
             (Job::Abort(_), Ok(answer)) => {
-                let count = u64::from(answer == CatalogAnswer::Done);
+                let count = u64::from(answer == Answer::Done);
                 pass.done.uploads += count;
                 context.state.counters.uploads_expired += count;
             }
@@ -252,7 +254,7 @@ impl Lifecycles {
     fn answered_question(&mut self, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let (now, every) = (context.now, context.state.config.lifecycle_every);
         let Some(pass) = &mut self.pass else {
-            if let Ok(CatalogAnswer::LifecycleTurn(Some(turn))) = outcome {
+            if let Ok(Answer::LifecycleTurn(Some(turn))) = outcome {
                 self.pass = Some(Box::new(Pass::new(now, turn)));
                 self.go_on(context);
             } else {
@@ -261,23 +263,19 @@ impl Lifecycles {
             return;
         };
         match outcome {
-            Ok(CatalogAnswer::LifecycleTurn(Some(turn))) => pass.turn = (now, turn.now),
-            Ok(CatalogAnswer::BucketSettings(settings)) => pass.enter(settings),
-            Ok(CatalogAnswer::ListedTagged(page)) => {
+            Ok(Answer::LifecycleTurn(Some(turn))) => pass.turn = (now, turn.now),
+            Ok(Answer::Bucket(BucketAnswer::Settings(settings))) => pass.enter(settings),
+            Ok(Answer::List(ListAnswer::TaggedObjects(page))) => {
                 pass.read_bucket(page.map(|page| (page, Vec::new())), Visit::objects, context)
             }
-            Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Objects(page)))) => {
-                pass.read_bucket(Some(*page), Visit::objects, context)
-            }
-            Ok(CatalogAnswer::ListedVersions(page)) => {
+            Ok(Answer::Origins(OriginAnswer::Objects(page))) => pass.read_bucket(Some(*page), Visit::objects, context),
+            Ok(Answer::List(ListAnswer::Versions(page))) => {
                 pass.read_bucket(page.map(|page| (page, Vec::new())), Visit::versions, context)
             }
-            Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Listed(page)))) => {
-                pass.read_bucket(Some(*page), Visit::versions, context)
-            }
-            Ok(CatalogAnswer::Done) if pass.gives_up_origins() => {}
-            Ok(CatalogAnswer::Listed(page)) => pass.read_markers(page.unwrap_or_default()),
-            Ok(CatalogAnswer::Uploads(page)) => pass.read_uploads(page, context),
+            Ok(Answer::Origins(OriginAnswer::Listed(page))) => pass.read_bucket(Some(*page), Visit::versions, context),
+            Ok(Answer::Done) if pass.gives_up_origins() => {}
+            Ok(Answer::List(ListAnswer::Objects(page))) => pass.read_markers(page.unwrap_or_default()),
+            Ok(Answer::Upload(UploadAnswer::Listed(page))) => pass.read_uploads(page, context),
             Ok(_) | Err(_) => return self.end_pass(false, context),
         }
         self.go_on(context);
@@ -332,20 +330,22 @@ impl Pass {
     }
 
     /// What to ask the catalog next. `None` if everything was visited.
-    fn next_question(&mut self, limit: usize) -> Option<CatalogRequest> {
+    fn next_question(&mut self, limit: usize) -> Option<Request> {
         loop {
             self.place = match &self.place {
                 Place::Bucket(visit) if visit.is_over() => Place::BetweenBuckets,
                 // A user may have removed the rules to stop a long pass.
                 Place::Bucket(visit) if !visit.is_confirmed() => {
-                    return Some(CatalogRequest::BucketSettings { bucket: visit.bucket() });
+                    return Some(Request::Bucket(BucketRequest::Settings { bucket: visit.bucket() }));
                 }
                 Place::Bucket(visit) => return Some(visit.question(limit)),
                 Place::BetweenBuckets => match self.buckets.pop_front() {
-                    Some(bucket) => return Some(CatalogRequest::BucketSettings { bucket }),
+                    Some(bucket) => return Some(Request::Bucket(BucketRequest::Settings { bucket })),
                     None => Place::Markers(None),
                 },
-                Place::Markers(after) => return Some(CatalogRequest::ListUploads { after: after.clone(), limit }),
+                Place::Markers(after) => {
+                    return Some(Request::List(ListRequest::UploadMarkers { after: after.clone(), limit }));
+                }
                 Place::BetweenUploads => {
                     let (bucket, rules) = self.of_uploads.pop_first()?;
                     Place::Uploads(UploadQuery::new(bucket, "", limit), rules)
@@ -447,16 +447,16 @@ impl Pass {
             | Job::ReadArrival(Candidate { path, version, .. })
             | Job::ReadSuccessor(Candidate { path, .. }, version) => {
                 let (path, version) = (path.clone(), Some(*version));
-                context.ask_catalog(Lifecycles::ID, CatalogRequest::Read { path, version })
+                context.ask_catalog(Lifecycles::ID, Request::Version(VersionRequest::Read { path, version }))
             }
             Job::Remove(Candidate { path, written, content: Some(content), status: Status::Current, .. }) => {
-                let conditions =
-                    Conditions::only_for(*written, &content.s3_tag).caused_by(Cause::of(Source::Lifecycle));
+                let options = CommitOptions { cause: Some(Cause::of(Source::Lifecycle)), ..CommitOptions::default() };
+                let conditions = Conditions::only_for(*written, &content.s3_tag).carrying(options);
                 context.request(Lifecycles::ID, VersionOperation::MarkDeleted { path: path.clone(), conditions })
             }
             Job::Remove(Candidate { path, version, .. }) => {
                 let request = LifecycleRequest::RemoveHidden { path: path.clone(), version: *version };
-                context.ask_catalog(Lifecycles::ID, CatalogRequest::Lifecycle(request))
+                context.ask_catalog(Lifecycles::ID, Request::Lifecycle(request))
             }
             Job::ReadMarker(Listed { key, version, size_bytes, .. }) => {
                 let path = ObjectPath { bucket: Bucket::uploads(), key: key.clone() };

@@ -25,8 +25,10 @@ use core::time::Duration;
 
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
-use crate::catalog::upkeep::{LeaseRequest, Owners, UpkeepAnswer};
-use crate::catalog::{CatalogAnswer, CatalogRequest};
+use crate::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, RecoveryAnswer, RecoveryRequest, Request, ServerAnswer, ServerRequest,
+};
+use crate::catalog::upkeep::Owners;
 use crate::cluster::bus::BusMessage;
 use crate::cluster::wire::{DiskOwner, OwnerId};
 
@@ -164,40 +166,36 @@ impl Ownership {
     }
 
     /// Begins a round if one is due, and returns its first question. `is_alive` is told when a disk was last heard.
-    pub(super) fn wake(
-        &mut self,
-        now: Instant,
-        is_alive: impl Fn(&ServerAddress, Instant) -> bool,
-    ) -> Option<CatalogRequest> {
+    pub(super) fn wake(&mut self, now: Instant, is_alive: impl Fn(&ServerAddress, Instant) -> bool) -> Option<Request> {
         self.next_deadline().filter(|at| *at <= now)?;
         self.others.retain(|server, other| is_alive(server, other.heard));
         Some(self.ask(Question::Id))
     }
 
     /// Takes the catalog's answer, which is `None` if it has failed. Returns the next question of the round.
-    pub(super) fn catalog_answered(&mut self, now: Instant, answer: Option<CatalogAnswer>) -> Option<CatalogRequest> {
+    pub(super) fn catalog_answered(&mut self, now: Instant, answer: Option<Answer>) -> Option<Request> {
         let next = match (self.question.take()?, answer) {
-            (Question::Id, Some(CatalogAnswer::Compared(status))) => {
+            (Question::Id, Some(Answer::Recovery(RecoveryAnswer::Compared(status)))) => {
                 self.current = status.id.as_owner();
                 self.own.ids.extend(self.current);
                 Some(Question::Uploaders)
             }
-            (Question::Uploaders, Some(CatalogAnswer::Uploaders(all))) => {
+            (Question::Uploaders, Some(Answer::Server(ServerAnswer::Uploaders(all)))) => {
                 Some(Question::Owners { has_uploaders: !all.is_empty(), sent: self.own.clone() })
             }
-            (Question::Owners { has_uploaders, sent }, Some(CatalogAnswer::Upkeep(UpkeepAnswer::Owners(before)))) => {
+            (Question::Owners { has_uploaders, sent }, Some(Answer::Server(ServerAnswer::Owners(before)))) => {
                 self.is_upgrade |= has_uploaders && before.ids.is_empty();
                 self.own.add(&before);
                 self.saved.insert(sent).add(&before);
                 Some(Question::Reading { has_uploaders })
             }
-            (Question::Reading { has_uploaders }, Some(CatalogAnswer::Reading(reading))) => {
+            (Question::Reading { has_uploaders }, Some(Answer::Recovery(RecoveryAnswer::Reading(reading)))) => {
                 self.is_catalog_unused = !has_uploaders && reading.is_none();
                 let read = reading.iter().flat_map(|reading| &reading.servers);
                 self.own.ids.extend(read.filter_map(|server| Some(self.others.get(server)?.owner)));
                 self.unjudged().cloned().map(Question::CopiesOn)
             }
-            (Question::CopiesOn(server), Some(CatalogAnswer::Blobs(listed))) => {
+            (Question::CopiesOn(server), Some(Answer::Blob(BlobAnswer::Listed(listed)))) => {
                 if let Some(other) = self.others.get_mut(&server) {
                     other.is_judged = true;
                     self.own.ids.extend(listed.first().filter(|_| self.is_upgrade).map(|_| other.owner));
@@ -234,13 +232,15 @@ impl Ownership {
         changes
     }
 
-    fn ask(&mut self, question: Question) -> CatalogRequest {
+    fn ask(&mut self, question: Question) -> Request {
         match self.question.insert(question) {
-            Question::Id => CatalogRequest::Compare { catalog: None, commits: Vec::new() },
-            Question::Uploaders => CatalogRequest::Uploaders,
-            Question::Owners { sent, .. } => LeaseRequest::AddOwners(sent.clone()).into(),
-            Question::Reading { .. } => CatalogRequest::Reading,
-            Question::CopiesOn(server) => CatalogRequest::Blobs { on: Some(server.clone()), after: None, limit: 1 },
+            Question::Id => Request::Recovery(RecoveryRequest::Compare { catalog: None, commits: Vec::new() }),
+            Question::Uploaders => Request::Server(ServerRequest::Uploaders),
+            Question::Owners { sent, .. } => Request::Server(ServerRequest::AddOwners(sent.clone())),
+            Question::Reading { .. } => Request::Recovery(RecoveryRequest::Reading),
+            Question::CopiesOn(server) => {
+                Request::Blob(BlobRequest::List { on: Some(server.clone()), after: None, limit: 1 })
+            }
         }
     }
 }

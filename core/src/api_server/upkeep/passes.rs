@@ -16,8 +16,8 @@ use super::task::{CatalogOutcome, Task};
 use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
-use crate::catalog::CatalogAnswer;
-use crate::catalog::upkeep::{LeaseAnswer, LeaseRequest, PassResult, UpkeepAnswer};
+use crate::catalog::interface::{Answer, Request, TaskAnswer, TaskRequest};
+use crate::catalog::upkeep::{LeaseAnswer, PassResult};
 
 /// How long a lease lasts at most, and so how long the death of its holder delays the work.
 const LONGEST_LEASE: Duration = Duration::from_secs(15);
@@ -79,7 +79,11 @@ impl UpkeepContext<'_> {
         if let Some(Pass { began, view: Some(view), .. }) = self.state.leases.passes.remove(duty) {
             let result =
                 findings.map(|findings| PassResult { view, took: self.now - began, findings: findings.to_string() });
-            self.tell_catalog(LeaseRequest::Release { task: duty.name(), by: self.ids.incarnation(), result }.into());
+            self.tell_catalog(Request::Task(TaskRequest::ReleaseLease {
+                task: duty.name(),
+                by: self.ids.incarnation(),
+                result,
+            }));
         }
     }
 
@@ -91,11 +95,8 @@ impl UpkeepContext<'_> {
         let duty = duty.clone();
         pass.ask = None;
         next_at.get_or_insert(again_at);
-        let answer = if let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Lease(answer))) = outcome {
-            answer
-        } else {
-            LeaseAnswer::Proceed
-        };
+        let answer =
+            if let Ok(Answer::Task(TaskAnswer::Lease(answer))) = outcome { answer } else { LeaseAnswer::Proceed };
         let turn = match (answer, pass.is_waiting) {
             (LeaseAnswer::Proceed, false) | (LeaseAnswer::Wait, true) => return None,
             (LeaseAnswer::Proceed, true) => {
@@ -121,8 +122,8 @@ impl UpkeepContext<'_> {
     fn ask_for_lease(&mut self, duty: &Duty, view: u64) {
         let Some(mut pass) = self.state.leases.passes.remove(duty) else { return };
         let (by, lasting, max_age) = (self.ids.incarnation(), self.lease_lasts(), self.now - pass.needed_since);
-        let take = LeaseRequest::Take { task: duty.name(), by, lasting, view, max_age };
-        pass.ask = Some(self.ask_catalog(Passes::ID, take.into()));
+        let take = Request::Task(TaskRequest::TakeLease { task: duty.name(), by, lasting, view, max_age });
+        pass.ask = Some(self.ask_catalog(Passes::ID, take));
         pass.view.get_or_insert(view);
         self.state.leases.passes.insert(duty.clone(), pass);
     }

@@ -10,8 +10,7 @@ use crate::api_server::probe::probe;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
-use crate::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
-use crate::catalog::{CatalogAnswer, CatalogRequest};
+use crate::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request, ServerAnswer, ServerRequest};
 
 /// Maximum number of data servers in a report. The others follow when these have recovered or are gone.
 const MOST: usize = 1000;
@@ -80,7 +79,7 @@ impl Task for SickReports {
         (agreement.next_at, agreement.last_at) = (None, context.now);
         agreement.reported.clone_from(&servers);
         let (by, lasting) = (context.ids.incarnation(), agreement.report_lasts());
-        context.ask_catalog(Self::ID, CatalogRequest::ReportSick { by, servers, lasting });
+        context.ask_catalog(Self::ID, Request::Server(ServerRequest::ReportSick { by, servers, lasting }));
     }
 
     /// The catalog has returned the reports of all API servers. If it has failed, what was known stays.
@@ -88,7 +87,7 @@ impl Task for SickReports {
         let (now, own) = (context.now, context.ids.incarnation());
         let agreement = &mut context.state.agreement;
         agreement.next_at = Some(now + agreement.pause());
-        let Ok(CatalogAnswer::SickReports(reports)) = outcome else { return };
+        let Ok(Answer::Server(ServerAnswer::SickReports(reports))) = outcome else { return };
         let has_others = reports.iter().any(|report| report.by != own);
         agreement.alone_since = if has_others { None } else { agreement.alone_since.or(Some(now)) };
         let mut reporters: BTreeMap<ServerAddress, usize> = BTreeMap::new();
@@ -130,13 +129,13 @@ impl Task for SettingsPoll {
             context.tell(News::SettingsChanged);
         }
         if context.state.settings.begins_to_ask(context.now) {
-            context.ask_catalog(Self::ID, CatalogRequest::Upkeep(UpkeepRequest::Redundancy));
+            context.ask_catalog(Self::ID, Request::Bucket(BucketRequest::Redundancy));
         }
     }
 
     fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let settings = match outcome {
-            Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings))) => Some(settings),
+            Ok(Answer::Bucket(BucketAnswer::Redundancy(settings))) => Some(settings),
             Ok(_) | Err(_) => None,
         };
         context.state.settings.answered(context.now, settings);

@@ -37,8 +37,9 @@ use crate::api_server::pending::TaskId;
 use crate::api_server::readiness::Sharing;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
-use crate::catalog::upkeep::{LeaseRequest, MoveProgress, UpkeepAnswer};
-use crate::catalog::{CatalogAnswer, CatalogRequest, HeldBlob};
+use crate::catalog::HeldBlob;
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, TaskAnswer, TaskRequest};
+use crate::catalog::upkeep::MoveProgress;
 use crate::object::BlobId;
 use crate::redundancy::placement::balance::{Aim, Balance};
 
@@ -133,7 +134,7 @@ impl Task for Rebalance {
             && let Step::Choosing { page_at, .. } = &mut self.step
         {
             (*page_at, self.is_listing) = (context.now, true);
-            context.ask_catalog(Self::ID, CatalogRequest::Blobs { on: None, after: self.pass.after, limit });
+            context.ask_catalog(Self::ID, Request::Blob(BlobRequest::List { on: None, after: self.pass.after, limit }));
         }
     }
 
@@ -168,8 +169,9 @@ impl Task for Rebalance {
         let left_bytes = left_bytes.map(|bytes| bytes.saturating_add(context.state.queue.bytes_to_move()));
         let progress = left_bytes.map(|left_bytes| MoveProgress { moved_bytes: self.moved_bytes, left_bytes });
         self.measured = Some(measured);
-        let request = LeaseRequest::Rebalance { by: context.ids.incarnation(), lasting: LEASE_LASTS, progress };
-        self.poll = Some(context.ask_catalog(Self::ID, request.into()));
+        let request =
+            Request::Task(TaskRequest::Rebalance { by: context.ids.incarnation(), lasting: LEASE_LASTS, progress });
+        self.poll = Some(context.ask_catalog(Self::ID, request));
     }
 
     /// When to ask for the next page.
@@ -303,7 +305,7 @@ impl Rebalance {
             return;
         }
         self.poll_at = Some(context.now + POLL_EVERY);
-        let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Rebalancing { is_paused, holder })) = *outcome else {
+        let Ok(Answer::Task(TaskAnswer::Rebalancing { is_paused, holder })) = *outcome else {
             return self.interrupt(&mut context.state.queue);
         };
         if self.is_paused && !is_paused {
@@ -331,7 +333,7 @@ impl Rebalance {
     fn listed(&mut self, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         self.is_listing = false;
         let Step::Choosing { balance, page_at, halfway_bytes } = &mut self.step else { return };
-        let Ok(CatalogAnswer::Blobs(page)) = outcome else {
+        let Ok(Answer::Blob(BlobAnswer::Listed(page))) = outcome else {
             *page_at = context.rested(true);
             return;
         };

@@ -62,8 +62,9 @@ use super::need::{BlobCopies, Need};
 use super::plan::Evidence;
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
+use crate::catalog::CatalogFailure;
+use crate::catalog::interface::{Answer, BlobAnswer};
 use crate::catalog::upkeep::RepairStep;
-use crate::catalog::{CatalogAnswer, CatalogFailure};
 use crate::cluster::inventory::CommittedBlob;
 use crate::http::transfer::{CopyOutcome, RemoveOutcome, TransferFailure};
 use crate::object::BlobId;
@@ -248,25 +249,25 @@ impl Repair {
     /// The catalog has answered.
     pub(super) fn catalog_answered(
         &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
+        outcome: Result<Answer, CatalogFailure>,
         context: &mut UpkeepContext<'_>,
     ) -> Progress {
         match (&self.step, outcome) {
-            (Step::Claiming, Ok(CatalogAnswer::Claimed(Some(copies)))) => {
+            (Step::Claiming, Ok(Answer::Blob(BlobAnswer::Claimed(Some(copies))))) => {
                 self.what.is_planned |= has_shards(copies.holders.iter().chain(&copies.retired));
                 self.known.are_noted(copies, |entry| context.live(&Holder::of(entry).server).is_some());
                 let mut asked = self.known.worth_asking();
                 asked.retain(|entry| context.is_asked(&Holder::of(entry).server));
                 self.ask(asked, context)
             }
-            (Step::Claiming, Ok(CatalogAnswer::Claimed(None))) => Progress::Over(Next::SeeWhetherOthersDid),
-            (Step::Noting, Ok(CatalogAnswer::Done)) => self.go_on(context),
-            (Step::Retiring { server }, Ok(CatalogAnswer::Retired(true))) => {
+            (Step::Claiming, Ok(Answer::Blob(BlobAnswer::Claimed(None)))) => Progress::Over(Next::SeeWhetherOthersDid),
+            (Step::Noting, Ok(Answer::Done)) => self.go_on(context),
+            (Step::Retiring { server }, Ok(Answer::Blob(BlobAnswer::Retired(true)))) => {
                 let server = server.clone();
                 self.known.is_retired(server.clone());
                 self.remove(server, context)
             }
-            (Step::Retiring { .. }, Ok(CatalogAnswer::Retired(false))) => self.ends(AGAIN, context),
+            (Step::Retiring { .. }, Ok(Answer::Blob(BlobAnswer::Retired(false)))) => self.ends(AGAIN, context),
             (_, Err(_)) => self.ends(AGAIN, context),
             (
                 Step::Claiming

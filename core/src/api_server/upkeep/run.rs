@@ -17,9 +17,8 @@ use super::task::{CatalogOutcome, Task};
 use crate::api_server::pending::TaskId;
 use crate::base::id::{Incarnation, OperationId, RequestId};
 use crate::base::time::Instant;
-use crate::catalog::CatalogAnswer;
+use crate::catalog::interface::{Answer, RunAnswer};
 use crate::catalog::runs::{BlobRange, Lease, RESERVED_IDS, RunRequest};
-use crate::catalog::upkeep::UpkeepAnswer;
 use crate::object::{BlobId, CommitProof};
 
 const PERIOD: Duration = Duration::from_secs(10);
@@ -63,7 +62,7 @@ impl Task for Run {
     fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let takes_lease = self.asking.take() == Some(true);
         self.has_read = true;
-        let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Runs(leases))) = outcome else {
+        let Ok(Answer::Run(RunAnswer::Leases(leases))) = outcome else {
             // Other runs may not reach the catalog either.
             self.seen.clear();
             self.had_lease |= takes_lease;

@@ -29,9 +29,9 @@ use super::task::{CatalogOutcome, Task};
 use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, RecoveryAnswer, Request, RunAnswer};
 use crate::catalog::runs::{BlobRange, Lease, RunRequest};
-use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest, Found, HeldBlob};
+use crate::catalog::{BlobOutcome, Found, HeldBlob};
 use crate::object::BlobId;
 
 /// Further doubts are left to the copy check.
@@ -84,10 +84,11 @@ impl Task for Settling {
     }
 
     fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
-        use CatalogAnswer::{Blobs, Compared, Settled, Upkeep};
         match (core::mem::take(&mut self.step), context.if_checked(outcome)) {
-            (Step::Confirming, Ok(Compared(status))) if !status.is_stale => self.begin(context),
-            (Step::Judging(doubts), Ok(Settled(outcomes))) => {
+            (Step::Confirming, Ok(Answer::Recovery(RecoveryAnswer::Compared(status)))) if !status.is_stale => {
+                self.begin(context)
+            }
+            (Step::Judging(doubts), Ok(Answer::Blob(BlobAnswer::Settled(outcomes)))) => {
                 for doubt in &doubts {
                     self.doubts.remove(doubt);
                 }
@@ -97,14 +98,18 @@ impl Task for Settling {
                     }
                 }
             }
-            (Step::Closing(lease), Ok(Upkeep(UpkeepAnswer::Runs(leases)))) if leases.contains(&lease) => {
+            (Step::Closing(lease), Ok(Answer::Run(RunAnswer::Leases(leases)))) if leases.contains(&lease) => {
                 let closed = Lease { is_closed: true, ..lease };
                 self.ask(Step::Fencing(closed), RunRequest::Fence(lease.ids.last()).into(), context);
             }
-            (Step::Fencing(lease), Ok(Upkeep(UpkeepAnswer::Fenced))) => self.list(lease, lease.ids, context),
-            (Step::Listing(lease, ids), Ok(Blobs(page))) => self.listed(lease, ids, &page, context),
-            (Step::Voiding(lease, rest), Ok(Upkeep(UpkeepAnswer::Voided(Some(_))))) => self.go_on(lease, rest, context),
-            (Step::Fencing(lease), Ok(CatalogAnswer::Done)) => self.go_on(lease, None, context),
+            (Step::Fencing(lease), Ok(Answer::Run(RunAnswer::Fenced))) => self.list(lease, lease.ids, context),
+            (Step::Listing(lease, ids), Ok(Answer::Blob(BlobAnswer::Listed(page)))) => {
+                self.listed(lease, ids, &page, context)
+            }
+            (Step::Voiding(lease, rest), Ok(Answer::Run(RunAnswer::Voided(Some(_))))) => {
+                self.go_on(lease, rest, context)
+            }
+            (Step::Fencing(lease), Ok(Answer::Done)) => self.go_on(lease, None, context),
             (Step::Closing(_) | Step::Forgetting, Ok(_)) => {}
             (
                 Step::Resting
@@ -157,11 +162,15 @@ impl Settling {
         let due = self.doubts.iter().take_while(|(at, _)| *at <= context.now);
         let doubts: Vec<_> = due.take(context.state.config.page).copied().collect();
         let blobs = BTreeSet::from_iter(doubts.iter().map(|(_, blob)| *blob)).into_iter().collect();
-        self.ask(Step::Judging(doubts), CatalogRequest::Settle { blobs, held_on: None }, context);
+        self.ask(Step::Judging(doubts), Request::Blob(BlobRequest::Settle { blobs, held_on: None }), context);
     }
 
     fn list(&mut self, lease: Lease, ids: BlobRange, context: &mut UpkeepContext<'_>) {
-        let list = CatalogRequest::Blobs { on: None, after: ids.first().before(), limit: context.state.config.page };
+        let list = Request::Blob(BlobRequest::List {
+            on: None,
+            after: ids.first().before(),
+            limit: context.state.config.page,
+        });
         self.ask(Step::Listing(lease, ids), list, context);
     }
 
@@ -219,7 +228,7 @@ impl Settling {
         }
     }
 
-    fn ask(&mut self, step: Step, what: CatalogRequest, context: &mut UpkeepContext<'_>) {
+    fn ask(&mut self, step: Step, what: Request, context: &mut UpkeepContext<'_>) {
         context.ask_catalog(Self::ID, what);
         self.step = step;
     }

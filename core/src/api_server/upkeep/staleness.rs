@@ -39,8 +39,8 @@ use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
+use crate::catalog::interface::{Answer, RecoveryAnswer, RecoveryRequest, Request, ServerAnswer, ServerRequest};
 use crate::catalog::stale::{CatalogId, CatalogStatus, HeldVersion};
-use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::cluster::inventory::FullPage;
 use crate::http::transfer::TransferFailure;
 use crate::object::BlobId;
@@ -98,7 +98,7 @@ impl Task for Staleness {
         }
         let Some(status) = self.status else { return self.compare(None, context) };
         if self.learned != Some(status.id) {
-            context.ask_catalog(Self::ID, CatalogRequest::Reading);
+            context.ask_catalog(Self::ID, Request::Recovery(RecoveryRequest::Reading));
             self.step = Step::Learning { catalog: status.id };
             return;
         }
@@ -121,7 +121,7 @@ impl Task for Staleness {
 
     fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         match (self.step.clone(), outcome) {
-            (Step::Comparing { server }, Ok(CatalogAnswer::Compared(_))) => {
+            (Step::Comparing { server }, Ok(Answer::Recovery(RecoveryAnswer::Compared(_)))) => {
                 if let Some(server) = server {
                     Self::was_heard(&server, context);
                 }
@@ -129,7 +129,7 @@ impl Task for Staleness {
                 self.step = Step::Resting { until: context.now };
             }
             (Step::Learning { catalog }, Ok(answer)) => self.learn(catalog, answer, context),
-            (Step::Checking { server, next }, Ok(CatalogAnswer::Compared(status))) => {
+            (Step::Checking { server, next }, Ok(Answer::Recovery(RecoveryAnswer::Compared(status)))) => {
                 // If the catalog is stale, the rest of the list is not needed until it was reconciled.
                 self.is_checked(&server, next.filter(|_| !status.is_stale), context);
             }
@@ -269,7 +269,7 @@ impl Staleness {
             return self.is_checked(&server, next, context);
         }
         // The uploaders are those of the learned id. If the catalog has another one by now, the commits prove nothing.
-        context.ask_catalog(Self::ID, CatalogRequest::Compare { catalog: self.learned, commits });
+        context.ask_catalog(Self::ID, Request::Recovery(RecoveryRequest::Compare { catalog: self.learned, commits }));
         self.step = Step::Checking { server, next };
     }
 
@@ -287,20 +287,20 @@ impl Staleness {
         if versions.is_empty() {
             return self.is_checked(&server, next, context);
         }
-        context.ask_catalog(Self::ID, CatalogRequest::CompareVersions { versions });
+        context.ask_catalog(Self::ID, Request::Recovery(RecoveryRequest::CompareVersions { versions }));
         self.step = Step::Checking { server, next };
     }
 
     /// Asks for the reading of the catalog, its former ids and its uploaders, in this order and as far as they are needed.
-    fn learn(&mut self, catalog: CatalogId, answer: CatalogAnswer, context: &mut UpkeepContext<'_>) {
+    fn learn(&mut self, catalog: CatalogId, answer: Answer, context: &mut UpkeepContext<'_>) {
         let commits = &mut context.state.last_commits;
-        let next = if let CatalogAnswer::Reading(reading) = answer {
+        let next = if let Answer::Recovery(RecoveryAnswer::Reading(reading)) = answer {
             commits.reading = reading.map(|reading| (reading, context.now));
-            commits.reading.is_some().then_some(CatalogRequest::FormerIds)
-        } else if let CatalogAnswer::FormerIds(ids) = answer {
+            commits.reading.is_some().then_some(Request::Recovery(RecoveryRequest::FormerIds))
+        } else if let Answer::Recovery(RecoveryAnswer::FormerIds(ids)) = answer {
             commits.former_ids = ids.into_iter().collect();
-            (!commits.former_ids.is_empty()).then_some(CatalogRequest::Uploaders)
-        } else if let CatalogAnswer::Uploaders(uploaders) = answer {
+            (!commits.former_ids.is_empty()).then_some(Request::Server(ServerRequest::Uploaders))
+        } else if let Answer::Server(ServerAnswer::Uploaders(uploaders)) = answer {
             commits.registered = uploaders.into_iter().collect();
             None
         } else {

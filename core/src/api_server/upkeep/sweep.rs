@@ -59,8 +59,9 @@ use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::{Incarnation, OperationId};
 use crate::base::time::Instant;
+use crate::catalog::BlobOutcome;
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, ServerAnswer, ServerRequest};
 use crate::catalog::stale::CatalogId;
-use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest};
 use crate::cluster::inventory::{FullPage, InventoryEntry, InventoryPage};
 use crate::http::transfer::TransferFailure;
 use crate::object::BlobId;
@@ -169,7 +170,7 @@ impl Task for Sweep {
             self.uploaders = None;
             self.uploaders_asked_at = context.now;
             let uploader = context.ids.incarnation();
-            context.ask_catalog(Self::ID, CatalogRequest::Register { uploader });
+            context.ask_catalog(Self::ID, Request::Server(ServerRequest::Register { uploader }));
             self.step = Step::Registering;
             return;
         }
@@ -206,11 +207,11 @@ impl Task for Sweep {
             return self.inquired(verdict, context);
         }
         match (core::mem::replace(&mut self.step, Step::Resting { until: context.rested(true) }), outcome) {
-            (Step::Settling { holder, rest }, Ok(CatalogAnswer::Settled(outcomes))) => {
+            (Step::Settling { holder, rest }, Ok(Answer::Blob(BlobAnswer::Settled(outcomes)))) => {
                 self.protect_forgotten_versions(&holder, outcomes, context);
                 self.settle(holder.server, rest, context);
             }
-            (Step::Judging { server, blobs, after, next }, Ok(CatalogAnswer::Settled(outcomes))) => {
+            (Step::Judging { server, blobs, after, next }, Ok(Answer::Blob(BlobAnswer::Settled(outcomes)))) => {
                 let kept = outcomes.iter().filter(|(_, outcome)| matches!(outcome, BlobOutcome::Kept(_)));
                 self.versions = kept.map(|(blob, _)| *blob).collect();
                 let stored =
@@ -235,7 +236,7 @@ impl Task for Sweep {
                 context.list_versions(Self::ID, server.clone(), after);
                 self.step = Step::Inquiring { server, inquiry: Inquiry::new(unknown, next), known };
             }
-            (_, Ok(CatalogAnswer::Uploaders(uploaders))) => {
+            (_, Ok(Answer::Server(ServerAnswer::Uploaders(uploaders)))) => {
                 self.uploaders = Some(uploaders.into_iter().collect());
                 self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Low) };
             }
@@ -375,7 +376,10 @@ impl Sweep {
         }
         // Settling them without a holder prevents a later commit, but does not have them collected.
         let whole: BTreeSet<_> = blobs.iter().map(|entry| entry.blob.split_shard().0).collect();
-        context.ask_catalog(Self::ID, CatalogRequest::Settle { blobs: whole.into_iter().collect(), held_on: None });
+        context.ask_catalog(
+            Self::ID,
+            Request::Blob(BlobRequest::Settle { blobs: whole.into_iter().collect(), held_on: None }),
+        );
         self.step = Step::Judging { server, blobs, after, next: page.next };
     }
 
@@ -438,7 +442,8 @@ impl Sweep {
         };
         let holder = Holder { server, shard };
         let held_on = Some(holder.entry());
-        context.ask_catalog(Self::ID, CatalogRequest::Settle { blobs: blobs.into_iter().collect(), held_on });
+        context
+            .ask_catalog(Self::ID, Request::Blob(BlobRequest::Settle { blobs: blobs.into_iter().collect(), held_on }));
         self.step = Step::Settling { holder, rest };
     }
 
@@ -464,11 +469,11 @@ impl Sweep {
     ) {
         for (blob, outcome) in outcomes {
             if matches!(outcome, BlobOutcome::Condemned | BlobOutcome::Forgotten) && self.versions.contains(&blob) {
-                context.tell_catalog(CatalogRequest::NoteHolders {
+                context.tell_catalog(Request::Blob(BlobRequest::NoteHolders {
                     blob,
                     held: Vec::new(),
                     gone: alloc::vec![holder.entry()],
-                });
+                }));
             }
         }
     }

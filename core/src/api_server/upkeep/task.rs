@@ -11,9 +11,10 @@ use crate::api_server::messages::upkeep::UpkeepInput;
 use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
-use crate::catalog::{CatalogAnswer, CatalogFailure};
+use crate::catalog::CatalogFailure;
+use crate::catalog::interface::Answer;
 
-pub(super) type CatalogOutcome = Result<CatalogAnswer, CatalogFailure>;
+pub(super) type CatalogOutcome = Result<Answer, CatalogFailure>;
 
 /// A task leaves out what it does not need. Each call does a limited amount of work.
 pub(super) trait Task {

@@ -32,7 +32,7 @@ use crate::api_server::messages::upkeep::UpkeepInput;
 use crate::api_server::pending::{Pending, TaskId};
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
-use crate::catalog::CatalogAnswer;
+use crate::catalog::interface::{Answer, RecoveryAnswer};
 use crate::cluster::config::UpkeepConfig;
 
 /// Makes the struct and all that goes through its fields. Each request of a client asks for the deadline, so there is no `dyn`.
@@ -126,7 +126,7 @@ impl Tasks {
     ) {
         let (before, was_lost) = (self.staleness.status(), self.catalog.verdict() == Verdict::Lost);
         match &outcome {
-            Ok(CatalogAnswer::Compared(status)) => self.staleness.stands(ask, *status, context),
+            Ok(Answer::Recovery(RecoveryAnswer::Compared(status))) => self.staleness.stands(ask, *status, context),
             Ok(_) => {}
             Err(failure) => context.note_error(task, alloc::format!("{failure}")),
         }

@@ -9,7 +9,7 @@ use super::task::{CatalogOutcome, Task};
 use super::throttle::least_period;
 use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
-use crate::catalog::CatalogRequest;
+use crate::catalog::interface::{GarbageRequest, Request};
 use crate::object::ObjectPath;
 
 #[derive(Debug, Clone, Default)]
@@ -29,7 +29,7 @@ impl Task for Tombstones {
             let (config, copies) = (&context.state.config, self.blobs.saturating_mul(context.most_holders() as u64));
             let delay = least_period(copies).saturating_sub(config.garbage_age).saturating_mul(2);
             let (paths, age) = (core::mem::take(&mut self.paths), config.tombstone_age().saturating_add(delay));
-            context.write_for_check(Self::ID, CatalogRequest::ExpireTombstones { paths, age });
+            context.write_for_check(Self::ID, Request::Garbage(GarbageRequest::ExpireTombstones { paths, age }));
         }
     }
 

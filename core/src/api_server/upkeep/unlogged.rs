@@ -9,10 +9,10 @@ use super::context::UpkeepContext;
 use super::state::LogBacklog;
 use super::task::CatalogOutcome;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{self, Change, ChangeRequest, Subject};
+use crate::catalog::changes::{self, Change, Subject};
+use crate::catalog::interface::{Answer, ChangeLogRequest, Request};
 use crate::catalog::uploads::OfUpload;
 use crate::catalog::uploads::id::UploadId;
-use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::object::{BlobId, Bucket, ObjectPath, Version};
 
 /// How many marks one request lists.
@@ -25,15 +25,15 @@ const LOG_GIVEN_UP_AFTER: Duration = Duration::from_secs(60 * 60);
 const UNLISTED_MARKS_AGE: Duration = Duration::from_secs(60);
 
 /// Lists the first marks. Those of buckets sort first.
-pub(super) const fn of_buckets() -> CatalogRequest {
-    CatalogRequest::Changes(ChangeRequest::List { only_marked: true, after: None, limit: PAGE })
+pub(super) const fn of_buckets() -> Request {
+    Request::ChangeLog(ChangeLogRequest::List { only_marked: true, after: None, limit: PAGE })
 }
 
 /// Lists the marks of removals, uploads and versions. It skips those of kept versions, of which there can be very many.
-pub(super) fn of_keys() -> CatalogRequest {
+pub(super) fn of_keys() -> Request {
     let blob = BlobId::from_bytes([0; 16]);
     let before_all = Subject::Removal { path: changes::path(), version: Version::FIRST, blob, written: None };
-    CatalogRequest::Changes(ChangeRequest::List { only_marked: true, after: Some(before_all), limit: PAGE })
+    Request::ChangeLog(ChangeLogRequest::List { only_marked: true, after: Some(before_all), limit: PAGE })
 }
 
 /// Whether the log may need the very space that a removal frees.
@@ -58,7 +58,7 @@ pub(super) struct Unlogged {
 impl Unlogged {
     pub(super) fn add(&mut self, outcome: CatalogOutcome) {
         self.is_incomplete |= outcome.is_err();
-        let Ok(CatalogAnswer::Changes(page)) = outcome else { return };
+        let Ok(Answer::ChangeLog(page)) = outcome else { return };
         for (place, Change { subject, revision }) in page.changes.into_iter().enumerate() {
             match subject {
                 Subject::Removal { path, blob, .. } => {

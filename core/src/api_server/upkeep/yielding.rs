@@ -15,8 +15,8 @@ use super::state::UpkeepState;
 use super::task::CatalogOutcome;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
-use crate::catalog::CatalogAnswer;
-use crate::catalog::upkeep::{LeaseAnswer, LeaseRequest, UpkeepAnswer};
+use crate::catalog::interface::{Answer, Request, TaskAnswer, TaskRequest};
+use crate::catalog::upkeep::LeaseAnswer;
 
 const ASK_EVERY: Duration = Duration::from_secs(1);
 const LEASE_LASTS: Duration = Duration::from_secs(5);
@@ -83,8 +83,14 @@ impl Yielding {
         let has_clients = context.now < context.state.throttle.clients_expected_until();
         let wants_it = has_clients && !self.is_failing && context.state.queue.has_repairs();
         let (by, lasting) = (context.ids.incarnation(), if wants_it { LEASE_LASTS } else { Duration::ZERO });
-        let take = LeaseRequest::Take { task: REPAIRS.0.into(), by, lasting, view: 0, max_age: Duration::ZERO };
-        self.ask = Some(context.ask_catalog(REPAIRS, take.into()));
+        let take = Request::Task(TaskRequest::TakeLease {
+            task: REPAIRS.0.into(),
+            by,
+            lasting,
+            view: 0,
+            max_age: Duration::ZERO,
+        });
+        self.ask = Some(context.ask_catalog(REPAIRS, take));
     }
 
     /// Ignores all answers but that about the lease.
@@ -92,7 +98,7 @@ impl Yielding {
         if self.ask.take_if(|own| *own == ask).is_none() {
             return;
         }
-        let is_taken = matches!(outcome, Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Lease(LeaseAnswer::Wait))));
+        let is_taken = matches!(outcome, Ok(Answer::Task(TaskAnswer::Lease(LeaseAnswer::Wait))));
         if self.is_deferring && !is_taken {
             self.rest_until = context.now;
         }

@@ -22,7 +22,10 @@ use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
 use crate::base::address::ServerAddress;
 use crate::base::id::RequestId;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Garbage};
+use crate::catalog::interface::{
+    Answer, ListAnswer, ListRequest, RecoveryAnswer, Request, VersionAnswer, VersionRequest,
+};
+use crate::catalog::{CatalogFailure, Garbage};
 use crate::http::transfer::RemoveOutcome;
 use crate::object::{ObjectPath, Version};
 
@@ -54,7 +57,10 @@ impl Clearing {
         garbage: Vec<Garbage>,
         context: &mut Context<'_>,
     ) -> Self {
-        context.ask_catalog(request, CatalogRequest::Versions { path: path.clone(), before: Some(version), limit: 1 });
+        context.ask_catalog(
+            request,
+            Request::List(ListRequest::VersionsOfKey { path: path.clone(), before: Some(version), limit: 1 }),
+        );
         // The tombstone must stay as long as the object's copies do. These are unknown if the answer to the commit was lost, and
         // an object that an undo window keeps comes without them.
         let is_needed = garbage.is_empty() || garbage.iter().any(|deleted| deleted.holders.is_empty());
@@ -89,15 +95,11 @@ impl Clearing {
     }
 
     /// The catalog has answered.
-    pub(super) fn catalog_answered(
-        &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
-        context: &mut Context<'_>,
-    ) {
+    pub(super) fn catalog_answered(&mut self, outcome: Result<Answer, CatalogFailure>, context: &mut Context<'_>) {
         match outcome {
-            Ok(CatalogAnswer::Versions(older)) => self.is_needed |= !older.is_empty(),
-            Ok(CatalogAnswer::Compared(status)) if !status.is_stale => self.remove(context),
-            Ok(CatalogAnswer::Removed(garbage)) => {
+            Ok(Answer::List(ListAnswer::VersionsOfKey(older))) => self.is_needed |= !older.is_empty(),
+            Ok(Answer::Recovery(RecoveryAnswer::Compared(status))) if !status.is_stale => self.remove(context),
+            Ok(Answer::Version(VersionAnswer::Removed(garbage))) => {
                 // The disks may still have an earlier version, whose removal has failed.
                 if let Some(tombstone) = garbage {
                     context.remove_garbage_once_logged(tombstone);
@@ -120,7 +122,7 @@ impl Clearing {
         // The answer to this request ends the task in any case.
         (self.awaited, self.is_needed) = (1, true);
         let (path, version) = (self.path.clone(), self.version);
-        context.ask_catalog(self.request, CatalogRequest::RemoveVersion { path, version });
+        context.ask_catalog(self.request, Request::Version(VersionRequest::Remove { path, version }));
     }
 
     fn answer(&self, context: &mut Context<'_>) {

@@ -6,7 +6,8 @@ use super::super::messages::versions::VersionEffect;
 use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, RequestId};
 use crate::catalog::changes::Watched;
-use crate::catalog::{BucketLock, CatalogFailure, CatalogRequest, Garbage, UploadRequest, history};
+use crate::catalog::interface::{BlobRequest, BucketRequest, Request, ServerRequest, VersionRequest};
+use crate::catalog::{BucketLock, CatalogFailure, Garbage, UploadRequest, history};
 use crate::http::refusal::Refusal;
 use crate::object::BlobId;
 use crate::redundancy::erasure::Holder;
@@ -31,21 +32,21 @@ pub(super) fn refusal_of_read(failure: CatalogFailure) -> Refusal {
 impl Context<'_> {
     /// Sends a request to the catalog. The client's request waits for the answer. A write is held back unless the catalog
     /// is known to be up to date.
-    pub(in crate::api_server) fn ask_catalog(&mut self, request: RequestId, what: CatalogRequest) {
+    pub(in crate::api_server) fn ask_catalog(&mut self, request: RequestId, what: Request) {
         let ask = self.await_for(request);
         let is_stopped = self.catalog_refusal().is_some_and(|refusal| stops(&refusal, &what));
-        let may_be_lost = || self.upkeep.as_ref().is_some_and(|upkeep| upkeep.holds(self.now, false));
+        let may_be_lost = || self.upkeep.as_ref().is_some_and(|upkeep| upkeep.holds(self.now, || false));
         if is_stopped || (may_be_lost() && stops(&Refusal::LostCatalog, &what)) {
             self.deferred.writes.push((ask, what));
         } else {
-            self.effects.push(VersionEffect::AskCatalog { ask, what }.into());
+            self.effects.push(VersionEffect::AskCatalog { ask, what: what.into() }.into());
         }
     }
 
     /// Sends a request to the catalog without waiting for the answer.
-    pub(super) fn tell_catalog(&mut self, what: CatalogRequest) {
+    pub(super) fn tell_catalog(&mut self, what: Request) {
         let ask = self.ids.fresh();
-        self.effects.push(VersionEffect::AskCatalog { ask, what }.into());
+        self.effects.push(VersionEffect::AskCatalog { ask, what: what.into() }.into());
     }
 
     /// Removes a copy or shard that does not count. If that fails, it is found later as garbage.
@@ -79,29 +80,30 @@ impl Context<'_> {
 }
 
 /// Whether this error of the catalog keeps a running request from asking it that.
-pub(in crate::api_server) fn stops(refusal: &Refusal, what: &CatalogRequest) -> bool {
+pub(in crate::api_server) fn stops(refusal: &Refusal, what: &Request) -> bool {
     // An empty catalog with an uploader no longer looks lost. And it would call a blob condemned that is a version.
-    let relies_on_it = matches!(what, CatalogRequest::Register { .. } | CatalogRequest::Settle { .. });
+    let relies_on_it =
+        matches!(what, Request::Server(ServerRequest::Register { .. }) | Request::Blob(BlobRequest::Settle { .. }));
     // A key or a setting in an empty catalog would survive the recovery.
-    relies_on_it || changes_objects(what) || (*refusal == Refusal::LostCatalog && Watched::of(what).is_some())
+    relies_on_it || changes_objects(what) || (*refusal == Refusal::LostCatalog && Watched::new(what).is_some())
 }
 
 /// Like [`is_write`](super::is_write), for a request to the catalog. Keys and most settings are left out: it must always be possible to revoke
 /// access.
-pub(super) fn changes_objects(what: &CatalogRequest) -> bool {
-    let (what, _) = history::unwrapped(what);
+pub(super) fn changes_objects(what: &Request) -> bool {
+    let what = what.without_cause();
     matches!(
         what,
-        CatalogRequest::Commit(_)
-            | CatalogRequest::CommitMarker(_)
-            | CatalogRequest::ShareBlob { .. }
-            | CatalogRequest::RemoveVersion { .. }
-            | CatalogRequest::CreateBucket { .. }
-            | CatalogRequest::DeleteBucket { .. }
-            | CatalogRequest::Lock(_)
-            | CatalogRequest::Upload(UploadRequest::Begin(_) | UploadRequest::End { .. })
-            | CatalogRequest::ChangeProperty { .. }
-            | CatalogRequest::SetVersioning { .. }
-    ) || matches!(what, CatalogRequest::SetBucketSetting { name, .. } if BucketLock::is_setting(name))
+        Request::Version(
+            VersionRequest::Commit(_)
+                | VersionRequest::CommitMarker(_)
+                | VersionRequest::ShareBlob { .. }
+                | VersionRequest::Remove { .. }
+        ) | Request::Bucket(BucketRequest::Create { .. } | BucketRequest::Delete { .. })
+            | Request::Lock(_)
+            | Request::Upload(UploadRequest::Begin(_) | UploadRequest::End { .. })
+            | Request::Version(VersionRequest::ChangeProperty { .. })
+            | Request::Bucket(BucketRequest::SetVersioning { .. })
+    ) || matches!(what, Request::Bucket(BucketRequest::SetSetting { name, .. }) if BucketLock::is_setting(name))
         || history::is_change(what)
 }

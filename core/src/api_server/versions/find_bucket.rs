@@ -16,8 +16,9 @@ use super::super::messages::versions::NewVersion;
 use super::context::refusal_of_read;
 use super::put::PutVersion;
 use crate::base::id::RequestId;
+use crate::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request};
 use crate::catalog::share::SHARES;
-use crate::catalog::{BucketRecord, CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::catalog::{BucketRecord, CatalogFailure};
 use crate::http::conditions::Conditions;
 use crate::http::refusal::Refusal;
 use crate::object::{Bucket, ObjectPath, Properties, PropertiesError, Version};
@@ -121,18 +122,18 @@ impl Write {
 impl FindBucket {
     /// Starts by asking the catalog for the bucket.
     pub(in super::super) fn begin(request: RequestId, write: Write, context: &mut Context<'_>) -> Self {
-        context.ask_catalog(request, CatalogRequest::DescribeBuckets { bucket: Some(write.bucket().clone()) });
+        context.ask_catalog(request, Request::Bucket(BucketRequest::Describe { bucket: Some(write.bucket().clone()) }));
         Self { request, write }
     }
 
     /// The catalog has answered. Returns the started write, unless the request is refused.
     pub(in super::super) fn catalog_answered(
         &self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
+        outcome: Result<Answer, CatalogFailure>,
         context: &mut Context<'_>,
     ) -> Option<PutVersion> {
         let refusal = match outcome {
-            Ok(CatalogAnswer::BucketRecords(buckets)) => match buckets.into_iter().next() {
+            Ok(Answer::Bucket(BucketAnswer::Records(buckets))) => match buckets.into_iter().next() {
                 Some(bucket) => match self.write_to(&bucket) {
                     Ok(write) => return Some(write.begin(self.request, context)),
                     Err(refusal) => refusal,

@@ -53,7 +53,8 @@ use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
 use crate::base::id::{OperationId, RequestId};
 use crate::base::time::Instant;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Found, State};
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, VersionAnswer, VersionRequest};
+use crate::catalog::{CatalogFailure, Found, State};
 use crate::cluster::membership::Trust;
 use crate::http::range::ByteRange;
 use crate::http::refusal::Refusal;
@@ -172,7 +173,7 @@ impl GetVersion {
     /// The catalog has answered.
     pub(in super::super) fn catalog_answered(
         &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
+        outcome: Result<Answer, CatalogFailure>,
         context: &mut Context<'_>,
     ) {
         if let Some(sending) = &mut self.sending {
@@ -186,7 +187,7 @@ impl GetVersion {
         }
         if let Some(sending) = self.sending.as_ref().filter(|sending| sending.head.is_none()) {
             let entries = match outcome {
-                Ok(CatalogAnswer::Blobs(blobs)) => sending.entries_in(blobs),
+                Ok(Answer::Blob(BlobAnswer::Listed(blobs))) => sending.entries_in(blobs),
                 // This was asked before the body began.
                 Ok(_) => return,
                 Err(_) => None,
@@ -194,16 +195,16 @@ impl GetVersion {
             return self.reread(entries.unwrap_or_default(), context);
         }
         match outcome {
-            Ok(CatalogAnswer::Found(Some(found))) => {
+            Ok(Answer::Version(VersionAnswer::Found(Some(found)))) => {
                 if self.sending.as_ref().is_some_and(|sending| sending.blob == found.record.blob) {
                     self.reread(found.holders, context);
                 } else {
                     self.found(found, context);
                 }
             }
-            Ok(CatalogAnswer::Found(None)) => self.is_missing(context),
+            Ok(Answer::Version(VersionAnswer::Found(None))) => self.is_missing(context),
             // This was asked during a wait that is over.
-            Ok(CatalogAnswer::Blobs(_)) => {}
+            Ok(Answer::Blob(BlobAnswer::Listed(_))) => {}
             Err(failure) => self.refuse(refusal_of_read(failure), context),
             Ok(_) => unreachable!("the answer of the catalog fits the request"),
         }
@@ -305,7 +306,7 @@ impl GetVersion {
 
     fn read(&self, context: &mut Context<'_>) {
         let (path, version) = (self.path.clone(), self.version);
-        context.ask_catalog(self.request, CatalogRequest::Read { path, version });
+        context.ask_catalog(self.request, Request::Version(VersionRequest::Read { path, version }));
     }
 
     fn is_missing(&mut self, context: &mut Context<'_>) {
@@ -534,6 +535,6 @@ fn note_corrections(sending: &Sending, context: &mut Context<'_>) {
         if !gone.is_empty() {
             context.look_at_blob(sending.blob);
         }
-        context.tell_catalog(CatalogRequest::NoteHolders { blob: sending.blob, held, gone });
+        context.tell_catalog(Request::Blob(BlobRequest::NoteHolders { blob: sending.blob, held, gone }));
     }
 }

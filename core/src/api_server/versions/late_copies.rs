@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 
 use super::super::context::Context;
 use super::super::pending::LateCopy;
-use crate::catalog::CatalogRequest;
+use crate::catalog::interface::{BlobRequest, Request};
 use crate::http::transfer::UploadOutcome;
 use crate::redundancy::erasure::Holder;
 
@@ -32,7 +32,7 @@ impl LateCopy {
                 context.look_at_blob(blob);
             }
             let held = alloc::vec![entry];
-            return context.tell_catalog(CatalogRequest::NoteHolders { blob, held, gone: Vec::new() });
+            return context.tell_catalog(Request::Blob(BlobRequest::NoteHolders { blob, held, gone: Vec::new() }));
         }
         if committed.is_none() {
             return context.remove_copy(blob, entry);

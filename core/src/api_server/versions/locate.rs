@@ -26,7 +26,8 @@ use super::context::refusal_of_read;
 use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
 use crate::base::id::{OperationId, RequestId};
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Found, State};
+use crate::catalog::interface::{Answer, Request, VersionAnswer, VersionRequest};
+use crate::catalog::{CatalogFailure, Found, State};
 use crate::cluster::locate::{Collect, Holder, LocateOutcome};
 use crate::http::refusal::Refusal;
 use crate::object::{BlobId, ObjectPath};
@@ -78,12 +79,12 @@ impl LocateVersion {
     /// The catalog has answered.
     pub(in super::super) fn catalog_answered(
         &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
+        outcome: Result<Answer, CatalogFailure>,
         context: &mut Context<'_>,
     ) {
         match outcome {
-            Ok(CatalogAnswer::Found(Some(found))) => self.found(found, context),
-            Ok(CatalogAnswer::Found(None)) => context.refuse(self.request, Refusal::NotFound),
+            Ok(Answer::Version(VersionAnswer::Found(Some(found)))) => self.found(found, context),
+            Ok(Answer::Version(VersionAnswer::Found(None))) => context.refuse(self.request, Refusal::NotFound),
             Err(failure) => context.refuse(self.request, refusal_of_read(failure)),
             Ok(_) => unreachable!("the answer of the catalog fits the request"),
         }
@@ -115,7 +116,10 @@ impl LocateVersion {
     }
 
     fn read(&self, context: &mut Context<'_>) {
-        context.ask_catalog(self.request, CatalogRequest::Read { path: self.path.clone(), version: None });
+        context.ask_catalog(
+            self.request,
+            Request::Version(VersionRequest::Read { path: self.path.clone(), version: None }),
+        );
     }
 
     fn found(&mut self, Found { record, holders }: Found, context: &mut Context<'_>) {

@@ -61,10 +61,12 @@ use super::context::{refusal_of, refusal_of_read};
 use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, RequestId};
 use crate::base::time::Instant;
-use crate::catalog::share::SHARES;
-use crate::catalog::{
-    BlobOutcome, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Found, State, Stored, Written,
+use crate::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, Commit, CommitOptions, ListAnswer, ListRequest, Request, ServerAnswer,
+    VersionAnswer, VersionRequest,
 };
+use crate::catalog::share::SHARES;
+use crate::catalog::{BlobOutcome, CatalogFailure, Found, State, Stored, Written};
 use crate::http::conditions::{Access, Conditions, Current, Evaluated};
 use crate::http::refusal::Refusal;
 use crate::http::transfer::RemoveOutcome;
@@ -80,6 +82,7 @@ pub(in super::super) struct PutVersion {
     request: RequestId,
     description: Description,
     conditions: Conditions,
+    options: CommitOptions,
     /// Whether a tombstone is written even if there is no object.
     marks: bool,
     /// The version that gets this blob in the place of its own, if no new one is written.
@@ -175,10 +178,11 @@ impl PutVersion {
     fn new(
         request: RequestId,
         description: Description,
-        conditions: Conditions,
+        mut conditions: Conditions,
         declared_bytes: Option<u64>,
         context: &mut Context<'_>,
     ) -> Self {
+        let options = conditions.take_commit_options();
         let blob = BlobId::numbered(context.ids.incarnation(), 0);
         let (uploads, resendable, state) = (BTreeMap::new(), true, Progress::Judging);
         let marks = false;
@@ -186,6 +190,7 @@ impl PutVersion {
             request,
             description,
             conditions,
+            options,
             marks,
             shares: None,
             declared_bytes,
@@ -204,7 +209,10 @@ impl PutVersion {
     }
 
     fn read(&self, context: &mut Context<'_>) {
-        context.ask_catalog(self.request, CatalogRequest::Read { path: self.description.path.clone(), version: None });
+        context.ask_catalog(
+            self.request,
+            Request::Version(VersionRequest::Read { path: self.description.path.clone(), version: None }),
+        );
     }
 
     fn judge(&mut self, found: Option<Found>, context: &mut Context<'_>) {
@@ -240,7 +248,7 @@ impl PutVersion {
     /// The catalog has answered.
     pub(in super::super) fn catalog_answered(
         &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
+        outcome: Result<Answer, CatalogFailure>,
         context: &mut Context<'_>,
     ) {
         if let Progress::Clearing(clearing) = &mut self.state {
@@ -248,8 +256,8 @@ impl PutVersion {
         }
         match (&self.state, outcome) {
             (Progress::Acknowledging(step), outcome) => self.step_answered(*step, outcome, context),
-            (Progress::Judging, Ok(CatalogAnswer::Found(found))) => self.judge(found, context),
-            (Progress::Registering, Ok(CatalogAnswer::Uploaders(_))) => {
+            (Progress::Judging, Ok(Answer::Version(VersionAnswer::Found(found)))) => self.judge(found, context),
+            (Progress::Registering, Ok(Answer::Server(ServerAnswer::Uploaders(_)))) => {
                 context.note_registered();
                 self.send(context);
             }
@@ -257,24 +265,24 @@ impl PutVersion {
             (Progress::Judging | Progress::Registering, Err(failure)) => {
                 context.refuse(self.request, refusal_of_read(failure));
             }
-            (Progress::Committing(durable), Ok(CatalogAnswer::Written(written))) => {
+            (Progress::Committing(durable), Ok(Answer::Version(VersionAnswer::Written(written)))) => {
                 let durable = durable.clone();
                 self.written(durable, written, context);
             }
-            (Progress::Committing(_), Ok(CatalogAnswer::PreconditionFailed)) => {
+            (Progress::Committing(_), Ok(Answer::PreconditionFailed)) => {
                 self.not_written(Refusal::PreconditionFailed, context);
             }
-            (Progress::Committing(_), Ok(CatalogAnswer::NoSuchBucket)) => {
+            (Progress::Committing(_), Ok(Answer::NoSuchBucket)) => {
                 self.not_written(Refusal::NoSuchBucket, context);
             }
-            (Progress::Committing(_), Ok(CatalogAnswer::NoSuchUpload)) => {
+            (Progress::Committing(_), Ok(Answer::NoSuchUpload)) => {
                 self.not_written(Refusal::NoSuchUpload, context);
             }
-            (Progress::Committing(_), Ok(CatalogAnswer::NothingToDelete)) => {
+            (Progress::Committing(_), Ok(Answer::Version(VersionAnswer::NothingToDelete))) => {
                 self.abandon_blob(context);
                 self.read_latest(context);
             }
-            (Progress::Committing(_), Ok(CatalogAnswer::Condemned)) => {
+            (Progress::Committing(_), Ok(Answer::Version(VersionAnswer::Condemned))) => {
                 context.blob_is_condemned(self.blob);
                 self.not_written(Refusal::UploadTooOld, context);
             }
@@ -286,10 +294,12 @@ impl PutVersion {
             }
             (Progress::Committing(durable), Err(CatalogFailure::Unknown { .. })) => {
                 self.state = Progress::Settling(durable.clone());
-                context
-                    .ask_catalog(self.request, CatalogRequest::Settle { blobs: alloc::vec![self.blob], held_on: None });
+                context.ask_catalog(
+                    self.request,
+                    Request::Blob(BlobRequest::Settle { blobs: alloc::vec![self.blob], held_on: None }),
+                );
             }
-            (Progress::Settling(durable), Ok(CatalogAnswer::Settled(outcomes))) => {
+            (Progress::Settling(durable), Ok(Answer::Blob(BlobAnswer::Settled(outcomes)))) => {
                 let durable = durable.clone();
                 match outcomes.first() {
                     Some((_, BlobOutcome::Kept(version) | BlobOutcome::Gone(version))) => {
@@ -305,12 +315,13 @@ impl PutVersion {
                     Some((_, BlobOutcome::Condemned)) | None => {
                         self.state = Progress::Verifying;
                         let path = self.description.path.clone();
-                        let versions = CatalogRequest::Versions { path, before: None, limit: VERIFIED_VERSIONS };
+                        let versions =
+                            Request::List(ListRequest::VersionsOfKey { path, before: None, limit: VERIFIED_VERSIONS });
                         context.ask_catalog(self.request, versions);
                     }
                 }
             }
-            (Progress::Verifying, Ok(CatalogAnswer::Versions(records))) => {
+            (Progress::Verifying, Ok(Answer::List(ListAnswer::VersionsOfKey(records)))) => {
                 if records.iter().any(|record| record.blob == self.blob) {
                     // The sweep reports the damage.
                     let reason = "the catalog has the new version, but does not find its blob".into();
@@ -358,13 +369,14 @@ impl PutVersion {
         let mut holders = self.entries(&durable.holders);
         holders.sort();
         let conditions = self.conditions.clone();
-        let commit = Commit { path, blob: self.blob, state, holders, conditions };
+        let options = self.options.clone();
+        let commit = Commit { path, blob: self.blob, state, holders, conditions, options };
         self.state = Progress::Committing(durable);
         self.catalog_asked_at = context.now;
         let what = match self.shares {
-            Some(version) => CatalogRequest::ShareBlob { manifest: commit, version },
-            None if self.marks => CatalogRequest::CommitMarker(commit),
-            None => CatalogRequest::Commit(commit),
+            Some(version) => Request::Version(VersionRequest::ShareBlob { manifest: commit, version }),
+            None if self.marks => Request::Version(VersionRequest::CommitMarker(commit)),
+            None => Request::Version(VersionRequest::Commit(commit)),
         };
         context.ask_catalog(self.request, what);
     }

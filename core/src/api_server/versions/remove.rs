@@ -19,7 +19,8 @@ use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
 use super::context::{refusal_of, refusal_of_read};
 use crate::base::id::RequestId;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::catalog::CatalogFailure;
+use crate::catalog::interface::{Answer, Request, VersionAnswer, VersionRequest};
 use crate::http::refusal::Refusal;
 use crate::object::{ObjectPath, Version};
 
@@ -29,7 +30,7 @@ pub(in super::super) struct RemoveVersion {
     request: RequestId,
     path: ObjectPath,
     /// What the catalog is asked once the version is found.
-    removal: CatalogRequest,
+    removal: Request,
     state: Progress,
 }
 
@@ -47,26 +48,31 @@ impl RemoveVersion {
         request: RequestId,
         path: ObjectPath,
         version: Version,
-        removal: CatalogRequest,
+        removal: Request,
         context: &mut Context<'_>,
     ) -> Self {
-        context.ask_catalog(request, CatalogRequest::Read { path: path.clone(), version: Some(version) });
+        context.ask_catalog(
+            request,
+            Request::Version(VersionRequest::Read { path: path.clone(), version: Some(version) }),
+        );
         Self { request, path, removal, state: Progress::Reading }
     }
 
     /// The catalog has answered.
     pub(in super::super) fn catalog_answered(
         &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
+        outcome: Result<Answer, CatalogFailure>,
         context: &mut Context<'_>,
     ) {
         match (self.state, outcome) {
-            (Progress::Reading, Ok(CatalogAnswer::Found(Some(_)))) => self.ask(Progress::Asking, context),
-            (Progress::Reading, Ok(CatalogAnswer::Found(None)))
-            | (Progress::Asking, Ok(CatalogAnswer::Removed(None))) => {
+            (Progress::Reading, Ok(Answer::Version(VersionAnswer::Found(Some(_))))) => {
+                self.ask(Progress::Asking, context)
+            }
+            (Progress::Reading, Ok(Answer::Version(VersionAnswer::Found(None))))
+            | (Progress::Asking, Ok(Answer::Version(VersionAnswer::Removed(None)))) => {
                 context.refuse(self.request, Refusal::NoSuchVersion);
             }
-            (Progress::Asking | Progress::AskingAgain, Ok(CatalogAnswer::Removed(Some(garbage)))) => {
+            (Progress::Asking | Progress::AskingAgain, Ok(Answer::Version(VersionAnswer::Removed(Some(garbage))))) => {
                 // No client knows the numbers in a hidden bucket.
                 if self.path.bucket.is_hidden() {
                     context.remove_garbage(garbage);
@@ -75,10 +81,10 @@ impl RemoveVersion {
                 }
                 context.respond(self.request, VersionResponse::Removed);
             }
-            (Progress::Asking | Progress::AskingAgain, Ok(CatalogAnswer::Locked)) => {
+            (Progress::Asking | Progress::AskingAgain, Ok(Answer::Locked)) => {
                 context.refuse(self.request, Refusal::Locked);
             }
-            (Progress::AskingAgain, Ok(CatalogAnswer::Removed(None))) => {
+            (Progress::AskingAgain, Ok(Answer::Version(VersionAnswer::Removed(None)))) => {
                 context.respond(self.request, VersionResponse::Removed);
             }
             (Progress::Asking, Err(CatalogFailure::Unknown { .. })) => self.ask(Progress::AskingAgain, context),

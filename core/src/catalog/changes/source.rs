@@ -9,9 +9,10 @@ use futures_util::future::{BoxFuture, try_join_all};
 use super::{Change, ChangePage, Entry, Fact, LoggedIdentity, LoggedKey, Subject};
 use crate::auth::access_key::AccessKey;
 use crate::catalog::history::Neighbours;
+use crate::catalog::interface::{Answer, Request};
 use crate::catalog::query::{self, Query};
 use crate::catalog::version_listing::WhichVersion;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Completion, State, Upload, share};
+use crate::catalog::{CatalogFailure, Completion, State, Upload, share};
 use crate::object::{ObjectPath, Version, VersionLabel};
 
 /// How many subjects are read concurrently.
@@ -19,7 +20,7 @@ const AT_A_TIME: usize = 8;
 
 /// The catalog that entries are read from.
 pub(crate) trait Source: Sync {
-    fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>>;
+    fn ask(&self, request: Request) -> BoxFuture<'_, Result<Answer, CatalogFailure>>;
 
     /// Encrypts an access key, if that is possible.
     fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>>;
@@ -138,6 +139,6 @@ async fn read_version(path: ObjectPath, number: Version, source: &impl Source) -
 /// # Errors
 /// If the catalog fails.
 pub(crate) async fn fetch<T>(source: &impl Source, query: Query<T>) -> Result<T, CatalogFailure> {
-    let (request, answer) = query.split();
-    answer.of(source.ask(request).await?)
+    let (request, reader) = query.into_parts();
+    reader.read(source.ask(request).await?)
 }

@@ -3,14 +3,14 @@ use alloc::string::{String, ToString as _};
 use proptest::prelude::*;
 
 use super::*;
-use crate::catalog::CatalogAnswer;
+use crate::catalog::interface::{Answer, BucketRequest, ChangeLogRequest, RecoveryRequest, Request};
 use crate::catalog::model::Catalog;
 
 const BATCH: &str = include_str!("../../../../fuzz/corpus/blob_texts/changes");
 
 fn listed(catalog: &mut Catalog, only_marked: bool) -> Vec<Change> {
-    let list = CatalogRequest::Changes(ChangeRequest::List { only_marked, after: None, limit: 10 });
-    let CatalogAnswer::Changes(page) = catalog.answer(WallTime::EPOCH, &list) else { panic!("it lists changes") };
+    let list = Request::ChangeLog(ChangeLogRequest::List { only_marked, after: None, limit: 10 });
+    let Answer::ChangeLog(page) = catalog.execute(WallTime::EPOCH, &list) else { panic!("it lists changes") };
     page.changes
 }
 
@@ -35,14 +35,16 @@ fn later_kinds_of_entries_are_read_and_written_to_the_byte() {
 fn a_subject_that_changes_while_its_entry_is_stored_stays_marked() {
     let (mut catalog, now) = (Catalog::new(), WallTime::from_millis(5000));
     let bucket: Bucket = "photos".parse().unwrap();
-    catalog.answer(now, &CatalogRequest::CreateBucket { bucket: bucket.clone() });
+    catalog.execute(now, &Request::Bucket(BucketRequest::Create { bucket: bucket.clone() }));
     let first = listed(&mut catalog, true);
-    catalog
-        .answer(WallTime::from_millis(1000), &CatalogRequest::RestoreBucket { bucket: bucket.clone(), created: None });
-    catalog.answer(now, &CatalogRequest::Changes(ChangeRequest::Logged(first)));
+    catalog.execute(
+        WallTime::from_millis(1000),
+        &Request::Recovery(RecoveryRequest::RestoreBucket { bucket: bucket.clone(), created: None }),
+    );
+    catalog.execute(now, &Request::ChangeLog(ChangeLogRequest::Logged(first)));
     let second = listed(&mut catalog, true);
     assert_eq!(second, [Change { subject: Subject::Bucket(bucket), revision: 5001 }], "the clock was set back");
-    catalog.answer(now, &CatalogRequest::Changes(ChangeRequest::Logged(second.clone())));
+    catalog.execute(now, &Request::ChangeLog(ChangeLogRequest::Logged(second.clone())));
     assert_eq!((listed(&mut catalog, true), listed(&mut catalog, false)), (Vec::new(), second));
 }
 

@@ -5,20 +5,23 @@ use alloc::vec::Vec;
 use super::{BucketField, Subject, VersionField};
 use crate::auth::access_key::KeyId;
 use crate::auth::identity::Name;
-use crate::catalog::upkeep::{LeaseRequest, UpkeepAnswer, UpkeepRequest};
-use crate::catalog::{
-    BucketRecord, CatalogAnswer, CatalogRequest, Commit, KeyAnswer, KeyRequest, LifecycleRequest, LockChange,
-    LockRequest, SettingName, State, VersionRecord,
+use crate::catalog::interface::{
+    Answer, BucketAnswer, BucketRequest, Commit, IdentityAnswer, RecoveryRequest, Request, VersionAnswer,
+    VersionRequest,
 };
-use crate::object::{Bucket, ObjectPath, Retention, Version};
+use crate::catalog::{
+    BucketRecord, KeyAnswer, KeyRequest, LifecycleRequest, LockChange, LockRequest, SettingName, State, VersionRecord,
+};
+use crate::object::{BlobId, Bucket, ObjectPath, Retention, Version};
 
 /// What a request may change, if the log must tell of it. A catalog carries out such a request, and marks its
 /// [subjects](Self::subjects), in one transaction.
 #[derive(Debug, Clone, Copy)]
 pub struct Watched<'a>(Target<'a>);
 
+/// What a request is about to change.
 #[derive(Debug, Clone, Copy)]
-enum Target<'a> {
+pub(crate) enum Target<'a> {
     Bucket(&'a Bucket),
     Retention(&'a Bucket, Retention),
     Versioning(&'a Bucket),
@@ -28,96 +31,139 @@ enum Target<'a> {
     Identity(&'a Name),
     Version(&'a ObjectPath, Version, Option<VersionField>),
     Removal(&'a ObjectPath, Version),
-    Sharing(&'a Commit, Version),
+    Sharing { path: &'a ObjectPath, version: Version, manifest: BlobId, state: &'a State },
+}
+
+impl<'a> Target<'a> {
+    const fn in_bucket_request(request: &'a BucketRequest) -> Option<Self> {
+        match request {
+            BucketRequest::Create { bucket } => Some(Self::Bucket(bucket)),
+            BucketRequest::Delete { bucket } => Some(Self::Deletion(bucket)),
+            BucketRequest::CreateOrUpdate { bucket, retention } | BucketRequest::SetRetention { bucket, retention } => {
+                Some(Self::Retention(bucket, *retention))
+            }
+            BucketRequest::SetSetting { bucket, name, .. } => Some(Self::Setting(bucket, name)),
+            BucketRequest::SetVersioning { bucket, .. } => Some(Self::Versioning(bucket)),
+            BucketRequest::List
+            | BucketRequest::Describe { .. }
+            | BucketRequest::Settings { .. }
+            | BucketRequest::Configuration { .. }
+            | BucketRequest::Sizes
+            | BucketRequest::Redundancy => None,
+        }
+    }
+
+    fn in_version_request(request: &'a VersionRequest) -> Option<Self> {
+        match request {
+            VersionRequest::ShareBlob { manifest: Commit { path, blob, state, .. }, version } => {
+                Some(Self::Sharing { path, version: *version, manifest: *blob, state })
+            }
+            VersionRequest::Remove { path, version } => Some(Self::Removal(path, *version)),
+            VersionRequest::ChangeProperty { path, version, name, .. } => Some(Self::property(path, *version, name)),
+            VersionRequest::Commit(_)
+            | VersionRequest::CommitMarker(_)
+            | VersionRequest::Read { .. }
+            | VersionRequest::ReadMany { .. }
+            | VersionRequest::Find { .. } => None,
+        }
+    }
+
+    const fn in_recovery_request(request: &'a RecoveryRequest) -> Option<Self> {
+        match request {
+            RecoveryRequest::RestoreBucket { bucket, .. } => Some(Self::Bucket(bucket)),
+            RecoveryRequest::RestoreVersioning { bucket, .. } => Some(Self::Versioning(bucket)),
+            RecoveryRequest::Compare { .. }
+            | RecoveryRequest::CompareVersions { .. }
+            | RecoveryRequest::Renew { .. }
+            | RecoveryRequest::FormerIds
+            | RecoveryRequest::NoteReading { .. }
+            | RecoveryRequest::Reading
+            | RecoveryRequest::HoldParts { .. }
+            | RecoveryRequest::RestoreVersions { .. }
+            | RecoveryRequest::Renumber { .. } => None,
+        }
+    }
+
+    pub(crate) const fn in_lock_request(request: &'a LockRequest) -> Self {
+        match request {
+            LockRequest::Change { path, version, change, .. } => {
+                let field = match change {
+                    LockChange::Retention(_) => VersionField::Retention,
+                    LockChange::LegalHold(_) => VersionField::LegalHold,
+                };
+                Self::Version(path, *version, Some(field))
+            }
+            LockRequest::Remove { path, version } => Self::Removal(path, *version),
+        }
+    }
+
+    pub(crate) const fn in_lifecycle_request(request: &'a LifecycleRequest) -> Option<Self> {
+        match request {
+            LifecycleRequest::RemoveHidden { path, version } => Some(Self::Removal(path, *version)),
+            LifecycleRequest::TakeTurn { .. } => None,
+        }
+    }
+
+    pub(crate) const fn in_key_request(request: &'a KeyRequest) -> Option<Self> {
+        match request {
+            KeyRequest::Add(key) => Some(Self::Key(&key.id)),
+            KeyRequest::Enable { id, .. } | KeyRequest::Remove { id } => Some(Self::Key(id)),
+            KeyRequest::Read { .. } => None,
+        }
+    }
+
+    pub(crate) fn property(path: &'a ObjectPath, version: Version, name: &str) -> Self {
+        Self::Version(path, version, VersionField::of_property(name))
+    }
+
+    const fn bucket(self) -> Option<&'a Bucket> {
+        match self {
+            Self::Bucket(bucket)
+            | Self::Retention(bucket, _)
+            | Self::Versioning(bucket)
+            | Self::Setting(bucket, _)
+            | Self::Deletion(bucket) => Some(bucket),
+            Self::Version(path, ..) | Self::Removal(path, _) | Self::Sharing { path, .. } => Some(&path.bucket),
+            Self::Key(_) | Self::Identity(_) => None,
+        }
+    }
 }
 
 impl<'a> Watched<'a> {
     /// `None` if the request changes nothing, only what blobs tell, or only [uploads](Subject::Upload).
     #[must_use]
-    pub fn of(request: &'a CatalogRequest) -> Option<Self> {
-        let (bucket, target) = match request {
-            CatalogRequest::CreateBucket { bucket } | CatalogRequest::RestoreBucket { bucket, .. } => {
-                (bucket, Target::Bucket(bucket))
-            }
-            CatalogRequest::SetBucketSetting { bucket, name, .. } => (bucket, Target::Setting(bucket, name)),
-            CatalogRequest::SetVersioning { bucket, .. } | CatalogRequest::RestoreVersioning { bucket, .. } => {
-                (bucket, Target::Versioning(bucket))
-            }
-            CatalogRequest::SetBucket { bucket, retention } | CatalogRequest::SetRetention { bucket, retention } => {
-                (bucket, Target::Retention(bucket, *retention))
-            }
-            CatalogRequest::DeleteBucket { bucket } => (bucket, Target::Deletion(bucket)),
-            CatalogRequest::ChangeProperty { path, version, name, .. } => {
-                (&path.bucket, Target::Version(path, *version, VersionField::of_property(name)))
-            }
-            CatalogRequest::Lock(LockRequest::Change { path, version, change, .. }) => {
-                let field = match change {
-                    LockChange::Retention(_) => VersionField::Retention,
-                    LockChange::LegalHold(_) => VersionField::LegalHold,
-                };
-                (&path.bucket, Target::Version(path, *version, Some(field)))
-            }
-            CatalogRequest::RemoveVersion { path, version }
-            | CatalogRequest::Lock(LockRequest::Remove { path, version })
-            | CatalogRequest::Lifecycle(LifecycleRequest::RemoveHidden { path, version }) => {
-                (&path.bucket, Target::Removal(path, *version))
-            }
-            CatalogRequest::ShareBlob { manifest, version } => {
-                (&manifest.path.bucket, Target::Sharing(manifest, *version))
-            }
-            CatalogRequest::AccessKeys(KeyRequest::Add(key)) => return Some(Self(Target::Key(&key.id))),
-            CatalogRequest::AccessKeys(KeyRequest::Enable { id, .. } | KeyRequest::Remove { id }) => {
-                return Some(Self(Target::Key(id)));
-            }
-            CatalogRequest::Upkeep(UpkeepRequest::Lease(LeaseRequest::Identity(request))) => {
-                return request.changed().map(|name| Self(Target::Identity(name)));
-            }
-            CatalogRequest::AccessKeys(KeyRequest::Read { .. })
-            | CatalogRequest::Lifecycle(LifecycleRequest::TakeTurn { .. })
-            | CatalogRequest::Changes(_)
-            | CatalogRequest::Upload(_)
-            | CatalogRequest::Commit(_)
-            | CatalogRequest::CommitMarker(_)
-            | CatalogRequest::Read { .. }
-            | CatalogRequest::ReadMany { .. }
-            | CatalogRequest::Versions { .. }
-            | CatalogRequest::List(_)
-            | CatalogRequest::ListTagged(_)
-            | CatalogRequest::ListVersions(_)
-            | CatalogRequest::ListUploads { .. }
-            | CatalogRequest::FindVersion { .. }
-            | CatalogRequest::Settle { .. }
-            | CatalogRequest::Register { .. }
-            | CatalogRequest::NoteHolders { .. }
-            | CatalogRequest::Blobs { .. }
-            | CatalogRequest::Retire { .. }
-            | CatalogRequest::Garbage { .. }
-            | CatalogRequest::NoteRemoved { .. }
-            | CatalogRequest::ForgetGarbage { .. }
-            | CatalogRequest::ClaimRepair { .. }
-            | CatalogRequest::ReleaseRepair { .. }
-            | CatalogRequest::Restore { .. }
-            | CatalogRequest::Compare { .. }
-            | CatalogRequest::Renew { .. }
-            | CatalogRequest::CompareVersions { .. }
-            | CatalogRequest::NoteReading { .. }
-            | CatalogRequest::Reading
-            | CatalogRequest::FormerIds
-            | CatalogRequest::Uploaders
-            | CatalogRequest::Renumber { .. }
-            | CatalogRequest::Buckets
-            | CatalogRequest::DescribeBuckets { .. }
-            | CatalogRequest::BucketSizes
-            | CatalogRequest::BucketSettings { .. }
-            | CatalogRequest::BucketConfiguration { .. }
-            | CatalogRequest::Upkeep(_)
-            | CatalogRequest::ReportSick { .. }
-            | CatalogRequest::Clear { .. }
-            | CatalogRequest::ClearLater { .. }
-            | CatalogRequest::HoldPieces { .. }
-            | CatalogRequest::ExpireTombstones { .. } => return None,
+    #[doc(hidden)]
+    pub fn new(request: &'a Request) -> Option<Self> {
+        let target = match request {
+            Request::Bucket(request) => Target::in_bucket_request(request)?,
+            Request::Version(request) => Target::in_version_request(request)?,
+            Request::Recovery(request) => Target::in_recovery_request(request)?,
+            Request::Lock(request) => Target::in_lock_request(request),
+            Request::Lifecycle(request) => Target::in_lifecycle_request(request)?,
+            Request::AccessKey(request) => Target::in_key_request(request)?,
+            Request::Identity(request) => Target::Identity(request.changed()?),
+            Request::List(_)
+            | Request::Upload(_)
+            | Request::Origins(_)
+            | Request::History(_)
+            | Request::Outbox(_)
+            | Request::Courier(_)
+            | Request::Blob(_)
+            | Request::Garbage(_)
+            | Request::Task(_)
+            | Request::Server(_)
+            | Request::Run(_)
+            | Request::ChangeLog(_)
+            | Request::Unmarked(_)
+            | Request::Attributed { .. } => return None,
         };
-        (!bucket.is_hidden()).then_some(Self(target))
+        Self::unless_hidden(target)
+    }
+
+    /// The log records nothing about the buckets in which Lode keeps its own data.
+    pub(crate) fn unless_hidden(target: Target<'a>) -> Option<Self> {
+        let is_hidden = target.bucket().is_some_and(Bucket::is_hidden);
+        (!is_hidden).then_some(Self(target))
     }
 
     /// The bucket whose record the catalog must read before it carries out the request.
@@ -131,7 +177,7 @@ impl<'a> Watched<'a> {
             | Target::Identity(_)
             | Target::Version(..)
             | Target::Removal(..)
-            | Target::Sharing(..) => None,
+            | Target::Sharing { .. } => None,
         }
     }
 
@@ -145,31 +191,33 @@ impl<'a> Watched<'a> {
     /// `before` is the record of the [bucket](Self::bucket_to_read), and
     /// `removed` that of the [version](Self::version_to_read).
     #[must_use]
-    pub fn subjects(
+    #[doc(hidden)]
+    pub fn changed_subjects(
         self,
         before: Option<&BucketRecord>,
         removed: Option<&VersionRecord>,
-        answer: &CatalogAnswer,
+        answer: &Answer,
     ) -> Vec<Subject> {
         let field_subject = |bucket: &Bucket, field| Subject::BucketField { bucket: bucket.clone(), field };
         let old_retention = before.map(|before| before.retention);
         let is_done = matches!(
             answer,
-            CatalogAnswer::Done
-                | CatalogAnswer::BucketCreated
-                | CatalogAnswer::BucketDeleted
-                | CatalogAnswer::AccessKeys(KeyAnswer::Done)
-                | CatalogAnswer::Upkeep(UpkeepAnswer::Swapped(true))
+            Answer::Done
+                | Answer::Bucket(BucketAnswer::Created | BucketAnswer::Deleted)
+                | Answer::AccessKey(KeyAnswer::Done)
+                | Answer::Identity(IdentityAnswer::Swapped(true))
         );
         match self.0 {
-            Target::Sharing(Commit { path, blob, state, .. }, version) => {
-                let (CatalogAnswer::Written(_), State::Object(stored)) = (answer, state) else { return Vec::new() };
-                let sharing = |pieces| Subject::Sharing { path: path.clone(), version, manifest: *blob, pieces };
+            Target::Sharing { path, version, manifest, state } => {
+                let (Answer::Version(VersionAnswer::Written(_)), State::Object(stored)) = (answer, state) else {
+                    return Vec::new();
+                };
+                let sharing = |pieces| Subject::Sharing { path: path.clone(), version, manifest, pieces };
                 let sharing = stored.metadata.properties().pieces().map(sharing);
                 sharing.into_iter().chain([Subject::Version { path: path.clone(), version }]).collect()
             }
             Target::Removal(path, version) => {
-                let CatalogAnswer::Removed(Some(garbage)) = answer else { return Vec::new() };
+                let Answer::Version(VersionAnswer::Removed(Some(garbage))) = answer else { return Vec::new() };
                 let written = removed.map(|record| record.written);
                 alloc::vec![Subject::Removal { path: path.clone(), version, blob: garbage.blob, written }]
             }

@@ -10,9 +10,10 @@ use super::request::{HistoryAnswer, Refused};
 use super::tables::{BucketId, EventQuery, Kept, KeptQuery, Keys, Row, Tables, Usage};
 use super::window::{self, Moment, Window};
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Change, ChangeRequest, MIGRATED, Subject};
+use crate::catalog::changes::{Change, MIGRATED, Subject};
+use crate::catalog::interface::{ChangeLogRequest, Request};
 use crate::catalog::tombstones::cutoff;
-use crate::catalog::{BucketSettings, CatalogRequest, HeldBlob};
+use crate::catalog::{BucketSettings, HeldBlob};
 use crate::object::event::EventKind;
 
 /// How often a server tells the catalog that it runs.
@@ -141,7 +142,7 @@ pub(super) async fn purge<T: Tables>(
     }
     // The log has the metadata of these versions until its next checkpoint.
     let checkpoint = Change { subject: Subject::All, revision: MIGRATED };
-    tables.ask(&CatalogRequest::Changes(ChangeRequest::Adopt(alloc::vec![checkpoint]))).await?;
+    tables.ask(&Request::ChangeLog(ChangeLogRequest::Adopt(alloc::vec![checkpoint]))).await?;
     drop_some(tables, id, prefix, until).await
 }
 

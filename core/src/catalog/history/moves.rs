@@ -7,7 +7,8 @@ use super::request::Whereabouts;
 use super::tables::{BucketId, Kept, KeptQuery, Neighbours, Row, Tables};
 use crate::base::time::WallTime;
 use crate::catalog::changes::Subject;
-use crate::catalog::{CatalogRequest, HeldBlob, State, VersionRules, Versioning, origins};
+use crate::catalog::interface::{RecoveryRequest, Request};
+use crate::catalog::{HeldBlob, State, VersionRules, Versioning, origins};
 use crate::object::event::{Cause, Event, EventKind};
 use crate::object::origin::Origin;
 use crate::object::{Key, Properties, VersionLabel};
@@ -86,7 +87,7 @@ pub(super) async fn keep<T: Tables>(tables: &mut T, kept: &Kept) -> Result<(), T
 pub(super) async fn bring_back<T: Tables>(tables: &mut T, kept: &Kept) -> Result<(), T::Error> {
     let held = &kept.row.held;
     tables.release(kept, false).await?;
-    tables.ask(&CatalogRequest::Restore { versions: alloc::vec![held.clone()] }).await?;
+    tables.ask(&Request::Recovery(RecoveryRequest::RestoreVersions { versions: alloc::vec![held.clone()] })).await?;
     let marker_properties = kept.row.marker_properties().unwrap_or_default();
     for change in origins::restore_marker(&held.path, held.record.version, &marker_properties) {
         tables.ask(&change).await?;

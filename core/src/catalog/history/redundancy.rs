@@ -109,7 +109,7 @@ pub(super) async fn set<T: Tables>(
     if tables.settings(&bucket).await?.is_none() {
         return Ok(answer);
     }
-    tables.ask(&change.request()).await?;
+    tables.ask(&change.storing_request()).await?;
     tables.mark(Subject::BucketField { bucket, field: BucketField::Setting(change.setting_name()) }).await?;
     Ok(HistoryAnswer::Done)
 }

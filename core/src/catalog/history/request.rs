@@ -12,7 +12,7 @@ use super::tables::{BucketId, EventQuery, Kept, Keys, Neighbours, Usage};
 use super::window::Window;
 use crate::base::time::WallTime;
 use crate::catalog::redundancy_change::Change;
-use crate::catalog::{BucketSettings, CatalogRequest, SettingName, SettingValue, VersionRecord};
+use crate::catalog::{BucketSettings, SettingName, SettingValue, VersionRecord};
 use crate::object::event::{Cause, Event};
 use crate::object::origin::Origin;
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version, VersionLabel};
@@ -21,12 +21,6 @@ use crate::redundancy::erasure::Redundancy;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[allow(clippy::large_enum_variant, reason = "each request is boxed whole")]
 pub enum HistoryRequest {
-    /// Tells who makes a request that is no commit. A commit has that in its conditions. Catalogs of other programs do not
-    /// know this, so it is only for buckets whose settings ask for events.
-    By {
-        cause: Arc<Cause>,
-        request: CatalogRequest,
-    },
     /// Lists all histories, ordered by their ids.
     Describe,
     /// Sets the length of a window, at most [`MAX_WINDOW`](super::MAX_WINDOW); zero turns it off. A shorter one waits until the

@@ -5,8 +5,9 @@ use alloc::vec::Vec;
 
 use super::request::{HistoryAnswer, Recovered};
 use super::tables::{BucketId, EventQuery, Kept, KeptQuery, Tables};
+use crate::catalog::HeldBlob;
 use crate::catalog::changes::bucket_to_json;
-use crate::catalog::{CatalogRequest, HeldBlob};
+use crate::catalog::interface::{BlobRequest, Request};
 use crate::object::event::Event;
 
 pub(super) async fn recover<T: Tables>(tables: &mut T, all: &[Recovered]) -> Result<HistoryAnswer, T::Error> {
@@ -53,7 +54,7 @@ async fn keep<T: Tables>(tables: &mut T, kept: &Kept) -> Result<(), T::Error> {
     }
     tables.keep(kept).await?;
     // The recovery may not have read all data servers that the catalog knew as holders.
-    tables.ask(&CatalogRequest::NoteHolders { blob: record.blob, held, gone: Vec::new() }).await?;
+    tables.ask(&Request::Blob(BlobRequest::NoteHolders { blob: record.blob, held, gone: Vec::new() })).await?;
     tables.use_number(path, record.version).await
 }
 

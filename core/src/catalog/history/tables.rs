@@ -6,10 +6,9 @@ use core::time::Duration;
 
 use crate::base::time::WallTime;
 use crate::catalog::changes::Subject;
+use crate::catalog::interface::{Answer, Request};
 use crate::catalog::listing::Scan;
-use crate::catalog::{
-    BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, State, VersionRecord, outbox,
-};
+use crate::catalog::{BucketRecord, BucketSettings, HeldBlob, State, VersionRecord, outbox};
 use crate::object::event::{Event, EventKind};
 use crate::object::origin::{Origin, OriginId};
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};
@@ -136,7 +135,7 @@ pub enum KeptQuery<'a> {
 pub trait Tables: outbox::Tables {
     /// Carries out an ordinary request, without marks and history: `Restore`, `NoteHolders`, `ChangeProperty`,
     /// `RestoreBucket`, `RestoreVersioning`, `SetRetention`, `SetBucketSetting`, `Adopt` or `SkipNumbers`.
-    async fn ask(&mut self, request: &CatalogRequest) -> Result<CatalogAnswer, Self::Error>;
+    async fn ask(&mut self, request: &Request) -> Result<Answer, Self::Error>;
 
     /// Marks a subject for the change log.
     async fn mark(&mut self, subject: Subject) -> Result<(), Self::Error>;

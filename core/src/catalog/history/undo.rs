@@ -20,8 +20,9 @@ use super::window::{self, Window};
 use super::{moves, view};
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Subject, VersionField};
+use crate::catalog::interface::{Answer, Request, VersionRequest};
 use crate::catalog::listing::{MAX_PAGE, Scan};
-use crate::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, VersionRules};
+use crate::catalog::{HeldBlob, VersionRules};
 use crate::object::event::{Cause, Event, EventKind};
 use crate::object::{Key, after_all_with};
 
@@ -187,9 +188,13 @@ async fn apply<T: Tables>(
     }
     for PropertyChange { row, name, value } in &plan.amended {
         let HeldBlob { path, record, .. } = &row.held;
-        let change =
-            CatalogRequest::ChangeProperty { path: path.clone(), version: record.version, name, value: value.clone() };
-        let is_changed = matches!(tables.ask(&change).await?, CatalogAnswer::Done);
+        let change = Request::Version(VersionRequest::ChangeProperty {
+            path: path.clone(),
+            version: record.version,
+            name,
+            value: value.clone(),
+        });
+        let is_changed = matches!(tables.ask(&change).await?, Answer::Done);
         if is_changed && let Some(kind) = EventKind::for_property_change(name, value.as_deref()) {
             tables.mark(Subject::of_version(path.clone(), record.version, VersionField::of_property(name))).await?;
             let event =

@@ -12,14 +12,15 @@ use super::request::Column;
 use super::tables::{BucketId, KeptQuery, Row, Tables};
 use super::window;
 use crate::base::time::WallTime;
+use crate::catalog::interface::{
+    Answer, BucketAnswer, BucketRequest, ListAnswer, ListRequest, Request, VersionAnswer, VersionRequest,
+};
 use crate::catalog::listing::{ListQuery, Listing, MAX_PAGE, Scan, TaggedRow};
 use crate::catalog::origins::{self, ObjectPage, OriginRequest};
 use crate::catalog::version_listing::{
     ListedVersion, VersionMarker, VersionPage, VersionQuery, VersionRow, WhichVersion,
 };
-use crate::catalog::{
-    BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, Found, State, VersionRecord, tagging,
-};
+use crate::catalog::{BucketRecord, BucketSettings, Found, State, VersionRecord, tagging};
 use crate::object::event::{Event, EventKind};
 use crate::object::origin::Origin;
 use crate::object::{Bucket, BucketSize, Key, Properties, Retention, Version};
@@ -28,25 +29,30 @@ use crate::object::{Bucket, BucketSize, Key, Properties, Retention, Version};
 const MAX_COLUMNS: u32 = 1000;
 
 /// The view that this request reads, if any.
-pub(super) fn bucket_read_by(request: &CatalogRequest) -> Option<&Bucket> {
-    let bucket = if let CatalogRequest::Read { path, .. } | CatalogRequest::FindVersion { path, .. } = request {
-        &path.bucket
-    } else if let CatalogRequest::List(ListQuery { bucket, .. })
-    | CatalogRequest::ListTagged(ListQuery { bucket, .. })
-    | CatalogRequest::ListVersions(VersionQuery { bucket, .. })
-    | CatalogRequest::ReadMany { bucket, .. }
-    | CatalogRequest::DescribeBuckets { bucket: Some(bucket) }
-    | CatalogRequest::BucketSettings { bucket }
-    | CatalogRequest::BucketConfiguration { bucket } = request
-    {
-        bucket
-    } else {
-        match OriginRequest::of(request)? {
-            OriginRequest::List(query) => &query.bucket,
-            OriginRequest::Objects(query) => &query.bucket,
-            OriginRequest::Find(path, _) => &path.bucket,
-        }
-    };
+pub(super) fn bucket_read_by(request: &Request) -> Option<&Bucket> {
+    let bucket =
+        if let Request::Version(VersionRequest::Read { path, .. } | VersionRequest::Find { path, .. }) = request {
+            &path.bucket
+        } else if let Request::List(
+            ListRequest::Objects(ListQuery { bucket, .. })
+            | ListRequest::TaggedObjects(ListQuery { bucket, .. })
+            | ListRequest::Versions(VersionQuery { bucket, .. }),
+        )
+        | Request::Version(VersionRequest::ReadMany { bucket, .. })
+        | Request::Bucket(
+            BucketRequest::Describe { bucket: Some(bucket) }
+            | BucketRequest::Settings { bucket }
+            | BucketRequest::Configuration { bucket },
+        ) = request
+        {
+            bucket
+        } else {
+            match request.as_origins()? {
+                OriginRequest::List(query) => &query.bucket,
+                OriginRequest::Objects(query) => &query.bucket,
+                OriginRequest::Find(path, _) => &path.bucket,
+            }
+        };
     bucket.as_view().is_some().then_some(bucket)
 }
 
@@ -59,9 +65,9 @@ struct View {
     purged: Vec<String>,
 }
 
-pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) -> Result<CatalogAnswer, T::Error> {
+pub(super) async fn answer<T: Tables>(tables: &mut T, request: &Request) -> Result<Answer, T::Error> {
     // Each object of a view has the id `null`.
-    let plain = OriginRequest::of(request).map(OriginRequest::plain);
+    let plain = request.as_origins().map(OriginRequest::plain);
     let request = plain.as_ref().unwrap_or(request);
     let Some(name) = bucket_read_by(request) else { unreachable!("the request reads a view") };
     let Some((bucket, at)) = name.as_view() else { unreachable!("the request reads a view") };
@@ -74,35 +80,37 @@ pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) 
         .collect();
     let view = View { id, at, purged };
     let record = view.id.as_ref().map(|id| BucketRecord::new(name.clone(), Retention::Old(0), Some(id.created)));
-    Ok(if let CatalogRequest::Read { path, version } = request {
-        CatalogAnswer::Found(match version {
+    Ok(if let Request::Version(VersionRequest::Read { path, version }) = request {
+        Answer::Version(VersionAnswer::Found(match version {
             Some(version) => view.read_version(tables, &path.key, *version).await?,
             None => view.read(tables, &path.key).await?,
-        })
-    } else if let CatalogRequest::ReadMany { keys, .. } = request {
+        }))
+    } else if let Request::Version(VersionRequest::ReadMany { keys, .. }) = request {
         let mut all = Vec::new();
         for key in keys {
             all.push(view.read(tables, key).await?);
         }
-        CatalogAnswer::FoundMany(all)
-    } else if let CatalogRequest::FindVersion { path, which } = request {
+        Answer::Version(VersionAnswer::FoundMany(all))
+    } else if let Request::Version(VersionRequest::Find { path, which }) = request {
         let found = view.read(tables, &path.key).await?.and_then(|found| as_version(&path.key, &found.record));
-        CatalogAnswer::FoundVersion(
+        Answer::Version(VersionAnswer::FoundListed(
             found.filter(|found| !matches!(which, WhichVersion::Number(other) if *other != found.version)),
-        )
-    } else if let CatalogRequest::List(query) = request {
-        CatalogAnswer::Listed(view.list(tables, query).await?.map(|(listed, _)| listed.page))
-    } else if let CatalogRequest::ListTagged(query) = request {
+        ))
+    } else if let Request::List(ListRequest::Objects(query)) = request {
+        Answer::List(ListAnswer::Objects(view.list(tables, query).await?.map(|(listed, _)| listed.page)))
+    } else if let Request::List(ListRequest::TaggedObjects(query)) = request {
         origins::objects(view.list(tables, query).await?, plain.is_some())
-    } else if let CatalogRequest::ListVersions(query) = request {
+    } else if let Request::List(ListRequest::Versions(query)) = request {
         let VersionQuery { bucket, prefix, delimiter, after, limit } = query.clone();
         let query = ListQuery { bucket, prefix, delimiter, after: after.map(|after| after.key), limit };
-        CatalogAnswer::ListedVersions(view.list(tables, &query).await?.map(as_versions))
-    } else if matches!(request, CatalogRequest::DescribeBuckets { .. }) {
-        CatalogAnswer::BucketRecords(record.into_iter().collect())
+        Answer::List(ListAnswer::Versions(view.list(tables, &query).await?.map(as_versions)))
+    } else if matches!(request, Request::Bucket(BucketRequest::Describe { .. })) {
+        Answer::Bucket(BucketAnswer::Records(record.into_iter().collect()))
     } else {
-        let size = matches!(request, CatalogRequest::BucketSettings { .. }).then(BucketSize::default);
-        CatalogAnswer::BucketSettings(record.map(|record| BucketSettings::new(record, BTreeMap::new()).with_size(size)))
+        let size = matches!(request, Request::Bucket(BucketRequest::Settings { .. })).then(BucketSize::default);
+        Answer::Bucket(BucketAnswer::Settings(
+            record.map(|record| BucketSettings::new(record, BTreeMap::new()).with_size(size)),
+        ))
     })
 }
 

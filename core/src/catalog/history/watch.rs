@@ -10,10 +10,10 @@ use super::moves;
 use super::tables::{BucketId, Kept, Row, Tables};
 use super::window::{self, Moment, Window};
 use crate::base::time::WallTime;
+use crate::catalog::interface::{Answer, BucketAnswer, BucketRequest, Commit, Request, VersionAnswer, VersionRequest};
 use crate::catalog::outbox::Audience;
 use crate::catalog::{
-    BucketSettings, CatalogAnswer, CatalogRequest, Commit, LifecycleRequest, LockChange, LockRequest, State,
-    VersionRecord, VersionRules, Written,
+    BucketSettings, LifecycleRequest, LockChange, LockRequest, State, VersionRecord, VersionRules, Written,
 };
 use crate::object::event::{Cause, Event, EventKind, Source};
 use crate::object::s3_properties::{ACL, TAGGING};
@@ -156,23 +156,23 @@ enum Change<'a> {
 }
 
 impl<'a> Change<'a> {
-    fn made_by(request: &'a CatalogRequest) -> Option<Self> {
-        if let CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit) = request {
+    fn made_by(request: &'a Request) -> Option<Self> {
+        if let Request::Version(VersionRequest::Commit(commit) | VersionRequest::CommitMarker(commit)) = request {
             Some(Self::Commit(commit))
-        } else if let CatalogRequest::RemoveVersion { path, version }
-        | CatalogRequest::Lock(LockRequest::Remove { path, version })
-        | CatalogRequest::Lifecycle(LifecycleRequest::RemoveHidden { path, version }) = request
+        } else if let Request::Version(VersionRequest::Remove { path, version })
+        | Request::Lock(LockRequest::Remove { path, version })
+        | Request::Lifecycle(LifecycleRequest::RemoveHidden { path, version }) = request
         {
             Some(Self::Version(path, *version, EventKind::Removed))
-        } else if let CatalogRequest::ChangeProperty { path, version, name, value } = request {
+        } else if let Request::Version(VersionRequest::ChangeProperty { path, version, name, value }) = request {
             Some(Self::Version(path, *version, EventKind::for_property_change(name, value.as_deref())?))
-        } else if let CatalogRequest::Lock(LockRequest::Change { path, version, change, .. }) = request {
+        } else if let Request::Lock(LockRequest::Change { path, version, change, .. }) = request {
             let kind = match change {
                 LockChange::Retention(_) => EventKind::Retention,
                 LockChange::LegalHold(_) => EventKind::LegalHold,
             };
             Some(Self::Version(path, *version, kind))
-        } else if let CatalogRequest::DeleteBucket { bucket } = request {
+        } else if let Request::Bucket(BucketRequest::Delete { bucket }) = request {
             Some(Self::Deletion(bucket))
         } else {
             None
@@ -182,7 +182,7 @@ impl<'a> Change<'a> {
 
 /// The bucket whose readers must hear of this request.
 #[must_use]
-pub fn watched_bucket(request: &CatalogRequest) -> Option<&Bucket> {
+pub fn watched_bucket(request: &Request) -> Option<&Bucket> {
     let bucket = match Change::made_by(request)? {
         Change::Commit(Commit { path, .. }) | Change::Version(path, ..) => &path.bucket,
         Change::Deletion(bucket) => bucket,
@@ -209,17 +209,17 @@ impl<'a> Watch<'a> {
         tables: &mut T,
         now: WallTime,
         readers: &'a Readers,
-        request: &'a CatalogRequest,
+        request: &'a Request,
         cause: Option<&Arc<Cause>>,
     ) -> Result<Self, T::Error> {
         let Some(change) = Change::made_by(request) else { unreachable!("the request has a watched bucket") };
         let (path, rows, cause) = match change {
-            Change::Commit(commit @ Commit { path, conditions, .. }) => {
+            Change::Commit(commit @ Commit { path, options, .. }) => {
                 let rules = readers.rules().for_origin(commit.origin().as_ref());
                 let displaces = rules.retention != Retention::Unlimited || rules.replaces_null();
                 let rows =
                     if displaces && readers.window.is_some() { tables.live(path, None).await? } else { Vec::new() };
-                (Some(path), rows, conditions.cause())
+                (Some(path), rows, options.cause.as_ref())
             }
             Change::Version(path, version, _) => (Some(path), tables.live(path, Some(version)).await?, cause),
             Change::Deletion(_) => (None, Vec::new(), cause),
@@ -233,7 +233,7 @@ impl<'a> Watch<'a> {
                 latest.map_or(now, |latest| now.max(latest + Duration::from_millis(1)))
             }
         };
-        let source = if matches!(request, CatalogRequest::Lifecycle(_)) { Source::Lifecycle } else { Source::Unknown };
+        let source = if matches!(request, Request::Lifecycle(_)) { Source::Lifecycle } else { Source::Unknown };
         Ok(Self { readers, change, cause: cause.map_or_else(|| Cause::of(source), Arc::clone), time, rows })
     }
 
@@ -257,14 +257,17 @@ impl<'a> Watch<'a> {
     ///
     /// # Errors
     /// If the tables fail.
-    pub async fn end<T: Tables>(self, tables: &mut T, mut answer: CatalogAnswer) -> Result<CatalogAnswer, T::Error> {
+    pub async fn end<T: Tables>(self, tables: &mut T, mut answer: Answer) -> Result<Answer, T::Error> {
         let readers = self.readers;
         let rules = readers.rules();
         // The blobs that the request has turned into garbage, and the time at which their versions left the key.
         let mut displaced = &mut [][..];
         let mut gone = self.time;
         match (self.change, &mut answer) {
-            (Change::Commit(commit), CatalogAnswer::Written(Written { version, written: Some(written), garbage })) => {
+            (
+                Change::Commit(commit),
+                Answer::Version(VersionAnswer::Written(Written { version, written: Some(written), garbage })),
+            ) => {
                 let record = VersionRecord {
                     version: *version,
                     blob: commit.blob,
@@ -279,7 +282,10 @@ impl<'a> Watch<'a> {
                 gone = *written;
                 displaced = &mut garbage[..];
             }
-            (Change::Version(path, version, kind), done @ (CatalogAnswer::Done | CatalogAnswer::Removed(Some(_)))) => {
+            (
+                Change::Version(path, version, kind),
+                done @ (Answer::Done | Answer::Version(VersionAnswer::Removed(Some(_)))),
+            ) => {
                 if let Some(row) = self.rows.first().filter(|row| row.matters(rules)) {
                     let old_value = kind.property().and_then(|name| row.held.record.property(name)).map(String::from);
                     let event = Event { old_value, ..row.event(rules, kind, self.time, &self.cause) };
@@ -288,11 +294,11 @@ impl<'a> Watch<'a> {
                     let changed = if is_lock { tables.live(path, Some(version)).await?.pop() } else { None };
                     readers.tell(tables, event, &changed.as_ref().unwrap_or(row).held.record).await?;
                 }
-                if let CatalogAnswer::Removed(garbage) = done {
+                if let Answer::Version(VersionAnswer::Removed(garbage)) = done {
                     displaced = garbage.as_mut_slice();
                 }
             }
-            (Change::Deletion(_), CatalogAnswer::BucketDeleted) => {
+            (Change::Deletion(_), Answer::Bucket(BucketAnswer::Deleted)) => {
                 if let Some(window) = readers.window.clone() {
                     let deleted = Some(Moment { time: self.time, ran: tables.clocks().await?.ran });
                     window::store(tables, &readers.settings, &Window { deleted, shorter: None, ..window }).await?;

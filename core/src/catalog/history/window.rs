@@ -20,8 +20,9 @@ use super::request::{History, HistoryAnswer, Refused};
 use super::tables::{BucketId, EventQuery, Keys, Tables, Usage};
 use crate::base::time::WallTime;
 use crate::catalog::changes::{BucketField, Subject, bucket_from_json, bucket_to_json};
+use crate::catalog::interface::{BucketRequest, RecoveryRequest, Request};
 use crate::catalog::runs::RunRequest;
-use crate::catalog::{BucketRecord, BucketSettings, CatalogRequest, SettingName, SettingValue};
+use crate::catalog::{BucketRecord, BucketSettings, SettingName, SettingValue};
 use crate::object::{Bucket, Key, Retention};
 use crate::redundancy::erasure::Redundancy;
 
@@ -126,7 +127,9 @@ pub(super) async fn store<T: Tables>(
     };
     let value = (!window.length.is_zero()).then_some(value);
     if window.deleted.is_none() {
-        tables.ask(&CatalogRequest::SetBucketSetting { bucket: id.bucket.clone(), name: name.clone(), value }).await?;
+        tables
+            .ask(&Request::Bucket(BucketRequest::SetSetting { bucket: id.bucket.clone(), name: name.clone(), value }))
+            .await?;
         return tables.mark(Subject::BucketField { bucket: id.bucket, field: BucketField::Setting(name) }).await;
     }
     let text = value.map(|value| {
@@ -239,11 +242,12 @@ pub(super) async fn revive<T: Tables>(
     };
     let record = &settings.record;
     let bucket = || id.bucket.clone();
-    let mut requests = alloc::vec![CatalogRequest::RestoreBucket { bucket: bucket(), created: record.created }];
+    let mut requests =
+        alloc::vec![Request::Recovery(RecoveryRequest::RestoreBucket { bucket: bucket(), created: record.created })];
     if let Some(versioning) = record.versioning {
-        requests.push(CatalogRequest::RestoreVersioning { bucket: bucket(), versioning });
+        requests.push(Request::Recovery(RecoveryRequest::RestoreVersioning { bucket: bucket(), versioning }));
     }
-    requests.push(CatalogRequest::SetRetention { bucket: bucket(), retention: record.retention });
+    requests.push(Request::Bucket(BucketRequest::SetRetention { bucket: bucket(), retention: record.retention }));
     // New versions must not take the numbers of kept ones, which an undo may bring back.
     if let Some(last) = tables.highest_kept(id).await? {
         requests.push(RunRequest::SkipNumbers { bucket: bucket(), last }.into());
@@ -251,11 +255,11 @@ pub(super) async fn revive<T: Tables>(
     for (name, value) in &settings.values {
         let other = instead.iter().find(|(other, _)| other == name);
         let Some(value) = other.map_or(Some(value), |(_, value)| value.as_ref()) else { continue };
-        requests.push(CatalogRequest::SetBucketSetting {
+        requests.push(Request::Bucket(BucketRequest::SetSetting {
             bucket: bucket(),
             name: name.clone(),
             value: Some(value.clone()),
-        });
+        }));
     }
     for request in &requests {
         tables.ask(request).await?;

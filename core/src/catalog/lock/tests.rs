@@ -4,8 +4,12 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::base::checksum::Checksum;
+use crate::catalog::Stored;
+use crate::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketRequest, Commit, GarbageRequest, ListAnswer, ListRequest, Request,
+    VersionAnswer, VersionRequest,
+};
 use crate::catalog::model::Catalog;
-use crate::catalog::{CatalogRequest, Commit, Stored};
 use crate::http::conditions::Conditions;
 use crate::object::{Bucket, Metadata, Retention};
 
@@ -129,30 +133,37 @@ fn object(properties: &str) -> State {
     State::Object(Stored { size_bytes: 1, checksum: Checksum::new([1; 32]), content_type: None, metadata })
 }
 
-fn put(path: ObjectPath, number: u64, properties: &str) -> CatalogRequest {
+fn put(path: ObjectPath, number: u64, properties: &str) -> Request {
     let (holders, conditions) = (Vec::new(), Conditions::default());
-    CatalogRequest::Commit(Commit { path, blob: blob(number), state: object(properties), holders, conditions })
+    Request::Version(VersionRequest::Commit(Commit {
+        path,
+        blob: blob(number),
+        state: object(properties),
+        holders,
+        conditions,
+        options: Default::default(),
+    }))
 }
 
 /// A catalog with a bucket that has locks.
 fn catalog(setting: BucketLock) -> Catalog {
     let mut catalog = Catalog::new();
     let bucket: Bucket = "photos".parse().unwrap();
-    catalog.answer(NOW, &CatalogRequest::CreateBucket { bucket: bucket.clone() });
-    assert_eq!(catalog.answer(NOW, &enable(setting)), CatalogAnswer::Locked, "the bucket keeps no versions");
-    catalog.answer(NOW, &CatalogRequest::SetVersioning { bucket, versioning: Versioning::Enabled });
-    assert_eq!(catalog.answer(NOW, &enable(setting)), CatalogAnswer::Done);
+    catalog.execute(NOW, &Request::Bucket(BucketRequest::Create { bucket: bucket.clone() }));
+    assert_eq!(catalog.execute(NOW, &enable(setting)), Answer::Locked, "the bucket keeps no versions");
+    catalog.execute(NOW, &Request::Bucket(BucketRequest::SetVersioning { bucket, versioning: Versioning::Enabled }));
+    assert_eq!(catalog.execute(NOW, &enable(setting)), Answer::Done);
     catalog
 }
 
-fn enable(setting: BucketLock) -> CatalogRequest {
+fn enable(setting: BucketLock) -> Request {
     let (bucket, name) = ("photos".parse().unwrap(), crate::catalog::lock::SETTING.parse().unwrap());
-    CatalogRequest::SetBucketSetting { bucket, name, value: Some(setting.to_xml().parse().unwrap()) }
+    Request::Bucket(BucketRequest::SetSetting { bucket, name, value: Some(setting.to_xml().parse().unwrap()) })
 }
 
 fn numbers(catalog: &mut Catalog, path: ObjectPath) -> Vec<u64> {
-    let answer = catalog.answer(NOW, &CatalogRequest::Versions { path, before: None, limit: 100 });
-    let CatalogAnswer::Versions(records) = answer else { panic!("{answer:?}") };
+    let answer = catalog.execute(NOW, &Request::List(ListRequest::VersionsOfKey { path, before: None, limit: 100 }));
+    let Answer::List(ListAnswer::VersionsOfKey(records)) = answer else { panic!("{answer:?}") };
     records.iter().map(|record| record.version.number()).collect()
 }
 
@@ -162,28 +173,28 @@ fn a_bucket_with_locks_keeps_versions() {
     let bucket: Bucket = "photos".parse().unwrap();
     let name = crate::catalog::lock::SETTING.parse().unwrap();
     for refused in [
-        CatalogRequest::SetVersioning { bucket: bucket.clone(), versioning: Versioning::Suspended },
-        CatalogRequest::SetRetention { bucket: bucket.clone(), retention: Retention::Old(0) },
-        CatalogRequest::SetBucket { bucket: bucket.clone(), retention: Retention::Old(0) },
-        CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name, value: None },
+        Request::Bucket(BucketRequest::SetVersioning { bucket: bucket.clone(), versioning: Versioning::Suspended }),
+        Request::Bucket(BucketRequest::SetRetention { bucket: bucket.clone(), retention: Retention::Old(0) }),
+        Request::Bucket(BucketRequest::CreateOrUpdate { bucket: bucket.clone(), retention: Retention::Old(0) }),
+        Request::Bucket(BucketRequest::SetSetting { bucket: bucket.clone(), name, value: None }),
     ] {
-        assert_eq!(catalog.answer(NOW, &refused), CatalogAnswer::Locked, "{refused:?}");
+        assert_eq!(catalog.execute(NOW, &refused), Answer::Locked, "{refused:?}");
     }
-    let fewer = CatalogRequest::SetRetention { bucket, retention: Retention::Old(1) };
-    assert_eq!(catalog.answer(NOW, &fewer), CatalogAnswer::Done);
+    let fewer = Request::Bucket(BucketRequest::SetRetention { bucket, retention: Retention::Old(1) });
+    assert_eq!(catalog.execute(NOW, &fewer), Answer::Done);
 }
 
 #[test]
 fn old_versions_that_are_locked_stay_until_the_lock_ends() {
     let mut catalog = catalog(BucketLock::default());
     let bucket = "photos".parse().unwrap();
-    catalog.answer(NOW, &CatalogRequest::SetRetention { bucket, retention: Retention::Old(1) });
-    catalog.answer(NOW, &put(photos("a"), 1, "s3-retention=GOVERNANCE%202000"));
+    catalog.execute(NOW, &Request::Bucket(BucketRequest::SetRetention { bucket, retention: Retention::Old(1) }));
+    catalog.execute(NOW, &put(photos("a"), 1, "s3-retention=GOVERNANCE%202000"));
     for number in 2..6 {
-        catalog.answer(NOW, &put(photos("a"), number, ""));
+        catalog.execute(NOW, &put(photos("a"), number, ""));
     }
     assert_eq!(numbers(&mut catalog, photos("a")), [5, 4, 1]);
-    catalog.answer(at(2000), &put(photos("a"), 6, ""));
+    catalog.execute(at(2000), &put(photos("a"), 6, ""));
     assert_eq!(numbers(&mut catalog, photos("a")), [6, 5]);
 }
 
@@ -191,21 +202,24 @@ fn old_versions_that_are_locked_stay_until_the_lock_ends() {
 fn the_default_retention_counts_from_the_write() {
     let default = DefaultRetention { mode: LockMode::Compliance, period: LockPeriod::Days(1) };
     let mut catalog = catalog(BucketLock { default: Some(default) });
-    catalog.answer(NOW, &put(photos("a"), 1, ""));
-    let remove = CatalogRequest::Lock(LockRequest::Remove { path: photos("a"), version: Version::FIRST });
-    assert_eq!(catalog.answer(NOW + Duration::from_secs(86_399), &remove), CatalogAnswer::Locked);
-    assert!(matches!(catalog.answer(NOW + DAY + Duration::from_millis(1), &remove), CatalogAnswer::Removed(Some(_))));
+    catalog.execute(NOW, &put(photos("a"), 1, ""));
+    let remove = Request::Lock(LockRequest::Remove { path: photos("a"), version: Version::FIRST });
+    assert_eq!(catalog.execute(NOW + Duration::from_secs(86_399), &remove), Answer::Locked);
+    assert!(matches!(
+        catalog.execute(NOW + DAY + Duration::from_millis(1), &remove),
+        Answer::Version(VersionAnswer::Removed(Some(_)))
+    ));
 }
 
 #[test]
 fn a_lock_that_was_changed_survives_the_catalog() {
     let mut catalog = catalog(BucketLock::default());
-    catalog.answer(NOW, &put(photos("a"), 1, ""));
+    catalog.execute(NOW, &put(photos("a"), 1, ""));
     let notes = ObjectPath::clone(&note_path(blob(1)).unwrap());
-    catalog.answer(NOW, &CatalogRequest::CreateBucket { bucket: notes.bucket.clone() });
-    catalog.answer(NOW, &put(notes.clone(), 2, "s3-legal-hold=ON"));
-    let all = CatalogRequest::Blobs { on: None, after: None, limit: 10 };
-    let CatalogAnswer::Blobs(mut versions) = catalog.answer(NOW, &all) else { panic!("it lists all") };
+    catalog.execute(NOW, &Request::Bucket(BucketRequest::Create { bucket: notes.bucket.clone() }));
+    catalog.execute(NOW, &put(notes.clone(), 2, "s3-legal-hold=ON"));
+    let all = Request::Blob(BlobRequest::List { on: None, after: None, limit: 10 });
+    let Answer::Blob(BlobAnswer::Listed(mut versions)) = catalog.execute(NOW, &all) else { panic!("it lists all") };
     apply_notes(&mut versions);
     assert_eq!(of_version(&versions[0].path, &versions[0].record), Some(lock("- ON")));
     assert_eq!(of_version(&versions[1].path, &versions[1].record), None, "a note is not locked");
@@ -218,12 +232,12 @@ fn a_lock_that_was_changed_survives_the_catalog() {
         change: LockChange::LegalHold(holds),
         bypasses: false,
     };
-    catalog.answer(NOW, &CatalogRequest::Lock(hold(true)));
-    let remove = CatalogRequest::RemoveVersion { path: photos("a"), version: Version::FIRST };
-    assert_eq!(catalog.answer(NOW, &remove), CatalogAnswer::Locked);
+    catalog.execute(NOW, &Request::Lock(hold(true)));
+    let remove = Request::Version(VersionRequest::Remove { path: photos("a"), version: Version::FIRST });
+    assert_eq!(catalog.execute(NOW, &remove), Answer::Locked);
     assert_eq!(numbers(&mut catalog, notes.clone()), [1]);
-    catalog.answer(NOW, &CatalogRequest::Lock(hold(false)));
-    assert!(matches!(catalog.answer(NOW, &remove), CatalogAnswer::Removed(Some(_))));
+    catalog.execute(NOW, &Request::Lock(hold(false)));
+    assert!(matches!(catalog.execute(NOW, &remove), Answer::Version(VersionAnswer::Removed(Some(_)))));
     assert_eq!(numbers(&mut catalog, notes), [0; 0]);
 }
 
@@ -231,12 +245,12 @@ fn a_lock_that_was_changed_survives_the_catalog() {
 fn old_versions_go_within_a_day_after_their_lock_has_ended() {
     let mut catalog = catalog(BucketLock::default());
     let bucket = "photos".parse().unwrap();
-    catalog.answer(NOW, &CatalogRequest::SetRetention { bucket, retention: Retention::Old(1) });
-    catalog.answer(NOW, &put(photos("a"), 1, "s3-retention=GOVERNANCE%202000"));
-    (2..4).for_each(|number| _ = catalog.answer(NOW, &put(photos("a"), number, "")));
-    let clear = CatalogRequest::Clear { limit: 10 };
-    catalog.answer(NOW, &clear);
+    catalog.execute(NOW, &Request::Bucket(BucketRequest::SetRetention { bucket, retention: Retention::Old(1) }));
+    catalog.execute(NOW, &put(photos("a"), 1, "s3-retention=GOVERNANCE%202000"));
+    (2..4).for_each(|number| _ = catalog.execute(NOW, &put(photos("a"), number, "")));
+    let clear = Request::Garbage(GarbageRequest::Clear { limit: 10 });
+    catalog.execute(NOW, &clear);
     assert_eq!(numbers(&mut catalog, photos("a")), [3, 2, 1]);
-    catalog.answer(at(2000) + DAY, &clear);
+    catalog.execute(at(2000) + DAY, &clear);
     assert_eq!(numbers(&mut catalog, photos("a")), [3, 2]);
 }

@@ -28,7 +28,8 @@ use core::time::Duration;
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
-use crate::catalog::{BlobOutcome, CONDEMNED_FACTOR, CatalogAnswer, Garbage, NotedCopies};
+use crate::catalog::interface::{Answer, BlobAnswer, GarbageAnswer};
+use crate::catalog::{BlobOutcome, CONDEMNED_FACTOR, Garbage, NotedCopies};
 use crate::object::{BlobId, ObjectPath, Version};
 use crate::redundancy::erasure::Holder;
 
@@ -99,18 +100,13 @@ impl Blobs {
         }
     }
 
-    pub(super) fn note_holders(
-        &mut self,
-        blob: BlobId,
-        held: &[ServerAddress],
-        gone: &[ServerAddress],
-    ) -> CatalogAnswer {
+    pub(super) fn note_holders(&mut self, blob: BlobId, held: &[ServerAddress], gone: &[ServerAddress]) -> Answer {
         if let Some(blob) = self.by_id.get_mut(&blob) {
             blob.note_held(held);
             blob.holders.retain(|holder| !gone.contains(holder));
             blob.retired.retain(|holder| !gone.contains(holder));
         }
-        CatalogAnswer::Done
+        Answer::Done
     }
 
     pub(super) fn retire(
@@ -119,27 +115,27 @@ impl Blobs {
         by: Incarnation,
         server: &ServerAddress,
         keep: &[ServerAddress],
-    ) -> CatalogAnswer {
+    ) -> Answer {
         let Some(blob @ Blob { state: BlobState::Kept { .. }, .. }) = self.by_id.get_mut(&blob) else {
-            return CatalogAnswer::Retired(false);
+            return Answer::Blob(BlobAnswer::Retired(false));
         };
         if blob.claim.is_none_or(|claim| claim.by != by) {
-            return CatalogAnswer::Retired(false);
+            return Answer::Blob(BlobAnswer::Retired(false));
         }
         let others_count = keep.iter().all(|other| other != server && blob.holders.contains(other));
         if others_count && blob.holders.remove(server) {
             blob.retired.insert(server.clone());
         }
-        CatalogAnswer::Retired(blob.retired.contains(server))
+        Answer::Blob(BlobAnswer::Retired(blob.retired.contains(server)))
     }
 
-    pub(super) fn garbage(&self, after: Option<BlobId>, limit: usize) -> CatalogAnswer {
+    pub(super) fn garbage(&self, after: Option<BlobId>, limit: usize) -> Answer {
         let garbage = self.after(after).filter_map(|(id, blob)| match blob.state {
             BlobState::Kept { .. } if self.false_garbage != Some(id) => None,
             BlobState::Kept { .. } | BlobState::Garbage { .. } => Some(Garbage { blob: id, holders: blob.holders() }),
         });
         let noted = garbage.filter(|garbage| !garbage.holders.is_empty());
-        CatalogAnswer::Garbage(noted.take(limit).collect())
+        Answer::Garbage(GarbageAnswer::Listed(noted.take(limit).collect()))
     }
 
     /// Whether a copy is recorded of a blob that was garbage at this time already.
@@ -148,16 +144,16 @@ impl Blobs {
         self.by_id.values().filter(was_garbage).any(|blob| !blob.holders.is_empty())
     }
 
-    pub(super) fn note_removed(&mut self, server: &ServerAddress, blobs: &[BlobId]) -> CatalogAnswer {
+    pub(super) fn note_removed(&mut self, server: &ServerAddress, blobs: &[BlobId]) -> Answer {
         for blob in blobs {
             if let Some(Blob { state: BlobState::Garbage { .. }, holders, .. }) = self.by_id.get_mut(blob) {
                 holders.remove(server);
             }
         }
-        CatalogAnswer::Done
+        Answer::Done
     }
 
-    pub(super) fn forget_garbage(&mut self, now: WallTime, age: Duration, limit: usize) -> CatalogAnswer {
+    pub(super) fn forget_garbage(&mut self, now: WallTime, age: Duration, limit: usize) -> Answer {
         let forgettable = self.by_id.iter().filter_map(|(id, blob)| match blob.state {
             BlobState::Garbage { since, was } if blob.holders.is_empty() => {
                 let age = if was.is_some() { age } else { age.saturating_mul(CONDEMNED_FACTOR) };
@@ -174,26 +170,26 @@ impl Blobs {
             let last = noted.entry(blob.uploader()).or_insert(*blob);
             *last = (*last).max(*blob);
         }
-        CatalogAnswer::Forgotten(forgotten.len())
+        Answer::Garbage(GarbageAnswer::Forgotten(forgotten.len()))
     }
 
-    pub(super) fn claim(&mut self, now: WallTime, blob: BlobId, by: Incarnation, ttl: Duration) -> CatalogAnswer {
+    pub(super) fn claim(&mut self, now: WallTime, blob: BlobId, by: Incarnation, ttl: Duration) -> Answer {
         let Some(blob @ Blob { state: BlobState::Kept { .. }, .. }) = self.by_id.get_mut(&blob) else {
-            return CatalogAnswer::Claimed(None);
+            return Answer::Blob(BlobAnswer::Claimed(None));
         };
         if blob.claim.is_some_and(|held| held.by != by && held.until > now) {
-            return CatalogAnswer::Claimed(None);
+            return Answer::Blob(BlobAnswer::Claimed(None));
         }
         blob.claim = Some(Claim { by, until: now + ttl });
         let (holders, retired) = (blob.holders(), blob.retired.iter().cloned().collect());
-        CatalogAnswer::Claimed(Some(NotedCopies { holders, retired }))
+        Answer::Blob(BlobAnswer::Claimed(Some(NotedCopies { holders, retired })))
     }
 
-    pub(super) fn release(&mut self, blob: BlobId, by: Incarnation) -> CatalogAnswer {
+    pub(super) fn release(&mut self, blob: BlobId, by: Incarnation) -> Answer {
         if let Some(blob) = self.by_id.get_mut(&blob) {
             blob.claim.take_if(|claim| claim.by == by);
         }
-        CatalogAnswer::Done
+        Answer::Done
     }
 
     pub(super) fn after(&self, after: Option<BlobId>) -> impl Iterator<Item = (BlobId, &Blob)> {

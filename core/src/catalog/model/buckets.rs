@@ -6,9 +6,10 @@ use core::time::Duration;
 
 use super::Catalog;
 use crate::base::time::WallTime;
+use crate::catalog::interface::{Answer, BucketAnswer};
 use crate::catalog::{
-    BucketLock, BucketRecord, BucketSettings, BucketVersioning, CatalogAnswer, KEYS_CLEARED_AT_A_TIME, QUOTA,
-    SettingName, SettingValue, State, VersionRecord, VersionRules, lock, tombstones,
+    BucketLock, BucketRecord, BucketSettings, BucketVersioning, KEYS_CLEARED_AT_A_TIME, QUOTA, SettingName,
+    SettingValue, State, VersionRecord, VersionRules, lock, tombstones,
 };
 use crate::object::{Bucket, BucketSize, ObjectPath, Retention, Version};
 use crate::redundancy::erasure::Settings;
@@ -69,19 +70,19 @@ impl Buckets {
         is_new
     }
 
-    pub(super) fn restore(&mut self, bucket: &Bucket, created: Option<WallTime>) -> CatalogAnswer {
+    pub(super) fn restore(&mut self, bucket: &Bucket, created: Option<WallTime>) -> Answer {
         if !self.make(bucket, created)
             && let Some(kept) = self.by_name.get_mut(bucket)
         {
             kept.created = kept.created.max(created);
         }
-        CatalogAnswer::Done
+        Answer::Done
     }
 
-    pub(super) fn set(&mut self, bucket: &Bucket, retention: Retention) -> CatalogAnswer {
-        let Some(kept) = self.by_name.get_mut(bucket) else { return CatalogAnswer::NoSuchBucket };
+    pub(super) fn set(&mut self, bucket: &Bucket, retention: Retention) -> Answer {
+        let Some(kept) = self.by_name.get_mut(bucket) else { return Answer::NoSuchBucket };
         kept.retention = retention;
-        CatalogAnswer::Done
+        Answer::Done
     }
 
     /// Keys with numbers up to `last` were forgotten.
@@ -96,45 +97,40 @@ impl Buckets {
         &mut self,
         bucket: &Bucket,
         change: impl FnOnce(VersionRules) -> VersionRules,
-    ) -> CatalogAnswer {
+    ) -> Answer {
         let has_locks = self.lock_of(bucket).is_some();
-        let Some(kept) = self.by_name.get_mut(bucket) else { return CatalogAnswer::NoSuchBucket };
+        let Some(kept) = self.by_name.get_mut(bucket) else { return Answer::NoSuchBucket };
         let rules = change(kept.rules());
         if has_locks && !lock::keeps_versions(rules) {
-            return CatalogAnswer::Locked;
+            return Answer::Locked;
         }
         VersionRules { retention: kept.retention, versioning: kept.versioning } = rules;
-        CatalogAnswer::Done
+        Answer::Done
     }
 
-    pub(super) fn tell(&self) -> CatalogAnswer {
+    pub(super) fn tell(&self) -> Answer {
         let buckets = self.by_name.iter().map(|(bucket, kept)| (bucket.clone(), kept.retention));
-        CatalogAnswer::Buckets(buckets.collect())
+        Answer::Bucket(BucketAnswer::Listed(buckets.collect()))
     }
 
-    pub(super) fn describe(&self, only: Option<&Bucket>) -> CatalogAnswer {
+    pub(super) fn describe(&self, only: Option<&Bucket>) -> Answer {
         let wanted = self.by_name.iter().filter(|(bucket, _)| only.is_none_or(|only| only == *bucket));
         let records = wanted.map(|(bucket, kept)| kept.into_record(bucket).with_lock(self.lock_of(bucket)));
-        CatalogAnswer::BucketRecords(records.collect())
+        Answer::Bucket(BucketAnswer::Records(records.collect()))
     }
 
-    pub(super) fn set_one(
-        &mut self,
-        bucket: &Bucket,
-        name: &SettingName,
-        value: Option<&SettingValue>,
-    ) -> CatalogAnswer {
-        let Some(kept) = self.get(bucket) else { return CatalogAnswer::NoSuchBucket };
+    pub(super) fn set_one(&mut self, bucket: &Bucket, name: &SettingName, value: Option<&SettingValue>) -> Answer {
+        let Some(kept) = self.get(bucket) else { return Answer::NoSuchBucket };
         if BucketLock::is_setting(name) && !BucketLock::may_be_set(self.lock_of(bucket), value.is_none(), kept.rules())
         {
-            return CatalogAnswer::Locked;
+            return Answer::Locked;
         }
         let settings = self.settings.entry(bucket.clone()).or_default();
         match value {
             Some(value) => _ = settings.insert(name.clone(), value.clone()),
             None => _ = settings.remove(name),
         }
-        CatalogAnswer::Done
+        Answer::Done
     }
 
     /// What the bucket says about locks, if it has them.
@@ -174,20 +170,20 @@ impl Buckets {
 }
 
 impl Catalog {
-    pub(super) fn settings(&self, bucket: &Bucket, needs_size: bool) -> CatalogAnswer {
-        CatalogAnswer::BucketSettings(self.buckets.settings(bucket).map(|settings| {
+    pub(super) fn settings(&self, bucket: &Bucket, needs_size: bool) -> Answer {
+        Answer::Bucket(BucketAnswer::Settings(self.buckets.settings(bucket).map(|settings| {
             let size = (needs_size || settings.get(QUOTA).is_some()).then(|| self.size_of(bucket));
             settings.with_size(size)
-        }))
+        })))
     }
 
-    pub(super) fn sizes(&self) -> CatalogAnswer {
+    pub(super) fn sizes(&self) -> Answer {
         let size_of = |bucket: &Bucket| {
             let quota = self.buckets.settings.get(bucket).and_then(|settings| settings.get(QUOTA));
             self.size_of(bucket).with_quota(quota.map(SettingValue::as_str))
         };
         let sizes = self.buckets.by_name.keys().map(|bucket| (bucket.clone(), size_of(bucket)));
-        CatalogAnswer::BucketSizes(Some(sizes.collect()))
+        Answer::Bucket(BucketAnswer::Sizes(Some(sizes.collect())))
     }
 
     fn size_of(&self, bucket: &Bucket) -> BucketSize {
@@ -200,11 +196,11 @@ impl Catalog {
         BucketSize::new(objects, bytes + self.open_uploads(bucket).map(|upload| u128::from(upload.bytes)).sum::<u128>())
     }
 
-    pub(super) fn set_retention(&mut self, bucket: &Bucket, retention: Retention) -> CatalogAnswer {
-        let Some(kept) = self.buckets.get(bucket) else { return CatalogAnswer::NoSuchBucket };
+    pub(super) fn set_retention(&mut self, bucket: &Bucket, retention: Retention) -> Answer {
+        let Some(kept) = self.buckets.get(bucket) else { return Answer::NoSuchBucket };
         let rules = VersionRules { retention, ..kept.rules() };
         if self.buckets.lock_of(bucket).is_some() && !lock::keeps_versions(rules) {
-            return CatalogAnswer::Locked;
+            return Answer::Locked;
         }
         if retention < kept.retention {
             self.clearing.keeps_fewer(bucket);
@@ -212,13 +208,13 @@ impl Catalog {
         self.buckets.set(bucket, retention)
     }
 
-    pub(super) fn delete_bucket(&mut self, now: WallTime, bucket: &Bucket) -> CatalogAnswer {
-        let Some(kept) = self.buckets.get(bucket) else { return CatalogAnswer::NoSuchBucket };
+    pub(super) fn delete_bucket(&mut self, now: WallTime, bucket: &Bucket) -> Answer {
+        let Some(kept) = self.buckets.get(bucket) else { return Answer::NoSuchBucket };
         let counts =
             |record: &VersionRecord| record.state != State::Tombstone || kept.rules().is_delete_marker(record.written);
         let in_bucket = || self.keys.iter().filter(|(path, _)| path.bucket == *bucket);
         if *bucket == Bucket::objects() || in_bucket().any(|(_, versions)| versions.kept.values().any(counts)) {
-            return CatalogAnswer::BucketNotEmpty;
+            return Answer::Bucket(BucketAnswer::NotEmpty);
         }
         let cleared: Vec<ObjectPath> = in_bucket().map(|(path, _)| path.clone()).take(KEYS_CLEARED_AT_A_TIME).collect();
         let mut floor = kept.floor;
@@ -231,7 +227,7 @@ impl Catalog {
         }
         if cleared.len() == KEYS_CLEARED_AT_A_TIME {
             self.buckets.by_name.insert(bucket.clone(), Kept { floor, ..kept });
-            return CatalogAnswer::BucketShrunk;
+            return Answer::Bucket(BucketAnswer::Shrunk);
         }
         for id in self.open_uploads(bucket).map(|upload| upload.record.id.clone()).collect::<Vec<_>>() {
             self.end_upload(now, &id);
@@ -241,6 +237,6 @@ impl Catalog {
         self.buckets.settings.remove(bucket);
         self.buckets.floor = self.buckets.floor.max(floor);
         self.buckets.last_deletion = self.buckets.last_deletion.max(kept.created).max(Some(now));
-        CatalogAnswer::BucketDeleted
+        Answer::Bucket(BucketAnswer::Deleted)
     }
 }

@@ -6,10 +6,10 @@ use core::ops::Bound;
 
 use super::{At, Catalog};
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Change, ChangePage, ChangeRequest, OPEN, Subject, Watched};
+use crate::catalog::changes::{Change, ChangePage, OPEN, Subject, Watched};
 use crate::catalog::history::{self, Readers, Watch, at_once};
+use crate::catalog::interface::{Answer, ChangeLogRequest, Request, VersionRequest};
 use crate::catalog::uploads::id::UploadId;
-use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::object::Bucket;
 
 /// The subjects by their texts, and whether each is marked.
@@ -34,8 +34,10 @@ impl Changes {
 
 impl Catalog {
     /// Carries out a request. `now` is the time of the catalog's clock.
-    pub fn answer(&mut self, now: WallTime, request: &CatalogRequest) -> CatalogAnswer {
-        let (request, cause) = history::unwrapped(request);
+    #[doc(hidden)]
+    pub fn execute(&mut self, now: WallTime, request: &Request) -> Answer {
+        let cause = request.cause();
+        let request = request.without_cause();
         if history::is_meant(request) {
             let Ok(answer) = at_once(history::answer(&mut At { catalog: self, now }, now, request));
             return answer;
@@ -44,8 +46,9 @@ impl Catalog {
             return self.carry_out_and_mark(now, request);
         };
         let Ok(watch) = at_once(Watch::begin(&mut At { catalog: self, now }, now, &readers, request, cause));
-        let answer = if let CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit) = request {
-            self.commit((now, watch.time()), commit, matches!(request, CatalogRequest::CommitMarker(_)))
+        let answer = if let Some(commit) = request.as_commit() {
+            let is_marker = matches!(request, Request::Version(VersionRequest::CommitMarker(_)));
+            self.commit((now, watch.time()), commit, is_marker)
         } else if watch.marks_itself() {
             self.carry_out(now, request)
         } else {
@@ -60,37 +63,36 @@ impl Catalog {
         readers
     }
 
-    fn carry_out_and_mark(&mut self, now: WallTime, request: &CatalogRequest) -> CatalogAnswer {
-        let Some(watched) = Watched::of(request) else { return self.carry_out(now, request) };
+    fn carry_out_and_mark(&mut self, now: WallTime, request: &Request) -> Answer {
+        let Some(watched) = Watched::new(request) else { return self.carry_out(now, request) };
         let before = watched.bucket_to_read().and_then(|bucket| self.buckets.settings(bucket));
         let removed = watched.version_to_read().and_then(|(path, version)| self.read(path, Some(version)));
         let (before, removed) = (before.map(|before| before.record), removed.map(|found| found.record));
         let answer = self.carry_out(now, request);
-        for subject in watched.subjects(before.as_ref(), removed.as_ref(), &answer) {
+        for subject in watched.changed_subjects(before.as_ref(), removed.as_ref(), &answer) {
             self.changes.changed(now, subject);
         }
         answer
     }
 
-    pub(super) fn about_changes(&mut self, now: WallTime, request: &ChangeRequest) -> CatalogAnswer {
+    pub(super) fn about_change_log(&mut self, request: &ChangeLogRequest) -> Answer {
         match request {
-            ChangeRequest::Unmarked(request) => return self.carry_out(now, request),
-            ChangeRequest::List { only_marked, after, limit } => {
+            ChangeLogRequest::List { only_marked, after, limit } => {
                 let from = after.as_ref().map_or(Bound::Unbounded, |after| Bound::Excluded(after.to_string()));
                 let rows = self.changes.0.range((from, Bound::Unbounded)).map(|(_, row)| row);
                 let wanted = rows.filter(|(_, is_marked)| *is_marked || !only_marked);
                 let changes = wanted.take(*limit).map(|(change, _)| change.clone()).collect();
                 let is_partial = self.status.is_stale || self.clearing.may_lack_objects;
-                return CatalogAnswer::Changes(ChangePage { changes, is_partial });
+                return Answer::ChangeLog(ChangePage { changes, is_partial });
             }
-            ChangeRequest::Logged(changes) => {
+            ChangeLogRequest::Logged(changes) => {
                 for logged in changes {
                     if let Some((change, is_marked)) = self.changes.0.get_mut(&logged.subject.to_string()) {
                         *is_marked &= change != logged;
                     }
                 }
             }
-            ChangeRequest::Forget(changes) => {
+            ChangeLogRequest::Forget(changes) => {
                 for expired in changes {
                     let text = expired.subject.to_string();
                     if self.changes.0.get(&text).is_some_and(|(change, _)| change == expired) {
@@ -98,7 +100,7 @@ impl Catalog {
                     }
                 }
             }
-            ChangeRequest::Adopt(changes) => {
+            ChangeLogRequest::Adopt(changes) => {
                 for Change { subject, revision } in changes {
                     let new = (Change { subject: subject.clone(), revision: 0 }, false);
                     let (change, is_marked) = self.changes.0.entry(subject.to_string()).or_insert(new);
@@ -107,6 +109,6 @@ impl Catalog {
                 }
             }
         }
-        CatalogAnswer::Done
+        Answer::Done
     }
 }

@@ -7,12 +7,13 @@ use core::time::Duration;
 
 use super::{At, Catalog, Versions};
 use crate::base::time::WallTime;
-use crate::catalog::clearing::{Budget, Queue, Status, Step, Tables, clear_at_once};
+use crate::catalog::clearing::{Budget, Queue, Status, Step, Tables, remove_due_at_once};
 use crate::catalog::history;
+use crate::catalog::interface::Answer;
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::is_single;
 use crate::catalog::uploads::{NeededUpload, OfUpload, parts_prefix, upload_path};
-use crate::catalog::{CatalogAnswer, State, Upload, VersionRecord};
+use crate::catalog::{State, Upload, VersionRecord};
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};
 
 /// What may have to be removed, and what must stay.
@@ -118,8 +119,8 @@ impl Catalog {
     }
 
     /// The parts of uploads that are found dead stay for `parts_after`.
-    pub(super) fn clear(&mut self, now: WallTime, limit: usize, parts_after: Duration) -> CatalogAnswer {
-        let Ok(answer) = clear_at_once(&mut At { catalog: self, now }, now, limit, parts_after);
+    pub(super) fn clear(&mut self, now: WallTime, limit: usize, parts_after: Duration) -> Answer {
+        let Ok(answer) = remove_due_at_once(&mut At { catalog: self, now }, now, limit, parts_after);
         answer
     }
 
@@ -167,7 +168,7 @@ impl Catalog {
     fn remove_all(&mut self, now: WallTime, all: Vec<(ObjectPath, Version)>, left: &mut usize) {
         for (path, version) in all.into_iter().take(*left) {
             if self.readers(now, &path.bucket).is_some() {
-                self.answer(now, &history::removal_by_limit(&path, version));
+                self.execute(now, &history::removal_by_limit(&path, version));
                 *left -= 1;
                 continue;
             }

@@ -14,8 +14,9 @@ use crate::catalog::changes::Subject;
 use crate::catalog::history::{
     self, BucketId, Clocks, EventQuery, Kept, KeptQuery, Keys, Neighbours, Row, Tables, Usage,
 };
+use crate::catalog::interface::{Answer, Request};
 use crate::catalog::listing::Scan;
-use crate::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, VersionRecord};
+use crate::catalog::{BucketSettings, HeldBlob, VersionRecord};
 use crate::object::event::{Event, EventKind};
 use crate::object::origin::OriginId;
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};
@@ -66,7 +67,7 @@ impl Catalog {
 }
 
 impl Tables for At<'_> {
-    async fn ask(&mut self, request: &CatalogRequest) -> Sure<CatalogAnswer> {
+    async fn ask(&mut self, request: &Request) -> Sure<Answer> {
         Ok(self.catalog.carry_out(self.now, request))
     }
 

@@ -2,16 +2,17 @@
 
 use super::Catalog;
 use crate::base::time::WallTime;
+use crate::catalog::interface::Answer;
 use crate::catalog::records::take_lifecycle_turn;
 use crate::catalog::removal::Remover;
-use crate::catalog::{CatalogAnswer, LifecycleRequest, LifecycleTurn};
+use crate::catalog::{LifecycleRequest, LifecycleTurn};
 
 impl Catalog {
-    pub(super) fn lifecycle(&mut self, now: WallTime, request: &LifecycleRequest) -> CatalogAnswer {
+    pub(super) fn lifecycle(&mut self, now: WallTime, request: &LifecycleRequest) -> Answer {
         match request {
             LifecycleRequest::TakeTurn { by, lasting } => {
                 let granted = self.run(now, take_lifecycle_turn(*by, *lasting));
-                CatalogAnswer::LifecycleTurn(granted.map(|now| LifecycleTurn {
+                Answer::LifecycleTurn(granted.map(|now| LifecycleTurn {
                     now,
                     buckets: self.buckets.with_setting(crate::catalog::lifecycle::SETTING),
                 }))

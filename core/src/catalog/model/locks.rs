@@ -4,12 +4,13 @@ use alloc::vec::Vec;
 
 use super::Catalog;
 use crate::base::time::WallTime;
+use crate::catalog::interface::{Answer, VersionAnswer};
 use crate::catalog::removal::{Facts, Remover};
-use crate::catalog::{CatalogAnswer, LockChange, LockRequest, State, VersionRecord, lock, uploads};
+use crate::catalog::{LockChange, LockRequest, State, VersionRecord, lock, uploads};
 use crate::object::{BlobId, ObjectPath, Retention, Version};
 
 impl Catalog {
-    pub(super) fn lock(&mut self, now: WallTime, request: &LockRequest) -> CatalogAnswer {
+    pub(super) fn lock(&mut self, now: WallTime, request: &LockRequest) -> Answer {
         match request {
             LockRequest::Change { path, version, change, bypasses } => {
                 self.change_lock(now, path, *version, *change, *bypasses)
@@ -25,29 +26,23 @@ impl Catalog {
         version: Version,
         change: LockChange,
         bypasses: bool,
-    ) -> CatalogAnswer {
+    ) -> Answer {
         let record = self.keys.get_mut(path).and_then(|versions| versions.kept.get_mut(&version));
         let Some(VersionRecord { state: State::Object(stored), written, .. }) = record else {
-            return CatalogAnswer::NoSuchVersion;
+            return Answer::NoSuchVersion;
         };
         match change.apply(stored.metadata.properties(), *written, now, bypasses) {
             Ok(properties) => {
                 stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
-                CatalogAnswer::Done
+                Answer::Done
             }
             Err(refused) => refused,
         }
     }
 
-    pub(super) fn remove_for(
-        &mut self,
-        now: WallTime,
-        path: &ObjectPath,
-        version: Version,
-        by: Remover,
-    ) -> CatalogAnswer {
+    pub(super) fn remove_for(&mut self, now: WallTime, path: &ObjectPath, version: Version, by: Remover) -> Answer {
         let found = self.keys.get(path).and_then(|versions| Some((&versions.kept, versions.kept.get(&version)?)));
-        let Some((all, record)) = found else { return CatalogAnswer::Removed(None) };
+        let Some((all, record)) = found else { return Answer::Version(VersionAnswer::Removed(None)) };
         let facts = Facts {
             is_locked: by.is_locked_out(path, record, now),
             is_tombstone: record.state == State::Tombstone,

@@ -4,12 +4,13 @@ use alloc::collections::BTreeMap;
 
 use super::blobs::{Blob, BlobState};
 use super::{Catalog, Versions};
+use crate::catalog::HeldBlob;
+use crate::catalog::interface::Answer;
 use crate::catalog::stale::HeldVersion;
-use crate::catalog::{CatalogAnswer, HeldBlob};
 use crate::object::{BlobId, ObjectPath, Version};
 
 impl Catalog {
-    pub(super) fn restore(&mut self, versions: &[HeldBlob]) -> CatalogAnswer {
+    pub(super) fn restore(&mut self, versions: &[HeldBlob]) -> Answer {
         for HeldBlob { path, record, holders, .. } in versions {
             let number = record.version;
             let of_key = self.keys.get(path);
@@ -28,7 +29,7 @@ impl Catalog {
             self.clearing.added(record);
             self.clearing.restored(path);
         }
-        CatalogAnswer::Done
+        Answer::Done
     }
 
     pub(super) fn lacks(&self, held: &HeldVersion) -> bool {
@@ -44,7 +45,7 @@ impl Catalog {
         !was_given && !self.history.kept.contains_key(&held.blob) && !self.is_part_of_the_dead(&held.path) && is_ours()
     }
 
-    pub(super) fn renumber(&mut self, path: &ObjectPath, version: Version, number: Version) -> CatalogAnswer {
+    pub(super) fn renumber(&mut self, path: &ObjectPath, version: Version, number: Version) -> Answer {
         if let Some(of_key) = self.keys.get_mut(path)
             && !of_key.kept.contains_key(&number)
             && let Some(mut record) = of_key.kept.remove(&version)
@@ -56,6 +57,6 @@ impl Catalog {
             of_key.kept.insert(number, record);
             of_key.last = of_key.last.max(number);
         }
-        CatalogAnswer::Done
+        Answer::Done
     }
 }

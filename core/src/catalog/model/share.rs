@@ -5,20 +5,21 @@ use alloc::vec::Vec;
 
 use super::blobs::{Blob, BlobState};
 use super::{Catalog, Versions};
+use crate::catalog::Written;
+use crate::catalog::interface::{Answer, Commit, VersionAnswer};
 use crate::catalog::share::{self, Before, Shared};
-use crate::catalog::{CatalogAnswer, Commit, Written};
 use crate::object::Version;
 
 impl Catalog {
-    pub(super) fn share_blob(&mut self, manifest: &Commit, version: Version) -> CatalogAnswer {
-        let Some(path) = share::part_of(manifest) else { return CatalogAnswer::PreconditionFailed };
+    pub(super) fn share_blob(&mut self, manifest: &Commit, version: Version) -> Answer {
+        let Some(path) = share::part_for(manifest) else { return Answer::PreconditionFailed };
         let before = Before {
             manifest: self.blobs.outcome(manifest.blob),
             source: self.read(&manifest.path, Some(version)).map(|found| found.record),
             has_bucket: self.buckets.get(&path.bucket).is_some(),
             has_part: self.read(&path, None).is_some(),
         };
-        let Shared { source, part } = match share::decide(manifest, before) {
+        let Shared { source, part } = match share::decide_sharing(manifest, before) {
             Ok(shared) => shared,
             Err(why) => return why.into(),
         };
@@ -37,6 +38,6 @@ impl Catalog {
             versions.last = versions.last.max(version);
             versions.kept.insert(version, record);
         }
-        CatalogAnswer::Written(Written { version, written, garbage: Vec::new() })
+        Answer::Version(VersionAnswer::Written(Written { version, written, garbage: Vec::new() }))
     }
 }

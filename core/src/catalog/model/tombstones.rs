@@ -5,14 +5,15 @@ use core::time::Duration;
 
 use super::Catalog;
 use crate::base::time::WallTime;
-use crate::catalog::{CatalogAnswer, State, tombstones};
+use crate::catalog::interface::{Answer, GarbageAnswer};
+use crate::catalog::{State, tombstones};
 use crate::object::{Bucket, ObjectPath, Version};
 
 impl Catalog {
-    pub(super) fn expire_tombstones(&mut self, now: WallTime, paths: &[ObjectPath], age: Duration) -> CatalogAnswer {
+    pub(super) fn expire_tombstones(&mut self, now: WallTime, paths: &[ObjectPath], age: Duration) -> Answer {
         let is_whole = !self.status.is_stale && !self.clearing.may_lack_objects;
         let cutoff = tombstones::cutoff(now, age).filter(|cutoff| is_whole && !self.blobs.has_garbage_copies(*cutoff));
-        let Some(cutoff) = cutoff else { return CatalogAnswer::Forgotten(0) };
+        let Some(cutoff) = cutoff else { return Answer::Garbage(GarbageAnswer::Forgotten(0)) };
         let (mut forgotten, mut highest) = (0, BTreeMap::<&Bucket, Version>::new());
         for path in paths {
             if self.is_due(path, cutoff)
@@ -27,7 +28,7 @@ impl Catalog {
             }
         }
         highest.into_iter().for_each(|(bucket, last)| self.buckets.raise_floor(bucket, last));
-        CatalogAnswer::Forgotten(forgotten)
+        Answer::Garbage(GarbageAnswer::Forgotten(forgotten))
     }
 
     fn is_due(&self, path: &ObjectPath, cutoff: WallTime) -> bool {

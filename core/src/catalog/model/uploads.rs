@@ -6,32 +6,33 @@ use alloc::vec::Vec;
 use super::Catalog;
 use crate::base::time::WallTime;
 use crate::catalog::changes::Subject;
+use crate::catalog::interface::{Answer, Commit, UploadAnswer};
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::table::{Progress, range_of_parts};
-use crate::catalog::{
-    CatalogAnswer, Commit, Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest, VersionRecord,
-};
+use crate::catalog::{Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest, VersionRecord};
 use crate::object::{Bucket, Key, ObjectPath};
 
 impl Catalog {
-    pub(super) fn upload(&mut self, now: WallTime, request: &UploadRequest) -> CatalogAnswer {
+    pub(super) fn upload(&mut self, now: WallTime, request: &UploadRequest) -> Answer {
         match request {
             UploadRequest::Begin(record) => self.restore_upload(UploadRecord { begun: now, ..(**record).clone() }),
             UploadRequest::Restore(record) => self.restore_upload((**record).clone()),
             UploadRequest::RestoreCompletion(completion) => self.restore_completion(completion),
             UploadRequest::Read { id } => self.uploads.get(id).cloned().into(),
-            UploadRequest::Parts { id, path, after, limit } => CatalogAnswer::UploadParts(Box::new(UploadParts {
-                upload: self.uploads.get(id).cloned(),
-                parts: self.parts(id, after, *limit),
-                current: self.read(path, None).map(|found| found.record),
-            })),
-            UploadRequest::List(query) => CatalogAnswer::Uploads(self.list_uploads(query)),
-            UploadRequest::End { id } if self.end_upload(now, id).is_some() => CatalogAnswer::Done,
-            UploadRequest::End { .. } => CatalogAnswer::NoSuchUpload,
+            UploadRequest::Parts { id, path, after, limit } => {
+                Answer::Upload(UploadAnswer::Parts(Box::new(UploadParts {
+                    upload: self.uploads.get(id).cloned(),
+                    parts: self.parts(id, after, *limit),
+                    current: self.read(path, None).map(|found| found.record),
+                })))
+            }
+            UploadRequest::List(query) => Answer::Upload(UploadAnswer::Listed(self.list_uploads(query))),
+            UploadRequest::End { id } if self.end_upload(now, id).is_some() => Answer::Done,
+            UploadRequest::End { .. } => Answer::NoSuchUpload,
         }
     }
 
-    fn restore_upload(&mut self, record: UploadRecord) -> CatalogAnswer {
+    fn restore_upload(&mut self, record: UploadRecord) -> Answer {
         let id = record.id.clone();
         let is_possible =
             self.buckets.get(&record.path.bucket).is_some_and(|bucket| record.is_of_bucket(bucket.created))
@@ -43,13 +44,13 @@ impl Catalog {
         self.uploads.get(&id).cloned().into()
     }
 
-    fn restore_completion(&mut self, Completion { record, ended, made }: &Completion) -> CatalogAnswer {
+    fn restore_completion(&mut self, Completion { record, ended, made }: &Completion) -> Answer {
         let open = Upload { record: record.clone(), bytes: 0, ended: None, completed: None };
         self.uploads.entry(record.id.clone()).or_insert(open);
         if let Some(upload) = self.end_upload(*ended, &record.id) {
             upload.completed = Some(made.clone());
         }
-        CatalogAnswer::Done
+        Answer::Done
     }
 
     fn parts(&self, id: &UploadId, after: &str, limit: usize) -> Vec<(Key, VersionRecord)> {
@@ -95,7 +96,7 @@ impl Catalog {
         if let Some(upload) = self.end_upload(written, &id) {
             upload.completed = completed;
         }
-        let Some(kept) = commit.conditions.kept_parts() else { return };
+        let Some(kept) = commit.options.kept_parts.as_deref() else { return };
         for (key, _) in self.parts(&id, "", usize::MAX).into_iter().filter(|(key, _)| !kept.contains(key)) {
             let path = ObjectPath { bucket: Bucket::uploads(), key };
             while let Some((_, record)) = self.keys.get_mut(&path).and_then(|versions| versions.kept.pop_first()) {

@@ -6,15 +6,16 @@ use core::ops::Bound;
 use super::locks::is_locked;
 use super::{Catalog, Versions};
 use crate::base::time::WallTime;
+use crate::catalog::interface::{Answer, VersionAnswer};
 use crate::catalog::origins::{self, OriginPage, OriginRequest, Wanted, WithOrigin};
 use crate::catalog::version_listing::{
     ListedVersion, VersionListing, VersionQuery, VersionRange, VersionRow, VersionScan,
 };
-use crate::catalog::{CatalogAnswer, State, VersionRecord, VersionRules, lock, tagging};
+use crate::catalog::{State, VersionRecord, VersionRules, lock, tagging};
 use crate::object::{Bucket, Key, ObjectPath, Properties, Version};
 
 impl Catalog {
-    pub(super) fn with_origins(&self, request: &OriginRequest) -> CatalogAnswer {
+    pub(super) fn with_origins(&self, request: &OriginRequest) -> Answer {
         match request {
             OriginRequest::List(query) => origins::listed(self.list_versions(query), true),
             OriginRequest::Objects(query) => origins::objects(self.list(query, |_| true), true),
@@ -89,25 +90,25 @@ impl Catalog {
         version: Version,
         name: &str,
         value: Option<&str>,
-    ) -> CatalogAnswer {
+    ) -> Answer {
         if lock::is_property(name) {
-            return CatalogAnswer::Locked;
+            return Answer::Locked;
         }
         let record = self.keys.get_mut(path).and_then(|versions| versions.kept.get_mut(&version));
         if let Some(VersionRecord { state: State::Tombstone, blob, .. }) = &record
             && origins::is_for_marker(name, value)
         {
             let _has_room = self.markers.entry(*blob).or_default().change(name, value);
-            return CatalogAnswer::Done;
+            return Answer::Done;
         }
         let Some(VersionRecord { state: State::Object(stored), .. }) = record else {
-            return CatalogAnswer::NoSuchVersion;
+            return Answer::NoSuchVersion;
         };
         let mut properties = stored.metadata.properties().clone();
         if tagging::change(&mut properties, name, value).is_err() {
-            return CatalogAnswer::TooLong;
+            return Answer::Version(VersionAnswer::TooLong);
         }
         stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
-        CatalogAnswer::Done
+        Answer::Done
     }
 }

@@ -10,8 +10,8 @@ use crate::catalog::history::{
     BucketId, Column, ContentsPage, ContentsQuery, EventQuery, History, HistoryAnswer, HistoryRequest, Kept, Refused,
     SetRedundancy, Undo, UndoPage, Usage, Whereabouts,
 };
-use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{BucketSettings, CatalogAnswer, CatalogFailure, SettingName, SettingValue};
+use crate::catalog::interface;
+use crate::catalog::{BucketSettings, CatalogFailure, SettingName, SettingValue};
 use crate::object::event::Event;
 use crate::object::{BlobId, Bucket, Key, VersionLabel};
 
@@ -21,9 +21,9 @@ macro_rules! refusable {
     ($request:expr, $answer:pat => $content:expr) => {
         query!(
             $request,
-            CatalogAnswer::Upkeep(UpkeepAnswer::History($answer)) => Ok($content),
-            CatalogAnswer::Upkeep(UpkeepAnswer::History(HistoryAnswer::Refused(why))) => Err(why),
-            CatalogAnswer::Done => Err(Refused::Unsupported),
+            interface::Answer::History($answer) => Ok($content),
+            interface::Answer::History(HistoryAnswer::Refused(why)) => Err(why),
+            interface::Answer::Done => Err(Refused::Unsupported),
         )
     };
 }

@@ -3,11 +3,11 @@
 use alloc::vec::Vec;
 
 use super::{Answer, Query};
+use crate::catalog::CatalogFailure;
+use crate::catalog::interface::{self, ListAnswer, VersionAnswer};
 use crate::catalog::listing::ListQuery;
 use crate::catalog::origins::{ObjectPage, OriginAnswer, OriginPage, OriginRequest, Wanted, WithOrigin};
-use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::version_listing::{ListedVersion, VersionQuery, WhichVersion};
-use crate::catalog::{CatalogAnswer, CatalogFailure};
 use crate::object::ObjectPath;
 use crate::object::origin::OriginId;
 
@@ -15,8 +15,8 @@ use crate::object::origin::OriginId;
 pub fn list(query: VersionQuery) -> Query<Option<OriginPage>> {
     query!(
         OriginRequest::List(query),
-        CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Listed(page))) => Some(*page),
-        CatalogAnswer::ListedVersions(page) => page.map(|page| {
+        interface::Answer::Origins(OriginAnswer::Listed(page)) => Some(*page),
+        interface::Answer::List(ListAnswer::Versions(page)) => page.map(|page| {
             let origins = alloc::vec![None; page.versions.len()];
             (page, origins)
         }),
@@ -27,8 +27,8 @@ pub fn list(query: VersionQuery) -> Query<Option<OriginPage>> {
 pub fn list_objects(query: ListQuery) -> Query<Option<ObjectPage>> {
     query!(
         OriginRequest::Objects(query),
-        CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Objects(page))) => Some(*page),
-        CatalogAnswer::ListedTagged(page) => page.map(|page| (page, Vec::new())),
+        interface::Answer::Origins(OriginAnswer::Objects(page)) => Some(*page),
+        interface::Answer::List(ListAnswer::TaggedObjects(page)) => page.map(|page| (page, Vec::new())),
     )
 }
 
@@ -45,9 +45,9 @@ pub fn find_id(path: ObjectPath, id: OriginId) -> Query<Option<WithOrigin<Listed
 fn one(path: ObjectPath, wanted: Wanted) -> Query<Option<WithOrigin<ListedVersion>>> {
     query!(
         OriginRequest::Find(path, wanted),
-        CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Found(found))) => Some(*found),
-        CatalogAnswer::FoundVersion(found) => found.map(|found| (found, None)),
+        interface::Answer::Origins(OriginAnswer::Found(found)) => Some(*found),
+        interface::Answer::Version(VersionAnswer::FoundListed(found)) => found.map(|found| (found, None)),
         // The catalog of another program has no origins.
-        CatalogAnswer::Done => None,
+        interface::Answer::Done => None,
     )
 }

@@ -8,18 +8,18 @@ use super::{Answer, Query};
 use crate::auth::identity::{Identity, Name};
 use crate::auth::target::TargetId;
 use crate::base::time::WallTime;
+use crate::catalog::CatalogFailure;
+use crate::catalog::interface::{self, IdentityAnswer};
 use crate::catalog::outbox::{
     Backlogs, Batch, Change, Entry, HeldEvent, HeldRequest, Hold, Lane, OutboxAnswer, OutboxRequest, Queue,
     ReplicaRequest, Sight,
 };
 use crate::catalog::records::{CourierRequest, CourierStep, IdentityRequest};
-use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{CatalogAnswer, CatalogFailure};
 use crate::object::{Bucket, Key, ObjectPath};
 
 macro_rules! of_outbox {
     ($request:expr, $answer:pat => $content:expr) => {
-        query!($request, CatalogAnswer::Upkeep(UpkeepAnswer::Outbox($answer)) => $content)
+        query!($request, interface::Answer::Outbox($answer) => $content)
     };
 }
 
@@ -96,5 +96,5 @@ pub fn errors() -> Query<Vec<(TargetId, String)>> {
 
 /// The stored targets, and the progress of all.
 pub fn targets() -> Query<Vec<(Name, Identity)>> {
-    query!(IdentityRequest::TARGETS, CatalogAnswer::Upkeep(UpkeepAnswer::Identities(all)) => all)
+    query!(IdentityRequest::TARGETS, interface::Answer::Identity(IdentityAnswer::Found(all)) => all)
 }

@@ -5,10 +5,13 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::base::id::{Incarnation, OperationIds};
+use crate::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, Commit, ListAnswer, ListRequest, RecoveryRequest,
+    Request, ServerAnswer, ServerRequest, VersionAnswer, VersionRequest,
+};
 use crate::catalog::model::Catalog;
 use crate::catalog::version_listing::VersionQuery;
 use crate::catalog::versioning::{Versioning, found_in};
-use crate::catalog::{CatalogAnswer, CatalogRequest, Commit};
 use crate::http::conditions::Conditions;
 use crate::object::{Bucket, Metadata, Properties};
 
@@ -27,8 +30,8 @@ fn at(seconds: u64) -> WallTime {
 }
 
 fn kept(catalog: &mut Catalog) -> Vec<HeldBlob> {
-    match catalog.answer(at(0), &CatalogRequest::Blobs { on: None, after: None, limit: usize::MAX }) {
-        CatalogAnswer::Blobs(blobs) => blobs,
+    match catalog.execute(at(0), &Request::Blob(BlobRequest::List { on: None, after: None, limit: usize::MAX })) {
+        Answer::Blob(BlobAnswer::Listed(blobs)) => blobs,
         other => panic!("{other:?}"),
     }
 }
@@ -60,7 +63,7 @@ fn copies(held: &HeldBlob, is_labelled: bool) -> Vec<FoundCopy> {
 fn catalog(writes: &[(u8, Option<u8>)], retention: Retention) -> Catalog {
     let mut ids = OperationIds::new(Incarnation::new(7));
     let mut catalog = Catalog::new();
-    catalog.answer(at(0), &CatalogRequest::SetBucket { bucket: Bucket::objects(), retention });
+    catalog.execute(at(0), &Request::Bucket(BucketRequest::CreateOrUpdate { bucket: Bucket::objects(), retention }));
     for (second, (key, content)) in (1..).zip(writes) {
         let object = |content: u8| {
             let (content_type, checksum) = (Some("text/plain".parse().unwrap()), Checksum::new([content; 32]));
@@ -77,8 +80,9 @@ fn catalog(writes: &[(u8, Option<u8>)], retention: Retention) -> Catalog {
             state: content.map_or(State::Tombstone, object),
             holders: [*key, key + 1, key + 2].map(server).to_vec(),
             conditions: Conditions::default(),
+            options: Default::default(),
         };
-        catalog.answer(at(second), &CatalogRequest::Commit(commit));
+        catalog.execute(at(second), &Request::Version(VersionRequest::Commit(commit)));
     }
     catalog
 }
@@ -124,15 +128,15 @@ proptest! {
         let rebuilt = rebuild.finish(retention, HOUR);
         prop_assert_eq!((rebuilt.assumed, rebuilt.left_out.len()), (0, 0));
         let mut new = catalog(&[], retention);
-        new.answer(at(0), &CatalogRequest::Restore { versions: rebuilt.versions.clone() });
+        new.execute(at(0), &Request::Recovery(RecoveryRequest::RestoreVersions { versions: rebuilt.versions.clone() }));
         prop_assert_eq!(&kept(&mut new), &was);
         // No uploader may be registered yet: garbage must not be removed before all versions are back.
         let uploader = Incarnation::new(8);
-        let alone = CatalogAnswer::Uploaders(alloc::vec![uploader]);
-        prop_assert_eq!(new.answer(at(0), &CatalogRequest::Register { uploader }), alone);
+        let alone = Answer::Server(ServerAnswer::Uploaders(alloc::vec![uploader]));
+        prop_assert_eq!(new.execute(at(0), &Request::Server(ServerRequest::Register { uploader })), alone);
         // Restoring the same versions again changes nothing.
-        new.answer(at(0), &CatalogRequest::Restore { versions: rebuilt.versions });
-        let write = CatalogRequest::Commit(Commit {
+        new.execute(at(0), &Request::Recovery(RecoveryRequest::RestoreVersions { versions: rebuilt.versions }));
+        let write = Request::Version(VersionRequest::Commit(Commit {
             path: path("k0"),
             blob: BlobId::from_bytes([9; 16]),
             state: State::Object(Stored {
@@ -142,10 +146,9 @@ proptest! {
                 metadata: Metadata::default(),
             }),
             holders: Vec::new(),
-            conditions: Conditions::default(),
-        });
-        let next = |catalog: &mut Catalog| match catalog.answer(at(99), &write) {
-            CatalogAnswer::Written(written) => written.version,
+            conditions: Conditions::default(), options: Default::default() }));
+        let next = |catalog: &mut Catalog| match catalog.execute(at(99), &write) {
+            Answer::Version(VersionAnswer::Written(written)) => written.version,
             other => panic!("{other:?}"),
         };
         prop_assert_eq!(next(&mut new), next(&mut lost));
@@ -303,20 +306,33 @@ fn what_belonged_to_a_deleted_bucket_does_not_come_back() {
         };
         let path = ObjectPath { bucket: photos(), key: key.parse().unwrap() };
         let (holders, conditions) = (alloc::vec![server(1)], Conditions::default());
-        let commit = Commit { path, blob: BlobId::of_upload(ids.fresh()), state, holders, conditions };
-        lost.answer(at(seconds), &CatalogRequest::Commit(commit));
+        let commit = Commit {
+            path,
+            blob: BlobId::of_upload(ids.fresh()),
+            state,
+            holders,
+            conditions,
+            options: Default::default(),
+        };
+        lost.execute(at(seconds), &Request::Version(VersionRequest::Commit(commit)));
         found.extend(copies(&kept(lost).pop().unwrap(), true));
     };
-    lost.answer(at(0), &CatalogRequest::CreateBucket { bucket: photos() });
+    lost.execute(at(0), &Request::Bucket(BucketRequest::Create { bucket: photos() }));
     write(&mut lost, 1, "old", Some(at(0)));
     // This one has no properties, as if a data server of the previous release had dropped them.
     write(&mut lost, 2, "old-too", None);
     write(&mut lost, 2, "old", None);
     for held in kept(&mut lost) {
-        lost.answer(at(3), &CatalogRequest::RemoveVersion { path: held.path, version: held.record.version });
+        lost.execute(
+            at(3),
+            &Request::Version(VersionRequest::Remove { path: held.path, version: held.record.version }),
+        );
     }
-    assert_eq!(lost.answer(at(3), &CatalogRequest::DeleteBucket { bucket: photos() }), CatalogAnswer::BucketDeleted);
-    lost.answer(at(4), &CatalogRequest::CreateBucket { bucket: photos() });
+    assert_eq!(
+        lost.execute(at(3), &Request::Bucket(BucketRequest::Delete { bucket: photos() })),
+        Answer::Bucket(BucketAnswer::Deleted)
+    );
+    lost.execute(at(4), &Request::Bucket(BucketRequest::Create { bucket: photos() }));
     write(&mut lost, 4, "new", Some(at(4)));
     write(&mut lost, 5, "new-too", None);
     let mut rebuild = Rebuild::default();
@@ -369,18 +385,25 @@ fn versions_and_their_ids_come_back() {
         let (content_type, metadata, checksum) = (None, Metadata::default(), Checksum::new([9; 32]));
         let state = State::Object(Stored { size_bytes: second, checksum, content_type, metadata });
         let (blob, holders) = (BlobId::of_upload(ids.fresh()), vec![server(1)]);
-        let commit = Commit { path: path(key), blob, state, holders, conditions: Conditions::default() };
-        lost.answer(at(second), &CatalogRequest::Commit(commit));
+        let commit = Commit {
+            path: path(key),
+            blob,
+            state,
+            holders,
+            conditions: Conditions::default(),
+            options: Default::default(),
+        };
+        lost.execute(at(second), &Request::Version(VersionRequest::Commit(commit)));
     };
-    let set = |versioning| CatalogRequest::SetVersioning { bucket: bucket(), versioning };
-    lost.answer(at(10), &set(Versioning::Enabled));
+    let set = |versioning| Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning });
+    lost.execute(at(10), &set(Versioning::Enabled));
     write(&mut lost, 11, "k1");
     write(&mut lost, 12, "k1");
-    lost.answer(at(20), &set(Versioning::Suspended));
+    lost.execute(at(20), &set(Versioning::Suspended));
     write(&mut lost, 21, "k1");
     write(&mut lost, 22, "k3");
     let query = VersionQuery { bucket: bucket(), prefix: String::new(), delimiter: None, after: None, limit: 1000 };
-    let listed = |catalog: &mut Catalog| catalog.answer(at(30), &CatalogRequest::ListVersions(query.clone()));
+    let listed = |catalog: &mut Catalog| catalog.execute(at(30), &Request::List(ListRequest::Versions(query.clone())));
     let before = listed(&mut lost);
     let mut rebuild = Rebuild::default();
     kept(&mut lost).iter().flat_map(|held| copies(held, true)).for_each(|copy| rebuild.add(copy));
@@ -388,11 +411,11 @@ fn versions_and_their_ids_come_back() {
     let mut new = Catalog::new();
     for (bucket, versioning) in found_in(&versions) {
         assert_eq!(versioning.mode, Versioning::Suspended);
-        new.answer(at(40), &CatalogRequest::RestoreVersioning { bucket, versioning });
+        new.execute(at(40), &Request::Recovery(RecoveryRequest::RestoreVersioning { bucket, versioning }));
     }
-    new.answer(at(40), &CatalogRequest::Restore { versions });
+    new.execute(at(40), &Request::Recovery(RecoveryRequest::RestoreVersions { versions }));
     assert_eq!(listed(&mut new), before);
-    let CatalogAnswer::ListedVersions(Some(page)) = before else { panic!("{before:?}") };
+    let Answer::List(ListAnswer::Versions(Some(page))) = before else { panic!("{before:?}") };
     let ids: Vec<_> = page.versions.iter().map(|listed| (listed.version.number(), listed.is_null)).collect();
     assert_eq!(ids, [(4, true), (3, false), (2, false), (1, true), (1, true)]);
 }

@@ -10,7 +10,8 @@ use crate::auth::access_key::{Access, AccessKey, MetricsScope, SecretKey};
 use crate::base::json;
 use crate::base::time::WallTime;
 use crate::catalog::changes::json_forms::{Text, present};
-use crate::catalog::{CatalogAnswer, KeyAnswer, KeyRequest};
+use crate::catalog::interface::Answer;
+use crate::catalog::{KeyAnswer, KeyRequest};
 
 #[derive(Serialize, Deserialize)]
 struct StoredAccessKey {
@@ -26,7 +27,7 @@ struct StoredAccessKey {
 
 /// Carries out a request about access keys.
 #[must_use]
-pub fn access_keys(request: &KeyRequest) -> Procedure<'_, CatalogAnswer> {
+pub fn manage_access_keys(request: &KeyRequest) -> Procedure<'_, Answer> {
     let id = match request {
         KeyRequest::Add(AccessKey { id, .. }) | KeyRequest::Enable { id, .. } | KeyRequest::Remove { id } => Some(id),
         KeyRequest::Read { only } => only.as_ref(),
@@ -38,7 +39,7 @@ pub fn access_keys(request: &KeyRequest) -> Procedure<'_, CatalogAnswer> {
             records.write(key, new.as_ref().map(key_to_json));
             KeyAnswer::Done
         };
-        Some(CatalogAnswer::AccessKeys(match (request, found.first()) {
+        Some(Answer::AccessKey(match (request, found.first()) {
             (KeyRequest::Read { .. }, _) => KeyAnswer::Keys(found),
             (KeyRequest::Add(key), Some(existing)) if existing.is_same(key) => KeyAnswer::Done,
             (KeyRequest::Add(_), Some(_)) => KeyAnswer::IsTaken,

@@ -2,7 +2,6 @@
 //!
 //! The task that delivers a target's events is its *courier*. A record's key is the target's ID.
 
-use alloc::boxed::Box;
 use alloc::string::{String, ToString as _};
 use core::time::Duration;
 
@@ -12,9 +11,8 @@ use super::{Procedure, Records};
 use crate::auth::target::TargetId;
 use crate::base::json::{self, or_default};
 use crate::base::time::WallTime;
+use crate::catalog::interface::Answer;
 use crate::catalog::outbox::OutboxAnswer;
-use crate::catalog::upkeep::LeaseRequest;
-use crate::catalog::{CatalogAnswer, CatalogRequest};
 
 /// How long a lease lasts, and so how long events wait after their courier has died.
 pub const COURIER_LEASE: Duration = Duration::from_secs(10);
@@ -44,12 +42,6 @@ impl CourierRequest {
     }
 }
 
-impl From<CourierRequest> for CatalogRequest {
-    fn from(request: CourierRequest) -> Self {
-        LeaseRequest::Courier(Box::new(request)).into()
-    }
-}
-
 /// After its lease was given back, a record has only the error.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -62,7 +54,8 @@ struct StoredCourier {
     error: Option<String>,
 }
 
-pub(super) fn couriers(request: &CourierRequest) -> Procedure<'_, CatalogAnswer> {
+#[must_use]
+pub fn couriers(request: &CourierRequest) -> Procedure<'_, Answer> {
     let key = request.0.as_ref().map(|(target, ..)| target.as_str());
     Procedure::new("courier", key, move |records| {
         let mut found = records.all(|key, value| {

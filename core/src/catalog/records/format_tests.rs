@@ -9,9 +9,12 @@ use super::{CourierRequest, CourierStep, Procedure};
 use crate::auth::target::TargetId;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
+use crate::catalog::CatalogRequest;
+use crate::catalog::interface::{Request, ServerRequest, TaskRequest};
 use crate::catalog::runs::{BlobRange, RunRequest};
 use crate::catalog::stale::CatalogId;
-use crate::catalog::upkeep::{LeaseRequest, MoveProgress, Owners, PassResult};
+use crate::catalog::upkeep::UpkeepRequest;
+use crate::catalog::upkeep::{MoveProgress, Owners, PassResult};
 use crate::catalog::{KeyRequest, records};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -25,8 +28,10 @@ fn written<T>(procedure: Procedure<'_, T>, stored: Option<&str>) -> String {
     writes.pop().map_or("unchanged".into(), |write| write.new.unwrap_or("removed".into()))
 }
 
-fn after(request: &LeaseRequest, stored: Option<&str>) -> String {
-    written(records::leases(request), stored)
+/// Goes through the released types, as the catalog of another program does.
+fn after(request: &Request, stored: Option<&str>) -> String {
+    let CatalogRequest::Upkeep(UpkeepRequest::Lease(released)) = request.clone().into() else { panic!("{request:?}") };
+    written(records::leases(&released), stored)
 }
 
 #[test]
@@ -38,7 +43,7 @@ fn access_keys_keep_their_bytes() {
             r#"{{"access":"{access}","created":7,"is_enabled":{is_enabled},{metrics}"name":"n","secret":"a-secret"}}"#
         )
     };
-    let enabled = |metrics| written(records::access_keys(&enable), Some(&key(false, metrics)));
+    let enabled = |metrics| written(records::manage_access_keys(&enable), Some(&key(false, metrics)));
     let own_buckets = format!(r#""metrics":"{}","#, crate::auth::access_key::MetricsScope::OwnBuckets.as_str());
     assert_eq!(enabled(""), key(true, ""));
     assert_eq!(enabled(&own_buckets), key(true, &own_buckets));
@@ -51,8 +56,8 @@ fn small_records_keep_their_bytes() {
     let by = Incarnation::new(1);
     let servers = BTreeSet::from(["10.0.0.1:7501".parse().unwrap()]);
     let report = r#"{"servers":["10.0.0.1:7501"],"until":6000}"#;
-    assert_eq!(written(records::report_sick(by, &servers, SECOND), None), report);
-    assert_eq!(written(records::report_sick(by, &servers, SECOND), Some(report)), "unchanged");
+    assert_eq!(written(records::exchange_sick_reports(by, &servers, SECOND), None), report);
+    assert_eq!(written(records::exchange_sick_reports(by, &servers, SECOND), Some(report)), "unchanged");
 
     let turn = r#"{"holder":"0000000000000001","until":6000}"#;
     assert_eq!(written(records::take_lifecycle_turn(by, SECOND), None), turn);
@@ -60,10 +65,10 @@ fn small_records_keep_their_bytes() {
 
     let recovery = r#"{"at":3,"former_ids":[],"servers":["10.0.0.1:7501"]}"#;
     let with_id = recovery.replace("[]", r#"["0000000000000002"]"#);
-    assert_eq!(written(records::note_former_id(CatalogId::new(2)), Some(recovery)), with_id);
+    assert_eq!(written(records::add_former_id(CatalogId::new(2)), Some(recovery)), with_id);
 
     let owners = r#"{"for_new_disks":null,"ids":["0000000000000002"],"shares_all":true}"#;
-    let share = LeaseRequest::AddOwners(Owners::ALL);
+    let share = Request::Server(ServerRequest::AddOwners(Owners::ALL));
     for for_new_disks in ["", r#""for_new_disks":5,"#, r#""for_new_disks":"x","#] {
         let stored = format!(r#"{{{for_new_disks}"ids":["0000000000000002"],"shares_all":false}}"#);
         assert_eq!(after(&share, Some(&stored)), owners);
@@ -71,7 +76,7 @@ fn small_records_keep_their_bytes() {
     assert_eq!(after(&share, Some(&owners.replace("null", r#""0000000000000002""#))), "unchanged");
 
     let blob = "0000000000000001-0000000000000007";
-    let renew = LeaseRequest::Run(RunRequest::Renew { by, ids: Some(BlobRange::of(blob.parse().unwrap())) });
+    let renew = Request::Run(RunRequest::Renew { by, ids: Some(BlobRange::of(blob.parse().unwrap())) });
     let run =
         |renewals: u64| format!(r#"{{"first":"{blob}","is_closed":false,"last":"{blob}","renewals":{renewals}}}"#);
     assert_eq!(after(&renew, None), run(0));
@@ -81,7 +86,8 @@ fn small_records_keep_their_bytes() {
 #[test]
 fn leases_of_tasks_keep_their_bytes_and_unknown_fields() {
     let by = Incarnation::new(1);
-    let take = LeaseRequest::Take { task: "scan".into(), by, lasting: SECOND, view: 7, max_age: SECOND };
+    let take =
+        Request::Task(TaskRequest::TakeLease { task: "scan".into(), by, lasting: SECOND, view: 7, max_age: SECOND });
     let taken = r#"{"lease":{"holder":"0000000000000001","until":6000,"view":7}}"#;
     assert_eq!(after(&take, None), taken);
     assert_eq!(after(&take, Some(r#"{"lease":["0000000000000002",6000,7]}"#)), taken);
@@ -92,27 +98,27 @@ fn leases_of_tasks_keep_their_bytes_and_unknown_fields() {
     );
     assert_eq!(after(&take, Some("null")), "damaged");
 
-    let release = |result| LeaseRequest::Release { task: "scan".into(), by, result };
+    let release = |result| Request::Task(TaskRequest::ReleaseLease { task: "scan".into(), by, result });
     let result = PassResult { view: 7, took: Duration::from_millis(3), findings: "none".into() };
     let released = r#"{"result":{"at":5000,"by":"0000000000000001","findings":"none","took":3,"view":7}}"#;
     assert_eq!(after(&release(Some(result)), Some(taken)), released);
     assert_eq!(after(&release(None), Some(taken)), r#"{"result":null}"#);
     assert_eq!(after(&take, Some(&released.replace(RUN, "0000000000000002"))), "unchanged");
 
-    let rebalance = |progress| LeaseRequest::Rebalance { by, lasting: SECOND, progress };
+    let rebalance = |progress| Request::Task(TaskRequest::Rebalance { by, lasting: SECOND, progress });
     let moving = r#"{"lease":{"holder":"0000000000000001","left":2,"moved":1,"until":6000}}"#;
     assert_eq!(after(&rebalance(Some(MoveProgress { moved_bytes: 1, left_bytes: 2 })), None), moving);
     assert_eq!(after(&rebalance(None), Some(moving)), r#"{"lease":null}"#);
     assert_eq!(after(&rebalance(None), None), "unchanged");
     assert_eq!(after(&rebalance(None), Some(&taken.replace(RUN, "0000000000000002"))), "damaged");
-    let pause = LeaseRequest::PauseRebalancing(false);
+    let pause = Request::Task(TaskRequest::PauseRebalancing(false));
     assert_eq!(after(&pause, Some(r#"{"lease":null}"#)), r#"{"is_paused":false,"lease":null}"#);
 }
 
 #[test]
 fn leases_of_couriers_keep_their_bytes() {
     let target = TargetId::read("a:webhook").unwrap();
-    let step = |step| LeaseRequest::Courier(CourierRequest::step(&target, 1, step).into());
+    let step = |step| Request::Courier(CourierRequest::step(&target, 1, step).into());
     let taken = r#"{"error":null,"holder":1,"until":15000}"#;
     for stored in [None, Some("5"), Some(r#"{"error":5,"until":"x"}"#)] {
         assert_eq!(after(&step(CourierStep::Take), stored), taken);

@@ -1,6 +1,7 @@
 //! The records of [users, groups, policies and service accounts](crate::auth::identity).
 
 use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
 
 use serde::Serialize;
 use serde_json::Value;
@@ -8,8 +9,7 @@ use serde_json::Value;
 use super::Procedure;
 use crate::auth::identity::{Identity, Name, Owner};
 use crate::base::json;
-use crate::catalog::CatalogAnswer;
-use crate::catalog::upkeep::UpkeepAnswer;
+use crate::catalog::interface::Answer;
 
 const KIND: &str = "identity";
 
@@ -22,6 +22,14 @@ pub struct IdentityRequest {
     /// See [`Procedure::owner`].
     owner: Option<String>,
     swap: Option<Swap>,
+}
+
+/// An answer to an [`IdentityRequest`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum IdentityAnswer {
+    Found(Vec<(Name, Identity)>),
+    /// Whether the record is the new one now.
+    Swapped(bool),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,7 +53,7 @@ impl IdentityRequest {
     /// Reads the records about imports.
     pub const IMPORTS: Self = Self { kind: "import", key: None, owner: None, swap: None };
 
-    /// Reads one record, or all that are not about targets or imports. Answered by [`UpkeepAnswer::Identities`].
+    /// Reads one record, or all that are not about targets or imports. Answered by `Found`.
     #[must_use]
     pub fn read(only: Option<&Name>) -> Self {
         let kind = match only {
@@ -56,7 +64,7 @@ impl IdentityRequest {
         Self { kind, key: only.map(Name::to_string), owner: None, swap: None }
     }
 
-    /// Reads the service accounts of one owner. Answered by [`UpkeepAnswer::Identities`].
+    /// Reads the service accounts of one owner. Answered by `Found`.
     #[must_use]
     pub fn read_owned_by(owner: &Owner) -> Self {
         let stored = match owner {
@@ -67,7 +75,7 @@ impl IdentityRequest {
     }
 
     /// Replaces a record, if it still is `old`, or is `new` already. `None` stands for no record. Answered by
-    /// [`UpkeepAnswer::Swapped`].
+    /// `Swapped`.
     #[must_use]
     pub fn swap(name: Name, old: Option<Identity>, new: Option<Identity>) -> Self {
         let read = Self::read(Some(&name));
@@ -93,7 +101,8 @@ pub(in crate::catalog) fn owner_of(kind: &str, record: &str) -> Option<String> {
     record.parse::<Value>().ok()?.get("owner").map(Value::to_string)
 }
 
-pub(super) fn identities(request: &IdentityRequest) -> Procedure<'_, CatalogAnswer> {
+#[must_use]
+pub fn identities(request: &IdentityRequest) -> Procedure<'_, Answer> {
     let procedure = Procedure::new(request.kind, request.key.as_deref(), move |records| {
         if request.owner.is_some() {
             // A catalog without an index of owners has read all identities.
@@ -105,14 +114,14 @@ pub(super) fn identities(request: &IdentityRequest) -> Procedure<'_, CatalogAnsw
         };
         let mut found = records.all(read)?;
         let Some(Swap { name, old, new }) = &request.swap else {
-            return Some(CatalogAnswer::Upkeep(UpkeepAnswer::Identities(found)));
+            return Some(Answer::Identity(IdentityAnswer::Found(found)));
         };
         let present = found.pop().map(|(_, identity)| identity);
         if present == *old {
             records.write(&name.to_string(), new.as_ref().map(Identity::to_json));
         }
         let is_swapped = present == *old || present == *new;
-        Some(CatalogAnswer::Upkeep(UpkeepAnswer::Swapped(is_swapped)))
+        Some(Answer::Identity(IdentityAnswer::Swapped(is_swapped)))
     });
     Procedure { owner: request.owner.as_deref(), ..procedure }
 }

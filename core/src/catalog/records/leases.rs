@@ -3,6 +3,7 @@
 //! One server takes a task's lease, makes a pass, and leaves the result for the others. A *view* is a digest of what a server
 //! knows about the cluster. Servers rely only on the passes of servers with the same view.
 
+use alloc::borrow::Cow;
 use alloc::string::String;
 use core::time::Duration;
 
@@ -13,9 +14,9 @@ use super::Procedure;
 use crate::base::id::Incarnation;
 use crate::base::json::{self, or_default};
 use crate::base::time::WallTime;
-use crate::catalog::CatalogAnswer;
 use crate::catalog::changes::json_forms::{Text, present};
-use crate::catalog::upkeep::{LeaseAnswer, LeaseRequest, MoveProgress, PassResult, UpkeepAnswer};
+use crate::catalog::interface::{Answer, TaskAnswer, TaskRequest};
+use crate::catalog::upkeep::{LeaseAnswer, MoveProgress, PassResult};
 
 /// A request for a lease of length zero only finds out whether another server has one of up to this length.
 const DEFAULT_LONGEST_LEASE: Duration = Duration::from_secs(60);
@@ -61,26 +62,25 @@ struct StoredResult {
     findings: String,
 }
 
-/// Carries out a request about a lease, or passes it on to the procedure for its kind of record.
+/// The key of the record about rebalancing.
+pub(crate) const REBALANCING: &str = "rebalancing";
+
+/// Carries out a request about the lease of a task.
 #[must_use]
-pub fn leases(request: &LeaseRequest) -> Procedure<'_, CatalogAnswer> {
+pub fn task_leases(request: &TaskRequest) -> Procedure<'_, Answer> {
     let key = match request {
-        LeaseRequest::Take { task, .. } | LeaseRequest::Release { task, .. } => task,
-        LeaseRequest::Rebalance { .. } | LeaseRequest::PauseRebalancing(_) => "rebalancing",
-        LeaseRequest::AddOwners(more) => return super::owners::add_owners(more),
-        LeaseRequest::Identity(request) => return super::identities::identities(request),
-        LeaseRequest::Courier(request) => return super::couriers::couriers(request),
-        LeaseRequest::Outbox(_) | LeaseRequest::Origins(_) => {
-            return Procedure::new("upkeep", Some(""), |_| Some(CatalogAnswer::Done));
-        }
-        LeaseRequest::Run(request) => return super::runs::runs(request),
-        // Only a catalog that another program implements passes this on, and it keeps no history.
-        LeaseRequest::History(_) => return Procedure::new("upkeep", Some("history"), |_| Some(CatalogAnswer::Done)),
+        TaskRequest::TakeLease { task, .. } | TaskRequest::ReleaseLease { task, .. } => task,
+        TaskRequest::Rebalance { .. } | TaskRequest::PauseRebalancing(_) => REBALANCING,
     };
+    task_leases_of(key, Cow::Borrowed(request))
+}
+
+/// Like [`task_leases`], for the task with this key. A procedure borrows its key, so that cannot come from an owned request.
+pub(crate) fn task_leases_of<'a>(key: &'a str, request: Cow<'a, TaskRequest>) -> Procedure<'a, Answer> {
     Procedure::new("upkeep", Some(key), move |records| {
         let before = records.all(|_, value| json::read::<TaskRecord>(value).ok())?.pop().unwrap_or_default();
         let mut record = before.clone();
-        let answer = apply(request, records.now, &mut record)?;
+        let answer = apply(&request, records.now, &mut record)?;
         if record != before {
             records.write(key, Some(json::to_value(&record)));
         }
@@ -89,34 +89,27 @@ pub fn leases(request: &LeaseRequest) -> Procedure<'_, CatalogAnswer> {
 }
 
 /// Changes the record as the request asks. Returns `None` if the record is damaged.
-fn apply(request: &LeaseRequest, now: WallTime, record: &mut TaskRecord) -> Option<CatalogAnswer> {
-    let answer = match *request {
-        LeaseRequest::Take { by, lasting, view, max_age, .. } => {
-            UpkeepAnswer::Lease(match record.recent_result(by, now, view, max_age) {
+fn apply(request: &TaskRequest, now: WallTime, record: &mut TaskRecord) -> Option<Answer> {
+    match *request {
+        TaskRequest::TakeLease { by, lasting, view, max_age, .. } => {
+            let answer = match record.recent_result(by, now, view, max_age) {
                 Some(done) => done,
                 None => record.take(by, now, lasting, view),
-            })
+            };
+            Some(Answer::Task(TaskAnswer::Lease(answer)))
         }
-        LeaseRequest::Release { by, ref result, .. } => {
+        TaskRequest::ReleaseLease { by, ref result, .. } => {
             record.release(by, now, result.as_ref());
-            return Some(CatalogAnswer::Done);
+            Some(Answer::Done)
         }
-        LeaseRequest::Rebalance { by, lasting, progress } => record.rebalance(by, now, lasting, progress)?,
-        LeaseRequest::PauseRebalancing(is_paused) => {
+        TaskRequest::Rebalance { by, lasting, progress } => {
+            record.rebalance(by, now, lasting, progress).map(Answer::Task)
+        }
+        TaskRequest::PauseRebalancing(is_paused) => {
             record.is_paused = Some(is_paused.into());
-            return Some(CatalogAnswer::Done);
+            Some(Answer::Done)
         }
-        LeaseRequest::Courier(_)
-        | LeaseRequest::Outbox(_)
-        | LeaseRequest::Origins(_)
-        | LeaseRequest::Run(_)
-        | LeaseRequest::AddOwners(_)
-        | LeaseRequest::Identity(_)
-        | LeaseRequest::History(_) => {
-            unreachable!("these have procedures of their own")
-        }
-    };
-    Some(CatalogAnswer::Upkeep(answer))
+    }
 }
 
 impl TaskRecord {
@@ -171,7 +164,7 @@ impl TaskRecord {
         now: WallTime,
         lasting: Duration,
         progress: Option<MoveProgress>,
-    ) -> Option<UpkeepAnswer> {
+    ) -> Option<TaskAnswer> {
         let lease = self.lease();
         let holder = if let Some(other) = lease.other_holder(by, now, lasting) {
             Some((other, MoveProgress { moved_bytes: lease.moved?, left_bytes: lease.left? }))
@@ -188,7 +181,7 @@ impl TaskRecord {
             }
             None
         };
-        Some(UpkeepAnswer::Rebalancing { is_paused: self.is_paused == Some(Value::Bool(true)), holder })
+        Some(TaskAnswer::Rebalancing { is_paused: self.is_paused == Some(Value::Bool(true)), holder })
     }
 }
 

@@ -8,9 +8,9 @@ use serde_json::Value;
 
 use super::{Procedure, parse_set, to_texts};
 use crate::base::json::{self, or_default};
-use crate::catalog::CatalogAnswer;
 use crate::catalog::changes::json_forms::Text;
-use crate::catalog::upkeep::{Owners, UpkeepAnswer};
+use crate::catalog::interface::{Answer, ServerAnswer};
+use crate::catalog::upkeep::Owners;
 use crate::cluster::wire::OwnerId;
 
 const KEY: &str = "owners";
@@ -24,7 +24,8 @@ struct StoredOwners {
 }
 
 /// Adds owners to the record, and answers with those that it had before.
-pub(super) fn add_owners(more: &Owners) -> Procedure<'_, CatalogAnswer> {
+#[must_use]
+pub fn add_owners(more: &Owners) -> Procedure<'_, Answer> {
     Procedure::new("store", Some(KEY), move |records| {
         let before = records.all(|_, value| read_owners(value))?.pop().unwrap_or_default();
         let mut all = before.clone();
@@ -35,7 +36,7 @@ pub(super) fn add_owners(more: &Owners) -> Procedure<'_, CatalogAnswer> {
             for_new_disks: all.for_new_disks.map(Text),
         };
         records.write(KEY, Some(json::to_value(&stored)));
-        Some(CatalogAnswer::Upkeep(UpkeepAnswer::Owners(before)))
+        Some(Answer::Server(ServerAnswer::Owners(before)))
     })
 }
 

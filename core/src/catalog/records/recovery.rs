@@ -12,7 +12,7 @@ use super::{Procedure, parse_set, to_texts};
 use crate::base::address::ServerAddress;
 use crate::base::json;
 use crate::base::time::WallTime;
-use crate::catalog::CatalogAnswer;
+use crate::catalog::interface::{Answer, RecoveryAnswer};
 use crate::catalog::stale::{CatalogId, Reading};
 
 const KEY: &str = "last";
@@ -67,40 +67,42 @@ fn with_recovery<'a, T>(change: impl FnOnce(WallTime, &mut Option<LastRecovery>)
 
 /// Carries out [`NoteReading`](crate::catalog::CatalogRequest::NoteReading). Without servers, it removes the record.
 #[must_use]
-pub fn note_reading(servers: &[ServerAddress]) -> Procedure<'_, CatalogAnswer> {
+pub fn store_reading(servers: &[ServerAddress]) -> Procedure<'_, Answer> {
     with_recovery(|at, last| {
         let former_ids = last.take().map(|last| last.former_ids).unwrap_or_default();
         if !servers.is_empty() {
             *last = Some(LastRecovery { servers: servers.iter().cloned().collect(), at, former_ids });
         }
-        CatalogAnswer::Done
+        Answer::Done
     })
 }
 
 /// Answers [`Reading`](crate::catalog::CatalogRequest::Reading).
 #[must_use]
-pub fn reading() -> Procedure<'static, CatalogAnswer> {
+pub fn read_reading() -> Procedure<'static, Answer> {
     with_recovery(|now, last| {
-        CatalogAnswer::Reading(last.clone().map(|LastRecovery { servers, at, .. }| Reading {
+        Answer::Recovery(RecoveryAnswer::Reading(last.clone().map(|LastRecovery { servers, at, .. }| Reading {
             servers,
             ago: Duration::from_millis(now.as_millis().saturating_sub(at.as_millis())),
-        }))
+        })))
     })
 }
 
 /// Answers [`FormerIds`](crate::catalog::CatalogRequest::FormerIds).
 #[must_use]
-pub fn former_ids() -> Procedure<'static, CatalogAnswer> {
-    with_recovery(|_, last| CatalogAnswer::FormerIds(last.iter().flat_map(|last| last.former_ids.clone()).collect()))
+pub fn read_former_ids() -> Procedure<'static, Answer> {
+    with_recovery(|_, last| {
+        Answer::Recovery(RecoveryAnswer::FormerIds(last.iter().flat_map(|last| last.former_ids.clone()).collect()))
+    })
 }
 
 /// Remembers the ID that a catalog loses with [`Renew`](crate::catalog::CatalogRequest::Renew), if it was recovered.
 #[must_use]
-pub fn note_former_id(id: CatalogId) -> Procedure<'static, CatalogAnswer> {
+pub fn add_former_id(id: CatalogId) -> Procedure<'static, Answer> {
     with_recovery(move |_, last| {
         if let Some(last) = last {
             last.former_ids.insert(id);
         }
-        CatalogAnswer::Done
+        Answer::Done
     })
 }

@@ -7,10 +7,9 @@ use serde_json::Value;
 
 use super::Procedure;
 use crate::base::json;
-use crate::catalog::CatalogAnswer;
 use crate::catalog::changes::json_forms::Text;
+use crate::catalog::interface::{Answer, RunAnswer};
 use crate::catalog::runs::{BlobRange, Lease, RunRequest};
-use crate::catalog::upkeep::UpkeepAnswer;
 use crate::object::BlobId;
 
 #[derive(Serialize, Deserialize)]
@@ -22,7 +21,8 @@ struct StoredLease {
 }
 
 /// Carries out a request about a run's lease, and answers with all leases as they were before.
-pub(super) fn runs(request: &RunRequest) -> Procedure<'_, CatalogAnswer> {
+#[must_use]
+pub fn run_leases(request: &RunRequest) -> Procedure<'_, Answer> {
     Procedure::new("run", None, move |records| {
         let leases = records.all(|_, value| read_lease(value))?;
         match *request {
@@ -42,10 +42,10 @@ pub(super) fn runs(request: &RunRequest) -> Procedure<'_, CatalogAnswer> {
             RunRequest::Close(_) | RunRequest::Forget(_) => {}
             // These are about other tables than the records.
             RunRequest::Fence(_) | RunRequest::Void(_) | RunRequest::SkipNumbers { .. } => {
-                return Some(CatalogAnswer::Done);
+                return Some(Answer::Done);
             }
         }
-        Some(CatalogAnswer::Upkeep(UpkeepAnswer::Runs(leases)))
+        Some(Answer::Run(RunAnswer::Leases(leases)))
     })
 }
 

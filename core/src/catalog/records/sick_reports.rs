@@ -13,7 +13,8 @@ use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::json;
 use crate::base::time::WallTime;
-use crate::catalog::{CatalogAnswer, SickReport};
+use crate::catalog::SickReport;
+use crate::catalog::interface::{Answer, ServerAnswer};
 
 #[derive(Serialize, Deserialize)]
 struct StoredReport {
@@ -29,7 +30,11 @@ struct TimedReport {
 /// Carries out [`ReportSick`](crate::catalog::CatalogRequest::ReportSick). Two reports at the same time may miss each other; the
 /// next ones find both.
 #[must_use]
-pub fn report_sick(by: Incarnation, servers: &BTreeSet<ServerAddress>, ttl: Duration) -> Procedure<'_, CatalogAnswer> {
+pub fn exchange_sick_reports(
+    by: Incarnation,
+    servers: &BTreeSet<ServerAddress>,
+    ttl: Duration,
+) -> Procedure<'_, Answer> {
     Procedure::new("sick report", None, move |records| {
         let now = records.now;
         let until = now + ttl;
@@ -45,7 +50,7 @@ pub fn report_sick(by: Incarnation, servers: &BTreeSet<ServerAddress>, ttl: Dura
             records.write(&by.to_string(), Some(json::to_value(&stored)));
         }
         reports.sort_by_key(|timed| timed.report.by);
-        Some(CatalogAnswer::SickReports(reports.into_iter().map(|timed| timed.report).collect()))
+        Some(Answer::Server(ServerAnswer::SickReports(reports.into_iter().map(|timed| timed.report).collect())))
     })
 }
 

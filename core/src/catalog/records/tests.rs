@@ -10,9 +10,10 @@ use super::*;
 use crate::auth::access_key::{Access, AccessKey, SecretKey};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
+use crate::catalog::interface::{Answer, RecoveryAnswer, RecoveryRequest, Request, ServerAnswer};
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::{CatalogId, Reading};
-use crate::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, LifecycleRequest};
+use crate::catalog::{KeyAnswer, KeyRequest, LifecycleRequest};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -31,8 +32,8 @@ fn server() -> ServerAddress {
 #[test]
 fn a_key_that_is_added_again_stays_as_it_is() {
     let (mut catalog, id) = (Catalog::new(), key("a-secret").id);
-    let mut answer = |millis, request| match catalog.answer(at(millis), &CatalogRequest::AccessKeys(request)) {
-        CatalogAnswer::AccessKeys(answer) => answer,
+    let mut answer = |millis, request| match catalog.execute(at(millis), &Request::AccessKey(request)) {
+        Answer::AccessKey(answer) => answer,
         other => panic!("{other:?}"),
     };
     assert_eq!(answer(7, KeyRequest::Add(key("a-secret"))), KeyAnswer::Done);
@@ -54,8 +55,8 @@ fn a_key_that_is_added_again_stays_as_it_is() {
 fn a_report_counts_until_it_expires_and_is_removed_before_the_new_one_is_written() {
     let (servers, mut found) = (BTreeSet::from([server()]), BTreeMap::new());
     let mut report = |millis, run, lasting| {
-        let decided = report_sick(Incarnation::new(run), &servers, lasting).decide(at(millis), found.clone());
-        let Ok((writes, CatalogAnswer::SickReports(reports))) = decided else { panic!("no reports") };
+        let decided = exchange_sick_reports(Incarnation::new(run), &servers, lasting).decide(at(millis), found.clone());
+        let Ok((writes, Answer::Server(ServerAnswer::SickReports(reports)))) = decided else { panic!("no reports") };
         assert!(writes.iter().rev().skip(1).all(|write| write.new.is_none()));
         for Write { key, old, new } in writes {
             assert_eq!(found.remove(&key), old);
@@ -76,7 +77,7 @@ fn a_lease_has_one_holder_until_it_expires_or_the_clock_is_set_back() {
     let mut catalog = Catalog::new();
     let mut is_granted = |millis, run| {
         let take = LifecycleRequest::TakeTurn { by: Incarnation::new(run), lasting: SECOND };
-        catalog.answer(at(millis), &CatalogRequest::Lifecycle(take)) != CatalogAnswer::LifecycleTurn(None)
+        catalog.execute(at(millis), &Request::Lifecycle(take)) != Answer::LifecycleTurn(None)
     };
     assert!(is_granted(5000, 1) && !is_granted(5000, 2));
     assert!(is_granted(5500, 1) && !is_granted(6499, 2));
@@ -86,18 +87,28 @@ fn a_lease_has_one_holder_until_it_expires_or_the_clock_is_set_back() {
 #[test]
 fn former_ids_stay_until_the_catalog_is_accepted() {
     let mut catalog = Catalog::new();
-    let note = |servers| CatalogRequest::NoteReading { servers };
-    let renew = |id| CatalogRequest::Renew { id: CatalogId::new(id) };
+    let note = |servers| Request::Recovery(RecoveryRequest::NoteReading { servers });
+    let renew = |id| Request::Recovery(RecoveryRequest::Renew { id: CatalogId::new(id) });
     for request in [renew(1), note(vec![server()]), renew(2), note(vec![server()]), renew(3)] {
-        assert_eq!(catalog.answer(at(1000), &request), CatalogAnswer::Done);
+        assert_eq!(catalog.execute(at(1000), &request), Answer::Done);
     }
     let state = |catalog: &mut Catalog| {
-        [CatalogRequest::Reading, CatalogRequest::FormerIds].map(|request| catalog.answer(at(2000), &request))
+        [Request::Recovery(RecoveryRequest::Reading), Request::Recovery(RecoveryRequest::FormerIds)]
+            .map(|request| catalog.execute(at(2000), &request))
     };
     let (read, ids) = (Reading { servers: [server()].into(), ago: SECOND }, [1, 2].map(CatalogId::new));
-    assert_eq!(state(&mut catalog), [CatalogAnswer::Reading(Some(read)), CatalogAnswer::FormerIds(ids.into())]);
-    catalog.answer(at(2000), &note(vec![]));
-    assert_eq!(state(&mut catalog), [CatalogAnswer::Reading(None), CatalogAnswer::FormerIds(vec![])]);
+    assert_eq!(
+        state(&mut catalog),
+        [
+            Answer::Recovery(RecoveryAnswer::Reading(Some(read))),
+            Answer::Recovery(RecoveryAnswer::FormerIds(ids.into()))
+        ]
+    );
+    catalog.execute(at(2000), &note(vec![]));
+    assert_eq!(
+        state(&mut catalog),
+        [Answer::Recovery(RecoveryAnswer::Reading(None)), Answer::Recovery(RecoveryAnswer::FormerIds(vec![]))]
+    );
 }
 
 #[test]

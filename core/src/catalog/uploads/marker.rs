@@ -9,8 +9,11 @@
 use alloc::boxed::Box;
 
 use super::of_bucket::BucketOfUpload;
+use crate::catalog::interface::{
+    Answer, BucketAnswer, BucketRequest, Request, UploadAnswer, VersionAnswer, VersionRequest,
+};
 use crate::catalog::uploads::id::UploadId;
-use crate::catalog::{CatalogAnswer, CatalogRequest, State, UploadRecord, UploadRequest};
+use crate::catalog::{State, UploadRecord, UploadRequest};
 use crate::object::{Bucket, Key, ObjectPath, Version};
 
 /// The object that a marker with this content is for.
@@ -42,19 +45,23 @@ impl Adoption {
         Self { marker: ObjectPath { bucket: Bucket::uploads(), key }, target, step: Step::Read }
     }
 
-    pub(crate) fn request(&self) -> CatalogRequest {
+    pub(crate) fn request(&self) -> Request {
         match &self.step {
-            Step::Read => CatalogRequest::Read { path: self.marker.clone(), version: None },
+            Step::Read => Request::Version(VersionRequest::Read { path: self.marker.clone(), version: None }),
             Step::Restore(_, record) => UploadRequest::Restore(record.clone()).into(),
-            Step::FindBucket(_, bucket) => CatalogRequest::DescribeBuckets { bucket: Some(bucket.name().clone()) },
-            Step::Remove(version) => CatalogRequest::RemoveVersion { path: self.marker.clone(), version: *version },
+            Step::FindBucket(_, bucket) => {
+                Request::Bucket(BucketRequest::Describe { bucket: Some(bucket.name().clone()) })
+            }
+            Step::Remove(version) => {
+                Request::Version(VersionRequest::Remove { path: self.marker.clone(), version: *version })
+            }
         }
     }
 
     /// Takes the answer to the request. `None` if there is nothing more to do.
-    pub(crate) fn answered(self, answer: CatalogAnswer) -> Option<Self> {
+    pub(crate) fn answered(self, answer: Answer) -> Option<Self> {
         let step = match (self.step, answer) {
-            (Step::Read, CatalogAnswer::Found(Some(found))) => {
+            (Step::Read, Answer::Version(VersionAnswer::Found(Some(found)))) => {
                 let (version, begun) = (found.record.version, found.record.written);
                 let bucket = BucketOfUpload::of_version(&found.record);
                 let State::Object(stored) = found.record.state else { return None };
@@ -69,12 +76,14 @@ impl Adoption {
                     None => Step::FindBucket(version, bucket?),
                 }
             }
-            (Step::Restore(version, _), CatalogAnswer::Upload(_)) => Step::Remove(version),
-            (Step::FindBucket(version, bucket), CatalogAnswer::BucketRecords(now)) if bucket.is_gone(now.first()) => {
+            (Step::Restore(version, _), Answer::Upload(UploadAnswer::Row(_))) => Step::Remove(version),
+            (Step::FindBucket(version, bucket), Answer::Bucket(BucketAnswer::Records(now)))
+                if bucket.is_gone(now.first()) =>
+            {
                 Step::Remove(version)
             }
             // A rebuilt catalog may have older versions of the marker.
-            (Step::Remove(_), CatalogAnswer::Removed(Some(_))) => Step::Read,
+            (Step::Remove(_), Answer::Version(VersionAnswer::Removed(Some(_)))) => Step::Read,
             _ => return None,
         };
         Some(Self { step, ..self })

@@ -12,8 +12,9 @@ use super::{OfUpload, parts_prefix};
 use crate::base::decimal;
 use crate::base::time::WallTime;
 use crate::catalog::extents::is_upload_id;
+use crate::catalog::interface::Commit;
 use crate::catalog::uploads::id::UploadId;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Commit, State, VersionRecord, VersionRules, Versioning};
+use crate::catalog::{State, VersionRecord, VersionRules, Versioning};
 use crate::object::{
     Bucket, ContentType, Described, Description, Key, MAX_KEY_BYTES, Metadata, ObjectPath, Properties, Version,
     after_all_with, s3_properties,
@@ -83,7 +84,7 @@ pub struct Completion {
     pub made: CompletedUpload,
 }
 
-/// A request about multipart uploads. Like [`CatalogRequest`], it is matched in full, so that no catalog misses a new kind.
+/// A request about multipart uploads. Like [`CatalogRequest`](crate::catalog::CatalogRequest), it is matched in full, so that no catalog misses a new kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UploadRequest {
     /// Like [`Restore`](Self::Restore), for a new upload: the catalog sets [`UploadRecord::begun`].
@@ -109,6 +110,17 @@ pub enum UploadRequest {
     List(UploadQuery),
     /// Aborts an upload. Answered by `Done`, or by `NoSuchUpload` if it is not open.
     End { id: UploadId },
+}
+
+/// An answer to an [`UploadRequest`].
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum UploadAnswer {
+    /// The upload's row, if it has one.
+    Row(Option<Box<Upload>>),
+    Parts(Box<UploadParts>),
+    /// Open uploads.
+    Listed(Vec<UploadRecord>),
 }
 
 /// All that the completion of an upload depends on, from one state of the catalog.
@@ -211,7 +223,7 @@ impl Upload {
         bytes.saturating_add(more_bytes).min(MOST_BYTES)
     }
 
-    /// [`Clear`](CatalogRequest::Clear) forgets the uploads that have ended before this time.
+    /// [`Clear`](crate::catalog::CatalogRequest::Clear) forgets the uploads that have ended before this time.
     #[must_use]
     pub fn forgotten_before(now: WallTime) -> WallTime {
         WallTime::from_millis(now.as_millis().saturating_sub(ENDED_FOR.as_secs() * 1000))
@@ -226,18 +238,6 @@ impl UploadRequest {
             Self::Begin(_) | Self::Restore(_) | Self::RestoreCompletion(_) | Self::End { .. } => true,
             Self::Read { .. } | Self::Parts { .. } | Self::List(_) => false,
         }
-    }
-}
-
-impl From<UploadRequest> for CatalogRequest {
-    fn from(request: UploadRequest) -> Self {
-        Self::Upload(request)
-    }
-}
-
-impl From<Option<Upload>> for CatalogAnswer {
-    fn from(upload: Option<Upload>) -> Self {
-        Self::Upload(upload.map(Box::new))
     }
 }
 
@@ -278,7 +278,8 @@ impl UploadQuery {
 impl Progress {
     /// What this commit does if it is written as this version, in a bucket with these rules.
     #[must_use]
-    pub fn of(commit: &Commit, version: Version, rules: VersionRules) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn for_commit(commit: &Commit, version: Version, rules: VersionRules) -> Option<Self> {
         let State::Object(stored) = &commit.state else { return None };
         let progress = if let Some(OfUpload::Part(upload)) = OfUpload::at(&commit.path) {
             Self { upload, bytes: stored.size_bytes, completed: None }

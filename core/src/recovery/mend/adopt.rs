@@ -5,8 +5,8 @@
 
 use alloc::vec::Vec;
 
-use crate::catalog::CatalogRequest;
-use crate::catalog::changes::{Change, ChangeRequest, MIGRATED, Subject};
+use crate::catalog::changes::{Change, MIGRATED, Subject};
+use crate::catalog::interface::{ChangeLogRequest, Request};
 use crate::recovery::{Io, PAGE, RecoveryError};
 
 /// The revision that an adopted subject gets.
@@ -25,7 +25,7 @@ impl Io<'_> {
             }
         }
         for page in changes.chunks(PAGE) {
-            self.driver.ask(CatalogRequest::Changes(ChangeRequest::Adopt(page.to_vec()))).await?;
+            self.execute(Request::ChangeLog(ChangeLogRequest::Adopt(page.to_vec()))).await?;
         }
         Ok(())
     }

@@ -7,9 +7,12 @@ use core::time::Duration;
 
 use crate::base::address::ServerAddress;
 use crate::base::time::WallTime;
+use crate::catalog::interface::{
+    Answer, BucketAnswer, BucketRequest, GarbageAnswer, GarbageRequest, RecoveryRequest, Request, VersionRequest,
+};
 use crate::catalog::{
-    BlobOutcome, BucketSettings, CatalogAnswer, CatalogRequest, Found, HeldBlob, Lock, LockChange, LockRequest, State,
-    VersionRecord, origins, query, tagging,
+    BlobOutcome, BucketSettings, Found, HeldBlob, Lock, LockChange, LockRequest, State, VersionRecord, origins, query,
+    tagging,
 };
 use crate::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use crate::object::{BlobId, Bucket, ObjectPath, Properties, Version};
@@ -43,23 +46,33 @@ impl Io<'_> {
         let bucket = || name.clone();
         if plan.is_deleted() {
             // A bucket with many tombstones is deleted in steps. One with objects stays, as the later bucket of its name.
-            while self.write(CatalogRequest::DeleteBucket { bucket: bucket() }).await? == CatalogAnswer::BucketShrunk {}
+            while self.write(Request::Bucket(BucketRequest::Delete { bucket: bucket() })).await?
+                == Answer::Bucket(BucketAnswer::Shrunk)
+            {}
         }
         let Some(BucketSettings { record, values, .. }) = &plan.wanted else { return Ok(()) };
-        self.write(CatalogRequest::RestoreBucket { bucket: bucket(), created: record.created }).await?;
+        self.write(Request::Recovery(RecoveryRequest::RestoreBucket { bucket: bucket(), created: record.created }))
+            .await?;
         let Some(present) = self.fetch(query::bucket_configuration(bucket())).await? else { return Ok(()) };
         // This may change the retention for a moment. The next attempt would believe that, unless the log has a later one.
         if let Some(versioning) = record.versioning
             && present.record.versioning != Some(versioning)
         {
-            self.write(CatalogRequest::RestoreVersioning { bucket: bucket(), versioning }).await?;
-            self.write(CatalogRequest::SetVersioning { bucket: bucket(), versioning: versioning.mode }).await?;
+            self.write(Request::Recovery(RecoveryRequest::RestoreVersioning { bucket: bucket(), versioning })).await?;
+            self.write(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: versioning.mode }))
+                .await?;
         }
-        self.write(CatalogRequest::SetRetention { bucket: bucket(), retention: record.retention }).await?;
+        self.write(Request::Bucket(BucketRequest::SetRetention { bucket: bucket(), retention: record.retention }))
+            .await?;
         for setting in present.values.keys().chain(values.keys()).collect::<BTreeSet<_>>() {
             let value = values.get(setting).cloned();
             if present.values.get(setting) != value.as_ref() {
-                self.write(CatalogRequest::SetBucketSetting { bucket: bucket(), name: setting.clone(), value }).await?;
+                self.write(Request::Bucket(BucketRequest::SetSetting {
+                    bucket: bucket(),
+                    name: setting.clone(),
+                    value,
+                }))
+                .await?;
             }
         }
         Ok(())
@@ -70,15 +83,16 @@ impl Io<'_> {
         let path = || plan.path.clone();
         self.recover_history(plan.history.before_removing.clone()).await?;
         for &Removal { version, is_logged } in &plan.removed {
-            let answer = self.write(CatalogRequest::RemoveVersion { path: path(), version }).await?;
+            let answer = self.write(Request::Version(VersionRequest::Remove { path: path(), version })).await?;
             // A client has removed this version, so the lock that the catalog remembers had been lifted by then.
-            if answer == CatalogAnswer::Locked && is_logged {
+            if answer == Answer::Locked && is_logged {
                 self.change_lock(&plan.path, version, LockChange::LegalHold(false)).await?;
-                self.write(CatalogRequest::Lock(LockRequest::Remove { path: path(), version })).await?;
+                self.write(Request::Lock(LockRequest::Remove { path: path(), version })).await?;
             }
         }
         for &Renumbering { from, to } in &plan.renumbered {
-            self.write(CatalogRequest::Renumber { path: path(), version: from, number: to }).await?;
+            self.write(Request::Recovery(RecoveryRequest::Renumber { path: path(), version: from, number: to }))
+                .await?;
         }
         Ok(())
     }
@@ -107,17 +121,17 @@ impl Io<'_> {
         for blob in blobs {
             let next = self.fetch(query::garbage(blob.before(), 1)).await?;
             for server in next.into_iter().filter(|garbage| garbage.blob == blob).flat_map(|garbage| garbage.holders) {
-                self.write(CatalogRequest::NoteRemoved { server, blobs: alloc::vec![blob] }).await?;
+                self.write(Request::Garbage(GarbageRequest::NoteRemoved { server, blobs: alloc::vec![blob] })).await?;
             }
         }
-        let forget = CatalogRequest::ForgetGarbage { garbage_age: Duration::ZERO, limit: PAGE };
-        while self.write(forget.clone()).await? != CatalogAnswer::Forgotten(0) {}
+        let forget = Request::Garbage(GarbageRequest::Forget { garbage_age: Duration::ZERO, limit: PAGE });
+        while self.write(forget.clone()).await? != Answer::Garbage(GarbageAnswer::Forgotten(0)) {}
         Ok(())
     }
 
     /// Returns the versions that the catalog neither has now, nor knows to be removed.
     async fn try_to_restore(self, versions: &[HeldBlob]) -> Result<Vec<HeldBlob>, RecoveryError> {
-        self.write(CatalogRequest::Restore { versions: versions.to_vec() }).await?;
+        self.write(Request::Recovery(RecoveryRequest::RestoreVersions { versions: versions.to_vec() })).await?;
         let outcomes = self.fetch(query::settle(versions.iter().map(|held| held.record.blob).collect())).await?;
         let refused = versions
             .iter()
@@ -166,7 +180,13 @@ impl Io<'_> {
         for name in names {
             if old.get(name) != new.get(name) || (name == TAGGING && is_retagged) {
                 let value = new.get(name).map(String::from);
-                self.write(CatalogRequest::ChangeProperty { path: path.clone(), version, name, value }).await?;
+                self.write(Request::Version(VersionRequest::ChangeProperty {
+                    path: path.clone(),
+                    version,
+                    name,
+                    value,
+                }))
+                .await?;
             }
         }
         let new_lock = Lock::of(new);
@@ -185,7 +205,7 @@ impl Io<'_> {
     /// still cannot be weakened.
     async fn change_lock(self, path: &ObjectPath, version: Version, change: LockChange) -> Result<(), RecoveryError> {
         let change = LockRequest::Change { path: path.clone(), version, change, bypasses: true };
-        self.write(CatalogRequest::Lock(change)).await?;
+        self.write(Request::Lock(change)).await?;
         Ok(())
     }
 
@@ -194,8 +214,8 @@ impl Io<'_> {
         let ReservedNumber { version, blob } = reserved;
         let record = VersionRecord { version, blob, state: State::Tombstone, written: WallTime::EPOCH };
         let held = HeldBlob { path: path.clone(), record, holders: Vec::new(), retired: Vec::new() };
-        self.write(CatalogRequest::Restore { versions: alloc::vec![held] }).await?;
-        self.write(CatalogRequest::RemoveVersion { path: path.clone(), version }).await?;
+        self.write(Request::Recovery(RecoveryRequest::RestoreVersions { versions: alloc::vec![held] })).await?;
+        self.write(Request::Version(VersionRequest::Remove { path: path.clone(), version })).await?;
         Ok(())
     }
 }

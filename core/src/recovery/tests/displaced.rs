@@ -1,11 +1,12 @@
 //! Versions that a write has displaced, without an entry in the log.
 
 use super::*;
+use crate::catalog::interface::{BucketRequest, Request, VersionRequest};
 use crate::catalog::version_listing::WhichVersion;
 
 impl Store {
     pub(super) fn set_versioning(&self, versioning: Versioning) {
-        self.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning });
+        self.logged(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning }));
     }
 
     /// The object has the version `null`, and a later one. The versioning is suspended.
@@ -20,7 +21,7 @@ impl Store {
 
     fn mark_deleted(&self) {
         self.commit(path(), State::Tombstone, String::new(), Conditions::default());
-        self.logged(CatalogRequest::Buckets);
+        self.logged(Request::Bucket(BucketRequest::List));
     }
 
     /// The numbers of the versions, latest first, and whether each is `null`.
@@ -47,7 +48,7 @@ fn what_was_replaced_before_the_versioning_does_not_become_an_old_version() {
 #[test]
 fn versions_with_ids_bring_back_a_versioning_that_the_log_lacks() {
     let store = Store::with_bucket();
-    store.answer(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.answer(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }));
     store.put(path(), "first".into());
     store.put(path(), "second".into());
     store.lose_catalog();
@@ -62,11 +63,14 @@ fn what_a_write_has_displaced_stays_gone_when_that_write_is_removed() {
         let store = Store::with_null_below();
         if is_by_limit {
             store.set_versioning(Versioning::Enabled);
-            store.logged(CatalogRequest::SetRetention { bucket: bucket(), retention: Retention::Old(1) });
+            store.logged(Request::Bucket(BucketRequest::SetRetention {
+                bucket: bucket(),
+                retention: Retention::Old(1),
+            }));
         }
         store.set_back(|| {
             let version = store.put(path(), "third".into());
-            store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+            store.logged(Request::Version(VersionRequest::Remove { path: path(), version }));
             store.collect();
         });
         store.recover();
@@ -79,7 +83,7 @@ fn a_removal_that_the_catalog_knows_hides_no_loss() {
     let store = Store::with_null_below();
     store.set_versioning(Versioning::Enabled);
     let version = store.put(path(), "third".into());
-    store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+    store.logged(Request::Version(VersionRequest::Remove { path: path(), version }));
     store.converted.lock().unwrap().insert(store.versions_of(path())[1].blob, Vec::new());
     store.recover();
     assert_eq!((store.ids().len(), store.without_copy.lock().unwrap().clone()), (2, vec![path()]));
@@ -119,7 +123,7 @@ fn a_null_marker_that_is_replaced_before_it_is_logged_stays_gone() {
     store.set_versioning(Versioning::Suspended);
     store.commit(path(), State::Tombstone, String::new(), Conditions::default());
     store.put(path(), "null".into());
-    store.logged(CatalogRequest::Buckets);
+    store.logged(Request::Bucket(BucketRequest::List));
     store.lose_catalog();
     store.recover();
     assert_eq!(store.ids(), [(4, true), (2, false), (1, false)]);

@@ -1,14 +1,22 @@
 //! Blobs without labels.
 
 use super::*;
+use crate::catalog::interface::{BucketRequest, Request, VersionRequest};
 use crate::catalog::runs::{BlobRange, RunRequest};
 
 impl Store {
     fn keeping_versions() -> Self {
         let store = Self::with_bucket();
-        store.answer(CatalogRequest::SetRetention { bucket: changes::path().bucket, retention: Retention::Unlimited });
-        store.logged(CatalogRequest::SetRetention { bucket: bucket(), retention: Retention::Unlimited });
-        store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+        store.answer(Request::Bucket(BucketRequest::SetRetention {
+            bucket: changes::path().bucket,
+            retention: Retention::Unlimited,
+        }));
+        store
+            .logged(Request::Bucket(BucketRequest::SetRetention { bucket: bucket(), retention: Retention::Unlimited }));
+        store.logged(Request::Bucket(BucketRequest::SetVersioning {
+            bucket: bucket(),
+            versioning: Versioning::Enabled,
+        }));
         store
     }
 
@@ -40,7 +48,7 @@ impl Store {
     }
 
     fn remove(&self, number: u64) {
-        self.logged(CatalogRequest::RemoveVersion { path: path(), version: Version::new(number).unwrap() });
+        self.logged(Request::Version(VersionRequest::Remove { path: path(), version: Version::new(number).unwrap() }));
     }
 
     /// The numbers and contents of the versions, oldest first.
@@ -107,7 +115,7 @@ fn a_write_that_was_never_answered_does_not_get_the_number_of_an_earlier_one() {
     let store = Store::with_bucket();
     store.put(path(), "first".into());
     store.blobs.lock().unwrap().last_entry().unwrap().get_mut().0.label = None;
-    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.logged(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }));
     store.set_back(|| _ = store.put_unlabelled("failed"));
     store.put_version("second");
     store.lose_catalog();
@@ -125,7 +133,7 @@ fn the_version_null_stays_below_later_ones_without_its_label() {
     store.blobs.lock().unwrap().values_mut().filter(|(_, content)| content == "replaced").for_each(|(copy, _)| {
         copy.description.path.key = "elsewhere".parse().unwrap();
     });
-    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.logged(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }));
     store.put_version("current");
     store.lose_catalog();
     store.recover();
@@ -148,7 +156,7 @@ fn a_guess_that_was_stored_before_its_predecessor_moves_no_other_number() {
 fn a_write_in_progress_does_not_get_the_number_of_a_removal_in_progress() {
     let store = Store::keeping_versions();
     store.put_version("removed");
-    store.answer(CatalogRequest::RemoveVersion { path: path(), version: Version::FIRST });
+    store.answer(Request::Version(VersionRequest::Remove { path: path(), version: Version::FIRST }));
     store.collect();
     store.put_version("second");
     store.backdate(store.put_unlabelled("at the same time"), 2000);
@@ -162,7 +170,7 @@ fn a_retention_that_only_the_operator_knew_lasts_through_the_next_recovery() {
     let store = Store::default();
     let choices = Choices { least_retention: Some(Retention::Old(3)), ..Choices::default() };
     at_once(store.survey(false).unwrap().mend(choices, CatalogId::new(98))).unwrap();
-    store.logged(CatalogRequest::CreateBucket { bucket: changes::path().bucket });
+    store.logged(Request::Bucket(BucketRequest::Create { bucket: changes::path().bucket }));
     store.lose_catalog();
     store.recover();
     assert_eq!(store.settings(Bucket::objects()).record.retention, Retention::Old(3));

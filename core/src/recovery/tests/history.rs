@@ -4,6 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::catalog::history::{Action, BucketId, History, HistoryRequest, Keys, MAX_TICK, Undo};
+use crate::catalog::interface::{self, BucketRequest, VersionRequest};
 use crate::catalog::listing::ListQuery;
 use crate::catalog::query::{Query, history as ask};
 use crate::object::event::{Cause, Source};
@@ -18,8 +19,8 @@ fn key(name: char) -> ObjectPath {
     ObjectPath { bucket: bucket(), key: name.to_string().parse().unwrap() }
 }
 
-fn enable_versioning() -> CatalogRequest {
-    CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }
+fn enable_versioning() -> interface::Request {
+    interface::Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled })
 }
 
 struct Destroyed {
@@ -82,12 +83,12 @@ impl Store {
                 self.delete(path);
             }
         }
-        self.logged(CatalogRequest::Buckets);
+        self.logged(interface::Request::Bucket(BucketRequest::List));
         keys.into_iter().map(|one| one.action).collect()
     }
 
     fn create_with_window(&self) {
-        self.logged(CatalogRequest::CreateBucket { bucket: bucket() });
+        self.logged(interface::Request::Bucket(BucketRequest::Create { bucket: bucket() }));
         self.logged(HistoryRequest::SetWindow { bucket: bucket(), length: DAY, at_once: false }.into());
     }
 
@@ -96,9 +97,12 @@ impl Store {
         let id = BucketId::of(&self.settings(bucket()).record);
         let (before, _) = self.histories();
         for record in self.versions_of(key('a')) {
-            self.logged(CatalogRequest::RemoveVersion { path: key('a'), version: record.version });
+            self.logged(interface::Request::Version(VersionRequest::Remove {
+                path: key('a'),
+                version: record.version,
+            }));
         }
-        self.logged(CatalogRequest::DeleteBucket { bucket: bucket() });
+        self.logged(interface::Request::Bucket(BucketRequest::Delete { bucket: bucket() }));
         Destroyed { id, before }
     }
 
@@ -171,17 +175,17 @@ proptest! {
                 Step::Delete(name) => {
                     store.delete(key(name));
                     if store.settings(bucket()).record.rules().replaces_null() {
-                        store.logged(CatalogRequest::Buckets);
+                        store.logged(interface::Request::Bucket(BucketRequest::List));
                     }
                 }
                 Step::Remove(name, which) => if let Some(version) = version_of(name, which) {
-                    store.logged(CatalogRequest::RemoveVersion { path: key(name), version });
+                    store.logged(interface::Request::Version(VersionRequest::Remove { path: key(name), version }));
                 },
                 Step::Tag(name) => if let Some(version) = version_of(name, 0) {
                     let value = Some(number.to_string());
-                    store.logged(CatalogRequest::ChangeProperty { path: key(name), version, name: TAGGING, value });
+                    store.logged(interface::Request::Version(VersionRequest::ChangeProperty { path: key(name), version, name: TAGGING, value }));
                 },
-                Step::Versioning(versioning) => store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning }),
+                Step::Versioning(versioning) => store.logged(interface::Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning })),
                 Step::Undo(which) => {
                     let (to, then) = moments[which % moments.len()].clone();
                     store.undo(to, None);
@@ -192,10 +196,10 @@ proptest! {
                         let has_versions = store.settings(bucket()).record.rules().mode().is_some();
                         store.delete(key(name));
                         while let Some(version) = version_of(name, 0).filter(|_| has_versions) {
-                            store.answer(CatalogRequest::RemoveVersion { path: key(name), version });
+                            store.answer(interface::Request::Version(VersionRequest::Remove { path: key(name), version }));
                         }
                     }
-                    store.logged(CatalogRequest::DeleteBucket { bucket: bucket() });
+                    store.logged(interface::Request::Bucket(BucketRequest::Delete { bucket: bucket() }));
                     store.lose_catalog();
                     store.recover();
                     let (now, mut all) = store.histories();
@@ -204,7 +208,7 @@ proptest! {
                     store.logged(HistoryRequest::Revive { id: all.remove(0).id, instead: Vec::new() }.into());
                 }
                 Step::Log => {
-                    store.logged(CatalogRequest::Buckets);
+                    store.logged(interface::Request::Bucket(BucketRequest::List));
                     store.collect();
                 }
                 Step::BackUp => backup = store.catalog.lock().unwrap().0.clone(),
@@ -229,7 +233,7 @@ proptest! {
 fn a_window_passes_only_by_both_clocks_and_what_it_drops_stays_gone() {
     let store = Store::with_window(MAX_TICK * 20);
     let version = store.put(path(), "old".into());
-    store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+    store.logged(interface::Request::Version(VersionRequest::Remove { path: path(), version }));
     store.logged(HistoryRequest::SetWindow { bucket: bucket(), length: Duration::ZERO, at_once: false }.into());
     store.catalog.lock().unwrap().1 += 1_000_000;
     assert_eq!(store.run_for(20), 1);
@@ -245,7 +249,7 @@ fn an_undo_of_one_author_spares_what_others_have_written() {
     let store = Store::with_window(DAY);
     let put = |name, length, user: &str| {
         let cause = Cause { source: Source::Request, user: user.into(), ..Cause::default() };
-        store.put_if(key(name), "x".repeat(length), "", Conditions::default().caused_by(cause.into()));
+        store.put_if(key(name), "x".repeat(length), "", caused_by(cause));
     };
     let to = store.histories().0;
     for (name, length, user) in [('a', 1, "ann"), ('a', 2, "eve"), ('b', 3, "eve"), ('b', 4, "ann"), ('c', 5, "eve")] {
@@ -296,8 +300,8 @@ fn a_bucket_that_is_deleted_while_the_clock_is_behind_can_be_seen() {
     let version = store.put(path(), "old".into());
     let written = store.found(path()).record.written;
     store.catalog.lock().unwrap().1 = 0;
-    store.answer(CatalogRequest::RemoveVersion { path: path(), version });
-    store.answer(CatalogRequest::DeleteBucket { bucket: bucket() });
+    store.answer(interface::Request::Version(VersionRequest::Remove { path: path(), version }));
+    store.answer(interface::Request::Bucket(BucketRequest::Delete { bucket: bucket() }));
     assert_eq!(store.objects_in(&bucket().at(written)).len(), 1);
 }
 
@@ -307,8 +311,11 @@ fn a_lock_on_the_overwrite_does_not_keep_the_original_away() {
     store.put(path(), "old".into());
     let to = store.histories().0;
     let version = store.put(path(), "ransom".into());
-    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
-    store.logged(CatalogRequest::Lock(LockRequest::Change {
+    store.logged(interface::Request::Bucket(BucketRequest::SetVersioning {
+        bucket: bucket(),
+        versioning: Versioning::Enabled,
+    }));
+    store.logged(interface::Request::Lock(LockRequest::Change {
         path: path(),
         version,
         change: LockChange::LegalHold(true),
@@ -323,11 +330,14 @@ fn a_lock_on_the_overwrite_does_not_keep_the_original_away() {
 #[test]
 fn the_removal_of_an_old_version_by_another_neither_stops_an_undo_nor_is_undone() {
     let store = Store::with_window(DAY);
-    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.logged(interface::Request::Bucket(BucketRequest::SetVersioning {
+        bucket: bucket(),
+        versioning: Versioning::Enabled,
+    }));
     let [version, _] = ["1", "22"].map(|content| store.put(path(), content.into()));
     let (to, cause) = (store.histories().0, Cause { user: "eve".into(), ..Cause::default() });
-    store.commit(path(), State::Tombstone, String::new(), Conditions::default().caused_by(cause.into()));
-    store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+    store.commit(path(), State::Tombstone, String::new(), caused_by(cause));
+    store.logged(interface::Request::Version(VersionRequest::Remove { path: path(), version }));
     assert_eq!((store.undo(to, Some("eve")), store.versions_of(path()).len()), (vec![Action::Restore(2)], 1));
 }
 
@@ -337,7 +347,7 @@ fn a_write_to_a_bucket_whose_return_is_not_logged_keeps_it_and_its_history() {
     store.put(key('a'), "old".into());
     let (before_deletion, _) = store.histories();
     store.delete(key('a'));
-    store.logged(CatalogRequest::DeleteBucket { bucket: bucket() });
+    store.logged(interface::Request::Bucket(BucketRequest::Delete { bucket: bucket() }));
     let (_, mut all) = store.histories();
     store.answer(HistoryRequest::Revive { id: all.remove(0).id, instead: Vec::new() }.into());
     store.put(key('b'), "new".into());
@@ -353,7 +363,7 @@ fn a_backup_does_not_set_back_the_settings_of_a_bucket_that_was_brought_back() {
     let store = Store::with_bucket();
     store.logged(enable_versioning());
     store.logged(set("tagging", Some("earlier")));
-    store.logged(CatalogRequest::DeleteBucket { bucket: bucket() });
+    store.logged(interface::Request::Bucket(BucketRequest::Delete { bucket: bucket() }));
     store.create_with_window();
     store.set_back(|| {
         // These are logged together with the deletion, so their entries have no value. A checkpoint has the same effect.
@@ -376,7 +386,7 @@ fn a_deletion_in_another_bucket_of_the_same_name_hides_nothing_in_a_view() {
     store.create_with_window();
     store.put(key('a'), "second".into());
     store.delete(key('a'));
-    store.logged(CatalogRequest::DeleteBucket { bucket: bucket() });
+    store.logged(interface::Request::Bucket(BucketRequest::Delete { bucket: bucket() }));
     store.bring_back(first);
     let (after_return, _) = store.histories();
     store.put(key('a'), "the third".into());
@@ -402,4 +412,10 @@ fn a_delete_marker_stays_when_two_buckets_have_taken_turns_under_one_name() {
     store.lose_catalog();
     store.recover();
     assert_eq!(store.versions_of(key('a')), versions);
+}
+
+fn caused_by(cause: Cause) -> Conditions {
+    let mut conditions = Conditions::default();
+    conditions.commit_options_mut().cause = Some(cause.into());
+    conditions
 }

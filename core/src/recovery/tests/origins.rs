@@ -1,6 +1,7 @@
 //! Versions from other stores.
 
 use super::*;
+use crate::catalog::interface::{BucketRequest, Request, VersionRequest};
 use crate::catalog::origins::OriginPage;
 use crate::catalog::version_listing::VersionQuery;
 use crate::object::origin::{Origin, OriginId};
@@ -17,9 +18,10 @@ impl Store {
         }
         let origin = format!("import,{:016},0,{length},,{id}", 0);
         if is_marker {
-            let conditions = Conditions::default().with_marker_origin(Origin::read(&origin).unwrap());
+            let mut conditions = Conditions::default();
+            conditions.commit_options_mut().copy_mut().marker_origin = Some(Origin::read(&origin).unwrap());
             self.commit(path(), State::Tombstone, String::new(), conditions);
-            self.logged(CatalogRequest::Buckets);
+            self.logged(Request::Bucket(BucketRequest::List));
         } else {
             self.put_with(path(), "x".repeat(length), &format!(" origin={origin}"));
         }
@@ -80,7 +82,7 @@ proptest! {
                     let all = Vec::from_iter(store.blobs.lock().unwrap().keys().copied());
                     let gone = all.into_iter().filter(|blob| live.iter().all(|held| held.record.blob != *blob));
                     store.converted.lock().unwrap().extend(gone.map(|blob| (blob, Vec::new())));
-                    store.logged(CatalogRequest::RemoveVersion { path: path(), version: listed.version });
+                    store.logged(Request::Version(VersionRequest::Remove { path: path(), version: listed.version }));
                 },
                 Step::Versioning(versioning) => store.set_versioning(versioning),
                 Step::BackUp => backup = store.catalog.lock().unwrap().0.clone(),
@@ -130,8 +132,8 @@ fn a_refused_write_does_not_take_the_place_of_the_version_with_its_id() {
 #[test]
 fn an_imported_null_does_not_suspend_a_bucket_without_a_log() {
     let store = Store::default();
-    store.answer(CatalogRequest::CreateBucket { bucket: bucket() });
-    store.answer(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.answer(Request::Bucket(BucketRequest::Create { bucket: bucket() }));
+    store.answer(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }));
     ["40", "null"].into_iter().for_each(|id| store.import(id, 1, false));
     store.lose_catalog();
     store.recover();

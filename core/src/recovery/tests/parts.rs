@@ -1,6 +1,7 @@
 //! Parts of uploads go without an entry in the log. Only those that something needs count as lost.
 
 use super::*;
+use crate::catalog::interface::{BucketRequest, GarbageRequest, Request};
 use crate::catalog::uploads::parts_prefix;
 use crate::object::CommitProof;
 use crate::s3::manifest::Manifest;
@@ -22,7 +23,7 @@ impl Store {
     /// An open upload with two parts.
     fn with_upload() -> Self {
         let store = Self::with_bucket();
-        store.answer(CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
+        store.answer(Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }));
         let (begun, metadata) = (WallTime::EPOCH, Metadata::default());
         let record = UploadRecord { id: id(), path: path(), begun, bucket_created: None, content_type: None, metadata };
         store.logged(UploadRequest::Begin(record.into()).into());
@@ -64,7 +65,7 @@ fn parts_that_went_after_the_backup_are_not_lost() {
             if matches!(story, "copied" | "overwritten") {
                 store.put(path(), "later".into());
             }
-            store.logged(CatalogRequest::Clear { limit: 9 });
+            store.logged(Request::Garbage(GarbageRequest::Clear { limit: 9 }));
             store.collect();
         });
         at_once(store.survey(false).unwrap().preview(Choices::default())).unwrap();
@@ -103,7 +104,7 @@ fn a_restored_catalog_cannot_drop_a_part_that_an_object_needs() {
     });
     store.refer(path(), &part(1), true);
     store.recover();
-    store.answer(CatalogRequest::Clear { limit: 9 });
+    store.answer(Request::Garbage(GarbageRequest::Clear { limit: 9 }));
     assert_eq!(store.parts(), [1, 2]);
 }
 

@@ -1,7 +1,9 @@
 //! Recoveries of coded blobs.
 
 use super::*;
-use crate::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
+use crate::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, Request, VersionRequest,
+};
 use crate::redundancy::erasure::{Holder, Settings, ShardNote};
 
 const CODED: &str = "1/2+1.0 2/2+1.1 3/2+1.2";
@@ -38,8 +40,8 @@ impl Store {
         let Found { record: VersionRecord { blob, .. }, holders: gone } = self.found(path());
         let (whole, held) = (self.blobs.lock().unwrap()[&blob].0.clone(), entries(holders));
         self.converted.lock().unwrap().insert(blob, held.iter().map(|entry| stored_by(entry, whole.clone())).collect());
-        self.answer(CatalogRequest::NoteHolders { blob, held: Vec::new(), gone });
-        self.answer(CatalogRequest::NoteHolders { blob, held, gone: Vec::new() });
+        self.answer(Request::Blob(BlobRequest::NoteHolders { blob, held: Vec::new(), gone }));
+        self.answer(Request::Blob(BlobRequest::NoteHolders { blob, held, gone: Vec::new() }));
     }
 
     /// Changes what the data servers hold of the object, which was converted.
@@ -84,9 +86,9 @@ fn a_catalog_in_use_only_gains_holders() {
 fn a_retired_copy_counts_again_if_its_successors_are_gone_and_unread_servers_stay_listed() {
     let store = Store::with_object("1 2/2+1.0 3/2+1.1 7/2+1.2");
     let (blob, by) = (store.found(path()).record.blob, Incarnation::new(7));
-    store.answer(CatalogRequest::ClaimRepair { blob, by, lasting: Duration::ZERO });
-    let retire = CatalogRequest::Retire { blob, by, server: server(), keep: entries("2/2+1.0 3/2+1.1") };
-    assert_eq!(store.answer(retire), CatalogAnswer::Retired(true));
+    store.answer(Request::Blob(BlobRequest::ClaimRepair { blob, by, lasting: Duration::ZERO }));
+    let retire = Request::Blob(BlobRequest::Retire { blob, by, server: server(), keep: entries("2/2+1.0 3/2+1.1") });
+    assert_eq!(store.answer(retire), Answer::Blob(BlobAnswer::Retired(true)));
     store.set_back(|| store.convert("1"));
     store.recover();
     assert_eq!(store.found(path()).holders, entries("1 7/2+1.2"));
@@ -116,7 +118,10 @@ fn an_upload_whose_other_shards_may_be_on_unread_servers_comes_back_unless_that_
     for (older, size_bytes) in [("deleted", 6), ("versioned", 6), ("found", 4), ("unread", 4)] {
         let store = Store::with_object(if older == "unread" { "7" } else { CODED });
         if older == "versioned" {
-            store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+            store.logged(Request::Bucket(BucketRequest::SetVersioning {
+                bucket: bucket(),
+                versioning: Versioning::Enabled,
+            }));
         } else if older != "found" {
             store.converted.lock().unwrap().values_mut().for_each(Vec::clear);
         }
@@ -174,8 +179,8 @@ fn a_coded_blob_comes_back_shared_and_locked() {
     for _ in 0..2 {
         store.recover();
         expected.iter().for_each(|(path, found)| assert_eq!(store.found(path.clone()), *found));
-        let remove = CatalogRequest::RemoveVersion { path: path(), version: Version::FIRST };
-        assert_eq!(store.answer(remove), CatalogAnswer::Locked);
+        let remove = Request::Version(VersionRequest::Remove { path: path(), version: Version::FIRST });
+        assert_eq!(store.answer(remove), Answer::Locked);
         store.lose_catalog();
     }
 }
@@ -185,13 +190,13 @@ fn the_log_has_both_settings_of_redundancy() {
     let store = Store::with_bucket();
     store.set_back(|| {
         let (name, value) = (Settings::OF_CLUSTER.parse().unwrap(), "4+2".parse().ok());
-        store.logged(CatalogRequest::SetBucketSetting { bucket: Bucket::objects(), name, value });
+        store.logged(Request::Bucket(BucketRequest::SetSetting { bucket: Bucket::objects(), name, value }));
         store.logged(set(Settings::OF_BUCKET, Some("3")));
     });
     for _ in 0..2 {
         store.recover();
-        let answer = store.answer(CatalogRequest::Upkeep(UpkeepRequest::Redundancy));
-        let CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings)) = answer else { panic!("{answer:?}") };
+        let answer = store.answer(Request::Bucket(BucketRequest::Redundancy));
+        let Answer::Bucket(BucketAnswer::Redundancy(settings)) = answer else { panic!("{answer:?}") };
         assert_eq!(
             (settings.cluster, settings.buckets.get(&bucket()).copied()),
             ("4+2".parse().ok(), "3".parse().ok())

@@ -3,7 +3,8 @@
 use super::parts::copy_path;
 use super::*;
 use crate::catalog::extents::Extents;
-use crate::catalog::share::{SHARES, part_of};
+use crate::catalog::interface::{Answer, BucketRequest, GarbageRequest, Request, VersionRequest};
+use crate::catalog::share::{SHARES, part_for};
 use crate::catalog::uploads::single::{single_upload, upload_sharing};
 
 impl Store {
@@ -13,7 +14,7 @@ impl Store {
     }
 
     fn share_as(&self, upload: UploadId) -> ObjectPath {
-        self.answer(CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
+        self.answer(Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }));
         let (VersionRecord { version, written, .. }, old) = (self.found(path()).record, self.object());
         let blob = format!("0000000000000007-{:016x}", 0x1000 + self.blobs.lock().unwrap().len()).parse().unwrap();
         let (size_bytes, checksum) = (5, Checksum::new([2; 32]));
@@ -21,15 +22,22 @@ impl Store {
         let extents = extents.with_content(old.checksum, checksum);
         let mut properties = old.metadata.properties().clone().with_pieces(&extents).unwrap();
         let state = State::Object(Stored { metadata: Metadata::default().with_properties(properties.clone()), ..old });
-        let manifest = Commit { path: path(), blob, state, holders: vec![server()], conditions: Conditions::default() };
-        let part = part_of(&manifest).unwrap();
+        let manifest = Commit {
+            path: path(),
+            blob,
+            state,
+            holders: vec![server()],
+            conditions: Conditions::default(),
+            options: Default::default(),
+        };
+        let part = part_for(&manifest).unwrap();
 
         properties.change(SHARES, Some(&version.to_string())).unwrap();
         let what = Described::Object { content_type: None, metadata: Metadata::default().with_properties(properties) };
         let description = Description { path: path(), what };
         let copy = FoundCopy { on: server(), blob, size_bytes, checksum, description, label: None, stored: written };
         self.blobs.lock().unwrap().insert(blob, (copy, String::new()));
-        self.logged(CatalogRequest::ShareBlob { manifest, version });
+        self.logged(Request::Version(VersionRequest::ShareBlob { manifest, version }));
         assert_eq!(self.found(path()).record.blob, blob);
         part
     }
@@ -79,8 +87,9 @@ proptest! {
 fn a_sharing_in_a_restored_catalog_neither_opens_nor_unlocks_the_object() {
     let store = Store::with_bucket();
     let version = store.put(path(), "body".into());
-    let acl =
-        |value: &str| CatalogRequest::ChangeProperty { path: path(), version, name: ACL, value: Some(value.into()) };
+    let acl = |value: &str| {
+        Request::Version(VersionRequest::ChangeProperty { path: path(), version, name: ACL, value: Some(value.into()) })
+    };
     store.logged(acl("public-read"));
     store.set_back(|| {
         store.logged(acl("private"));
@@ -100,13 +109,16 @@ fn a_sharing_in_a_restored_catalog_neither_opens_nor_unlocks_the_object() {
 fn a_blob_that_is_shared_twice_keeps_the_parts_of_both_and_gains_no_version() {
     for story in ["kept", "removed before", "removed after", "manifest deleted"] {
         let (store, mut parts) = (Store::with_bucket(), Vec::new());
-        store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+        store.logged(Request::Bucket(BucketRequest::SetVersioning {
+            bucket: bucket(),
+            versioning: Versioning::Enabled,
+        }));
         let version = store.put(path(), "body".into());
         let blob = store.found(path()).record.blob;
         let mut share = |removes: bool| {
             parts.push(store.share());
             if removes {
-                store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+                store.logged(Request::Version(VersionRequest::Remove { path: path(), version }));
             }
         };
         store.set_back(|| share(story == "removed before"));
@@ -135,18 +147,18 @@ fn a_copy_keeps_its_data_if_its_source_goes_in_a_restored_catalog() {
         let mut part = is_in_backup.then(|| store.share());
         store.set_back(|| store.refer(copy_path(), part.get_or_insert_with(|| store.share()), false));
         if is_removed {
-            store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+            store.logged(Request::Version(VersionRequest::Remove { path: path(), version }));
         } else {
             store.put(path(), "later".into());
         }
-        store.answer(CatalogRequest::Clear { limit: 9 });
+        store.answer(Request::Garbage(GarbageRequest::Clear { limit: 9 }));
         let (source, part) = (store.versions(), part.unwrap());
         for is_lost in [false, false, true] {
             if is_lost {
                 store.lose_catalog();
             }
             store.recover();
-            store.answer(CatalogRequest::Clear { limit: 9 });
+            store.answer(Request::Garbage(GarbageRequest::Clear { limit: 9 }));
             let blobs: Vec<_> = store.versions_of(part.clone()).iter().map(|record| record.blob).collect();
             assert_eq!(
                 (blobs, store.versions()),
@@ -169,7 +181,7 @@ fn a_locked_version_gets_its_other_manifest_if_its_own_is_gone() {
     let (versions, (part, manifest)) = (store.versions(), other.unwrap());
     let (backup, removal) = (
         store.catalog.lock().unwrap().0.clone(),
-        CatalogRequest::RemoveVersion { path: path(), version: Version::FIRST },
+        Request::Version(VersionRequest::Remove { path: path(), version: Version::FIRST }),
     );
     // The first attempt ends after each number of requests in turn.
     for requests in 0.. {
@@ -182,7 +194,7 @@ fn a_locked_version_gets_its_other_manifest_if_its_own_is_gone() {
             store.recover();
         }
         assert_eq!((store.versions(), store.found(path()).record.blob), (versions.clone(), manifest));
-        assert_eq!(store.answer(removal.clone()), CatalogAnswer::Locked);
+        assert_eq!(store.answer(removal.clone()), Answer::Locked);
         let all = at_once(Io::new(&store).fetch(query::blobs(None, None, PAGE))).unwrap();
         let parts = all.into_iter().map(|held| held.path).filter(|path| path.bucket == part.bucket);
         assert_eq!((parts.collect(), store.without_copy.lock().unwrap().len()), (vec![part.clone()], 0));

@@ -3,8 +3,9 @@
 use alloc::vec::Vec;
 
 use super::{VersionResourceError, only, parameter};
+use crate::catalog::VersionRecord;
+use crate::catalog::interface::{ListRequest, Request};
 use crate::catalog::listing::MAX_PAGE;
-use crate::catalog::{CatalogRequest, VersionRecord};
 use crate::http::path_and_query;
 use crate::object::{ObjectPath, Version};
 
@@ -36,8 +37,9 @@ impl VersionsPage {
     /// The request to the catalog. It asks for one version more than the page shows, to find out whether there is
     /// another page.
     #[must_use]
-    pub const fn request(self, path: ObjectPath) -> CatalogRequest {
-        CatalogRequest::Versions { path, before: self.before, limit: self.limit + 1 }
+    #[doc(hidden)]
+    pub const fn catalog_request(self, path: ObjectPath) -> Request {
+        Request::List(ListRequest::VersionsOfKey { path, before: self.before, limit: self.limit + 1 })
     }
 
     /// Removes the extra version from the catalog's answer to [`request`](Self::request), and returns the next page, if
@@ -57,8 +59,9 @@ mod tests {
     use super::*;
     use crate::base::checksum::Checksum;
     use crate::base::time::WallTime;
+    use crate::catalog::interface::{Answer, BucketRequest, Commit, ListAnswer, Request, VersionRequest};
     use crate::catalog::model::Catalog;
-    use crate::catalog::{CatalogAnswer, Commit, State, Stored};
+    use crate::catalog::{State, Stored};
     use crate::http::conditions::Conditions;
     use crate::object::{BlobId, Bucket, ParseVersionError, Retention};
 
@@ -86,14 +89,14 @@ mod tests {
         let mut catalog = Catalog::new();
         let path = ObjectPath { bucket: Bucket::objects(), key: "a".parse().unwrap() };
         let (bucket, retention) = (Bucket::objects(), Retention::Unlimited);
-        catalog.answer(WallTime::EPOCH, &CatalogRequest::SetBucket { bucket, retention });
+        catalog.execute(WallTime::EPOCH, &Request::Bucket(BucketRequest::CreateOrUpdate { bucket, retention }));
         for number in 0..versions {
             let blob = BlobId::from_bytes(u128::from(number).to_be_bytes());
             let (checksum, metadata) = (Checksum::new([0; 32]), crate::object::Metadata::default());
             let state = State::Object(Stored { size_bytes: 0, checksum, content_type: None, metadata });
             let (holders, conditions) = (Vec::new(), Conditions::default());
-            let commit = Commit { path: path.clone(), blob, state, holders, conditions };
-            catalog.answer(WallTime::EPOCH, &CatalogRequest::Commit(commit));
+            let commit = Commit { path: path.clone(), blob, state, holders, conditions, options: Default::default() };
+            catalog.execute(WallTime::EPOCH, &Request::Version(VersionRequest::Commit(commit)));
         }
         (catalog, path)
     }
@@ -104,8 +107,8 @@ mod tests {
             let (mut catalog, path) = catalog_with(versions);
             let (mut seen, mut next) = (Vec::new(), Some(VersionsPage { before: None, limit }));
             while let Some(page) = next {
-                let answer = catalog.answer(WallTime::EPOCH, &page.request(path.clone()));
-                let CatalogAnswer::Versions(mut records) = answer else { panic!("{answer:?}") };
+                let answer = catalog.execute(WallTime::EPOCH, &page.catalog_request(path.clone()));
+                let Answer::List(ListAnswer::VersionsOfKey(mut records)) = answer else { panic!("{answer:?}") };
                 next = page.cut(&mut records);
                 prop_assert!((1..=limit).contains(&records.len()));
                 seen.extend(records.iter().map(|record| record.version.number()));

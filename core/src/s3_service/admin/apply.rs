@@ -23,7 +23,8 @@ use super::table::CALLS;
 use super::{Admin, Failure, TextField, read_fields};
 use crate::auth::identity::{Identity, Name};
 use crate::base::json::{Setting, or_default, to_value};
-use crate::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer};
+use crate::catalog::KeyAnswer;
+use crate::catalog::interface::{self, Answer};
 use crate::s3::declared::{Declared, Mistake, SecretSource};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
@@ -84,7 +85,7 @@ struct Options {
 enum Step {
     Identity { name: Name, old: Option<Identity>, new: Identity },
     Removal { name: Name, old: Identity },
-    Catalog(CatalogRequest),
+    Catalog(interface::Request),
 }
 
 impl Step {
@@ -203,9 +204,9 @@ impl Service {
                 }
                 let is_refused = matches!(
                     answer?,
-                    CatalogAnswer::AccessKeys(KeyAnswer::IsTaken | KeyAnswer::NoSuchKey)
-                        | CatalogAnswer::Locked
-                        | CatalogAnswer::NoSuchBucket
+                    Answer::AccessKey(KeyAnswer::IsTaken | KeyAnswer::NoSuchKey)
+                        | Answer::Locked
+                        | Answer::NoSuchBucket
                 );
                 if is_refused { Err(overtaken()) } else { Ok(()) }
             }

@@ -15,7 +15,8 @@ use serde_json::Value;
 use super::{Admin, Failure};
 use crate::base::address::ServerAddress;
 use crate::base::json::to_value;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Found, HeldBlob, State, Stored, query};
+use crate::catalog::interface::{Answer, Request, VersionAnswer, VersionRequest};
+use crate::catalog::{Found, HeldBlob, State, Stored, query};
 use crate::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use crate::http::refusal::Refusal;
 use crate::object::{BlobId, Bucket, Key};
@@ -152,8 +153,8 @@ impl Check<'_> {
                 Err(refusal) => return Err(S3Error::from(&refusal)),
             };
         for keys in part_keys(&manifest).chunks(PAGE) {
-            let read = CatalogRequest::ReadMany { bucket: Bucket::uploads(), keys: keys.to_vec() };
-            let CatalogAnswer::FoundMany(found) = self.service.ask_machine(read).await? else {
+            let read = Request::Version(VersionRequest::ReadMany { bucket: Bucket::uploads(), keys: keys.to_vec() });
+            let Answer::Version(VersionAnswer::FoundMany(found)) = self.service.ask_machine(read).await? else {
                 return Err(answer::unexpected());
             };
             // After a recovery without some disks, the catalog may not know a part at all.

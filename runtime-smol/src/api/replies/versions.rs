@@ -14,8 +14,9 @@ use http_types::StatusCode;
 use humantime::Rfc3339Timestamp;
 use lode_core::api_server::messages::versions::{VersionHead, VersionResponse};
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::{Answer, BucketAnswer, ListAnswer};
 use lode_core::catalog::listing::{Listed, TaggedPage};
-use lode_core::catalog::{CatalogAnswer, State, VersionRecord};
+use lode_core::catalog::{State, VersionRecord};
 use lode_core::http::refusal::Refusal;
 use lode_core::http::select::{Content, ObjectHead};
 use lode_core::object::etag::s3::S3ETag;
@@ -40,16 +41,23 @@ pub(super) fn reply_of(response: VersionResponse) -> Reply {
         }
         VersionResponse::Removed => Reply::empty(StatusCode::NoContent),
         VersionResponse::Head(head) => Reply { head: version_head(&head), body: Vec::new() },
-        VersionResponse::Catalog(CatalogAnswer::BucketSizes(sizes)) => Reply::json(StatusCode::Ok, &Sizes::of(sizes)),
-        VersionResponse::Catalog(CatalogAnswer::Buckets(buckets)) => {
-            reply_of_buckets(buckets, &BTreeSet::new(), &BTreeSet::new())
-        }
-        VersionResponse::Catalog(CatalogAnswer::Done) => Reply::empty(StatusCode::NoContent),
-        VersionResponse::Catalog(CatalogAnswer::ListedTagged(Some(page))) => {
-            Reply::json(StatusCode::Ok, &PageRow::of(&page))
-        }
-        VersionResponse::Catalog(_) => Reply::refusal(&Refusal::NoSuchBucket),
+        VersionResponse::Catalog(answer) => reply_of_catalog(answer.into()),
         VersionResponse::Pieces(_) => unreachable!("extents are sent, not returned"),
+    }
+}
+
+/// Converts the catalog's answer to a request of the HTTP API.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "these requests have no other answer, unless their bucket is missing"
+)]
+pub(in super::super) fn reply_of_catalog(answer: Answer) -> Reply {
+    match answer {
+        Answer::Done => Reply::empty(StatusCode::NoContent),
+        Answer::Bucket(BucketAnswer::Sizes(sizes)) => Reply::json(StatusCode::Ok, &Sizes::of(sizes)),
+        Answer::Bucket(BucketAnswer::Listed(buckets)) => reply_of_buckets(buckets, &BTreeSet::new(), &BTreeSet::new()),
+        Answer::List(ListAnswer::TaggedObjects(Some(page))) => Reply::json(StatusCode::Ok, &PageRow::of(&page)),
+        _ => Reply::refusal(&Refusal::NoSuchBucket),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Parses requests about versions.
 
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
-use lode_core::catalog::CatalogRequest;
+use lode_core::catalog::interface::{ListRequest, Request};
 use lode_core::cluster::locate::Collect;
 use lode_core::http::conditions::Conditions;
 use lode_core::object::{ContentType, Metadata, ObjectPath, Properties, Version};
@@ -28,9 +28,11 @@ pub(in super::super) fn parse(exchange: &Exchange) -> Result<VersionOperation, M
         }
         Some(VersionResource::Versions { path }) => {
             let page = VersionsPage::of_target(exchange.target().as_bytes())?;
-            Ok(VersionOperation::AskCatalog(page.request(path)))
+            Ok(VersionOperation::ask_catalog(page.catalog_request(path)))
         }
-        Some(VersionResource::List(query)) => Ok(VersionOperation::AskCatalog(CatalogRequest::ListTagged(query))),
+        Some(VersionResource::List(query)) => {
+            Ok(VersionOperation::ask_catalog(Request::List(ListRequest::TaggedObjects(query))))
+        }
         Some(
             VersionResource::Buckets
             | VersionResource::BucketSizes

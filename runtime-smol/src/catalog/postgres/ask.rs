@@ -2,30 +2,31 @@
 //!
 //! Its [profile](lode_core::catalog::profile) says whether it may be sent again.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use lode_core::catalog::origins::{self, Wanted};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{Answer, Request};
 use lode_core::catalog::profile::Effect;
-use lode_core::catalog::removal::Remover;
-use lode_core::catalog::uploads::query_of_uploads;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, records};
 
 use super::deletions::Followers;
 use super::error::DbError;
 use super::limits::{OVERTAKEN_LIMIT, PAUSE, REQUEST_LIMIT, SLOW_WRITE};
 use super::pool::Pool;
-use super::read::Listed;
-use super::records::run;
-use super::session::Session;
-use super::{
-    bucket, change_log, clearing, commit, copies, garbage, identity, lifecycle, locks, read, remove, restore, settings,
-    settle, share, sizes, tombstones, versioning, versions,
-};
-use crate::catalog::Asked;
+
+/// How a request has ended.
+#[expect(clippy::large_enum_variant, reason = "it is returned once, and never stored")]
+pub(super) enum Ended {
+    Outcome(Result<Answer, CatalogFailure>),
+    /// Nothing was sent, because the pool is in this other generation.
+    Reconnected {
+        generation: u64,
+        request: Request,
+    },
+}
 
 /// How an attempt has ended, unless it has failed.
 enum Attempted {
-    Answer(CatalogAnswer),
+    Answer(Answer),
     /// Nothing was sent, because the pool is in this other generation.
     Fenced(u64),
 }
@@ -43,27 +44,27 @@ struct Attempts {
 /// With `unanswered`, it was sent before, in a group whose outcome is unknown for that reason.
 pub(super) async fn ask(
     pool: &Pool,
-    request: CatalogRequest,
+    request: Request,
     only_in: Option<u64>,
     (began, mut followers): (Instant, Followers),
     unanswered: Option<String>,
-) -> Asked {
+) -> Ended {
     let mut attempts = Attempts::default();
     if let Some(error) = unanswered.map(DbError::Unanswered)
         && !(began.elapsed() < REQUEST_LIMIT && attempts.go_on_after(&error, &request))
     {
-        return Asked::Outcome(Err(attempts.failure(error)));
+        return Ended::Outcome(Err(attempts.failure(error)));
     }
     loop {
         let is_alone = followers.is_empty();
         let attempted = attempt(pool, &request, only_in, &attempts, &mut followers).await;
         followers.tell(attempted.as_ref().err());
         let error = match attempted {
-            Ok(Attempted::Answer(answer)) => return Asked::Outcome(Ok(answer)),
+            Ok(Attempted::Answer(answer)) => return Ended::Outcome(Ok(answer)),
             Ok(Attempted::Fenced(generation)) => {
                 return match attempts.unanswered {
-                    Some(reason) => Asked::Outcome(Err(CatalogFailure::Unknown { reason })),
-                    None => Asked::Reconnected { generation, request },
+                    Some(reason) => Ended::Outcome(Err(CatalogFailure::Unknown { reason })),
+                    None => Ended::Reconnected { generation, request },
                 };
             }
             Err(error) => error,
@@ -73,7 +74,7 @@ pub(super) async fn ask(
         let may_be_of_another = !is_alone && matches!(error, DbError::Refused(_) | DbError::Full(_));
         let goes_on = is_in_time && (may_be_of_another || attempts.go_on_after(&error, &request));
         if !goes_on {
-            return Asked::Outcome(Err(attempts.failure(error)));
+            return Ended::Outcome(Err(attempts.failure(error)));
         }
         if !matches!(error, DbError::Overtaken(_)) {
             async_io::Timer::after(PAUSE).await;
@@ -83,7 +84,7 @@ pub(super) async fn ask(
 
 impl Attempts {
     /// Whether to try again after this failed attempt.
-    fn go_on_after(&mut self, error: &DbError, request: &CatalogRequest) -> bool {
+    fn go_on_after(&mut self, error: &DbError, request: &Request) -> bool {
         match error {
             DbError::Overtaken(_) => {
                 self.overtaken += 1;
@@ -110,7 +111,7 @@ impl Attempts {
 /// Makes one attempt on one connection.
 async fn attempt(
     pool: &Pool,
-    request: &CatalogRequest,
+    request: &Request,
     only_in: Option<u64>,
     before: &Attempts,
     followers: &mut Followers,
@@ -152,86 +153,4 @@ async fn attempt(
         }
     }
     answer.map(Attempted::Answer)
-}
-
-/// Like [`change_log::carry_out`], but marks nothing.
-pub(super) async fn carry_out_unmarked(
-    session: &mut Session,
-    request: &CatalogRequest,
-    locked: bool,
-) -> Result<CatalogAnswer, DbError> {
-    match request {
-        CatalogRequest::Commit(commit) => commit::commit(session, commit, false, locked, None).await,
-        CatalogRequest::CommitMarker(commit) => commit::commit(session, commit, true, locked, None).await,
-        CatalogRequest::ShareBlob { manifest, version } => share::share_blob(session, manifest, *version).await,
-        CatalogRequest::RemoveVersion { path, version } => {
-            remove::remove(session, path, *version, Remover::Client, locked).await
-        }
-        CatalogRequest::ReadMany { bucket, keys } => read::many(session, bucket, keys).await,
-        CatalogRequest::Read { path, version } => read::found(session, path, *version).await.map(CatalogAnswer::Found),
-        CatalogRequest::Versions { path, before, limit } => read::versions(session, path, *before, *limit).await,
-        CatalogRequest::List(query) => read::list(session, query, Listed::Plain).await,
-        CatalogRequest::ListTagged(query) => read::list(session, query, Listed::Tagged).await,
-        CatalogRequest::ListUploads { after, limit } => {
-            read::list(session, &query_of_uploads(after.as_deref(), *limit), Listed::Uploads).await
-        }
-        CatalogRequest::Settle { blobs, held_on } => settle::settle(session, blobs, held_on.as_ref()).await,
-        CatalogRequest::Register { uploader } => identity::register(session, *uploader).await,
-        CatalogRequest::NoteHolders { blob, held, gone } => copies::note_holders(session, *blob, held, gone).await,
-        CatalogRequest::Blobs { on, after, limit } => read::blobs(session, on.as_ref(), *after, *limit).await,
-        CatalogRequest::Retire { blob, by, server, keep } => copies::retire(session, *blob, *by, server, keep).await,
-        CatalogRequest::Garbage { after, limit } => garbage::page(session, *after, *limit).await,
-        CatalogRequest::NoteRemoved { server, blobs } => garbage::note_removed(session, server, blobs).await,
-        CatalogRequest::ForgetGarbage { garbage_age, limit } => garbage::forget(session, *garbage_age, *limit).await,
-        CatalogRequest::ClaimRepair { blob, by, lasting } => copies::claim(session, *blob, *by, *lasting).await,
-        CatalogRequest::ReleaseRepair { blob, by } => copies::release(session, *blob, *by).await,
-        CatalogRequest::Restore { versions } => restore::restore(session, versions).await,
-        CatalogRequest::SetBucket { bucket, retention } => bucket::set_bucket(session, bucket, *retention).await,
-        CatalogRequest::SetRetention { bucket, retention } => bucket::set_retention(session, bucket, *retention).await,
-        CatalogRequest::CreateBucket { bucket } => bucket::create_bucket(session, bucket).await,
-        CatalogRequest::DeleteBucket { bucket } => bucket::delete_bucket(session, bucket).await,
-        CatalogRequest::RestoreBucket { bucket, created } => bucket::restore_bucket(session, bucket, *created).await,
-        CatalogRequest::Buckets => bucket::buckets(session).await,
-        CatalogRequest::DescribeBuckets { bucket } => bucket::describe(session, bucket.as_ref()).await,
-        CatalogRequest::SetBucketSetting { bucket, name, value } => {
-            settings::set(session, bucket, name, value.as_ref()).await
-        }
-        CatalogRequest::BucketSettings { bucket } => settings::read(session, bucket, true).await,
-        CatalogRequest::BucketConfiguration { bucket } => settings::read(session, bucket, false).await,
-        CatalogRequest::SetVersioning { bucket, versioning } => {
-            versioning::change_rules(session, bucket, |rules, now| rules.with_mode(*versioning, now)).await
-        }
-        CatalogRequest::RestoreVersioning { bucket, versioning } => {
-            versioning::change_rules(session, bucket, |rules, _| rules.restored(*versioning)).await
-        }
-        CatalogRequest::ListVersions(query) => Ok(origins::listed(versions::list(session, query).await?, false)),
-        CatalogRequest::FindVersion { path, which } => {
-            Ok(origins::found(versions::find(session, path, &Wanted::Which(*which)).await?, false))
-        }
-        CatalogRequest::ChangeProperty { path, version, name, value } => {
-            versioning::change_property(session, path, *version, name, value.as_deref()).await
-        }
-        CatalogRequest::Compare { catalog, commits } => identity::compare(session, *catalog, commits).await,
-        CatalogRequest::CompareVersions { versions } => identity::compare_versions(session, versions).await,
-        CatalogRequest::NoteReading { servers } => run(session, records::note_reading(servers)).await,
-        CatalogRequest::Reading => run(session, records::reading()).await,
-        CatalogRequest::FormerIds => run(session, records::former_ids()).await,
-        CatalogRequest::Uploaders => identity::uploaders(session).await,
-        CatalogRequest::Renumber { path, version, number } => restore::renumber(session, path, *version, *number).await,
-        CatalogRequest::Renew { id } => identity::renew(session, *id).await,
-        CatalogRequest::Upkeep(request) => super::upkeep::answer(session, request).await,
-        CatalogRequest::ReportSick { by, servers, lasting } => {
-            run(session, records::report_sick(*by, servers, *lasting)).await
-        }
-        CatalogRequest::Changes(request) => change_log::answer(session, request, locked).await,
-        CatalogRequest::AccessKeys(request) => run(session, records::access_keys(request)).await,
-        CatalogRequest::Clear { limit } => clearing::clear(session, *limit, Duration::ZERO).await,
-        CatalogRequest::ClearLater { limit, parts_after } => clearing::clear(session, *limit, *parts_after).await,
-        CatalogRequest::Upload(request) => super::upload_table::answer(session, request).await,
-        CatalogRequest::BucketSizes => sizes::sizes(session).await,
-        CatalogRequest::HoldPieces { hold } => clearing::set_may_lack_objects(session, *hold).await,
-        CatalogRequest::Lifecycle(request) => lifecycle::answer(session, request, locked).await,
-        CatalogRequest::Lock(request) => locks::answer(session, request).await,
-        CatalogRequest::ExpireTombstones { paths, age } => tombstones::expire(session, paths, *age).await,
-    }
 }

@@ -1,7 +1,8 @@
 //! Buckets.
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::{BucketLock, BucketRecord, CatalogAnswer, KEYS_CLEARED_AT_A_TIME};
+use lode_core::catalog::interface::{Answer, BucketAnswer};
+use lode_core::catalog::{BucketLock, BucketRecord, KEYS_CLEARED_AT_A_TIME};
 use lode_core::object::{Bucket, Retention};
 
 use super::error::DbError;
@@ -103,16 +104,16 @@ pub(super) async fn set_bucket(
     session: &mut Session,
     bucket: &Bucket,
     retention: Retention,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     hold(session, [bucket]).await?;
     session.rows(sqlx::query(CREATE).bind(bucket.as_str())).await?;
     if !allows(session, bucket, retention).await? {
         session.roll_back().await?;
-        return Ok(CatalogAnswer::Locked);
+        return Ok(Answer::Locked);
     }
     session.rows(sqlx::query(SET).bind(bucket.as_str()).bind(bind::retention(retention))).await?;
     session.commit().await?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// Changes the retention of a bucket, if it exists.
@@ -120,16 +121,16 @@ pub(super) async fn set_retention(
     session: &mut Session,
     bucket: &Bucket,
     retention: Retention,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     hold(session, [bucket]).await?;
     if !allows(session, bucket, retention).await? {
         session.roll_back().await?;
-        return Ok(CatalogAnswer::Locked);
+        return Ok(Answer::Locked);
     }
     let set = sqlx::query(SET).bind(bucket.as_str()).bind(bind::retention(retention));
     let is_there = !session.rows(set).await?.is_empty();
     session.commit().await?;
-    Ok(if is_there { CatalogAnswer::Done } else { CatalogAnswer::NoSuchBucket })
+    Ok(if is_there { Answer::Done } else { Answer::NoSuchBucket })
 }
 
 /// Whether the bucket may keep so few old versions: one with locks keeps some.
@@ -138,26 +139,26 @@ async fn allows(session: &mut Session, bucket: &Bucket, retention: Retention) ->
 }
 
 /// Creates a bucket, unless one with this name exists.
-pub(super) async fn create_bucket(session: &mut Session, bucket: &Bucket) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn create_bucket(session: &mut Session, bucket: &Bucket) -> Result<Answer, DbError> {
     // Some clients create their bucket before each upload. That must not hold up the other writes to it.
     if !session.rows(sqlx::query(EXISTS).bind(bucket.as_str())).await?.is_empty() {
-        return Ok(CatalogAnswer::BucketExists);
+        return Ok(Answer::Bucket(BucketAnswer::Exists));
     }
     hold(session, [bucket]).await?;
     let is_new = !session.rows(sqlx::query(CREATE).bind(bucket.as_str())).await?.is_empty();
     session.commit().await?;
-    Ok(if is_new { CatalogAnswer::BucketCreated } else { CatalogAnswer::BucketExists })
+    Ok(if is_new { Answer::Bucket(BucketAnswer::Created) } else { Answer::Bucket(BucketAnswer::Exists) })
 }
 
 /// Deletes an empty bucket, or clears a batch of what deleted objects have left in it.
-pub(super) async fn delete_bucket(session: &mut Session, bucket: &Bucket) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn delete_bucket(session: &mut Session, bucket: &Bucket) -> Result<Answer, DbError> {
     hold(session, [bucket]).await?;
     let (name, most) = (bucket.as_str(), bind::limit(KEYS_CLEARED_AT_A_TIME));
     let rows = session.rows(sqlx::query(LOOK).bind(name).bind(most)).await?;
     let refused = match rows.first() {
-        None => Some(CatalogAnswer::NoSuchBucket),
+        None => Some(Answer::NoSuchBucket),
         Some(row) if Reading(row).get("is_kept")? || *bucket == Bucket::objects() => {
-            Some(CatalogAnswer::BucketNotEmpty)
+            Some(Answer::Bucket(BucketAnswer::NotEmpty))
         }
         Some(_) => None,
     };
@@ -172,7 +173,7 @@ pub(super) async fn delete_bucket(session: &mut Session, bucket: &Bucket) -> Res
         session.rows(sqlx::query(DELETE).bind(name)).await?;
     }
     session.commit().await?;
-    Ok(if is_all { CatalogAnswer::BucketDeleted } else { CatalogAnswer::BucketShrunk })
+    Ok(if is_all { Answer::Bucket(BucketAnswer::Deleted) } else { Answer::Bucket(BucketAnswer::Shrunk) })
 }
 
 /// Restores a lost bucket. If the bucket exists, the later of the two creation times wins.
@@ -180,12 +181,12 @@ pub(super) async fn restore_bucket(
     session: &mut Session,
     bucket: &Bucket,
     created: Option<WallTime>,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     hold(session, [bucket]).await?;
     let created = created.map(|created| bind::number(created.as_millis()));
     session.rows(sqlx::query(RESTORE).bind(bucket.as_str()).bind(created)).await?;
     session.commit().await?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// Begins a transaction that may change these buckets, which must be in order. It waits for the running writes to them,
@@ -208,13 +209,13 @@ pub(super) async fn share(session: &mut Session, bucket: &Bucket) -> Result<(), 
 }
 
 /// Lists all buckets.
-pub(super) async fn buckets(session: &mut Session) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn buckets(session: &mut Session) -> Result<Answer, DbError> {
     let rows = session.rows(sqlx::query(ALL)).await?;
-    Ok(CatalogAnswer::Buckets(each(&rows, |row| Ok((row.text("bucket")?, row.retention()?)))?))
+    Ok(Answer::Bucket(BucketAnswer::Listed(each(&rows, |row| Ok((row.text("bucket")?, row.retention()?)))?)))
 }
 
 /// Returns the records of all buckets, or of one.
-pub(super) async fn describe(session: &mut Session, bucket: Option<&Bucket>) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn describe(session: &mut Session, bucket: Option<&Bucket>) -> Result<Answer, DbError> {
     let statement = match bucket {
         Some(bucket) => sqlx::query(DESCRIBE_ONE).bind(bucket.as_str()),
         None => sqlx::query(DESCRIBE),
@@ -225,5 +226,5 @@ pub(super) async fn describe(session: &mut Session, bucket: Option<&Bucket>) -> 
         let lock = row.get::<Option<&str>>("lock")?.map(BucketLock::of_setting);
         Ok(record.with_versioning(row.versioning()?).with_lock(lock))
     };
-    Ok(CatalogAnswer::BucketRecords(each(&rows, record)?))
+    Ok(Answer::Bucket(BucketAnswer::Records(each(&rows, record)?)))
 }

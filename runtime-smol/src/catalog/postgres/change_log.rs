@@ -3,13 +3,13 @@
 //! The row of a subject is locked after the row that it is about. Whoever clears marks waits for no lock: a locked subject is
 //! about to change, or to be cleared by another server. So these locks cause no deadlock.
 
-use lode_core::catalog::changes::{Change, ChangePage, ChangeRequest, Subject, Watched};
-use lode_core::catalog::history::{Watch, is_meant, unwrapped};
-use lode_core::catalog::runs::{BlobRange, voided};
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::changes::{Change, ChangePage, Subject, Watched};
+use lode_core::catalog::history::{Watch, is_meant};
+use lode_core::catalog::interface::{Answer, BucketAnswer, ChangeLogRequest, Request, RunAnswer, VersionRequest};
+use lode_core::catalog::runs::BlobRange;
 
-use super::ask::carry_out_unmarked;
 use super::at::At;
+use super::dispatch::carry_out_unmarked;
 use super::error::DbError;
 use super::history::{self, Caused};
 use super::row::each;
@@ -65,20 +65,17 @@ const LIST_MARKED: &str =
 const IS_PARTIAL: &str = "SELECT FROM lode.catalog_state WHERE is_stale OR may_lack_objects";
 
 /// Carries out the request, and marks what it has changed in the same transaction. With `locked`, it locks what it reads.
-pub(super) async fn carry_out(
-    session: &mut Session,
-    request: &CatalogRequest,
-    locked: bool,
-) -> Result<CatalogAnswer, DbError> {
-    let caused @ (request, _) = unwrapped(request);
+pub(super) async fn carry_out(session: &mut Session, request: &Request, locked: bool) -> Result<Answer, DbError> {
+    let caused = (request.without_cause(), request.cause());
+    let request = request.without_cause();
     if is_meant(request) {
         return history::answer(session, request).await;
     }
-    if let CatalogRequest::Commit(new) | CatalogRequest::CommitMarker(new) = request {
-        let marks = matches!(request, CatalogRequest::CommitMarker(_));
+    if let Some(new) = request.as_commit() {
+        let marks = matches!(request, Request::Version(VersionRequest::CommitMarker(_)));
         return commit::commit(session, new, marks, locked, Some(caused)).await;
     }
-    let Some(watched) = Watched::of(request) else { return unmarked(session, request, locked).await };
+    let Some(watched) = Watched::new(request) else { return unmarked(session, request, locked).await };
     session.begin().await?;
     session.keep_open(true);
     let marked = Box::pin(carry_out_watched(session, caused, watched, locked)).await;
@@ -93,7 +90,7 @@ async fn carry_out_watched(
     caused @ (request, _): Caused<'_>,
     watched: Watched<'_>,
     locked: bool,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     if !history::lock(session, request).await? {
         return carry_out_and_mark(session, request, watched, locked).await;
     }
@@ -110,14 +107,14 @@ async fn carry_out_watched(
 
 async fn carry_out_and_mark(
     session: &mut Session,
-    request: &CatalogRequest,
+    request: &Request,
     watched: Watched<'_>,
     locked: bool,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     let mut before = None;
     if let Some(name) = watched.bucket_to_read() {
         bucket::hold(session, [name]).await?;
-        if let CatalogAnswer::BucketRecords(mut records) = bucket::describe(session, Some(name)).await? {
+        if let Answer::Bucket(BucketAnswer::Records(mut records)) = bucket::describe(session, Some(name)).await? {
             before = records.pop();
         }
     }
@@ -126,7 +123,7 @@ async fn carry_out_and_mark(
         None => None,
     };
     let answer = unmarked(session, request, locked).await?;
-    mark(session, &watched.subjects(before.as_ref(), removed.as_ref(), &answer)).await?;
+    mark(session, &watched.changed_subjects(before.as_ref(), removed.as_ref(), &answer)).await?;
     Ok(answer)
 }
 
@@ -139,56 +136,51 @@ pub(super) async fn mark(session: &mut Session, subjects: &[Subject]) -> Result<
 }
 
 /// Marks the ranges of void blobs that the catalog does not have yet.
-pub(super) async fn void(session: &mut Session, ranges: &[BlobRange]) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn void(session: &mut Session, ranges: &[BlobRange]) -> Result<Answer, DbError> {
     let subjects: Vec<String> = ranges.iter().map(|ids| Subject::Void(*ids).to_string()).collect();
     let rows = session.write(sqlx::query(VOID).bind(subjects)).await?;
     let answers = each(&rows, |row| {
         let revisions = row.get::<Vec<i64>>("revisions")?.into_iter().map(i64::unsigned_abs).collect();
-        Ok(voided(row.time("now")?, (!row.get::<bool>("is_stale")?).then_some(revisions)))
+        Ok(Answer::Run(RunAnswer::voided(row.time("now")?, (!row.get::<bool>("is_stale")?).then_some(revisions))))
     });
     answers?.pop().ok_or_else(|| DbError::Refused("the table lode.catalog_state is empty".to_owned()))
 }
 
-pub(super) async fn answer(
-    session: &mut Session,
-    request: &ChangeRequest,
-    locked: bool,
-) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn answer(session: &mut Session, request: &ChangeLogRequest) -> Result<Answer, DbError> {
     let (statement, changes) = match request {
-        ChangeRequest::Unmarked(request) => return unmarked(session, request, locked).await,
-        ChangeRequest::List { only_marked, after, limit } => {
+        ChangeLogRequest::List { only_marked, after, limit } => {
             let after = after.as_ref().map(ToString::to_string).unwrap_or_default();
             return list(session, if *only_marked { LIST_MARKED } else { LIST }, after, *limit).await;
         }
-        ChangeRequest::Logged(changes) => (LOGGED, changes),
-        ChangeRequest::Forget(changes) => (FORGET, changes),
-        ChangeRequest::Adopt(changes) => (ADOPT, changes),
+        ChangeLogRequest::Logged(changes) => (LOGGED, changes),
+        ChangeLogRequest::Forget(changes) => (FORGET, changes),
+        ChangeLogRequest::Adopt(changes) => (ADOPT, changes),
     };
     let (subjects, revisions): (Vec<_>, Vec<_>) =
         changes.iter().map(|change| (change.subject.to_string(), bind::number(change.revision))).unzip();
     let mut statement = sqlx::query(statement).bind(subjects).bind(revisions);
-    if matches!(request, ChangeRequest::Adopt(_)) {
+    if matches!(request, ChangeLogRequest::Adopt(_)) {
         statement = statement.bind(changes.iter().map(|change| change.subject.is_setting()).collect::<Vec<_>>());
     }
     session.write(statement).await?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// This boxes its future, because it is part of a recursion. That also keeps the compiler from copying the code of every
 /// request into each caller's codegen unit.
 pub(super) fn unmarked<'a>(
     session: &'a mut Session,
-    request: &'a CatalogRequest,
+    request: &'a Request,
     locked: bool,
-) -> futures::future::BoxFuture<'a, Result<CatalogAnswer, DbError>> {
+) -> futures::future::BoxFuture<'a, Result<Answer, DbError>> {
     Box::pin(carry_out_unmarked(session, request, locked))
 }
 
 /// Carries out a request with its marks and events, as a [part](Session::nest) of the running transaction.
 pub(super) fn nested<'a>(
     session: &'a mut Session,
-    request: &'a CatalogRequest,
-) -> futures::future::BoxFuture<'a, Result<CatalogAnswer, DbError>> {
+    request: &'a Request,
+) -> futures::future::BoxFuture<'a, Result<Answer, DbError>> {
     Box::pin(async move {
         let was_nested = session.nest(true);
         let answer = carry_out(session, request, false).await;
@@ -197,17 +189,12 @@ pub(super) fn nested<'a>(
     })
 }
 
-async fn list(
-    session: &mut Session,
-    select: &'static str,
-    after: String,
-    limit: usize,
-) -> Result<CatalogAnswer, DbError> {
+async fn list(session: &mut Session, select: &'static str, after: String, limit: usize) -> Result<Answer, DbError> {
     let rows = session.rows(sqlx::query(select).bind(after).bind(bind::limit(limit))).await?;
     let changes = each(&rows, |row| {
         Ok(Change { subject: row.text("subject")?, revision: row.get::<i64>("revision")?.unsigned_abs() })
     })?;
     // Every API server looks for marks all the time, and mostly finds none.
     let is_partial = !changes.is_empty() && !session.rows(sqlx::query(IS_PARTIAL)).await?.is_empty();
-    Ok(CatalogAnswer::Changes(ChangePage { changes, is_partial }))
+    Ok(Answer::ChangeLog(ChangePage { changes, is_partial }))
 }

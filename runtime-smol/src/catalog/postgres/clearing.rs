@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::CatalogAnswer;
 use lode_core::catalog::clearing::{self, Budget, Queue, Status, Step, Tables};
 use lode_core::catalog::history::{Readers, removal_by_limit};
+use lode_core::catalog::interface::{Answer, VersionAnswer};
 use lode_core::catalog::uploads::retention_of;
 use lode_core::object::{Bucket, Key, ObjectPath, Retention, Version};
 use lode_core::s3::call::UploadId;
@@ -94,18 +94,14 @@ const GO_ON_AFTER: &str = "UPDATE lode.buckets_to_clear SET after = $2 WHERE buc
 const BUCKET_IS_DONE: &str = "DELETE FROM lode.buckets_to_clear WHERE bucket = $1";
 
 /// Says whether the catalog may lack objects that need parts of uploads.
-pub(super) async fn set_may_lack_objects(session: &mut Session, hold: bool) -> Result<CatalogAnswer, DbError> {
-    session.write(sqlx::query(SET_MAY_LACK).bind(hold)).await.map(|_| CatalogAnswer::Done)
+pub(super) async fn set_may_lack_objects(session: &mut Session, hold: bool) -> Result<Answer, DbError> {
+    session.write(sqlx::query(SET_MAY_LACK).bind(hold)).await.map(|_| Answer::Done)
 }
 
 /// Removes about `limit` versions that are to go, in several transactions. The parts of uploads that are found dead
 /// stay for `parts_after`.
-pub(super) async fn clear(
-    session: &mut Session,
-    limit: usize,
-    parts_after: Duration,
-) -> Result<CatalogAnswer, DbError> {
-    clearing::clear(&mut Steps { session, stamp: 0 }, time_of_day(), limit, parts_after).await
+pub(super) async fn clear(session: &mut Session, limit: usize, parts_after: Duration) -> Result<Answer, DbError> {
+    clearing::remove_due(&mut Steps { session, stamp: 0 }, time_of_day(), limit, parts_after).await
 }
 
 /// Runs each step as a transaction.
@@ -270,7 +266,7 @@ impl Surplus {
             let Some((path, version)) = path.zip(Version::new(version.unsigned_abs())) else { return Ok(false) };
             if !matches!(
                 change_log::nested(session, &removal_by_limit(&path, version)).await?,
-                CatalogAnswer::Removed(Some(_))
+                Answer::Version(VersionAnswer::Removed(Some(_)))
             ) {
                 return Ok(false);
             }

@@ -21,12 +21,12 @@ use futures::future::BoxFuture;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::Subject;
 use lode_core::catalog::history::{Watch, watched_bucket};
+use lode_core::catalog::interface::{Answer, Commit, VersionAnswer};
 use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
 use lode_core::catalog::{
-    BlobOutcome, BucketLock, BucketVersioning, CatalogAnswer, Commit, State, VersionRecord, VersionRules, Written,
-    lock, origins,
+    BlobOutcome, BucketLock, BucketVersioning, State, VersionRecord, VersionRules, Written, lock, origins,
 };
 use lode_core::object::origin::{Origin, OriginId};
 use lode_core::object::{Retention, Version};
@@ -144,7 +144,7 @@ pub(super) fn commit<'a>(
     marks: bool,
     locked: bool,
     caused: Option<Caused<'a>>,
-) -> BoxFuture<'a, Result<CatalogAnswer, DbError>> {
+) -> BoxFuture<'a, Result<Answer, DbError>> {
     Box::pin(check_and_write(session, commit, marks, locked, caused))
 }
 
@@ -154,7 +154,7 @@ async fn check_and_write(
     marks: bool,
     locked: bool,
     caused: Option<Caused<'_>>,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     let needed = NeededUpload::of(&commit.path, &commit.state);
     uploads::share_needed(session, commit, &needed).await?;
     let has_begun = !needed.is_empty();
@@ -170,13 +170,13 @@ async fn check_and_write(
         found = read(session, commit).await?;
     }
     let before = Before {
-        bucket: found.retention.filter(|_| write::is_meant_for(commit, found.created)),
+        bucket: found.retention.filter(|_| write::is_for_bucket(commit, found.created)),
         last: found.last.max(found.floor),
         current: found.current.as_ref(),
         blob: found.blob,
     };
     let rules = found.rules();
-    let version = match write::decide_by(rules, commit, marks, before) {
+    let version = match write::decide_version(rules, commit, marks, before) {
         Ok(version) => version,
         Err(why) => {
             session.roll_back().await?;
@@ -196,11 +196,11 @@ async fn check_and_write(
             return Err(overtaken(commit));
         }
         session.roll_back().await?;
-        return Ok(CatalogAnswer::PreconditionFailed);
+        return Ok(Answer::PreconditionFailed);
     }
     if !uploads::are_met(session, &needed).await? {
         session.roll_back().await?;
-        return Ok(CatalogAnswer::NoSuchUpload);
+        return Ok(Answer::NoSuchUpload);
     }
     let mut at = At { session, now: found.now };
     let readers;
@@ -218,10 +218,10 @@ async fn check_and_write(
         change_log::mark(session, &[Subject::Version { path: commit.path.clone(), version }]).await?;
     }
     uploads::refer(session, commit, &needed).await?;
-    if let Some((progress, at)) = Progress::of(commit, version, rules).zip(written.written) {
+    if let Some((progress, at)) = Progress::for_commit(commit, version, rules).zip(written.written) {
         upload_table::advance(session, at, commit, &progress).await?;
     }
-    let answer = history::end(&mut at, watch, CatalogAnswer::Written(written)).await?;
+    let answer = history::end(&mut at, watch, Answer::Version(VersionAnswer::Written(written))).await?;
     at.session.commit().await.map(|()| answer)
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
 use lode_core::base::id::Incarnation;
-use lode_core::catalog::CatalogAnswer;
+use lode_core::catalog::interface::{Answer, BlobAnswer};
 use lode_core::object::BlobId;
 
 use super::bind;
@@ -47,9 +47,9 @@ pub(super) async fn note_holders(
     blob: BlobId,
     held: &[ServerAddress],
     gone: &[ServerAddress],
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     let statement = sqlx::query(NOTE_HOLDERS).bind(blob.to_string()).bind(bind::texts(held)).bind(bind::texts(gone));
-    session.write(statement).await.map(|_| CatalogAnswer::Done)
+    session.write(statement).await.map(|_| Answer::Done)
 }
 
 /// Retires a copy, if all copies in `keep` count.
@@ -59,11 +59,11 @@ pub(super) async fn retire(
     by: Incarnation,
     server: &ServerAddress,
     keep: &[ServerAddress],
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     let statement = sqlx::query(RETIRE).bind(blob.to_string()).bind(server.as_str()).bind(bind::texts(keep));
     let statement = statement.bind(bind::incarnation(by));
     let rows = session.write(statement).await?;
-    Ok(CatalogAnswer::Retired(!rows.is_empty()))
+    Ok(Answer::Blob(BlobAnswer::Retired(!rows.is_empty())))
 }
 
 /// Claims the repair of a blob for a while, unless another run has the claim.
@@ -72,15 +72,15 @@ pub(super) async fn claim(
     blob: BlobId,
     by: Incarnation,
     ttl: Duration,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     let statement = sqlx::query(CLAIM).bind(blob.to_string()).bind(bind::incarnation(by)).bind(bind::millis(ttl));
     let rows = session.write(statement).await?;
     let noted = each(&rows, |row| row.noted_copies()).map_err(DbError::behind_the_write)?;
-    Ok(CatalogAnswer::Claimed(noted.into_iter().next()))
+    Ok(Answer::Blob(BlobAnswer::Claimed(noted.into_iter().next())))
 }
 
 /// Releases the claim, so that others can repair the blob.
-pub(super) async fn release(session: &mut Session, blob: BlobId, by: Incarnation) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn release(session: &mut Session, blob: BlobId, by: Incarnation) -> Result<Answer, DbError> {
     let statement = sqlx::query(RELEASE).bind(blob.to_string()).bind(bind::incarnation(by));
-    session.write(statement).await.map(|_| CatalogAnswer::Done)
+    session.write(statement).await.map(|_| Answer::Done)
 }

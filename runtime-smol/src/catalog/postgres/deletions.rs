@@ -10,10 +10,11 @@ use std::time::{Duration, Instant};
 
 use futures::channel::oneshot;
 use futures::future::{Either, select};
-use lode_core::catalog::history::unwrapped;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, LifecycleRequest, LockRequest, State};
+use lode_core::catalog::interface::{Answer, Request, VersionRequest};
+use lode_core::catalog::{CatalogFailure, LifecycleRequest, LockRequest, State};
 use lode_core::object::ObjectPath;
 
+use super::ask::Ended;
 use super::error::DbError;
 use super::limits::{DELETING_CONNECTIONS, REQUEST_LIMIT};
 use super::pool::Pool;
@@ -21,7 +22,6 @@ use super::session::Session;
 use super::turns::Turns;
 use super::{ask, change_log};
 use crate::base::clock::within;
-use crate::catalog::Asked;
 
 /// With more than 64 savepoints in a transaction, PostgreSQL gets slower for everybody.
 const MOST_FOLLOWERS: usize = 31;
@@ -40,14 +40,14 @@ pub(super) struct Deletions {
 
 #[derive(Debug)]
 struct Waiting {
-    request: CatalogRequest,
+    request: Request,
     only_in: Option<u64>,
     told: oneshot::Sender<Told>,
 }
 
 #[derive(Debug, Clone)]
 enum Told {
-    Outcome(Result<CatalogAnswer, CatalogFailure>),
+    Outcome(Result<Answer, CatalogFailure>),
     /// It may have been done. Each tries to learn that alone.
     Unanswered(String),
     /// Nothing was done. If the group has failed, each goes on alone, so that one bad write does not affect the others.
@@ -61,7 +61,7 @@ enum Told {
 pub(super) struct Followers {
     all: Vec<Waiting>,
     /// Those of the first ones. They count only after the commit.
-    answers: Vec<CatalogAnswer>,
+    answers: Vec<Answer>,
 }
 
 impl Deletions {
@@ -70,7 +70,7 @@ impl Deletions {
     }
 
     /// Carries out any request. With `only_in`, nothing is sent unless the pool is in that generation.
-    pub(super) async fn ask(&self, pool: &Pool, request: CatalogRequest, only_in: Option<u64>) -> Asked {
+    pub(super) async fn ask(&self, pool: &Pool, request: Request, only_in: Option<u64>) -> Ended {
         let (began, mut followers, mut may_join) = (Instant::now(), Followers::default(), true);
         let mut unanswered = None;
         let _turn = loop {
@@ -80,9 +80,9 @@ impl Deletions {
                 Ok(Some(turn)) => turn,
                 Ok(None) => {
                     let reason = format!("all {DELETING_CONNECTIONS} connections for deletions are in use");
-                    return Asked::Outcome(Err(CatalogFailure::Unavailable { reason }));
+                    return Ended::Outcome(Err(CatalogFailure::Unavailable { reason }));
                 }
-                Err(Told::Outcome(outcome)) => return Asked::Outcome(outcome),
+                Err(Told::Outcome(outcome)) => return Ended::Outcome(outcome),
                 Err(Told::Unanswered(reason)) => {
                     unanswered = Some(reason);
                     break None;
@@ -101,12 +101,7 @@ impl Deletions {
     }
 
     /// Waits for `turn`, unless another deletion takes this one along.
-    async fn wait<T>(
-        &self,
-        request: &CatalogRequest,
-        only_in: Option<u64>,
-        turn: impl Future<Output = T>,
-    ) -> Result<T, Told> {
+    async fn wait<T>(&self, request: &Request, only_in: Option<u64>, turn: impl Future<Output = T>) -> Result<T, Told> {
         let (told, mut heard) = oneshot::channel();
         self.waiting().push(Waiting { request: request.clone(), only_in, told });
         let heard = match select(&mut heard, pin!(turn)).await {
@@ -146,9 +141,9 @@ impl Followers {
     pub(super) async fn carry_out(
         &mut self,
         session: &mut Session,
-        request: &CatalogRequest,
+        request: &Request,
         locked: bool,
-    ) -> Result<CatalogAnswer, DbError> {
+    ) -> Result<Answer, DbError> {
         let Some(path) = deleted_by(request).filter(|_| !self.all.is_empty()) else {
             return change_log::carry_out(session, request, locked).await;
         };
@@ -163,11 +158,7 @@ impl Followers {
         session.commit().await.map(|()| answer)
     }
 
-    async fn carry_out_each(
-        &mut self,
-        session: &mut Session,
-        first: &CatalogRequest,
-    ) -> Result<CatalogAnswer, DbError> {
+    async fn carry_out_each(&mut self, session: &mut Session, first: &Request) -> Result<Answer, DbError> {
         let began = Instant::now();
         let answer = change_log::carry_out(session, first, false).await?;
         while let Some(next) = self.all.get(self.answers.len()).filter(|_| began.elapsed() < GROUP_LIMIT) {
@@ -193,13 +184,14 @@ impl Followers {
 }
 
 /// The key that a request deletes, or removes a version of. Hidden buckets are left out: their writes lock more than a key.
-fn deleted_by(request: &CatalogRequest) -> Option<&ObjectPath> {
-    let (request, _) = unwrapped(request);
-    let path = if let CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit) = request {
+fn deleted_by(request: &Request) -> Option<&ObjectPath> {
+    let request = request.without_cause();
+    let path = if let Request::Version(VersionRequest::Commit(commit) | VersionRequest::CommitMarker(commit)) = request
+    {
         (commit.state == State::Tombstone).then_some(&commit.path)
-    } else if let CatalogRequest::RemoveVersion { path, .. }
-    | CatalogRequest::Lock(LockRequest::Remove { path, .. })
-    | CatalogRequest::Lifecycle(LifecycleRequest::RemoveHidden { path, .. }) = request
+    } else if let Request::Version(VersionRequest::Remove { path, .. })
+    | Request::Lock(LockRequest::Remove { path, .. })
+    | Request::Lifecycle(LifecycleRequest::RemoveHidden { path, .. }) = request
     {
         Some(path)
     } else {

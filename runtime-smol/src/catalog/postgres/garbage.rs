@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::{CONDEMNED_FACTOR, CatalogAnswer};
+use lode_core::catalog::CONDEMNED_FACTOR;
+use lode_core::catalog::interface::{Answer, GarbageAnswer};
 use lode_core::object::BlobId;
 
 use super::bind;
@@ -62,9 +63,9 @@ const FORGET: &str = "
     SELECT count(*) FROM forgotten";
 
 /// A page of the garbage that still has recorded copies.
-pub(super) async fn page(session: &mut Session, after: Option<BlobId>, limit: usize) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn page(session: &mut Session, after: Option<BlobId>, limit: usize) -> Result<Answer, DbError> {
     let rows = session.rows(sqlx::query(WITH_COPIES).bind(bind::behind(after)).bind(bind::limit(limit))).await?;
-    Ok(CatalogAnswer::Garbage(each(&rows, |row| row.garbage())?))
+    Ok(Answer::Garbage(GarbageAnswer::Listed(each(&rows, |row| row.garbage())?)))
 }
 
 /// Records that a server no longer has copies of this garbage.
@@ -72,20 +73,16 @@ pub(super) async fn note_removed(
     session: &mut Session,
     server: &ServerAddress,
     blobs: &[BlobId],
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     let statement = sqlx::query(NOTE_REMOVED).bind(server.as_str()).bind(bind::ids(blobs));
-    session.write(statement).await.map(|_| CatalogAnswer::Done)
+    session.write(statement).await.map(|_| Answer::Done)
 }
 
 /// Forgets garbage that is old enough and has no recorded copies.
-pub(super) async fn forget(
-    session: &mut Session,
-    garbage_age: Duration,
-    limit: usize,
-) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn forget(session: &mut Session, garbage_age: Duration, limit: usize) -> Result<Answer, DbError> {
     let statement = sqlx::query(FORGET).bind(bind::millis(garbage_age)).bind(bind::limit(limit));
     let statement = statement.bind(bind::millis(garbage_age.saturating_mul(CONDEMNED_FACTOR)));
     let rows = session.write(statement).await?;
     let counts = each(&rows, |row| row.count()).map_err(DbError::behind_the_write)?;
-    Ok(CatalogAnswer::Forgotten(counts.into_iter().sum()))
+    Ok(Answer::Garbage(GarbageAnswer::Forgotten(counts.into_iter().sum())))
 }

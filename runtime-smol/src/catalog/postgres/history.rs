@@ -9,8 +9,9 @@ mod tables;
 use std::sync::Arc;
 
 use lode_core::catalog::history::{self, HistoryRequest, Readers, Undo, Watch};
+use lode_core::catalog::interface::{Answer, Request, VersionRequest};
 use lode_core::catalog::profile::Effect;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, LifecycleRequest, LockRequest};
+use lode_core::catalog::{LifecycleRequest, LockRequest};
 use lode_core::object::ObjectPath;
 use lode_core::object::event::Cause;
 
@@ -24,10 +25,10 @@ use super::session::Session;
 pub(super) const KEYS_AT_A_TIME: usize = 50;
 
 /// A request, and who has made it.
-pub(super) type Caused<'a> = (&'a CatalogRequest, Option<&'a Arc<Cause>>);
+pub(super) type Caused<'a> = (&'a Request, Option<&'a Arc<Cause>>);
 
 /// Carries out a request that [is meant](history::is_meant) for history.
-pub(super) async fn answer(session: &mut Session, request: &CatalogRequest) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn answer(session: &mut Session, request: &Request) -> Result<Answer, DbError> {
     if request.profile().effect == Effect::Reads {
         session.begin_reading().await?;
         let answer = run(session, request).await?;
@@ -38,10 +39,10 @@ pub(super) async fn answer(session: &mut Session, request: &CatalogRequest) -> R
     session.keep_open(true);
     let answer = async {
         // These two record the time, which must be after that of all writes that they wait for.
-        if let Some(HistoryRequest::Undo(undo)) = HistoryRequest::of(request) {
+        if let Some(HistoryRequest::Undo(undo)) = request.as_history() {
             shorter = Some(HistoryRequest::Undo(Undo { limit: undo.limit.min(KEYS_AT_A_TIME), ..undo.clone() }).into());
             bucket::hold(session, [&undo.id.bucket]).await?;
-        } else if let Some(HistoryRequest::SetWindow { bucket, .. }) = HistoryRequest::of(request) {
+        } else if let Some(HistoryRequest::SetWindow { bucket, .. }) = request.as_history() {
             bucket::hold(session, [bucket]).await?;
         }
         run(session, shorter.as_ref().unwrap_or(request)).await
@@ -52,7 +53,7 @@ pub(super) async fn answer(session: &mut Session, request: &CatalogRequest) -> R
     session.commit().await.map(|()| answer)
 }
 
-async fn run(session: &mut Session, request: &CatalogRequest) -> Result<CatalogAnswer, DbError> {
+async fn run(session: &mut Session, request: &Request) -> Result<Answer, DbError> {
     let mut at = At::now(session).await?;
     let now = at.now;
     Box::pin(history::answer(&mut at, now, request)).await
@@ -65,12 +66,11 @@ pub(super) async fn lock_key(session: &mut Session, path: &ObjectPath) -> Result
 }
 
 /// Locks what a request changes that is no commit. Returns whether it may have readers.
-pub(super) async fn lock(session: &mut Session, request: &CatalogRequest) -> Result<bool, DbError> {
+pub(super) async fn lock(session: &mut Session, request: &Request) -> Result<bool, DbError> {
     let Some(watched) = history::watched_bucket(request) else { return Ok(false) };
-    if let CatalogRequest::RemoveVersion { path, .. }
-    | CatalogRequest::ChangeProperty { path, .. }
-    | CatalogRequest::Lock(LockRequest::Change { path, .. } | LockRequest::Remove { path, .. })
-    | CatalogRequest::Lifecycle(LifecycleRequest::RemoveHidden { path, .. }) = request
+    if let Request::Version(VersionRequest::Remove { path, .. } | VersionRequest::ChangeProperty { path, .. })
+    | Request::Lock(LockRequest::Change { path, .. } | LockRequest::Remove { path, .. })
+    | Request::Lifecycle(LifecycleRequest::RemoveHidden { path, .. }) = request
     {
         return lock_key(session, path).await;
     }
@@ -78,7 +78,7 @@ pub(super) async fn lock(session: &mut Session, request: &CatalogRequest) -> Res
 }
 
 /// Those who read the events of a request, after what it changes was locked.
-pub(super) async fn readers(at: &mut At<'_>, request: &CatalogRequest) -> Result<Option<Readers>, DbError> {
+pub(super) async fn readers(at: &mut At<'_>, request: &Request) -> Result<Option<Readers>, DbError> {
     let Some(bucket) = history::watched_bucket(request) else { return Ok(None) };
     Box::pin(Readers::of(at, bucket)).await
 }
@@ -92,11 +92,7 @@ pub(super) async fn begin<'a>(
     Box::pin(Watch::begin(at, now, readers, request, cause)).await.map(Some)
 }
 
-pub(super) async fn end(
-    at: &mut At<'_>,
-    watch: Option<Watch<'_>>,
-    answer: CatalogAnswer,
-) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn end(at: &mut At<'_>, watch: Option<Watch<'_>>, answer: Answer) -> Result<Answer, DbError> {
     // A request that is refused has rolled back.
     match watch.filter(|_| at.session.is_writing()) {
         Some(watch) => Box::pin(watch.end(at, answer)).await,

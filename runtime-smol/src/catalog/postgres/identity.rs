@@ -2,8 +2,8 @@
 //! see [`lode_core::catalog::stale`].
 
 use lode_core::base::id::Incarnation;
-use lode_core::catalog::CatalogAnswer;
-use lode_core::catalog::records::note_former_id;
+use lode_core::catalog::interface::{Answer, RecoveryAnswer, ServerAnswer};
+use lode_core::catalog::records::add_former_id;
 use lode_core::catalog::stale::{CatalogId, CatalogStatus, HeldVersion};
 use lode_core::object::BlobId;
 use sqlx::postgres::PgRow;
@@ -57,17 +57,14 @@ pub(super) async fn compare(
     session: &mut Session,
     catalog: Option<CatalogId>,
     commits: &[BlobId],
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     // Without commits, nothing can be missing, so any catalog ID will do.
     let (catalog, commits) = catalog.map_or((0, &[][..]), |catalog| (catalog.number().cast_signed(), commits));
     let rows = session.rows(sqlx::query(COMPARE).bind(bind::ids(commits)).bind(catalog)).await?;
     compared(session, &rows).await
 }
 
-pub(super) async fn compare_versions(
-    session: &mut Session,
-    versions: &[HeldVersion],
-) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn compare_versions(session: &mut Session, versions: &[HeldVersion]) -> Result<Answer, DbError> {
     let versions = uploads::without_the_dead(session, versions).await?;
     let column = |text: fn(&HeldVersion) -> String| versions.iter().map(|held| text(held)).collect::<Vec<String>>();
     let statement = sqlx::query(COMPARE_VERSIONS)
@@ -81,7 +78,7 @@ pub(super) async fn compare_versions(
 }
 
 /// Marks the catalog as stale if it lacks something.
-async fn compared(session: &mut Session, rows: &[PgRow]) -> Result<CatalogAnswer, DbError> {
+async fn compared(session: &mut Session, rows: &[PgRow]) -> Result<Answer, DbError> {
     let status = super::row::each(rows, |row| {
         let id = CatalogId::new(row.get::<i64>("id")?.cast_unsigned());
         Ok((id, row.get::<bool>("is_stale")?, row.get::<bool>("lacks_one")?))
@@ -92,14 +89,14 @@ async fn compared(session: &mut Session, rows: &[PgRow]) -> Result<CatalogAnswer
     if lacks_one && !was_stale {
         session.write(sqlx::query(FOUND_STALE)).await?;
     }
-    Ok(CatalogAnswer::Compared(CatalogStatus { id, is_stale: was_stale || lacks_one }))
+    Ok(Answer::Recovery(RecoveryAnswer::Compared(CatalogStatus { id, is_stale: was_stale || lacks_one })))
 }
 
-pub(super) async fn renew(session: &mut Session, id: CatalogId) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn renew(session: &mut Session, id: CatalogId) -> Result<Answer, DbError> {
     session.begin().await?;
     let former = Reading(&session.row(sqlx::query(HOLD_ID)).await?).get::<i64>("id")?;
     session.rows(sqlx::query(RENEW).bind(id.number().cast_signed())).await?;
-    let answer = records::run(session, note_former_id(CatalogId::new(former.cast_unsigned()))).await?;
+    let answer = records::run(session, add_former_id(CatalogId::new(former.cast_unsigned()))).await?;
     session.commit().await.map(|()| answer)
 }
 
@@ -110,17 +107,17 @@ const REGISTER: &str = "
     SELECT uploader FROM lode.uploaders UNION SELECT uploader FROM new UNION SELECT $1";
 
 /// Records that the blobs of this uploader belong to this catalog, and returns all uploaders.
-pub(super) async fn register(session: &mut Session, uploader: Incarnation) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn register(session: &mut Session, uploader: Incarnation) -> Result<Answer, DbError> {
     uploaders_in(&session.rows(sqlx::query(REGISTER).bind(bind::incarnation(uploader))).await?)
 }
 
-pub(super) async fn uploaders(session: &mut Session) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn uploaders(session: &mut Session) -> Result<Answer, DbError> {
     uploaders_in(&session.rows(sqlx::query("SELECT uploader FROM lode.uploaders")).await?)
 }
 
-fn uploaders_in(rows: &[PgRow]) -> Result<CatalogAnswer, DbError> {
+fn uploaders_in(rows: &[PgRow]) -> Result<Answer, DbError> {
     let mut uploaders = each(rows, |row| Ok(Incarnation::new(row.get::<i64>("uploader")?.cast_unsigned())))?;
     // PostgreSQL has them as signed numbers.
     uploaders.sort_unstable();
-    Ok(CatalogAnswer::Uploaders(uploaders))
+    Ok(Answer::Server(ServerAnswer::Uploaders(uploaders)))
 }

@@ -1,10 +1,9 @@
 //! Locks of versions: see [`lode_core::catalog::lock`].
 
+use lode_core::catalog::interface::Answer;
 use lode_core::catalog::lock::LockEnd;
 use lode_core::catalog::removal::Remover;
-use lode_core::catalog::{
-    BucketLock, CatalogAnswer, HeldBlob, Lock, LockChange, LockRequest, State, VersionRules, lock,
-};
+use lode_core::catalog::{BucketLock, HeldBlob, Lock, LockChange, LockRequest, State, VersionRules, lock};
 use lode_core::object::{Bucket, ObjectPath, Version};
 
 use super::bucket::LOCK_KEY;
@@ -42,7 +41,7 @@ const MAY_LACK: &str = "SELECT FROM lode.catalog_state WHERE may_lack_objects";
 
 const OF_BUCKET: &str = "SELECT value FROM lode.bucket_settings WHERE bucket = $1 AND name = 'object-lock'";
 
-pub(super) async fn answer(session: &mut Session, request: &LockRequest) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn answer(session: &mut Session, request: &LockRequest) -> Result<Answer, DbError> {
     match request {
         LockRequest::Change { path, version, change, bypasses } => {
             self::change(session, path, *version, *change, *bypasses).await
@@ -57,13 +56,13 @@ async fn change(
     version: Version,
     change: LockChange,
     bypasses: bool,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     session.begin().await?;
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     session.rows(sqlx::query(LOCK_KEY).bind(bucket).bind(key)).await?;
     let rows = session.rows(sqlx::query(READ).bind(bucket).bind(key).bind(bind::version(version))).await?;
     let changed = match rows.first().map(Reading) {
-        None => Err(CatalogAnswer::NoSuchVersion),
+        None => Err(Answer::NoSuchVersion),
         Some(row) => {
             let (written, now) = (row.time("written")?, row.time("now")?);
             let changed = change.apply(&row.properties()?, written, now, bypasses);
@@ -83,11 +82,11 @@ async fn change(
         sqlx::query(WRITE).bind(bucket).bind(key).bind(blob.to_string()).bind(properties.to_string()).bind(until);
     session.rows(write).await?;
     session.commit().await?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// Removes a version even if its retention is in governance mode.
-async fn remove_governed(session: &mut Session, path: &ObjectPath, version: Version) -> Result<CatalogAnswer, DbError> {
+async fn remove_governed(session: &mut Session, path: &ObjectPath, version: Version) -> Result<Answer, DbError> {
     session.begin().await?;
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     session.rows(sqlx::query(LOCK_KEY).bind(bucket).bind(key)).await?;

@@ -1,7 +1,7 @@
 //! The tables of the [outbox].
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::CatalogAnswer;
+use lode_core::catalog::interface::Answer;
 use lode_core::catalog::outbox::{
     self, Backlog, Entry, HeldEvent, HeldQuery, Hold, Listener, OutboxRequest, Sight, Tables,
 };
@@ -61,7 +61,7 @@ const LISTENERS: &str = "SELECT queue, bucket, until FROM lode.listeners WHERE $
 const LEAVE: &str = "DELETE FROM lode.listeners WHERE queue = $1 RETURNING bucket";
 const LISTEN: &str = "INSERT INTO lode.listeners SELECT unnest($1::text[]), $2, $3 ON CONFLICT DO NOTHING";
 
-pub(super) async fn answer(session: &mut Session, request: &OutboxRequest) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn answer(session: &mut Session, request: &OutboxRequest) -> Result<Answer, DbError> {
     if request.profile().0 != Effect::Reads {
         session.begin().await?;
     }

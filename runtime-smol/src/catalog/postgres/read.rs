@@ -1,8 +1,9 @@
 //! Reads versions, listings and blobs. Each request uses one snapshot, even if it takes several statements.
 
 use lode_core::base::address::ServerAddress;
+use lode_core::catalog::interface::{Answer, BlobAnswer, ListAnswer, VersionAnswer};
 use lode_core::catalog::listing::{ListQuery, Listing};
-use lode_core::catalog::{CatalogAnswer, Found, origins};
+use lode_core::catalog::{Found, origins};
 use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Version};
 
 use super::bind;
@@ -117,14 +118,14 @@ pub(super) async fn found(
 }
 
 /// Returns the current versions of these keys.
-pub(super) async fn many(session: &mut Session, bucket: &Bucket, keys: &[Key]) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn many(session: &mut Session, bucket: &Bucket, keys: &[Key]) -> Result<Answer, DbError> {
     let keys: Vec<&str> = keys.iter().map(Key::as_str).collect();
     let rows = session.rows(sqlx::query(MANY).bind(bucket.as_str()).bind(keys)).await?;
     let found = |row: &Reading<'_>| match row.optional_version("version")? {
         Some(_) => Ok(Some(Found { record: row.record()?, holders: row.holders()? })),
         None => Ok(None),
     };
-    each(&rows, found).map(CatalogAnswer::FoundMany)
+    each(&rows, found).map(VersionAnswer::FoundMany).map(Answer::Version)
 }
 
 /// Lists the versions of a key, latest first.
@@ -133,7 +134,7 @@ pub(super) async fn versions(
     path: &ObjectPath,
     before: Option<Version>,
     limit: usize,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     let statement = sqlx::query(ALL)
         .bind(path.bucket.as_str())
         .bind(path.key.as_str())
@@ -141,11 +142,11 @@ pub(super) async fn versions(
         .bind(before.map_or(i64::MAX, bind::version))
         .bind(bind::limit(limit));
     let rows = session.rows(statement).await?;
-    Ok(CatalogAnswer::Versions(each(&rows, |row| row.record())?))
+    Ok(Answer::List(ListAnswer::VersionsOfKey(each(&rows, |row| row.record())?)))
 }
 
 /// Returns a page of a listing.
-pub(super) async fn list(session: &mut Session, query: &ListQuery, listed: Listed) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn list(session: &mut Session, query: &ListQuery, listed: Listed) -> Result<Answer, DbError> {
     let (select, tagged) = match listed {
         Listed::Plain => (SCAN, false),
         Listed::Tagged | Listed::WithOrigins => (SCAN_TAGGED, true),
@@ -155,7 +156,11 @@ pub(super) async fn list(session: &mut Session, query: &ListQuery, listed: Liste
     let bucket = query.bucket.as_str();
     if session.rows(sqlx::query(BUCKET).bind(bucket)).await?.is_empty() {
         session.roll_back().await?;
-        return Ok(if tagged { CatalogAnswer::ListedTagged(None) } else { CatalogAnswer::Listed(None) });
+        return Ok(if tagged {
+            Answer::List(ListAnswer::TaggedObjects(None))
+        } else {
+            Answer::List(ListAnswer::Objects(None))
+        });
     }
     let mut listing = Listing::new(query);
     while let Some(scan) = listing.scan() {
@@ -172,7 +177,7 @@ pub(super) async fn list(session: &mut Session, query: &ListQuery, listed: Liste
     Ok(if tagged {
         origins::objects(Some(listing.page_with_origins()), listed == Listed::WithOrigins)
     } else {
-        CatalogAnswer::Listed(Some(listing.page()))
+        Answer::List(ListAnswer::Objects(Some(listing.page())))
     })
 }
 
@@ -182,7 +187,7 @@ pub(super) async fn blobs(
     on: Option<&ServerAddress>,
     after: Option<BlobId>,
     limit: usize,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     let on = on.map(ServerAddress::as_str);
     let statement = sqlx::query(KEPT).bind(bind::behind(after)).bind(bind::limit(limit)).bind(on).persistent(false);
     if on.is_some() {
@@ -191,5 +196,5 @@ pub(super) async fn blobs(
     }
     let rows = session.rows(statement).await?;
     session.roll_back().await?;
-    Ok(CatalogAnswer::Blobs(each(&rows, |row| row.held_blob())?))
+    Ok(Answer::Blob(BlobAnswer::Listed(each(&rows, |row| row.held_blob())?)))
 }

@@ -1,7 +1,8 @@
 //! Permanently removes a version. Like a commit, this reads first and then writes if the revision is unchanged.
 
+use lode_core::catalog::Garbage;
+use lode_core::catalog::interface::{Answer, VersionAnswer};
 use lode_core::catalog::removal::{Facts, Remover};
-use lode_core::catalog::{CatalogAnswer, Garbage};
 use lode_core::object::{ObjectPath, Version};
 
 use super::bind;
@@ -55,7 +56,7 @@ pub(super) async fn remove(
     version: Version,
     by: Remover,
     locks_key: bool,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     let (bucket, key, number) = (path.bucket.as_str(), path.key.as_str(), bind::version(version));
     if locks_key {
         session.begin().await?;
@@ -65,7 +66,7 @@ pub(super) async fn remove(
         session.rows(sqlx::query(READ).bind(bucket).bind(key).bind(number).bind(by == Remover::Lifecycle)).await?;
     let Some(row) = found.first() else {
         session.roll_back().await?;
-        return Ok(CatalogAnswer::Removed(None));
+        return Ok(Answer::Version(VersionAnswer::Removed(None)));
     };
     let row = Reading(row);
     let facts = Facts {
@@ -83,7 +84,7 @@ pub(super) async fn remove(
     }
     let garbage = write(session, path, (row.get("id")?, row.get("revision")?), version).await?;
     session.commit().await?;
-    Ok(CatalogAnswer::Removed(Some(garbage)))
+    Ok(Answer::Version(VersionAnswer::Removed(Some(garbage))))
 }
 
 /// Removes a version of the key with this ID, if that still has this revision.

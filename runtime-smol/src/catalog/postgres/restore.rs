@@ -6,8 +6,9 @@
 
 use std::collections::BTreeSet;
 
+use lode_core::catalog::HeldBlob;
+use lode_core::catalog::interface::Answer;
 use lode_core::catalog::uploads::OfUpload;
-use lode_core::catalog::{CatalogAnswer, HeldBlob};
 use lode_core::object::{ObjectPath, Version};
 
 use super::bind::{self, StateColumns};
@@ -85,7 +86,7 @@ const MAY_HAVE_ENDED: &str = "
     ON CONFLICT (upload) DO UPDATE SET noted = u.noted + 1";
 
 /// Restores the versions whose bucket exists and whose number and blob are both unknown.
-pub(super) async fn restore(session: &mut Session, versions: &[HeldBlob]) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn restore(session: &mut Session, versions: &[HeldBlob]) -> Result<Answer, DbError> {
     let buckets: BTreeSet<_> = versions.iter().map(|held| &held.path.bucket).collect();
     super::bucket::hold(session, buckets).await?;
     session.script(PLAN_FREELY, ANSWER_LIMIT).await?;
@@ -94,9 +95,9 @@ pub(super) async fn restore(session: &mut Session, versions: &[HeldBlob]) -> Res
 }
 
 /// The same in a transaction that holds their buckets.
-pub(super) async fn restore_held(session: &mut Session, versions: &[HeldBlob]) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn restore_held(session: &mut Session, versions: &[HeldBlob]) -> Result<Answer, DbError> {
     let unknown = unknown(session, versions).await?;
-    put_back(session, &unknown).await.map(|()| CatalogAnswer::Done)
+    put_back(session, &unknown).await.map(|()| Answer::Done)
 }
 
 const RENUMBER: &str = "
@@ -118,7 +119,7 @@ pub(super) async fn renumber(
     path: &ObjectPath,
     version: Version,
     number: Version,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     session.begin().await?;
     let key = sqlx::query(LOCK_KEY).bind(path.bucket.as_str()).bind(path.key.as_str());
     let keys = each(&session.rows(key).await?, |row| row.get::<i64>("id"))?;
@@ -131,7 +132,7 @@ pub(super) async fn renumber(
         }
     }
     session.commit().await?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// If a version is given twice, only the first occurrence counts as unknown.

@@ -1,8 +1,8 @@
 //! Settings of buckets.
 
+use lode_core::catalog::interface::{Answer, BucketAnswer};
 use lode_core::catalog::{
-    BucketLock, BucketRecord, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue, VersionRules, history,
-    outbox,
+    BucketLock, BucketRecord, BucketSettings, QUOTA, SettingName, SettingValue, VersionRules, history, outbox,
 };
 use lode_core::object::Bucket;
 use lode_core::redundancy::erasure::Settings;
@@ -53,7 +53,7 @@ pub(super) async fn set(
     bucket: &Bucket,
     name: &SettingName,
     value: Option<&SettingValue>,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     if BucketLock::is_setting(name) {
         return set_lock(session, bucket, name, value).await;
     }
@@ -64,7 +64,7 @@ pub(super) async fn set(
     let set = sqlx::query(SET).bind(bucket.as_str()).bind(name.as_str()).bind(value.map(SettingValue::as_str));
     let is_there = !session.write(set).await?.is_empty();
     session.commit().await?;
-    Ok(if is_there { CatalogAnswer::Done } else { CatalogAnswer::NoSuchBucket })
+    Ok(if is_there { Answer::Done } else { Answer::NoSuchBucket })
 }
 
 /// Stores the setting that enables locks. The bucket must keep versions, and commits must see the new setting.
@@ -73,15 +73,15 @@ async fn set_lock(
     bucket: &Bucket,
     name: &SettingName,
     value: Option<&SettingValue>,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     super::bucket::hold(session, [bucket]).await?;
     let rows = session.rows(sqlx::query(RULES).bind(bucket.as_str())).await?;
     let refused = match rows.first().map(Reading) {
-        None => Some(CatalogAnswer::NoSuchBucket),
+        None => Some(Answer::NoSuchBucket),
         Some(row) => {
             let rules = VersionRules { retention: row.retention()?, versioning: row.versioning()? };
             let now = row.get::<Option<&str>>("lock")?.map(BucketLock::of_setting);
-            (!BucketLock::may_be_set(now, value.is_none(), rules)).then_some(CatalogAnswer::Locked)
+            (!BucketLock::may_be_set(now, value.is_none(), rules)).then_some(Answer::Locked)
         }
     };
     if let Some(refused) = refused {
@@ -91,13 +91,13 @@ async fn set_lock(
     let set = sqlx::query(SET).bind(bucket.as_str()).bind(name.as_str()).bind(value.map(SettingValue::as_str));
     session.rows(set).await?;
     session.commit().await?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// Reads a bucket and its settings, and its size if that is needed or it has a quota.
-pub(super) async fn read(session: &mut Session, bucket: &Bucket, needs_size: bool) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn read(session: &mut Session, bucket: &Bucket, needs_size: bool) -> Result<Answer, DbError> {
     let rows = session.rows(sqlx::query(READ).bind(bucket.as_str()).bind(needs_size)).await?;
-    let Some(first) = rows.first().map(Reading) else { return Ok(CatalogAnswer::BucketSettings(None)) };
+    let Some(first) = rows.first().map(Reading) else { return Ok(Answer::Bucket(BucketAnswer::Settings(None))) };
     let record = BucketRecord::new(bucket.clone(), first.retention()?, first.optional_time("created")?);
     let record = record.with_versioning(first.versioning()?);
     let values = each(&rows, |row| match row.get::<Option<&str>>("name")? {
@@ -107,7 +107,7 @@ pub(super) async fn read(session: &mut Session, bucket: &Bucket, needs_size: boo
     let values = values.into_iter().flatten().collect();
     let settings = BucketSettings::new(record, values);
     let size = (needs_size || settings.get(QUOTA).is_some()).then(|| sizes::size(&first)).transpose()?;
-    Ok(CatalogAnswer::BucketSettings(Some(settings.with_size(size))))
+    Ok(Answer::Bucket(BucketAnswer::Settings(Some(settings.with_size(size)))))
 }
 
 /// Reads the redundancy of the cluster and of all buckets.

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::{BlobOutcome, CatalogAnswer};
+use lode_core::catalog::BlobOutcome;
+use lode_core::catalog::interface::{Answer, BlobAnswer};
 use lode_core::object::BlobId;
 
 use super::bind;
@@ -49,7 +50,7 @@ pub(super) async fn settle(
     session: &mut Session,
     blobs: &[BlobId],
     held_on: Option<&ServerAddress>,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     let ids = bind::ids(blobs);
     let mut known = known(session, LOOK, &ids, held_on).await?;
     let unknown: Vec<BlobId> = blobs.iter().filter(|blob| !known.contains_key(blob)).copied().collect();
@@ -74,7 +75,7 @@ pub(super) async fn settle(
         // This may settle a commit whose answer was lost and which was not replicated yet.
         session.wait_for_standbys().await?;
     }
-    Ok(CatalogAnswer::Settled(settled))
+    Ok(Answer::Blob(BlobAnswer::Settled(settled)))
 }
 
 /// A blob that was condemned only now may have belonged to a version that was forgotten since.

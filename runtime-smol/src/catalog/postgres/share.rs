@@ -3,9 +3,10 @@
 //! The transaction locks the key of the version and raises its revision, so that everything else that changes or removes the
 //! version comes before it or reads again. The upload needs no lock: only a sharing of the same version has its ID.
 
+use lode_core::catalog::Written;
+use lode_core::catalog::interface::{Answer, Commit, VersionAnswer};
 use lode_core::catalog::share::{self, Before, Shared};
 use lode_core::catalog::write::NotWritten;
-use lode_core::catalog::{CatalogAnswer, Commit, Written};
 use lode_core::object::Version;
 
 use super::bind::{self, StateColumns};
@@ -59,12 +60,8 @@ const WRITE: &str = "
     WHERE l.blob = $7 AND NOT EXISTS (SELECT FROM lode.forgotten WHERE uploader = left($4, 16) AND last >= $4)
     RETURNING l.blob";
 
-pub(super) async fn share_blob(
-    session: &mut Session,
-    manifest: &Commit,
-    version: Version,
-) -> Result<CatalogAnswer, DbError> {
-    let Some(path) = share::part_of(manifest) else { return Ok(CatalogAnswer::PreconditionFailed) };
+pub(super) async fn share_blob(session: &mut Session, manifest: &Commit, version: Version) -> Result<Answer, DbError> {
+    let Some(path) = share::part_for(manifest) else { return Ok(Answer::PreconditionFailed) };
     let of_key = |text| sqlx::query(text).bind(manifest.path.bucket.as_str()).bind(manifest.path.key.as_str());
     let of_both = |text| {
         let statement = of_key(text).bind(bind::version(version)).bind(manifest.blob.to_string());
@@ -80,7 +77,7 @@ pub(super) async fn share_blob(
         has_bucket: row.get("has_bucket")?,
         has_part: row.get("has_part")?,
     };
-    let Shared { source, part, .. } = match share::decide(manifest, before) {
+    let Shared { source, part, .. } = match share::decide_sharing(manifest, before) {
         Ok(shared) => shared,
         Err(why) => {
             session.roll_back().await?;
@@ -97,5 +94,5 @@ pub(super) async fn share_blob(
     }
     uploads::refer(session, manifest, &[]).await?;
     session.commit().await?;
-    Ok(CatalogAnswer::Written(Written { version, written: Some(source.written), garbage: Vec::new() }))
+    Ok(Answer::Version(VersionAnswer::Written(Written { version, written: Some(source.written), garbage: Vec::new() })))
 }

@@ -6,7 +6,7 @@
 //! While a snapshot is open, as during `pg_dump`, PostgreSQL keeps every old version of a row, and goes through all that
 //! share an entry in the index. So the index contains the second of the last change, and a write looks for the latest one.
 
-use lode_core::catalog::CatalogAnswer;
+use lode_core::catalog::interface::{Answer, BucketAnswer};
 use lode_core::object::BucketSize;
 
 use super::error::DbError;
@@ -22,10 +22,10 @@ const SIZES: &str = "
     GROUP BY b.bucket, q.value ORDER BY b.bucket";
 
 /// The sizes of all buckets.
-pub(super) async fn sizes(session: &mut Session) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn sizes(session: &mut Session) -> Result<Answer, DbError> {
     let rows = session.rows(sqlx::query(SIZES)).await?;
     let sizes = each(&rows, |row| Ok((row.text("bucket")?, size(row)?.with_quota(row.get("quota")?))))?;
-    Ok(CatalogAnswer::BucketSizes(Some(sizes)))
+    Ok(Answer::Bucket(BucketAnswer::Sizes(Some(sizes))))
 }
 
 /// The size of the bucket in this row.

@@ -7,7 +7,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lode_core::catalog::{CatalogAnswer, VersionRules, tombstones};
+use lode_core::catalog::interface::{Answer, GarbageAnswer};
+use lode_core::catalog::{VersionRules, tombstones};
 use lode_core::object::ObjectPath;
 
 use super::bind;
@@ -54,17 +55,15 @@ const FORGET: &str = concat!(
     SELECT count(*) FROM forgotten"
 );
 
-pub(super) async fn expire(
-    session: &mut Session,
-    paths: &[ObjectPath],
-    age: Duration,
-) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn expire(session: &mut Session, paths: &[ObjectPath], age: Duration) -> Result<Answer, DbError> {
     let paths = paths.iter().filter(|path| tombstones::expire_in(&path.bucket));
     let shared: BTreeSet<_> = paths.clone().map(|path| &path.bucket).collect();
     let (buckets, keys): (Vec<_>, Vec<_>) = paths.map(|path| (path.bucket.as_str(), path.key.as_str())).unzip();
     let rows = session.rows(sqlx::query(READ).bind(buckets).bind(keys)).await?;
     let now = rows.first().map(|row| Reading(row).time("now")).transpose()?;
-    let Some(cutoff) = now.and_then(|now| tombstones::cutoff(now, age)) else { return Ok(CatalogAnswer::Forgotten(0)) };
+    let Some(cutoff) = now.and_then(|now| tombstones::cutoff(now, age)) else {
+        return Ok(Answer::Garbage(GarbageAnswer::Forgotten(0)));
+    };
     let due = each(&rows, |row| {
         let rules = VersionRules { retention: row.retention()?, versioning: row.versioning()? };
         let key = (row.get::<i64>("id")?, row.get::<i64>("revision")?);
@@ -72,7 +71,7 @@ pub(super) async fn expire(
     })?;
     let (ids, revisions): (Vec<_>, Vec<_>) = due.into_iter().flatten().unzip();
     if ids.is_empty() {
-        return Ok(CatalogAnswer::Forgotten(0));
+        return Ok(Answer::Garbage(GarbageAnswer::Forgotten(0)));
     }
     // The deletion of a bucket looks at its first keys and then removes them. They must stay the first ones meanwhile.
     session.begin().await?;
@@ -83,5 +82,5 @@ pub(super) async fn expire(
         session.rows(sqlx::query(FORGET).bind(ids).bind(revisions).bind(bind::number(cutoff.as_millis()))).await?;
     let counts = each(&rows, |row| row.count())?;
     session.commit().await?;
-    Ok(CatalogAnswer::Forgotten(counts.into_iter().sum()))
+    Ok(Answer::Garbage(GarbageAnswer::Forgotten(counts.into_iter().sum())))
 }

@@ -3,10 +3,10 @@
 //! Locks are taken in this order: the [upload](super::uploads), a bucket, the row of the upload, a key.
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::{Answer, Commit, UploadAnswer};
 use lode_core::catalog::uploads::table::{Progress, range_of_parts};
 use lode_core::catalog::{
-    CatalogAnswer, Commit, CompletedUpload, Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest,
-    VersionRecord,
+    CompletedUpload, Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest, VersionRecord,
 };
 use lode_core::object::{Bucket, Key};
 use lode_core::s3::call::UploadId;
@@ -74,7 +74,7 @@ const FORGET: &str = "
     WHERE id = ANY (ARRAY(SELECT id FROM lode.uploads WHERE ended < $1 ORDER BY ended LIMIT $2 FOR UPDATE SKIP LOCKED))
     RETURNING id";
 
-pub(super) async fn answer(session: &mut Session, request: &UploadRequest) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn answer(session: &mut Session, request: &UploadRequest) -> Result<Answer, DbError> {
     match request {
         UploadRequest::Begin(record) => restore(session, (**record).clone(), true).await,
         UploadRequest::Restore(record) => restore(session, (**record).clone(), false).await,
@@ -84,7 +84,7 @@ pub(super) async fn answer(session: &mut Session, request: &UploadRequest) -> Re
             lock(session, &record.path.bucket, &record.id).await?;
             store(session, record, 0).await?;
             end(session, &record.id, Some((*ended, made))).await?;
-            session.commit().await.map(|()| CatalogAnswer::Done)
+            session.commit().await.map(|()| Answer::Done)
         }
         UploadRequest::Read { id } => find(session, id).await.map(Into::into),
         UploadRequest::Parts { id, path, after, limit } => {
@@ -92,14 +92,14 @@ pub(super) async fn answer(session: &mut Session, request: &UploadRequest) -> Re
             let (upload, parts) = (find(session, id).await?, parts(session, id, after, *limit).await?);
             let current = read::found(session, path, None).await?.map(|found| found.record);
             session.roll_back().await?;
-            Ok(CatalogAnswer::UploadParts(Box::new(UploadParts { upload, parts, current })))
+            Ok(Answer::Upload(UploadAnswer::Parts(Box::new(UploadParts { upload, parts, current }))))
         }
         UploadRequest::List(UploadQuery { bucket, after: (key, id), until, limit }) => {
             let scan = sqlx::query(SCAN).bind(bucket.as_str()).bind(key).bind(id).bind(until).bind(bind::limit(*limit));
-            each(&session.rows(scan).await?, |row| row.text("record")).map(CatalogAnswer::Uploads)
+            each(&session.rows(scan).await?, |row| row.text("record")).map(UploadAnswer::Listed).map(Answer::Upload)
         }
         UploadRequest::End { id } => {
-            Ok(if end(session, id, None).await? { CatalogAnswer::Done } else { CatalogAnswer::NoSuchUpload })
+            Ok(if end(session, id, None).await? { Answer::Done } else { Answer::NoSuchUpload })
         }
     }
 }
@@ -131,7 +131,7 @@ async fn parts(
     each(&rows, |row| Ok((row.text("key")?, row.record()?)))
 }
 
-async fn restore(session: &mut Session, mut record: UploadRecord, is_new: bool) -> Result<CatalogAnswer, DbError> {
+async fn restore(session: &mut Session, mut record: UploadRecord, is_new: bool) -> Result<Answer, DbError> {
     let id = record.id.clone();
     uploads::begin_alone(session, &id).await?;
     lock(session, &record.path.bucket, &id).await?;
@@ -190,7 +190,7 @@ pub(super) async fn advance(
         return session.rows(sqlx::query(ADD).bind(upload.as_str()).bind(bind::number(*bytes))).await.map(drop);
     };
     end(session, upload, Some((written, completed))).await?;
-    let Some(kept) = commit.conditions.kept_parts() else { return Ok(()) };
+    let Some(kept) = commit.options.kept_parts.as_deref() else { return Ok(()) };
     let ((after, end), kept) = (range_of_parts(upload, ""), kept.iter().map(Key::as_str).collect::<Vec<_>>());
     session.rows(sqlx::query(DROP_UNUSED).bind(after).bind(end).bind(kept)).await.map(drop)
 }

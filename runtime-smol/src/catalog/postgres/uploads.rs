@@ -4,12 +4,13 @@
 //! parts of a dead upload holds an exclusive lock. So no part is stored behind that removal, and no object refers to
 //! parts that are being removed. Locks are taken before anything else, in the order of the IDs.
 
+use lode_core::catalog::State;
 use lode_core::catalog::clearing::Status;
+use lode_core::catalog::interface::Commit;
 use lode_core::catalog::stale::HeldVersion;
 use lode_core::catalog::uploads::single::is_single;
 use lode_core::catalog::uploads::table::range_of_parts;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload};
-use lode_core::catalog::{Commit, State};
 use lode_core::s3::call::UploadId;
 
 use super::error::DbError;

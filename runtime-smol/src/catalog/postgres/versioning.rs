@@ -1,9 +1,10 @@
 //! Versioning as S3 defines it: see [`lode_core::catalog::versioning`].
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::{Answer, VersionAnswer};
 use lode_core::catalog::origins::is_for_marker;
 use lode_core::catalog::version_listing::VersionRow;
-use lode_core::catalog::{CatalogAnswer, Garbage, VersionRules, lock, tagging};
+use lode_core::catalog::{Garbage, VersionRules, lock, tagging};
 use lode_core::object::{Bucket, ObjectPath, Properties, Version};
 
 use super::bucket::LOCK_KEY;
@@ -55,18 +56,18 @@ pub(super) async fn change_rules(
     session: &mut Session,
     bucket: &Bucket,
     change: impl FnOnce(VersionRules, WallTime) -> VersionRules,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     super::bucket::hold(session, [bucket]).await?;
     let rows = session.rows(sqlx::query(READ).bind(bucket.as_str())).await?;
     let Some(row) = rows.first().map(Reading) else {
         session.roll_back().await?;
-        return Ok(CatalogAnswer::NoSuchBucket);
+        return Ok(Answer::NoSuchBucket);
     };
     let rules = VersionRules { retention: row.retention()?, versioning: row.versioning()? };
     let rules = change(rules, row.time("now")?);
     if !locks::allow(session, bucket, rules).await? {
         session.roll_back().await?;
-        return Ok(CatalogAnswer::Locked);
+        return Ok(Answer::Locked);
     }
     let VersionRules { retention, versioning } = rules;
     if let Some(versioning) = versioning {
@@ -78,7 +79,7 @@ pub(super) async fn change_rules(
         session.rows(set).await?;
     }
     session.commit().await?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// Removes the version `null` of a key, whose row is locked, because a new one replaces it. A version with a lock stays. Returns what became garbage,
@@ -109,9 +110,9 @@ pub(super) async fn change_property(
     version: Version,
     name: &str,
     value: Option<&str>,
-) -> Result<CatalogAnswer, DbError> {
+) -> Result<Answer, DbError> {
     if lock::is_property(name) {
-        return Ok(CatalogAnswer::Locked);
+        return Ok(Answer::Locked);
     }
     session.begin().await?;
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
@@ -120,12 +121,12 @@ pub(super) async fn change_property(
     let rows = session.rows(read.bind(is_for_marker(name, value))).await?;
     let Some(row) = rows.first().map(Reading) else {
         session.roll_back().await?;
-        return Ok(CatalogAnswer::NoSuchVersion);
+        return Ok(Answer::NoSuchVersion);
     };
     let mut properties = row.properties()?;
     if tagging::change(&mut properties, name, value).is_err() {
         session.roll_back().await?;
-        return Ok(CatalogAnswer::TooLong);
+        return Ok(Answer::Version(VersionAnswer::TooLong));
     }
     let blob = row.blob()?.to_string();
     if tagging::is_marked(&properties) && !path.bucket.is_hidden() {
@@ -136,5 +137,5 @@ pub(super) async fn change_property(
     }
     session.rows(sqlx::query(WRITE_PROPERTIES).bind(blob).bind(properties.to_string())).await?;
     session.commit().await?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }

@@ -1,10 +1,11 @@
 //! Lists and finds versions as S3 shows them.
 
+use lode_core::catalog::VersionRules;
+use lode_core::catalog::interface::Answer;
 use lode_core::catalog::origins::{self, OriginPage, OriginRequest, Wanted, WithOrigin};
 use lode_core::catalog::version_listing::{
     ListedVersion, VersionListing, VersionQuery, VersionRange, VersionScan, WhichVersion,
 };
-use lode_core::catalog::{CatalogAnswer, VersionRules};
 use lode_core::object::origin::OriginId;
 use lode_core::object::{ObjectPath, Version};
 
@@ -49,7 +50,7 @@ const NUMBER_OF: &str = "
     SELECT max((SELECT v.version FROM lode.versions v WHERE v.key_id = l.key_id AND v.version = l.version AND v.blob = l.blob)) AS version
     FROM lode.blobs l WHERE l.key_id = (SELECT id FROM lode.keys WHERE bucket = $1 AND key = $2) AND l.foreign_id = $3";
 
-pub(super) async fn with_origins(session: &mut Session, request: &OriginRequest) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn with_origins(session: &mut Session, request: &OriginRequest) -> Result<Answer, DbError> {
     Ok(match request {
         OriginRequest::List(query) => origins::listed(list(session, query).await?, true),
         OriginRequest::Objects(query) => read::list(session, query, Listed::WithOrigins).await?,

@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 
 use lode_core::catalog::history::{self, Window};
-use lode_core::catalog::{
-    BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, SettingName, SettingValue,
-    query,
-};
+use lode_core::catalog::interface::{Answer, BucketRequest, RecoveryRequest, Request};
+use lode_core::catalog::{BucketRecord, BucketSettings, KeyAnswer, KeyRequest, SettingName, SettingValue, query};
 
 use super::{Settings, SettingsError};
 use crate::catalog::Catalog;
@@ -46,7 +44,7 @@ pub async fn import(catalog: &dyn Catalog, settings: &Settings, surplus: Surplus
             Some(there) if there.is_same(key) => {}
             Some(_) => imported.other_keys.push(key.id.to_string()),
             None => {
-                change(catalog, CatalogRequest::AccessKeys(KeyRequest::Add(key.clone()))).await?;
+                change(catalog, Request::AccessKey(KeyRequest::Add(key.clone()))).await?;
                 imported.keys += 1;
             }
         }
@@ -91,18 +89,22 @@ pub async fn replace(catalog: &dyn Catalog, settings: &Settings) -> Result<(), S
             Some(wanted) => KeyRequest::Enable { id: key.id, is_enabled: wanted.is_enabled },
             None => KeyRequest::Remove { id: key.id },
         };
-        change(catalog, CatalogRequest::AccessKeys(request)).await?;
+        change(catalog, Request::AccessKey(request)).await?;
     }
     for wanted @ BucketSettings { record, values, .. } in &settings.buckets {
         let Some(there) = catalog.query(query::bucket_settings(record.bucket.clone())).await? else { continue };
         let mode = |record: &BucketRecord| record.versioning.map(|versioning| versioning.mode);
         if let Some((_, versioning)) = mode(&there.record).zip(mode(record)).filter(|(there, wanted)| there != wanted) {
-            change_bucket(catalog, CatalogRequest::SetVersioning { bucket: record.bucket.clone(), versioning }).await?;
+            change_bucket(
+                catalog,
+                Request::Bucket(BucketRequest::SetVersioning { bucket: record.bucket.clone(), versioning }),
+            )
+            .await?;
         }
         lengthen_window(catalog, &there, wanted).await?;
         for (name, _) in plain_values(&there).filter(|(name, value)| values.get(*name) != Some(*value)) {
             let (bucket, name, value) = (record.bucket.clone(), name.clone(), values.get(name).cloned());
-            change_bucket(catalog, CatalogRequest::SetBucketSetting { bucket, name, value }).await?;
+            change_bucket(catalog, Request::Bucket(BucketRequest::SetSetting { bucket, name, value })).await?;
         }
     }
     import(catalog, settings, Surplus::Stays).await.map(drop)
@@ -120,9 +122,10 @@ async fn add_to_bucket(
     let has_window =
         catalog.query(query::bucket_settings(bucket.clone())).await?.as_ref().and_then(Window::of).is_some();
     let created = created.filter(|_| !has_window);
-    change(catalog, CatalogRequest::RestoreBucket { bucket: bucket.clone(), created }).await?;
+    change(catalog, Request::Recovery(RecoveryRequest::RestoreBucket { bucket: bucket.clone(), created })).await?;
     if let Some(versioning) = versioning {
-        change(catalog, CatalogRequest::RestoreVersioning { bucket: bucket.clone(), versioning }).await?;
+        change(catalog, Request::Recovery(RecoveryRequest::RestoreVersioning { bucket: bucket.clone(), versioning }))
+            .await?;
     }
     let now = catalog.query(query::bucket_settings(bucket.clone())).await?.ok_or(SettingsError::Changed)?;
     if !has_window {
@@ -130,11 +133,12 @@ async fn add_to_bucket(
     }
     let retention = if keeps_surplus { retention.max(now.record.retention) } else { retention };
     if retention != now.record.retention {
-        change_bucket(catalog, CatalogRequest::SetRetention { bucket: bucket.clone(), retention }).await?;
+        change_bucket(catalog, Request::Bucket(BucketRequest::SetRetention { bucket: bucket.clone(), retention }))
+            .await?;
     }
     for (name, value) in plain_values(wanted).filter(|(name, _)| !now.values.contains_key(*name)) {
         let (bucket, name, value) = (bucket.clone(), name.clone(), Some(value.clone()));
-        change_bucket(catalog, CatalogRequest::SetBucketSetting { bucket, name, value }).await?;
+        change_bucket(catalog, Request::Bucket(BucketRequest::SetSetting { bucket, name, value })).await?;
     }
     Ok(())
 }
@@ -155,16 +159,16 @@ async fn lengthen_window(
     set.map_err(|_| SettingsError::Changed)
 }
 
-async fn change(catalog: &dyn Catalog, request: CatalogRequest) -> Result<(), SettingsError> {
-    let changed = catalog.ask(request).await?;
-    let is_done = matches!(changed, CatalogAnswer::Done | CatalogAnswer::AccessKeys(KeyAnswer::Done));
+async fn change(catalog: &dyn Catalog, request: Request) -> Result<(), SettingsError> {
+    let changed = catalog.execute(request).await?;
+    let is_done = matches!(changed, Answer::Done | Answer::AccessKey(KeyAnswer::Done));
     if is_done { Ok(()) } else { Err(SettingsError::Changed) }
 }
 
 /// Changes a bucket, unless Object Lock forbids it: a bucket with locks keeps old versions, and needs versioning.
-async fn change_bucket(catalog: &dyn Catalog, request: CatalogRequest) -> Result<(), SettingsError> {
-    let changed = catalog.ask(request).await?;
-    if matches!(changed, CatalogAnswer::Done | CatalogAnswer::Locked) { Ok(()) } else { Err(SettingsError::Changed) }
+async fn change_bucket(catalog: &dyn Catalog, request: Request) -> Result<(), SettingsError> {
+    let changed = catalog.execute(request).await?;
+    if matches!(changed, Answer::Done | Answer::Locked) { Ok(()) } else { Err(SettingsError::Changed) }
 }
 
 #[cfg(test)]
@@ -172,7 +176,7 @@ mod tests {
     use lode_core::auth::access_key::{AccessKey, SecretKey};
     use lode_core::base::time::WallTime;
     use lode_core::catalog::Versioning;
-    use lode_core::catalog::upkeep::UpkeepRequest;
+    use lode_core::catalog::interface::{BucketRequest, Request};
     use lode_core::object::{Bucket, Retention};
 
     use super::*;
@@ -182,15 +186,15 @@ mod tests {
         "photos".parse().unwrap()
     }
 
-    fn set(catalog: &MemoryCatalog, requests: Vec<CatalogRequest>) {
+    fn set(catalog: &MemoryCatalog, requests: Vec<Request>) {
         for request in requests {
-            smol::block_on(catalog.ask(request)).unwrap();
+            smol::block_on(catalog.execute(request)).unwrap();
         }
     }
 
-    fn setting(name: &str, value: &str) -> CatalogRequest {
+    fn setting(name: &str, value: &str) -> Request {
         let (name, value) = (name.parse().unwrap(), Some(value.parse().unwrap()));
-        CatalogRequest::SetBucketSetting { bucket: photos(), name, value }
+        Request::Bucket(BucketRequest::SetSetting { bucket: photos(), name, value })
     }
 
     /// A catalog with a key and a bucket that have something to lose.
@@ -202,11 +206,14 @@ mod tests {
         set(
             &catalog,
             vec![
-                CatalogRequest::AccessKeys(KeyRequest::Add(key.unwrap())),
-                CatalogRequest::AccessKeys(KeyRequest::Enable { id, is_enabled: false }),
-                CatalogRequest::CreateBucket { bucket: bucket.clone() },
-                CatalogRequest::SetVersioning { bucket: bucket.clone(), versioning: Versioning::Suspended },
-                CatalogRequest::SetRetention { bucket, retention: Retention::Old(7) },
+                Request::AccessKey(KeyRequest::Add(key.unwrap())),
+                Request::AccessKey(KeyRequest::Enable { id, is_enabled: false }),
+                Request::Bucket(BucketRequest::Create { bucket: bucket.clone() }),
+                Request::Bucket(BucketRequest::SetVersioning {
+                    bucket: bucket.clone(),
+                    versioning: Versioning::Suspended,
+                }),
+                Request::Bucket(BucketRequest::SetRetention { bucket, retention: Retention::Old(7) }),
                 setting("cors", "<a/>\n"),
                 setting("quota", "1024"),
             ],
@@ -231,9 +238,8 @@ mod tests {
     fn an_export_has_the_redundancy_of_the_cluster_and_of_buckets() {
         let (old, new) = (full(), MemoryCatalog::new());
         let (bucket, name, value) = (Bucket::objects(), "cluster-redundancy".parse().unwrap(), "4+2".parse().ok());
-        set(&old, vec![CatalogRequest::SetBucketSetting { bucket, name, value }, setting("redundancy", "3")]);
-        let read =
-            |of: &MemoryCatalog| smol::block_on(of.ask(CatalogRequest::Upkeep(UpkeepRequest::Redundancy))).unwrap();
+        set(&old, vec![Request::Bucket(BucketRequest::SetSetting { bucket, name, value }), setting("redundancy", "3")]);
+        let read = |of: &MemoryCatalog| smol::block_on(of.execute(Request::Bucket(BucketRequest::Redundancy))).unwrap();
         assert_ne!(read(&new), read(&old));
         let text = smol::block_on(Settings::read(&old)).unwrap().to_text();
         smol::block_on(import(&new, &Settings::of_text(&text).unwrap(), Surplus::Stays)).unwrap();
@@ -245,15 +251,14 @@ mod tests {
         let (backup, later) = (full(), full());
         let key = |id: &str| {
             let (secret, access) = (SecretKey::new("a-secret".into()), "rights=read-write".parse().unwrap());
-            CatalogRequest::AccessKeys(KeyRequest::Add(
-                AccessKey::new(id.parse().unwrap(), secret, "".into(), access).unwrap(),
-            ))
+            Request::AccessKey(KeyRequest::Add(AccessKey::new(id.parse().unwrap(), secret, "".into(), access).unwrap()))
         };
         set(&backup, vec![key("REVOKED"), setting("lifecycle", "<a/>")]);
         let enable = KeyRequest::Enable { id: "LODE1".parse().unwrap(), is_enabled: true };
-        let versioning = CatalogRequest::SetVersioning { bucket: photos(), versioning: Versioning::Enabled };
-        let retention = CatalogRequest::SetRetention { bucket: photos(), retention: Retention::Old(9) };
-        set(&later, vec![key("NEW"), CatalogRequest::AccessKeys(enable), setting("quota", "7"), versioning, retention]);
+        let versioning =
+            Request::Bucket(BucketRequest::SetVersioning { bucket: photos(), versioning: Versioning::Enabled });
+        let retention = Request::Bucket(BucketRequest::SetRetention { bucket: photos(), retention: Retention::Old(9) });
+        set(&later, vec![key("NEW"), Request::AccessKey(enable), setting("quota", "7"), versioning, retention]);
         let mut settings = smol::block_on(Settings::read(&later)).unwrap();
         // The clock has run between the two catalogs.
         for (wanted, there) in settings.buckets.iter_mut().zip(smol::block_on(Settings::read(&backup)).unwrap().buckets)
@@ -278,8 +283,8 @@ mod tests {
         let key = AccessKey::new("LODE1".parse().unwrap(), SecretKey::new("another-secret".into()), "".into(), access);
         let retention = Retention::Old(9);
         let requests = vec![
-            CatalogRequest::AccessKeys(KeyRequest::Add(key.unwrap())),
-            CatalogRequest::SetBucket { bucket: photos(), retention },
+            Request::AccessKey(KeyRequest::Add(key.unwrap())),
+            Request::Bucket(BucketRequest::CreateOrUpdate { bucket: photos(), retention }),
             setting("quota", "7"),
         ];
         set(&other, requests);
@@ -302,21 +307,27 @@ mod tests {
     #[test]
     fn versions_that_a_client_has_enabled_since_the_export_are_not_surplus() {
         let (exported, now) = (MemoryCatalog::new(), MemoryCatalog::new());
-        let create = || CatalogRequest::CreateBucket { bucket: photos() };
+        let create = || Request::Bucket(BucketRequest::Create { bucket: photos() });
         set(&exported, vec![create()]);
         let text = smol::block_on(Settings::read(&exported)).unwrap().to_text();
-        set(&now, vec![create(), CatalogRequest::SetVersioning { bucket: photos(), versioning: Versioning::Enabled }]);
+        set(
+            &now,
+            vec![
+                create(),
+                Request::Bucket(BucketRequest::SetVersioning { bucket: photos(), versioning: Versioning::Enabled }),
+            ],
+        );
         let imported = smol::block_on(import(&now, &Settings::of_text(&text).unwrap(), Surplus::Goes)).unwrap();
         assert_eq!((imported.keep_more, imported.lowered), (vec!["photos".to_owned()], Vec::new()));
     }
 
     #[test]
     fn locks_do_not_stop_an_import() {
-        let versioning = |versioning| CatalogRequest::SetVersioning { bucket: photos(), versioning };
-        let create = || CatalogRequest::CreateBucket { bucket: photos() };
+        let versioning = |versioning| Request::Bucket(BucketRequest::SetVersioning { bucket: photos(), versioning });
+        let create = || Request::Bucket(BucketRequest::Create { bucket: photos() });
         let locks = || setting("object-lock", "<ObjectLockConfiguration/>");
         let (suspended, locked) = (MemoryCatalog::new(), MemoryCatalog::new());
-        let none = CatalogRequest::SetRetention { bucket: photos(), retention: Retention::Old(0) };
+        let none = Request::Bucket(BucketRequest::SetRetention { bucket: photos(), retention: Retention::Old(0) });
         set(&suspended, vec![create(), versioning(Versioning::Suspended), none, setting("cors", "<a/>")]);
         set(&locked, vec![create(), versioning(Versioning::Enabled), locks(), setting("quota", "7")]);
         let text = |catalog| smol::block_on(Settings::read(catalog)).unwrap().to_text();

@@ -1,7 +1,8 @@
 //! Buckets. Each function runs inside a transaction.
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::{BucketRecord, CatalogAnswer, KEYS_CLEARED_AT_A_TIME, VersionRules};
+use lode_core::catalog::interface::{Answer, BucketAnswer};
+use lode_core::catalog::{BucketRecord, KEYS_CLEARED_AT_A_TIME, VersionRules};
 use lode_core::object::{Bucket, Key, ObjectPath, Retention, Version};
 use rusqlite::{Connection, OptionalExtension as _, params};
 
@@ -17,24 +18,24 @@ pub(super) fn set_bucket(
     now: WallTime,
     bucket: &Bucket,
     retention: Retention,
-) -> Result<CatalogAnswer> {
+) -> Result<Answer> {
     create(connection, now, bucket)?;
     set_retention(connection, bucket, retention)
 }
 
-pub(super) fn set_retention(connection: &Connection, bucket: &Bucket, retention: Retention) -> Result<CatalogAnswer> {
+pub(super) fn set_retention(connection: &Connection, bucket: &Bucket, retention: Retention) -> Result<Answer> {
     let found = read::bucket(connection, bucket)?;
     if found.is_some_and(|found| !locks::allow(found, VersionRules { retention, ..found.rules() })) {
-        return Ok(CatalogAnswer::Locked);
+        return Ok(Answer::Locked);
     }
     let mut update = connection.prepare_cached("UPDATE buckets SET old_versions = ?2 WHERE name = ?1")?;
     let is_there = update.execute(params![bucket.as_str(), row::old_versions(retention)])? > 0;
-    Ok(if is_there { CatalogAnswer::Done } else { CatalogAnswer::NoSuchBucket })
+    Ok(if is_there { Answer::Done } else { Answer::NoSuchBucket })
 }
 
-pub(super) fn create_bucket(connection: &Connection, now: WallTime, bucket: &Bucket) -> Result<CatalogAnswer> {
+pub(super) fn create_bucket(connection: &Connection, now: WallTime, bucket: &Bucket) -> Result<Answer> {
     let is_new = create(connection, now, bucket)?;
-    Ok(if is_new { CatalogAnswer::BucketCreated } else { CatalogAnswer::BucketExists })
+    Ok(if is_new { Answer::Bucket(BucketAnswer::Created) } else { Answer::Bucket(BucketAnswer::Exists) })
 }
 
 /// Returns whether the bucket is new.
@@ -60,18 +61,14 @@ fn insert(connection: &Connection, bucket: &Bucket, created: Option<WallTime>) -
 }
 
 /// Restores a lost bucket. If the bucket exists, the later of the two creation times wins.
-pub(super) fn restore_bucket(
-    connection: &Connection,
-    bucket: &Bucket,
-    created: Option<WallTime>,
-) -> Result<CatalogAnswer> {
+pub(super) fn restore_bucket(connection: &Connection, bucket: &Bucket, created: Option<WallTime>) -> Result<Answer> {
     if !insert(connection, bucket, created)?
         && let Some(there) = read::bucket(connection, bucket)?
         && there.created < created
     {
         note(connection, BucketRow { created, ..there })?;
     }
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// Records the creation time and the floor.
@@ -82,11 +79,11 @@ pub(super) fn note(connection: &Connection, BucketRow { id, created, floor, .. }
 }
 
 /// Deletes an empty bucket, or clears a batch of what deleted objects have left in it.
-pub(super) fn delete_bucket(connection: &Connection, now: WallTime, name: &Bucket) -> Result<CatalogAnswer> {
-    let Some(bucket) = read::bucket(connection, name)? else { return Ok(CatalogAnswer::NoSuchBucket) };
+pub(super) fn delete_bucket(connection: &Connection, now: WallTime, name: &Bucket) -> Result<Answer> {
+    let Some(bucket) = read::bucket(connection, name)? else { return Ok(Answer::NoSuchBucket) };
     let has_objects = connection.prepare_cached("SELECT 1 FROM listed WHERE bucket = ?1")?.exists([bucket.id])?;
     if has_objects || *name == Bucket::objects() {
-        return Ok(CatalogAnswer::BucketNotEmpty);
+        return Ok(Answer::Bucket(BucketAnswer::NotEmpty));
     }
     // Delete the oldest version of a key first, so that no older version becomes current again.
     let mut select = connection.prepare_cached(
@@ -98,7 +95,7 @@ pub(super) fn delete_bucket(connection: &Connection, now: WallTime, name: &Bucke
     })?;
     let versions: Vec<_> = rows.collect::<Result<_>>()?;
     if versions.iter().any(|(_, _, counts)| *counts) {
-        return Ok(CatalogAnswer::BucketNotEmpty);
+        return Ok(Answer::Bucket(BucketAnswer::NotEmpty));
     }
     let mut delete = connection.prepare_cached(
         "DELETE FROM removed WHERE bucket = ?1 AND key IN (SELECT key FROM removed WHERE bucket = ?1 LIMIT ?2)
@@ -114,7 +111,7 @@ pub(super) fn delete_bucket(connection: &Connection, now: WallTime, name: &Bucke
     }
     if cleared >= KEYS_CLEARED_AT_A_TIME {
         note(connection, BucketRow { floor, ..bucket })?;
-        return Ok(CatalogAnswer::BucketShrunk);
+        return Ok(Answer::Bucket(BucketAnswer::Shrunk));
     }
     super::uploads::end_all(connection, now, name)?;
     connection.prepare_cached("DELETE FROM bucket_creations WHERE bucket = ?1")?.execute([bucket.id])?;
@@ -126,13 +123,13 @@ pub(super) fn delete_bucket(connection: &Connection, now: WallTime, name: &Bucke
          SET last_bucket_deletion = max(coalesce(last_bucket_deletion, 0), ?1), floor = coalesce(max(floor, ?2), floor, ?2)",
         params![row::time(bucket.created.unwrap_or(now).max(now))?, floor.map(row::version).transpose()?],
     )?;
-    Ok(CatalogAnswer::BucketDeleted)
+    Ok(Answer::Bucket(BucketAnswer::Deleted))
 }
 
-pub(super) fn buckets(connection: &Connection) -> Result<CatalogAnswer> {
+pub(super) fn buckets(connection: &Connection) -> Result<Answer> {
     let mut select = connection.prepare_cached("SELECT name, old_versions FROM buckets ORDER BY name")?;
     let rows = select.query_map((), |row| Ok((value(row, 0)?, row::retention(row.get(1)?))))?;
-    rows.collect::<Result<_>>().map(CatalogAnswer::Buckets)
+    rows.collect::<Result<_>>().map(BucketAnswer::Listed).map(Answer::Bucket)
 }
 
 /// Returns the record of a bucket, if there is such a bucket.
@@ -143,9 +140,9 @@ pub(super) fn record(connection: &Connection, bucket: &Bucket) -> Result<Option<
 }
 
 /// Returns the records of all buckets, or of one.
-pub(super) fn describe(connection: &Connection, bucket: Option<&Bucket>) -> Result<CatalogAnswer> {
+pub(super) fn describe(connection: &Connection, bucket: Option<&Bucket>) -> Result<Answer> {
     if let Some(name) = bucket {
-        return Ok(CatalogAnswer::BucketRecords(record(connection, name)?.into_iter().collect()));
+        return Ok(Answer::Bucket(BucketAnswer::Records(record(connection, name)?.into_iter().collect())));
     }
     let mut select = connection.prepare_cached(
         "SELECT b.name, old_versions, created, mode, since, s.value FROM buckets b
@@ -156,5 +153,5 @@ pub(super) fn describe(connection: &Connection, bucket: Option<&Bucket>) -> Resu
         let record = BucketRecord::new(value(row, 0)?, row::retention(row.get(1)?), optional(row, 2)?);
         Ok(record.with_versioning(row::versioning(row, 3)?).with_lock(row::lock(row, 5)?))
     })?;
-    rows.collect::<Result<_>>().map(CatalogAnswer::BucketRecords)
+    rows.collect::<Result<_>>().map(BucketAnswer::Records).map(Answer::Bucket)
 }

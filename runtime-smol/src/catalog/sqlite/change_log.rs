@@ -1,10 +1,10 @@
 //! The subjects of the [change log](lode_core::catalog::changes). Writes run inside a transaction.
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::changes::{Change, ChangePage, ChangeRequest, Subject, Watched};
+use lode_core::catalog::changes::{Change, ChangePage, Subject, Watched};
 use lode_core::catalog::history::{self, Watch, at_once};
-use lode_core::catalog::runs::{BlobRange, voided};
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::interface::{Answer, ChangeLogRequest, Request, RunAnswer};
+use lode_core::catalog::runs::BlobRange;
 use rusqlite::{Connection, params};
 
 use super::at::{At, snapshot};
@@ -29,8 +29,10 @@ const LIST_MARKED: &str = "
     ORDER BY subject LIMIT ?2";
 
 /// Runs the request with `now` as the catalog's time, and marks what it has changed. A write must be inside a transaction.
-pub(super) fn carry_out(connection: &Connection, now: WallTime, request: &CatalogRequest) -> Result<CatalogAnswer> {
-    let ((request, cause), mut at) = (history::unwrapped(request), At { connection, now });
+pub(super) fn carry_out(connection: &Connection, now: WallTime, request: &Request) -> Result<Answer> {
+    let cause = request.cause();
+    let request = request.without_cause();
+    let mut at = At { connection, now };
     if history::is_meant(request) {
         let _same_state = snapshot(connection)?;
         return at_once(history::answer(&mut at, now, request));
@@ -45,15 +47,15 @@ pub(super) fn carry_out(connection: &Connection, now: WallTime, request: &Catalo
     at_once(watch.end(&mut at, answer))
 }
 
-fn carry_out_and_mark(connection: &Connection, now: WallTime, request: &CatalogRequest) -> Result<CatalogAnswer> {
-    let Some(watched) = Watched::of(request) else { return carry_out_unmarked(connection, now, request) };
+fn carry_out_and_mark(connection: &Connection, now: WallTime, request: &Request) -> Result<Answer> {
+    let Some(watched) = Watched::new(request) else { return carry_out_unmarked(connection, now, request) };
     let before = watched.bucket_to_read().map(|name| bucket::record(connection, name)).transpose()?.flatten();
     let removed = match watched.version_to_read() {
         Some((path, version)) => read::found(connection, path, Some(version))?.map(|found| found.record),
         None => None,
     };
     let answer = carry_out_unmarked(connection, now, request)?;
-    for subject in watched.subjects(before.as_ref(), removed.as_ref(), &answer) {
+    for subject in watched.changed_subjects(before.as_ref(), removed.as_ref(), &answer) {
         mark(connection, now, &subject)?;
     }
     Ok(answer)
@@ -64,9 +66,9 @@ pub(super) fn mark(connection: &Connection, now: WallTime, subject: &Subject) ->
 }
 
 /// Marks the ranges of void blobs that the catalog does not have yet.
-pub(super) fn void(connection: &Connection, now: WallTime, ranges: &[BlobRange]) -> Result<CatalogAnswer> {
+pub(super) fn void(connection: &Connection, now: WallTime, ranges: &[BlobRange]) -> Result<Answer> {
     if super::identity::is_stale(connection)? {
-        return Ok(voided(now, None));
+        return Ok(Answer::Run(RunAnswer::voided(now, None)));
     }
     let mut add = connection.prepare_cached("INSERT INTO changes VALUES (?1, ?2, 1) ON CONFLICT DO NOTHING")?;
     let mut read = connection.prepare_cached("SELECT revision FROM changes WHERE subject = ?1")?;
@@ -75,41 +77,40 @@ pub(super) fn void(connection: &Connection, now: WallTime, ranges: &[BlobRange])
         add.execute(params![subject, row::time(now)?])?;
         read.query_row([subject], |found| row::value(found, 0))
     });
-    Ok(voided(now, Some(revisions.collect::<Result<_>>()?)))
+    Ok(Answer::Run(RunAnswer::voided(now, Some(revisions.collect::<Result<_>>()?))))
 }
 
-pub(super) fn answer(connection: &Connection, now: WallTime, request: &ChangeRequest) -> Result<CatalogAnswer> {
+pub(super) fn answer(connection: &Connection, request: &ChangeLogRequest) -> Result<Answer> {
     let (statement, changes) = match request {
-        ChangeRequest::Unmarked(request) => return carry_out_unmarked(connection, now, request),
-        ChangeRequest::List { only_marked, after, limit } => {
+        ChangeLogRequest::List { only_marked, after, limit } => {
             let after = after.as_ref().map(ToString::to_string).unwrap_or_default();
             return list(connection, if *only_marked { LIST_MARKED } else { LIST }, &after, *limit);
         }
-        ChangeRequest::Logged(changes) => {
+        ChangeLogRequest::Logged(changes) => {
             ("UPDATE changes SET is_marked = 0 WHERE subject = ?1 AND revision = ?2 AND is_marked", changes)
         }
-        ChangeRequest::Forget(changes) => ("DELETE FROM changes WHERE subject = ?1 AND revision = ?2", changes),
-        ChangeRequest::Adopt(changes) => {
+        ChangeLogRequest::Forget(changes) => ("DELETE FROM changes WHERE subject = ?1 AND revision = ?2", changes),
+        ChangeLogRequest::Adopt(changes) => {
             let mut adopt = connection.prepare_cached(ADOPT)?;
             for Change { subject, revision } in changes {
                 adopt.execute(params![subject.to_string(), row::number(*revision)?, subject.is_setting()])?;
             }
-            return Ok(CatalogAnswer::Done);
+            return Ok(Answer::Done);
         }
     };
     let mut statement = connection.prepare_cached(statement)?;
     for Change { subject, revision } in changes {
         statement.execute(params![subject.to_string(), row::number(*revision)?])?;
     }
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
-fn list(connection: &Connection, select: &str, after: &str, limit: usize) -> Result<CatalogAnswer> {
+fn list(connection: &Connection, select: &str, after: &str, limit: usize) -> Result<Answer> {
     let mut select = connection.prepare_cached(select)?;
     let rows = select.query_map(params![after, row::limit(limit)], |found| {
         Ok(Change { subject: row::value(found, 0)?, revision: row::value(found, 1)? })
     })?;
     let changes = rows.collect::<Result<_>>()?;
     let mut partial = connection.prepare_cached("SELECT 1 FROM catalog_state WHERE is_stale OR may_lack_objects")?;
-    Ok(CatalogAnswer::Changes(ChangePage { changes, is_partial: partial.exists(())? }))
+    Ok(Answer::ChangeLog(ChangePage { changes, is_partial: partial.exists(())? }))
 }

@@ -4,12 +4,13 @@
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::clearing::{Budget, Queue, Status, Step, Tables, clear_at_once};
+use lode_core::catalog::clearing::{Budget, Queue, Status, Step, Tables, remove_due_at_once};
 use lode_core::catalog::history::removal_by_limit;
+use lode_core::catalog::interface::Answer;
 use lode_core::catalog::uploads::single::is_single;
 use lode_core::catalog::uploads::table::range_of_parts;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload};
-use lode_core::catalog::{CatalogAnswer, State, VersionRecord};
+use lode_core::catalog::{State, VersionRecord};
 use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Version};
 use lode_core::s3::call::UploadId;
 use rusqlite::{Connection, OptionalExtension as _, Params, params};
@@ -55,9 +56,9 @@ pub(super) fn suspect(connection: &Connection, upload: &UploadId) -> Result<()> 
 }
 
 /// Says whether the catalog may lack objects that need parts of uploads.
-pub(super) fn set_may_lack_objects(connection: &Connection, hold: bool) -> Result<CatalogAnswer> {
+pub(super) fn set_may_lack_objects(connection: &Connection, hold: bool) -> Result<Answer> {
     connection.execute("UPDATE catalog_state SET may_lack_objects = ?1", [hold])?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// Notes single uploads that a write has begun, and removes the notes of those that it has finished.
@@ -114,13 +115,8 @@ pub(super) fn is_part_of_the_dead(connection: &Connection, path: &ObjectPath) ->
 }
 
 /// Removes about `limit` versions that are to go. The parts of uploads that are found dead stay for `parts_after`.
-pub(super) fn clear(
-    connection: &Connection,
-    now: WallTime,
-    limit: usize,
-    parts_after: Duration,
-) -> Result<CatalogAnswer> {
-    clear_at_once(&mut At { connection, now }, now, limit, parts_after)
+pub(super) fn clear(connection: &Connection, now: WallTime, limit: usize, parts_after: Duration) -> Result<Answer> {
+    remove_due_at_once(&mut At { connection, now }, now, limit, parts_after)
 }
 
 impl At<'_> {

@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 
 use lode_core::base::address::ServerAddress;
 use lode_core::base::time::WallTime;
+use lode_core::catalog::VersionRules;
 use lode_core::catalog::changes::Subject;
 use lode_core::catalog::history::{Readers, Watch, at_once};
+use lode_core::catalog::interface::{Answer, Commit, Request, VersionAnswer, VersionRequest};
 use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
-use lode_core::catalog::{
-    BlobOutcome, CatalogAnswer, CatalogRequest, Commit, Garbage, State, VersionRecord, Written, lock, origins,
-};
+use lode_core::catalog::{BlobOutcome, Garbage, State, VersionRecord, Written, lock, origins};
 use lode_core::object::origin::OriginId;
 use lode_core::object::{BlobId, Bucket, ObjectPath, Properties, Retention, Version};
 use lode_core::s3::kept::STORAGE_CLASS;
@@ -56,9 +56,9 @@ impl<'a> Commits<'a> {
     }
 
     /// Carries out a request that [is a commit](as_commit).
-    pub(super) fn add(&mut self, now: WallTime, request: &'a CatalogRequest) -> Result<CatalogAnswer> {
+    pub(super) fn add(&mut self, now: WallTime, request: &'a Request) -> Result<Answer> {
         let Some(commit) = as_commit(request) else { unreachable!("the request is a commit") };
-        let marks = matches!(request, CatalogRequest::CommitMarker(_));
+        let marks = matches!(request, Request::Version(VersionRequest::CommitMarker(_)));
         let Some(readers) = self.readers.take() else { return self.write((now, now), commit, marks) };
         let mut at = At { connection: self.connection, now };
         let watch = at_once(Watch::begin(&mut at, now, &readers, request, None))?;
@@ -69,17 +69,15 @@ impl<'a> Commits<'a> {
     }
 
     /// With `marks`, a tombstone is written even if there is no object, provided that the bucket keeps versions.
-    fn write(
-        &mut self,
-        (now, earliest): (WallTime, WallTime),
-        commit: &'a Commit,
-        marks: bool,
-    ) -> Result<CatalogAnswer> {
+    fn write(&mut self, (now, earliest): (WallTime, WallTime), commit: &'a Commit, marks: bool) -> Result<Answer> {
         let connection = self.connection;
-        let Some(bucket) = self.bucket.filter(|found| write::is_meant_for(commit, found.created)) else {
+        let Some(bucket) = self.bucket.filter(|found| write::is_for_bucket(commit, found.created)) else {
             let blob = read::outcome_of_upload(connection, commit.blob)?;
             let nothing = Before { bucket: None, last: None, current: None, blob };
-            return Ok(write::decide(commit, nothing).err().unwrap_or(NotWritten::NoSuchBucket).into());
+            return Ok(write::decide_version(VersionRules::default(), commit, false, nothing)
+                .err()
+                .unwrap_or(NotWritten::NoSuchBucket)
+                .into());
         };
         let (current, blob, last_removed) = history(connection, bucket, commit)?;
         let last_current = current.as_ref().map(|record| record.version);
@@ -91,18 +89,18 @@ impl<'a> Commits<'a> {
         };
         let origin = commit.origin();
         let rules = bucket.rules().for_origin(origin.as_ref());
-        let version = match write::decide_by(rules, commit, marks, before) {
+        let version = match write::decide_version(rules, commit, marks, before) {
             Ok(version) => version,
             Err(why) => return Ok(why.into()),
         };
         if let Some(origin) = &origin
             && at_once(origins::is_taken(&mut At { connection, now }, now, &commit.path, origin, rules))?
         {
-            return Ok(CatalogAnswer::PreconditionFailed);
+            return Ok(Answer::PreconditionFailed);
         }
         let needed = NeededUpload::of(&commit.path, &commit.state);
         if !clearing::are_met(connection, &needed)? {
-            return Ok(CatalogAnswer::NoSuchUpload);
+            return Ok(Answer::NoSuchUpload);
         }
         clearing::note_unfinished(connection, &needed)?;
         let state = lock::with_default(commit.state.marked(rules.mark()), bucket.lock).into_owned();
@@ -123,10 +121,10 @@ impl<'a> Commits<'a> {
         if last_current.is_some() {
             garbage.extend(fall_to(connection, now, bucket, &commit.path)?);
         }
-        if let Some(progress) = Progress::of(commit, version, rules) {
+        if let Some(progress) = Progress::for_commit(commit, version, rules) {
             uploads::advance(connection, written, commit, &progress)?;
         }
-        Ok(CatalogAnswer::Written(Written { version, written: Some(written), garbage }))
+        Ok(Answer::Version(VersionAnswer::Written(Written { version, written: Some(written), garbage })))
     }
 }
 
@@ -147,8 +145,8 @@ impl<'a> Totals<'a> {
     }
 }
 
-pub(super) const fn as_commit(request: &CatalogRequest) -> Option<&Commit> {
-    if let CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit) = request {
+pub(super) const fn as_commit(request: &Request) -> Option<&Commit> {
+    if let Request::Version(VersionRequest::Commit(commit) | VersionRequest::CommitMarker(commit)) = request {
         Some(commit)
     } else {
         None
@@ -156,12 +154,7 @@ pub(super) const fn as_commit(request: &CatalogRequest) -> Option<&Commit> {
 }
 
 /// A single one of [`Commits`].
-pub(super) fn commit(
-    connection: &Connection,
-    now: WallTime,
-    bucket: &Bucket,
-    request: &CatalogRequest,
-) -> Result<CatalogAnswer> {
+pub(super) fn commit(connection: &Connection, now: WallTime, bucket: &Bucket, request: &Request) -> Result<Answer> {
     let mut commits = Commits::begin(connection, now, bucket)?;
     let answer = commits.add(now, request)?;
     commits.finish().map(|()| answer)
@@ -172,8 +165,10 @@ pub(super) fn remove_version(
     now: WallTime,
     path: &ObjectPath,
     version: Version,
-) -> Result<CatalogAnswer> {
-    let Some(bucket) = read::bucket(connection, &path.bucket)? else { return Ok(CatalogAnswer::Removed(None)) };
+) -> Result<Answer> {
+    let Some(bucket) = read::bucket(connection, &path.bucket)? else {
+        return Ok(Answer::Version(VersionAnswer::Removed(None)));
+    };
     let garbage = becomes_garbage(connection, now, bucket, path, version)?;
     if garbage.is_some() {
         let mut insert = connection.prepare_cached(
@@ -184,7 +179,7 @@ pub(super) fn remove_version(
         let current = read::current(connection, bucket, &path.key)?;
         list(connection, bucket, path, current.as_ref())?;
     }
-    Ok(CatalogAnswer::Removed(garbage))
+    Ok(Answer::Version(VersionAnswer::Removed(garbage)))
 }
 
 /// The current version of the key, what has become of the blob, and the highest version number of the key that was removed for good.
@@ -297,15 +292,15 @@ pub(super) fn renumber(
     path: &ObjectPath,
     version: Version,
     number: Version,
-) -> Result<CatalogAnswer> {
-    let Some(bucket) = read::bucket(connection, &path.bucket)? else { return Ok(CatalogAnswer::Done) };
+) -> Result<Answer> {
+    let Some(bucket) = read::bucket(connection, &path.bucket)? else { return Ok(Answer::Done) };
     connection.execute(
         "UPDATE OR IGNORE versions SET version = ?4 WHERE bucket = ?1 AND key = ?2 AND version = ?3",
         params![bucket.id, path.key.as_str(), row::version(version)?, row::version(number)?],
     )?;
     let current = read::current(connection, bucket, &path.key)?;
     list(connection, bucket, path, current.as_ref())?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// Removes the versions that exceed the bucket's retention, latest first.

@@ -9,7 +9,8 @@ use std::time::Duration;
 use lode_core::base::address::ServerAddress;
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
-use lode_core::catalog::{CatalogAnswer, NotedCopies};
+use lode_core::catalog::NotedCopies;
+use lode_core::catalog::interface::{Answer, BlobAnswer};
 use lode_core::object::BlobId;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
@@ -32,7 +33,7 @@ pub(super) fn note_holders(
     blob: BlobId,
     held: &[ServerAddress],
     gone: &[ServerAddress],
-) -> Result<CatalogAnswer> {
+) -> Result<Answer> {
     if let Some(before) = of_kept(connection, blob)? {
         let mut after = before.clone();
         after.note(held, gone);
@@ -41,7 +42,7 @@ pub(super) fn note_holders(
         let after: Holders = before.iter().chain(held).filter(|holder| !gone.contains(holder)).cloned().collect();
         note_garbage(connection, blob, &before, &after)?;
     }
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 pub(super) fn retire(
@@ -50,10 +51,10 @@ pub(super) fn retire(
     by: Incarnation,
     server: &ServerAddress,
     keep: &[ServerAddress],
-) -> Result<CatalogAnswer> {
-    let Some(before) = of_kept(connection, blob)? else { return Ok(CatalogAnswer::Retired(false)) };
+) -> Result<Answer> {
+    let Some(before) = of_kept(connection, blob)? else { return Ok(Answer::Blob(BlobAnswer::Retired(false))) };
     if claimant(connection, blob)?.is_none_or(|(claimant, _)| claimant != by) {
-        return Ok(CatalogAnswer::Retired(false));
+        return Ok(Answer::Blob(BlobAnswer::Retired(false)));
     }
     let mut after = before.clone();
     let others_count = keep.iter().all(|other| other != server && before.holders.contains(other));
@@ -61,10 +62,10 @@ pub(super) fn retire(
         after.retired.insert(server.clone());
     }
     note_kept(connection, blob, &before, &after)?;
-    Ok(CatalogAnswer::Retired(after.retired.contains(server)))
+    Ok(Answer::Blob(BlobAnswer::Retired(after.retired.contains(server))))
 }
 
-pub(super) fn note_removed(connection: &Connection, server: &ServerAddress, blobs: &[BlobId]) -> Result<CatalogAnswer> {
+pub(super) fn note_removed(connection: &Connection, server: &ServerAddress, blobs: &[BlobId]) -> Result<Answer> {
     let mut update = connection.prepare_cached(
         "UPDATE garbage SET holders = trim(replace(concat(' ', holders, ' '), ?2, ' '))
          WHERE blob = ?1 AND instr(concat(' ', holders, ' '), ?2)",
@@ -76,7 +77,7 @@ pub(super) fn note_removed(connection: &Connection, server: &ServerAddress, blob
         }
     }
     ranges.into_values().try_for_each(|blob| held::prune(connection, server, blob))?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// Claims the repair of a blob for a while, unless another run has the claim.
@@ -86,16 +87,16 @@ pub(super) fn claim(
     blob: BlobId,
     by: Incarnation,
     ttl: Duration,
-) -> Result<CatalogAnswer> {
-    let Some(copies) = of_kept(connection, blob)? else { return Ok(CatalogAnswer::Claimed(None)) };
+) -> Result<Answer> {
+    let Some(copies) = of_kept(connection, blob)? else { return Ok(Answer::Blob(BlobAnswer::Claimed(None))) };
     if claimant(connection, blob)?.is_some_and(|(claimant, until)| claimant != by && until > now) {
-        return Ok(CatalogAnswer::Claimed(None));
+        return Ok(Answer::Blob(BlobAnswer::Claimed(None)));
     }
     let mut insert =
         connection.prepare_cached("INSERT OR REPLACE INTO claims (blob, by, until) VALUES (?1, ?2, ?3)")?;
     insert.execute(params![blob.to_bytes(), by.number().cast_signed(), row::time(now + ttl)?])?;
     let [holders, retired] = [copies.holders, copies.retired].map(|servers| servers.into_iter().collect());
-    Ok(CatalogAnswer::Claimed(Some(NotedCopies { holders, retired })))
+    Ok(Answer::Blob(BlobAnswer::Claimed(Some(NotedCopies { holders, retired }))))
 }
 
 /// Returns the last claimant that has not released the blob, and the time until which others must leave it alone.
@@ -107,10 +108,10 @@ fn claimant(connection: &Connection, blob: BlobId) -> Result<Option<(Incarnation
     held.optional()
 }
 
-pub(super) fn release(connection: &Connection, blob: BlobId, by: Incarnation) -> Result<CatalogAnswer> {
+pub(super) fn release(connection: &Connection, blob: BlobId, by: Incarnation) -> Result<Answer> {
     let mut delete = connection.prepare_cached("DELETE FROM claims WHERE blob = ?1 AND by = ?2")?;
     delete.execute(params![blob.to_bytes(), by.number().cast_signed()])?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 pub(super) fn of_kept(connection: &Connection, blob: BlobId) -> Result<Option<Copies>> {

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{Answer, Request};
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 
 use super::change_log::carry_out;
@@ -177,7 +178,7 @@ impl Export {
     }
 
     /// Answers a request that changes nothing.
-    pub(in crate::catalog) fn ask(&self, request: &CatalogRequest) -> Result<CatalogAnswer, CatalogFailure> {
+    pub(in crate::catalog) fn ask(&self, request: &Request) -> Result<Answer, CatalogFailure> {
         carry_out(&self.connection, time_of_day(), request).map_err(|error| unavailable(&error))
     }
 

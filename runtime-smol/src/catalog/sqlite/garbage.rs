@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
 use lode_core::base::time::WallTime;
-use lode_core::catalog::{BlobOutcome, CONDEMNED_FACTOR, CatalogAnswer, Garbage};
+use lode_core::catalog::interface::{Answer, BlobAnswer, GarbageAnswer};
+use lode_core::catalog::{BlobOutcome, CONDEMNED_FACTOR, Garbage};
 use lode_core::object::{BlobId, Version};
 use rusqlite::{Connection, params};
 
@@ -20,9 +21,9 @@ pub(super) fn settle(
     now: WallTime,
     blobs: &[BlobId],
     held_on: Option<&ServerAddress>,
-) -> Result<CatalogAnswer> {
+) -> Result<Answer> {
     let settled = blobs.iter().map(|blob| Ok((*blob, settle_one(connection, now, *blob, held_on)?)));
-    settled.collect::<Result<_>>().map(CatalogAnswer::Settled)
+    settled.collect::<Result<_>>().map(BlobAnswer::Settled).map(Answer::Blob)
 }
 
 fn settle_one(
@@ -60,14 +61,9 @@ pub(super) fn insert(
     insert.execute(params![blob.to_bytes(), was, row::time(now)?, row::holders(holders)]).map(drop)
 }
 
-pub(super) fn forget(
-    connection: &Connection,
-    now: WallTime,
-    garbage_age: Duration,
-    limit: usize,
-) -> Result<CatalogAnswer> {
+pub(super) fn forget(connection: &Connection, now: WallTime, garbage_age: Duration, limit: usize) -> Result<Answer> {
     let before = |age: Duration| now.as_millis().checked_sub(u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
-    let Some(until) = before(garbage_age) else { return Ok(CatalogAnswer::Forgotten(0)) };
+    let Some(until) = before(garbage_age) else { return Ok(Answer::Garbage(GarbageAnswer::Forgotten(0))) };
     let condemned_until = before(garbage_age.saturating_mul(CONDEMNED_FACTOR)).map_or(Ok(-1), row::number)?;
     let mut delete = connection.prepare_cached(
         "DELETE FROM garbage WHERE blob IN (
@@ -87,7 +83,7 @@ pub(super) fn forget(
     for ((_, was_condemned), blob) in latest {
         note_last(connection, if was_condemned { "forgotten" } else { "forgotten_versions" }, blob)?;
     }
-    Ok(CatalogAnswer::Forgotten(forgotten.len()))
+    Ok(Answer::Garbage(GarbageAnswer::Forgotten(forgotten.len())))
 }
 
 /// Records the blob in this table, unless a later blob of the same uploader is recorded there.
@@ -100,7 +96,7 @@ pub(super) fn note_last(connection: &Connection, table: &str, blob: BlobId) -> R
 }
 
 /// A page of the garbage that still has recorded copies.
-pub(super) fn page(connection: &Connection, after: Option<BlobId>, limit: usize) -> Result<CatalogAnswer> {
+pub(super) fn page(connection: &Connection, after: Option<BlobId>, limit: usize) -> Result<Answer> {
     let mut select = connection.prepare_cached(
         "SELECT blob, holders FROM garbage INDEXED BY garbage_with_copies
          WHERE holders <> '' AND blob > ?1 ORDER BY blob LIMIT ?2",
@@ -109,5 +105,5 @@ pub(super) fn page(connection: &Connection, after: Option<BlobId>, limit: usize)
         let holders: Holders = row::value(row, 1)?;
         Ok(Garbage { blob: row::value(row, 0)?, holders: holders.into_iter().collect() })
     })?;
-    rows.collect::<Result<_>>().map(CatalogAnswer::Garbage)
+    rows.collect::<Result<_>>().map(GarbageAnswer::Listed).map(Answer::Garbage)
 }

@@ -7,7 +7,8 @@
 //! A row stays until the last copy in it is noted as gone, so a commit that makes garbage need not look at the index.
 
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::{CatalogAnswer, HeldBlob};
+use lode_core::catalog::HeldBlob;
+use lode_core::catalog::interface::{Answer, BlobAnswer};
 use lode_core::object::{BlobId, ObjectPath};
 use lode_core::redundancy::erasure::Holder;
 use rusqlite::{Connection, Row, params};
@@ -92,14 +93,15 @@ pub(super) fn page(
     on: Option<&ServerAddress>,
     after: Option<BlobId>,
     limit: usize,
-) -> Result<CatalogAnswer> {
+) -> Result<Answer> {
     let Some(server) = on.map(ServerAddress::as_str) else {
         let mut select = connection.prepare_cached(select_blobs!("blob > ?1"))?;
         return select
             .query_map([row::behind(after)], held_blob)?
             .take(limit)
             .collect::<Result<_>>()
-            .map(CatalogAnswer::Blobs);
+            .map(BlobAnswer::Listed)
+            .map(Answer::Blob);
     };
     let mut ranges =
         connection.prepare_cached("SELECT first FROM held_ranges WHERE server = ?1 AND first >= ?2 ORDER BY first")?;
@@ -116,7 +118,7 @@ pub(super) fn page(
             page.push(held?);
         }
     }
-    Ok(CatalogAnswer::Blobs(page))
+    Ok(Answer::Blob(BlobAnswer::Listed(page)))
 }
 
 pub(super) fn held_blob(row: &Row<'_>) -> Result<HeldBlob> {

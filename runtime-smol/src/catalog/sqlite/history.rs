@@ -8,8 +8,9 @@ use lode_core::catalog::changes::Subject;
 use lode_core::catalog::history::{
     BucketId, Clocks, EventQuery, Kept, KeptQuery, Keys, Neighbours, Readers, Row, Tables, Usage, at_once,
 };
+use lode_core::catalog::interface::{Answer, Request};
 use lode_core::catalog::listing::Scan;
-use lode_core::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, State, VersionRecord};
+use lode_core::catalog::{BucketSettings, HeldBlob, State, VersionRecord};
 use lode_core::object::event::{Cause, Event, EventKind, Source};
 use lode_core::object::origin::{Origin, OriginId};
 use lode_core::object::{Bucket, BucketSize, Key, ObjectPath, Version};
@@ -111,7 +112,7 @@ impl At<'_> {
 }
 
 impl Tables for At<'_> {
-    async fn ask(&mut self, request: &CatalogRequest) -> Result<CatalogAnswer> {
+    async fn ask(&mut self, request: &Request) -> Result<Answer> {
         request::carry_out_unmarked(self.connection, self.now, request)
     }
 

@@ -3,9 +3,10 @@
 
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
-use lode_core::catalog::records::note_former_id;
+use lode_core::catalog::BlobOutcome;
+use lode_core::catalog::interface::{Answer, RecoveryAnswer, ServerAnswer};
+use lode_core::catalog::records::add_former_id;
 use lode_core::catalog::stale::{CatalogId, CatalogStatus, HeldVersion};
-use lode_core::catalog::{BlobOutcome, CatalogAnswer};
 use lode_core::object::BlobId;
 use rusqlite::{Connection, params};
 
@@ -14,11 +15,7 @@ use super::{read, records, row};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
-pub(super) fn compare(
-    connection: &Connection,
-    catalog: Option<CatalogId>,
-    commits: &[BlobId],
-) -> Result<CatalogAnswer> {
+pub(super) fn compare(connection: &Connection, catalog: Option<CatalogId>, commits: &[BlobId]) -> Result<Answer> {
     let status = standing(connection)?;
     let commits = if catalog == Some(status.id) { commits } else { &[] };
     compared(connection, status, || {
@@ -28,7 +25,7 @@ pub(super) fn compare(
     })
 }
 
-pub(super) fn compare_versions(connection: &Connection, versions: &[HeldVersion]) -> Result<CatalogAnswer> {
+pub(super) fn compare_versions(connection: &Connection, versions: &[HeldVersion]) -> Result<Answer> {
     compared(connection, standing(connection)?, || {
         let lacks = |held: &HeldVersion| -> Result<bool> {
             Ok(lacks(connection, held)? && !is_part_of_the_dead(connection, &held.path)?)
@@ -38,28 +35,28 @@ pub(super) fn compare_versions(connection: &Connection, versions: &[HeldVersion]
     })
 }
 
-pub(super) fn renew(connection: &Connection, now: WallTime, id: CatalogId) -> Result<CatalogAnswer> {
+pub(super) fn renew(connection: &Connection, now: WallTime, id: CatalogId) -> Result<Answer> {
     let former = standing(connection)?.id;
     connection.execute("UPDATE catalog_state SET id = ?1, is_stale = 0", [id.number().cast_signed()])?;
-    records::run(connection, now, note_former_id(former))
+    records::run(connection, now, add_former_id(former))
 }
 
 /// Records that the blobs of this uploader belong to this catalog, and returns all uploaders. Part of a transaction.
-pub(super) fn register(connection: &Connection, uploader: Incarnation) -> Result<CatalogAnswer> {
+pub(super) fn register(connection: &Connection, uploader: Incarnation) -> Result<Answer> {
     let mut insert =
         connection.prepare_cached("INSERT INTO uploaders (uploader) VALUES (?1) ON CONFLICT DO NOTHING")?;
     insert.execute([uploader.number().cast_signed()])?;
     uploaders(connection)
 }
 
-pub(super) fn uploaders(connection: &Connection) -> Result<CatalogAnswer> {
+pub(super) fn uploaders(connection: &Connection) -> Result<Answer> {
     let mut select = connection.prepare_cached("SELECT uploader FROM uploaders")?;
     let numbers = select.query_map((), |row| row.get::<_, i64>(0))?;
     let mut uploaders: Vec<Incarnation> =
         numbers.map(|number| Ok(Incarnation::new(number?.cast_unsigned()))).collect::<Result<_>>()?;
     // SQLite sorts them as signed numbers.
     uploaders.sort_unstable();
-    Ok(CatalogAnswer::Uploaders(uploaders))
+    Ok(Answer::Server(ServerAnswer::Uploaders(uploaders)))
 }
 
 /// Whether the catalog is known to lack something.
@@ -78,12 +75,12 @@ fn compared(
     connection: &Connection,
     before: CatalogStatus,
     lacks_one: impl FnOnce() -> Result<bool>,
-) -> Result<CatalogAnswer> {
+) -> Result<Answer> {
     let is_stale = before.is_stale || lacks_one()?;
     if is_stale && !before.is_stale {
         connection.execute("UPDATE catalog_state SET is_stale = 1", ())?;
     }
-    Ok(CatalogAnswer::Compared(CatalogStatus { is_stale, ..before }))
+    Ok(Answer::Recovery(RecoveryAnswer::Compared(CatalogStatus { is_stale, ..before })))
 }
 
 /// Whether the blob belongs or belonged to a version, as far as the catalog remembers.

@@ -1,9 +1,10 @@
 //! Turns at carrying out lifecycle rules, and the removal of hidden versions.
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::Answer;
 use lode_core::catalog::records::take_lifecycle_turn;
 use lode_core::catalog::removal::Remover;
-use lode_core::catalog::{CatalogAnswer, LifecycleRequest, LifecycleTurn};
+use lode_core::catalog::{LifecycleRequest, LifecycleTurn};
 use lode_core::object::Bucket;
 use lode_core::s3::call::BucketSetting;
 use rusqlite::Connection;
@@ -14,12 +15,12 @@ use super::{locks, records};
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
 /// Part of a transaction.
-pub(super) fn answer(connection: &Connection, now: WallTime, request: &LifecycleRequest) -> Result<CatalogAnswer> {
+pub(super) fn answer(connection: &Connection, now: WallTime, request: &LifecycleRequest) -> Result<Answer> {
     match request {
         LifecycleRequest::TakeTurn { by, lasting } => {
             let granted = records::run(connection, now, take_lifecycle_turn(*by, *lasting))?;
             let turn = granted.map(|now| buckets(connection).map(|buckets| LifecycleTurn { now, buckets }));
-            turn.transpose().map(CatalogAnswer::LifecycleTurn)
+            turn.transpose().map(Answer::LifecycleTurn)
         }
         LifecycleRequest::RemoveHidden { path, version } => {
             locks::remove(connection, now, path, *version, Remover::Lifecycle)

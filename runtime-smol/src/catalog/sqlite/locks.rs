@@ -1,8 +1,9 @@
 //! Locks of versions: see [`lode_core::catalog::lock`]. Each function runs inside a transaction.
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::Answer;
 use lode_core::catalog::removal::{Facts, Remover};
-use lode_core::catalog::{CatalogAnswer, Found, LockChange, LockRequest, State, VersionRecord, VersionRules, lock};
+use lode_core::catalog::{Found, LockChange, LockRequest, State, VersionRecord, VersionRules, lock};
 use lode_core::object::{BlobId, ObjectPath, Properties, Version};
 use rusqlite::{Connection, params};
 
@@ -16,7 +17,7 @@ const MAY_LACK: &str = "SELECT 1 FROM catalog_state WHERE may_lack_objects";
 const LATER: &str = "SELECT 1 FROM versions WHERE bucket = ?1 AND key = ?2 AND version > ?3";
 const OBJECTS: &str = "SELECT 1 FROM versions WHERE bucket = ?1 AND key = ?2 AND version <= ?3 AND size IS NOT NULL";
 
-pub(super) fn answer(connection: &Connection, now: WallTime, request: &LockRequest) -> Result<CatalogAnswer> {
+pub(super) fn answer(connection: &Connection, now: WallTime, request: &LockRequest) -> Result<Answer> {
     match request {
         LockRequest::Change { path, version, change, bypasses } => {
             self::change(connection, now, path, *version, *change, *bypasses)
@@ -32,7 +33,7 @@ pub(super) fn remove(
     path: &ObjectPath,
     version: Version,
     by: Remover,
-) -> Result<CatalogAnswer> {
+) -> Result<Answer> {
     refusal(connection, now, path, version, by)?
         .map_or_else(|| commit::remove_version(connection, now, path, version), Ok)
 }
@@ -44,7 +45,7 @@ pub(super) fn refusal(
     path: &ObjectPath,
     version: Version,
     by: Remover,
-) -> Result<Option<CatalogAnswer>> {
+) -> Result<Option<Answer>> {
     let found = read::bucket(connection, &path.bucket)?.zip(read::found(connection, path, Some(version))?);
     let Some((bucket, Found { record, .. })) = found else { return Ok(None) };
     let exists =
@@ -69,10 +70,10 @@ fn change(
     version: Version,
     change: LockChange,
     bypasses: bool,
-) -> Result<CatalogAnswer> {
+) -> Result<Answer> {
     let found = read::found(connection, path, Some(version))?.map(|found| found.record);
-    let Some(mut record) = found else { return Ok(CatalogAnswer::NoSuchVersion) };
-    let State::Object(stored) = &mut record.state else { return Ok(CatalogAnswer::NoSuchVersion) };
+    let Some(mut record) = found else { return Ok(Answer::NoSuchVersion) };
+    let State::Object(stored) = &mut record.state else { return Ok(Answer::NoSuchVersion) };
     let properties = match change.apply(stored.metadata.properties(), record.written, now, bypasses) {
         Ok(properties) => properties,
         Err(refused) => return Ok(refused),
@@ -81,7 +82,7 @@ fn change(
     update.execute(params![record.blob.to_bytes(), row::properties(&properties)])?;
     stored.metadata = std::mem::take(&mut stored.metadata).with_properties(properties);
     added(connection, path, &record)?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// Makes sure that the note about a version goes with it, even if it was never locked.

@@ -3,11 +3,10 @@
 use std::ops::Bound;
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::{Answer, ListAnswer, VersionAnswer};
 use lode_core::catalog::listing::{ListQuery, Listed, Listing, Page, Scan, TaggedRow};
 use lode_core::catalog::origins::ObjectPage;
-use lode_core::catalog::{
-    BlobOutcome, BucketLock, BucketVersioning, CatalogAnswer, Found, VersionRecord, VersionRules,
-};
+use lode_core::catalog::{BlobOutcome, BucketLock, BucketVersioning, Found, VersionRecord, VersionRules};
 use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Retention, Version};
 use lode_core::s3::upload::storage_class_named;
 use rusqlite::types::Value;
@@ -113,10 +112,10 @@ pub(super) fn found(connection: &Connection, path: &ObjectPath, version: Option<
 }
 
 /// The current versions of these keys, all from the same state.
-pub(super) fn many(connection: &Connection, bucket: &Bucket, keys: &[Key]) -> Result<CatalogAnswer> {
+pub(super) fn many(connection: &Connection, bucket: &Bucket, keys: &[Key]) -> Result<Answer> {
     let transaction = connection.unchecked_transaction()?;
     let read = |key: &Key| found(&transaction, &ObjectPath { bucket: bucket.clone(), key: key.clone() }, None);
-    keys.iter().map(read).collect::<Result<_>>().map(CatalogAnswer::FoundMany)
+    keys.iter().map(read).collect::<Result<_>>().map(VersionAnswer::FoundMany).map(Answer::Version)
 }
 
 pub(super) fn versions(
@@ -124,7 +123,7 @@ pub(super) fn versions(
     path: &ObjectPath,
     before: Option<Version>,
     limit: usize,
-) -> Result<CatalogAnswer> {
+) -> Result<Answer> {
     let mut select = connection.prepare_cached(
         "SELECT version, blob, written, size, checksum, content_type, metadata, properties FROM versions
          WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND key = ?2 AND version <= ?3
@@ -133,7 +132,7 @@ pub(super) fn versions(
     let last = before.map_or(Ok(i64::MAX), |before| row::version(before).map(|before| before - 1))?;
     let rows =
         select.query_map(params![path.bucket.as_str(), path.key.as_str(), last, row::limit(limit)], row::record)?;
-    rows.collect::<Result<_>>().map(CatalogAnswer::Versions)
+    rows.collect::<Result<_>>().map(ListAnswer::VersionsOfKey).map(Answer::List)
 }
 
 /// A page of a listing.

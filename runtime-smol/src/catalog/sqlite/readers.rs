@@ -4,7 +4,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{Answer, Request};
 use rusqlite::{Connection, ErrorCode};
 use smol::lock::Semaphore;
 
@@ -36,7 +37,7 @@ impl Readers {
 
     /// Answers a short read-only request immediately. Returns `None` if the request is not short, if all connections
     /// are in use, or if another process has the catalog locked.
-    pub(super) fn ask_at_once(&self, request: &CatalogRequest) -> Option<Result<CatalogAnswer, CatalogFailure>> {
+    pub(super) fn ask_at_once(&self, request: &Request) -> Option<Result<Answer, CatalogFailure>> {
         let _permit = (way_of(request) == Way::AtOnce).then(|| self.permits.try_acquire()).flatten()?;
         match self.remembered.or_read(request, || self.read(request, Duration::ZERO)) {
             // The other process may take a while.
@@ -46,7 +47,7 @@ impl Readers {
     }
 
     /// Answers a read-only request.
-    pub(super) async fn ask(self: &Arc<Self>, request: CatalogRequest) -> Result<CatalogAnswer, CatalogFailure> {
+    pub(super) async fn ask(self: &Arc<Self>, request: Request) -> Result<Answer, CatalogFailure> {
         let permit = self.permits.acquire_arc().await;
         let readers = Arc::clone(self);
         smol::unblock(move || {
@@ -56,7 +57,7 @@ impl Readers {
         .await
     }
 
-    fn read(&self, request: &CatalogRequest, timeout: Duration) -> Result<CatalogAnswer, rusqlite::Error> {
+    fn read(&self, request: &Request, timeout: Duration) -> Result<Answer, rusqlite::Error> {
         let connection = match self.free().pop() {
             Some(connection) => connection,
             // The request that used this connection was aborted, so the pool is one short. Open a new connection.

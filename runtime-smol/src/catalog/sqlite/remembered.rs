@@ -5,7 +5,8 @@ use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use lode_core::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, Found};
+use lode_core::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request, VersionAnswer, VersionRequest};
+use lode_core::catalog::{BucketSettings, Found};
 use lode_core::object::{Bucket, ObjectPath};
 use lru::LruCache;
 
@@ -40,16 +41,11 @@ impl Remembered {
     }
 
     /// Answers from the cache, or calls `read` and caches its answer.
-    pub(super) fn or_read<E>(
-        &self,
-        request: &CatalogRequest,
-        read: impl FnOnce() -> Result<CatalogAnswer, E>,
-    ) -> Result<CatalogAnswer, E> {
+    pub(super) fn or_read<E>(&self, request: &Request, read: impl FnOnce() -> Result<Answer, E>) -> Result<Answer, E> {
         if !matches!(
             request,
-            CatalogRequest::Read { version: None, .. }
-                | CatalogRequest::DescribeBuckets { bucket: Some(_) }
-                | CatalogRequest::BucketConfiguration { .. }
+            Request::Version(VersionRequest::Read { version: None, .. })
+                | Request::Bucket(BucketRequest::Describe { bucket: Some(_) } | BucketRequest::Configuration { .. })
         ) {
             return read();
         }
@@ -71,32 +67,36 @@ impl Remembered {
 }
 
 impl Answers {
-    fn find(&mut self, now: Moment, request: &CatalogRequest) -> Option<CatalogAnswer> {
+    fn find(&mut self, now: Moment, request: &Request) -> Option<Answer> {
         if self.at != Some(now) {
             return None;
         }
-        if let CatalogRequest::Read { path, .. } = request {
-            return self.by_key.get(path).cloned().map(CatalogAnswer::Found);
+        if let Request::Version(VersionRequest::Read { path, .. }) = request {
+            return self.by_key.get(path).cloned().map(VersionAnswer::Found).map(Answer::Version);
         }
-        if let CatalogRequest::DescribeBuckets { bucket: Some(bucket) } = request {
+        if let Request::Bucket(BucketRequest::Describe { bucket: Some(bucket) }) = request {
             let records = self.by_bucket.get(bucket)?.iter().map(|settings| settings.record.clone());
-            return Some(CatalogAnswer::BucketRecords(records.collect()));
+            return Some(Answer::Bucket(BucketAnswer::Records(records.collect())));
         }
-        let CatalogRequest::BucketConfiguration { bucket } = request else { return None };
-        self.by_bucket.get(bucket).cloned().map(CatalogAnswer::BucketSettings)
+        let Request::Bucket(BucketRequest::Configuration { bucket }) = request else { return None };
+        self.by_bucket.get(bucket).cloned().map(BucketAnswer::Settings).map(Answer::Bucket)
     }
 
-    fn note(&mut self, now: Moment, request: &CatalogRequest, answer: &CatalogAnswer) {
+    fn note(&mut self, now: Moment, request: &Request, answer: &Answer) {
         if self.at != Some(now) {
             self.by_key.clear();
             self.by_bucket.clear();
             self.at = Some(now);
         }
-        if let (CatalogRequest::Read { path, .. }, CatalogAnswer::Found(found)) = (request, answer) {
+        if let (Request::Version(VersionRequest::Read { path, .. }), Answer::Version(VersionAnswer::Found(found))) =
+            (request, answer)
+        {
             self.by_key.put(path.clone(), found.clone());
         }
-        if let (CatalogRequest::BucketConfiguration { bucket }, CatalogAnswer::BucketSettings(settings)) =
-            (request, answer)
+        if let (
+            Request::Bucket(BucketRequest::Configuration { bucket }),
+            Answer::Bucket(BucketAnswer::Settings(settings)),
+        ) = (request, answer)
         {
             self.by_bucket.put(bucket.clone(), settings.clone());
         }

@@ -1,15 +1,16 @@
 //! Restores versions that a catalog has lost. Runs inside a transaction.
 
-use lode_core::catalog::{CatalogAnswer, HeldBlob};
+use lode_core::catalog::HeldBlob;
+use lode_core::catalog::interface::Answer;
 use rusqlite::Connection;
 
 use super::{clearing, commit, read};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
-pub(super) fn restore(connection: &Connection, versions: &[HeldBlob]) -> Result<CatalogAnswer> {
+pub(super) fn restore(connection: &Connection, versions: &[HeldBlob]) -> Result<Answer> {
     versions.iter().try_for_each(|held| restore_one(connection, held))?;
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// There is no need to record the key's highest version number: it is that of the current version or of the last

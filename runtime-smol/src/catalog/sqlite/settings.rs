@@ -1,6 +1,7 @@
 //! Settings of buckets.
 
-use lode_core::catalog::{BucketLock, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue};
+use lode_core::catalog::interface::{Answer, BucketAnswer};
+use lode_core::catalog::{BucketLock, BucketSettings, QUOTA, SettingName, SettingValue};
 use lode_core::object::Bucket;
 use lode_core::redundancy::erasure::Settings;
 use rusqlite::{Connection, params};
@@ -15,10 +16,10 @@ pub(super) fn set(
     bucket: &Bucket,
     name: &SettingName,
     value: Option<&SettingValue>,
-) -> Result<CatalogAnswer> {
-    let Some(found) = super::read::bucket(connection, bucket)? else { return Ok(CatalogAnswer::NoSuchBucket) };
+) -> Result<Answer> {
+    let Some(found) = super::read::bucket(connection, bucket)? else { return Ok(Answer::NoSuchBucket) };
     if BucketLock::is_setting(name) && !BucketLock::may_be_set(found.lock, value.is_none(), found.rules()) {
-        return Ok(CatalogAnswer::Locked);
+        return Ok(Answer::Locked);
     }
     match value {
         Some(value) => connection
@@ -28,15 +29,17 @@ pub(super) fn set(
             .prepare_cached("DELETE FROM bucket_settings WHERE bucket = ?1 AND name = ?2")?
             .execute(params![found.id, name.as_str()])?,
     };
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 /// Reads a bucket and its settings from the same state of the catalog, and its size if that is needed or it has a quota.
-pub(super) fn read(connection: &Connection, bucket: &Bucket, needs_size: bool) -> Result<CatalogAnswer> {
+pub(super) fn read(connection: &Connection, bucket: &Bucket, needs_size: bool) -> Result<Answer> {
     let transaction = connection.unchecked_transaction()?;
-    let Some(settings) = of_bucket(&transaction, bucket)? else { return Ok(CatalogAnswer::BucketSettings(None)) };
+    let Some(settings) = of_bucket(&transaction, bucket)? else {
+        return Ok(Answer::Bucket(BucketAnswer::Settings(None)));
+    };
     let size = (needs_size || settings.get(QUOTA).is_some()).then(|| sizes::of_bucket(&transaction, bucket));
-    Ok(CatalogAnswer::BucketSettings(Some(settings.with_size(size.transpose()?))))
+    Ok(Answer::Bucket(BucketAnswer::Settings(Some(settings.with_size(size.transpose()?)))))
 }
 
 pub(super) fn of_bucket(connection: &Connection, bucket: &Bucket) -> Result<Option<BucketSettings>> {

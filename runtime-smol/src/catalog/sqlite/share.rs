@@ -1,8 +1,9 @@
 //! Shares the blob of a version: see [`lode_core::catalog::share`]. Runs inside a transaction.
 
+use lode_core::catalog::interface::{Answer, Commit, VersionAnswer};
 use lode_core::catalog::share::{self, Before, Shared};
 use lode_core::catalog::write::NotWritten;
-use lode_core::catalog::{CatalogAnswer, Commit, State, Written};
+use lode_core::catalog::{State, Written};
 use lode_core::object::Version;
 use rusqlite::{Connection, params};
 
@@ -15,9 +16,9 @@ pub(super) fn share_blob(
     connection: &Connection,
     manifest: &Commit,
     version: Version,
-) -> Result<CatalogAnswer, rusqlite::Error> {
-    let (Some(path), State::Object(stored)) = (share::part_of(manifest), &manifest.state) else {
-        return Ok(CatalogAnswer::PreconditionFailed);
+) -> Result<Answer, rusqlite::Error> {
+    let (Some(path), State::Object(stored)) = (share::part_for(manifest), &manifest.state) else {
+        return Ok(Answer::PreconditionFailed);
     };
     let bucket = read::bucket(connection, &path.bucket)?;
     let before = Before {
@@ -26,7 +27,7 @@ pub(super) fn share_blob(
         has_bucket: bucket.is_some(),
         has_part: read::found(connection, &path, None)?.is_some(),
     };
-    let (Shared { source, part, .. }, bucket) = match (share::decide(manifest, before), bucket) {
+    let (Shared { source, part, .. }, bucket) = match (share::decide_sharing(manifest, before), bucket) {
         (Ok(shared), Some(bucket)) => (shared, bucket),
         (decided, _) => return Ok(decided.err().unwrap_or(NotWritten::NoSuchBucket).into()),
     };
@@ -48,5 +49,5 @@ pub(super) fn share_blob(
     connection
         .execute("UPDATE versions SET retired = ?2 WHERE blob = ?1", params![old, row::holders(&moved.retired)])?;
     commit::list(connection, bucket, &path, Some(&part))?;
-    Ok(CatalogAnswer::Written(Written { version, written: Some(source.written), garbage: Vec::new() }))
+    Ok(Answer::Version(VersionAnswer::Written(Written { version, written: Some(source.written), garbage: Vec::new() })))
 }

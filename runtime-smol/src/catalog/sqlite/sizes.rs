@@ -1,6 +1,6 @@
 //! How much each bucket holds. Triggers add the parts of open uploads.
 
-use lode_core::catalog::CatalogAnswer;
+use lode_core::catalog::interface::{Answer, BucketAnswer};
 use lode_core::object::{Bucket, BucketSize};
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 
@@ -22,7 +22,7 @@ pub(super) fn add(connection: &Connection, bucket: BucketRow, objects: i64, byte
 }
 
 /// The sizes of all buckets.
-pub(super) fn sizes(connection: &Connection) -> Result<CatalogAnswer> {
+pub(super) fn sizes(connection: &Connection) -> Result<Answer> {
     let mut select = connection.prepare_cached(
         "SELECT coalesce(s.objects, 0), coalesce(s.low, 0), coalesce(s.high, 0), b.name, q.value
          FROM buckets b LEFT JOIN bucket_sizes s ON s.bucket = b.id
@@ -32,7 +32,7 @@ pub(super) fn sizes(connection: &Connection) -> Result<CatalogAnswer> {
         let quota = row.get_ref(4)?.as_str_or_null()?;
         Ok((value::<Bucket>(row, 3)?, size(row)?.with_quota(quota)))
     })?;
-    rows.collect::<Result<_>>().map(|sizes| CatalogAnswer::BucketSizes(Some(sizes)))
+    rows.collect::<Result<_>>().map(|sizes| Answer::Bucket(BucketAnswer::Sizes(Some(sizes))))
 }
 
 /// The size of one bucket.

@@ -13,7 +13,10 @@ mod seals;
 use super::*;
 use lode_core::base::address::ServerAddress;
 use lode_core::base::checksum::Checksum;
-use lode_core::catalog::{Commit, State, Stored};
+use lode_core::catalog::interface::{
+    Answer, BlobRequest, Commit, GarbageRequest, Request, VersionAnswer, VersionRequest,
+};
+use lode_core::catalog::{State, Stored};
 use lode_core::http::conditions::Conditions;
 use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath, Version};
 use std::time::Duration;
@@ -31,8 +34,8 @@ fn open(path: &Path) -> SqliteCatalog {
     SqliteCatalog::open(path).unwrap()
 }
 
-fn ask(catalog: &SqliteCatalog, request: CatalogRequest) -> Result<CatalogAnswer, CatalogFailure> {
-    smol::block_on(catalog.ask(request))
+fn ask(catalog: &SqliteCatalog, request: Request) -> Result<Answer, CatalogFailure> {
+    smol::block_on(catalog.execute(request))
 }
 
 fn blob(number: u64) -> BlobId {
@@ -44,21 +47,28 @@ fn path(key: &str) -> ObjectPath {
 }
 
 /// A commit of an object of this size. It has 2,000 bytes of metadata, so that few writes fill a lot of space.
-fn commit(key: &str, number: u64, size_bytes: u64) -> CatalogRequest {
+fn commit(key: &str, number: u64, size_bytes: u64) -> Request {
     let mut metadata = Metadata::default();
     metadata.insert("note", &"x".repeat(2000)).unwrap();
     let state = State::Object(Stored { size_bytes, checksum: Checksum::new([1; 32]), content_type: None, metadata });
     let (holders, conditions) = (vec!["10.0.0.1:1".parse().unwrap()], Conditions::default());
-    CatalogRequest::Commit(Commit { path: path(key), blob: blob(number), state, holders, conditions })
+    Request::Version(VersionRequest::Commit(Commit {
+        path: path(key),
+        blob: blob(number),
+        state,
+        holders,
+        conditions,
+        options: Default::default(),
+    }))
 }
 
 fn is_there(catalog: &SqliteCatalog, key: &str) -> bool {
-    let read = CatalogRequest::Read { path: path(key), version: None };
-    matches!(ask(catalog, read), Ok(CatalogAnswer::Found(Some(_))))
+    let read = Request::Version(VersionRequest::Read { path: path(key), version: None });
+    matches!(ask(catalog, read), Ok(Answer::Version(VersionAnswer::Found(Some(_)))))
 }
 
-fn is_written(outcome: &Result<CatalogAnswer, CatalogFailure>) -> bool {
-    matches!(outcome, Ok(CatalogAnswer::Written(_)))
+fn is_written(outcome: &Result<Answer, CatalogFailure>) -> bool {
+    matches!(outcome, Ok(Answer::Version(VersionAnswer::Written(_))))
 }
 
 #[test]
@@ -67,7 +77,7 @@ fn what_is_wrong_with_one_write_harms_no_other() {
     let catalog = open(&folder.path().join("catalog"));
     let too_large = i64::MAX.cast_unsigned() + 1;
     let size = |number: u64| if number % 7 == 3 { too_large } else { number };
-    let asked = (0..100).map(|number| catalog.ask(commit(&number.to_string(), number, size(number))));
+    let asked = (0..100).map(|number| catalog.execute(commit(&number.to_string(), number, size(number))));
     let outcomes = smol::block_on(futures::future::join_all(asked));
     for (number, outcome) in (0..).zip(outcomes) {
         let is_sound = size(number) != too_large;
@@ -87,13 +97,13 @@ fn nothing_is_left_of_a_blob_that_is_forgotten() {
     let [one, two]: [ServerAddress; 2] = ["10.0.0.1:1", "10.0.0.2:1"].map(|server| server.parse().unwrap());
     for request in [
         commit("a", 0, 1),
-        CatalogRequest::NoteHolders { blob, held: vec![two.clone()], gone: vec![] },
-        CatalogRequest::ClaimRepair { blob, by, lasting },
-        CatalogRequest::Retire { blob, by, server: two.clone(), keep: vec![one.clone()] },
-        CatalogRequest::RemoveVersion { path: path("a"), version: Version::FIRST },
-        CatalogRequest::NoteRemoved { server: two, blobs: vec![blob] },
-        CatalogRequest::NoteRemoved { server: one, blobs: vec![blob] },
-        CatalogRequest::ForgetGarbage { garbage_age, limit: 1 },
+        Request::Blob(BlobRequest::NoteHolders { blob, held: vec![two.clone()], gone: vec![] }),
+        Request::Blob(BlobRequest::ClaimRepair { blob, by, lasting }),
+        Request::Blob(BlobRequest::Retire { blob, by, server: two.clone(), keep: vec![one.clone()] }),
+        Request::Version(VersionRequest::Remove { path: path("a"), version: Version::FIRST }),
+        Request::Garbage(GarbageRequest::NoteRemoved { server: two, blobs: vec![blob] }),
+        Request::Garbage(GarbageRequest::NoteRemoved { server: one, blobs: vec![blob] }),
+        Request::Garbage(GarbageRequest::Forget { garbage_age, limit: 1 }),
     ] {
         ask(&catalog, request).unwrap();
     }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::{CatalogAnswer, tombstones};
+use lode_core::catalog::interface::{Answer, GarbageAnswer};
+use lode_core::catalog::tombstones;
 use lode_core::object::{Bucket, ObjectPath, Version};
 use rusqlite::{Connection, OptionalExtension as _, params};
 
@@ -14,19 +15,14 @@ use super::{bucket, commit, identity};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
-pub(super) fn expire(
-    connection: &Connection,
-    now: WallTime,
-    paths: &[ObjectPath],
-    age: Duration,
-) -> Result<CatalogAnswer> {
-    let Some(cutoff) = tombstones::cutoff(now, age) else { return Ok(CatalogAnswer::Forgotten(0)) };
+pub(super) fn expire(connection: &Connection, now: WallTime, paths: &[ObjectPath], age: Duration) -> Result<Answer> {
+    let Some(cutoff) = tombstones::cutoff(now, age) else { return Ok(Answer::Garbage(GarbageAnswer::Forgotten(0))) };
     let mut due = BTreeMap::new();
     for path in paths.iter().filter(|path| tombstones::expire_in(&path.bucket)) {
         due.extend(find_due(connection, path, cutoff)?.map(|found| (path, found)));
     }
     if due.is_empty() || identity::is_stale(connection)? || may_be_needed(connection, cutoff)? {
-        return Ok(CatalogAnswer::Forgotten(0));
+        return Ok(Answer::Garbage(GarbageAnswer::Forgotten(0)));
     }
     let mut highest = BTreeMap::<&Bucket, (BucketRow, Version)>::new();
     let mut forget =
@@ -40,7 +36,7 @@ pub(super) fn expire(
     for (row, last) in highest.into_values() {
         bucket::note(connection, BucketRow { floor: Some(tombstones::raised_floor(row.floor, last)), ..row })?;
     }
-    Ok(CatalogAnswer::Forgotten(due.len()))
+    Ok(Answer::Garbage(GarbageAnswer::Forgotten(due.len())))
 }
 
 /// The bucket and the number of this key's tombstone, if that is its only version and is due.

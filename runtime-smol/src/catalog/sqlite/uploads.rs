@@ -1,11 +1,11 @@
 //! The table of multipart uploads. Triggers add their bytes to the sizes of buckets, and note those that have ended.
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::{Answer, Commit, ListAnswer, UploadAnswer};
 use lode_core::catalog::uploads::query_of_uploads;
 use lode_core::catalog::uploads::table::{Progress, range_of_parts};
 use lode_core::catalog::{
-    CatalogAnswer, Commit, CompletedUpload, Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest,
-    VersionRecord,
+    CompletedUpload, Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest, VersionRecord,
 };
 use lode_core::object::{Bucket, Key, ObjectPath, Version};
 use lode_core::s3::call::UploadId;
@@ -23,34 +23,34 @@ pub(super) const SCAN: &str = "SELECT record FROM uploads INDEXED BY open_upload
     WHERE ended IS NULL AND bucket = ?1 AND (key, id) > (?2, ?3) AND key < ?4 ORDER BY key, id LIMIT ?5";
 
 /// Lists the markers of an earlier release, without looking at the parts between them.
-pub(super) fn markers(connection: &Connection, after: Option<&str>, limit: usize) -> Result<CatalogAnswer> {
-    read::page_of(connection, &query_of_uploads(after, limit), SCAN_MARKERS).map(CatalogAnswer::Listed)
+pub(super) fn markers(connection: &Connection, after: Option<&str>, limit: usize) -> Result<Answer> {
+    read::page_of(connection, &query_of_uploads(after, limit), SCAN_MARKERS).map(ListAnswer::Objects).map(Answer::List)
 }
 
-pub(super) fn answer(connection: &Connection, now: WallTime, request: &UploadRequest) -> Result<CatalogAnswer> {
+pub(super) fn answer(connection: &Connection, now: WallTime, request: &UploadRequest) -> Result<Answer> {
     match request {
         UploadRequest::Begin(record) => restore(connection, UploadRecord { begun: now, ..(**record).clone() }),
         UploadRequest::Restore(record) => restore(connection, (**record).clone()),
         UploadRequest::RestoreCompletion(completion) => {
             let Completion { record, ended, made } = &**completion;
             store(connection, record, 0)?;
-            end(connection, *ended, &record.id, Some(made)).map(|_| CatalogAnswer::Done)
+            end(connection, *ended, &record.id, Some(made)).map(|_| Answer::Done)
         }
         UploadRequest::Read { id } => find(connection, id).map(Into::into),
         UploadRequest::Parts { id, path, after, limit } => {
             let snapshot = connection.unchecked_transaction()?;
             let (upload, parts) = (find(&snapshot, id)?, parts(&snapshot, id, after, *limit)?);
             let current = read::found(&snapshot, path, None)?.map(|found| found.record);
-            Ok(CatalogAnswer::UploadParts(Box::new(UploadParts { upload, parts, current })))
+            Ok(Answer::Upload(UploadAnswer::Parts(Box::new(UploadParts { upload, parts, current }))))
         }
         UploadRequest::List(UploadQuery { bucket, after: (key, id), until, limit }) => {
             let mut select = connection.prepare_cached(SCAN)?;
             let rows =
                 select.query_map(params![bucket.as_str(), key, id, until, row::limit(*limit)], |row| value(row, 0))?;
-            rows.collect::<Result<_>>().map(CatalogAnswer::Uploads)
+            rows.collect::<Result<_>>().map(UploadAnswer::Listed).map(Answer::Upload)
         }
         UploadRequest::End { id } => {
-            Ok(if end(connection, now, id, None)? { CatalogAnswer::Done } else { CatalogAnswer::NoSuchUpload })
+            Ok(if end(connection, now, id, None)? { Answer::Done } else { Answer::NoSuchUpload })
         }
     }
 }
@@ -84,7 +84,7 @@ fn parts(connection: &Connection, id: &UploadId, after: &str, limit: usize) -> R
     select.query_map(params![after, end, row::limit(limit)], |row| Ok((value(row, 8)?, row::record(row)?)))?.collect()
 }
 
-fn restore(connection: &Connection, record: UploadRecord) -> Result<CatalogAnswer> {
+fn restore(connection: &Connection, record: UploadRecord) -> Result<Answer> {
     let id = record.id.clone();
     let is_possible = read::bucket(connection, &record.path.bucket)?
         .is_some_and(|row| record.is_of_bucket(row.created))
@@ -129,7 +129,7 @@ pub(super) fn advance(connection: &Connection, written: WallTime, commit: &Commi
         return add.execute(params![upload.as_str(), row::number(*bytes)?]).map(drop);
     }
     end(connection, written, upload, completed.as_ref())?;
-    let Some(kept) = commit.conditions.kept_parts() else { return Ok(()) };
+    let Some(kept) = commit.options.kept_parts.as_deref() else { return Ok(()) };
     let mut select = connection.prepare_cached(
         "SELECT key, version FROM versions
          WHERE bucket = (SELECT id FROM buckets WHERE name = 'lode.uploads') AND key > ?1 AND key < ?2",

@@ -1,12 +1,13 @@
 //! Versioning as S3 defines it: see [`lode_core::catalog::versioning`].
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::{Answer, VersionAnswer};
 use lode_core::catalog::origins::{self, OriginPage, OriginRequest, Wanted, WithOrigin};
 use lode_core::catalog::removal::Remover;
 use lode_core::catalog::version_listing::{
     ListedVersion, VersionListing, VersionQuery, VersionRange, VersionRow, VersionScan, WhichVersion,
 };
-use lode_core::catalog::{CatalogAnswer, Garbage, State, VersionRules, lock, tagging};
+use lode_core::catalog::{Garbage, State, VersionRules, lock, tagging};
 use lode_core::object::origin::OriginId;
 use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Properties, Version};
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
@@ -22,11 +23,11 @@ pub(super) fn change_rules(
     connection: &Connection,
     name: &Bucket,
     change: impl FnOnce(VersionRules) -> VersionRules,
-) -> Result<CatalogAnswer> {
-    let Some(found) = read::bucket(connection, name)? else { return Ok(CatalogAnswer::NoSuchBucket) };
+) -> Result<Answer> {
+    let Some(found) = read::bucket(connection, name)? else { return Ok(Answer::NoSuchBucket) };
     let rules = change(found.rules());
     if !locks::allow(found, rules) {
-        return Ok(CatalogAnswer::Locked);
+        return Ok(Answer::Locked);
     }
     let VersionRules { retention, versioning } = rules;
     if let Some(versioning) = versioning {
@@ -67,9 +68,9 @@ pub(super) fn change_property(
     version: Version,
     name: &str,
     new: Option<&str>,
-) -> Result<CatalogAnswer> {
+) -> Result<Answer> {
     if lock::is_property(name) {
-        return Ok(CatalogAnswer::Locked);
+        return Ok(Answer::Locked);
     }
     let found = read::found(connection, path, Some(version))?.map(|found| found.record);
     let (blob, mut properties) = match found.map(|record| (record.blob, record.state)) {
@@ -78,16 +79,16 @@ pub(super) fn change_property(
             let mut select = connection.prepare_cached("SELECT properties FROM versions WHERE blob = ?1")?;
             (blob, select.query_row([blob.to_bytes()], |row| optional(row, 0))?.unwrap_or_default())
         }
-        Some((_, State::Tombstone)) | None => return Ok(CatalogAnswer::NoSuchVersion),
+        Some((_, State::Tombstone)) | None => return Ok(Answer::NoSuchVersion),
     };
     if tagging::change(&mut properties, name, new).is_err() {
-        return Ok(CatalogAnswer::TooLong);
+        return Ok(Answer::Version(VersionAnswer::TooLong));
     }
     set_properties(connection, blob, &properties)?;
     if tagging::is_marked(&properties) && !path.bucket.is_hidden() {
         locks::expect_note(connection, blob)?;
     }
-    Ok(CatalogAnswer::Done)
+    Ok(Answer::Done)
 }
 
 pub(super) fn set_properties(connection: &Connection, blob: BlobId, properties: &Properties) -> Result<()> {
@@ -97,7 +98,7 @@ pub(super) fn set_properties(connection: &Connection, blob: BlobId, properties: 
     update.execute(params![blob.to_bytes(), row::properties(properties), id.as_ref().map(OriginId::as_str)]).map(drop)
 }
 
-pub(super) fn with_origins(connection: &Connection, request: &OriginRequest) -> Result<CatalogAnswer> {
+pub(super) fn with_origins(connection: &Connection, request: &OriginRequest) -> Result<Answer> {
     Ok(match request {
         OriginRequest::List(query) => origins::listed(list(connection, query)?, true),
         OriginRequest::Objects(query) => origins::objects(read::tagged_page(connection, query)?, true),

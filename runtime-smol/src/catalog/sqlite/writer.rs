@@ -8,9 +8,10 @@ use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
 use futures::channel::oneshot;
+use lode_core::catalog::CatalogFailure;
 use lode_core::catalog::gathering::{Gathering, Pause};
+use lode_core::catalog::interface::{Answer, Request};
 use lode_core::catalog::room::may_use_reserve;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use rusqlite::{Connection, TransactionBehavior};
 use smol::channel::{Receiver, Sender};
 
@@ -35,12 +36,12 @@ const NO_ROOM: &str = "the disk is almost full, or its quota is used up, so no o
 const ROWS_TOGETHER: usize = 2048;
 
 /// The result that the caller receives.
-pub(super) type Outcome = Result<CatalogAnswer, CatalogFailure>;
+pub(super) type Outcome = Result<Answer, CatalogFailure>;
 
 /// A write in the queue.
 pub(super) struct Order {
     /// The caller holds it too, so that its thread frees it, and not the writer.
-    request: Arc<CatalogRequest>,
+    request: Arc<Request>,
     outcome: oneshot::Sender<Outcome>,
 }
 
@@ -53,7 +54,7 @@ pub(super) struct WriterThread {
 }
 
 impl WriterThread {
-    pub(super) async fn write(&self, request: CatalogRequest) -> Outcome {
+    pub(super) async fn write(&self, request: Request) -> Outcome {
         let (request, (outcome, told)) = (Arc::new(request), oneshot::channel());
         let ended = || "its writer thread has exited".to_owned();
         if self.orders.send(Order { request: Arc::clone(&request), outcome }).await.is_err() {
@@ -175,7 +176,7 @@ impl Writer {
 
     /// Answers the writes of a transaction. If that has failed, runs each in its own, so that one bad write does not affect
     /// the others.
-    fn answer(&mut self, orders: Vec<Order>, done: Result<Vec<CatalogAnswer>, Broken>) {
+    fn answer(&mut self, orders: Vec<Order>, done: Result<Vec<Answer>, Broken>) {
         match done {
             Ok(answers) => {
                 for (order, answer) in orders.into_iter().zip(answers) {
@@ -210,7 +211,7 @@ impl Writer {
     }
 
     /// Runs the transaction, and frees space if the disk is full: see `room.rs`.
-    fn in_one_transaction_with_room(&mut self, orders: &[Order]) -> Result<Vec<CatalogAnswer>, Broken> {
+    fn in_one_transaction_with_room(&mut self, orders: &[Order]) -> Result<Vec<Answer>, Broken> {
         let may_use_reserve = orders.iter().all(|order| may_use_reserve(&order.request));
         if !may_use_reserve && !self.reserve.is_kept() {
             return Err(Broken::NoRoom(NO_ROOM.to_owned()));
@@ -228,7 +229,7 @@ impl Writer {
         done
     }
 
-    fn in_one_transaction(&mut self, orders: &[Order]) -> Result<Vec<CatalogAnswer>, Broken> {
+    fn in_one_transaction(&mut self, orders: &[Order]) -> Result<Vec<Answer>, Broken> {
         self.check_file().map_err(Broken::NotBegun)?;
         let begun = self.connection.transaction_with_behavior(TransactionBehavior::Immediate);
         let transaction = begun.map_err(|error| Broken::undone(&error, &self.path, Broken::NotBegun))?;
@@ -266,7 +267,7 @@ fn sleep(pause: Pause, orders: &Receiver<Order>, wake_at: &AtomicUsize) {
 }
 
 /// Carries out the writes in their order.
-fn answer_all(connection: &Connection, orders: &[Order]) -> Result<Vec<CatalogAnswer>, rusqlite::Error> {
+fn answer_all(connection: &Connection, orders: &[Order]) -> Result<Vec<Answer>, rusqlite::Error> {
     let (mut answers, mut orders) = (Vec::with_capacity(orders.len()), orders.iter().peekable());
     while let Some(order) = orders.next() {
         let now = time_of_day();

@@ -1,10 +1,10 @@
 //! `lode catalog set-redundancy`. It does not wait for undo windows, unlike any request from the network.
 
+use lode_core::catalog::CatalogFailure;
 use lode_core::catalog::history::SetRedundancy;
+use lode_core::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request};
 use lode_core::catalog::query::history;
 use lode_core::catalog::redundancy_change::{Change, ChangeRefusal};
-use lode_core::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_core::object::Bucket;
 use lode_core::routes::redundancy::INHERIT;
 use lode_smol::catalog::Catalog;
@@ -28,8 +28,8 @@ pub(super) fn set(catalog: &dyn Catalog, args: &SetRedundancyArgs, output: Outpu
         confirm(&format!("Set the redundancy of {subject} to {to} now, without waiting for undo windows?"))?;
     }
     let failed = |error: CatalogFailure| Failure::Start(format!("{error}; run the command again"));
-    let answer = smol::block_on(catalog.ask(CatalogRequest::Upkeep(UpkeepRequest::Redundancy))).map_err(failed)?;
-    let CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings)) = answer else {
+    let answer = smol::block_on(catalog.execute(Request::Bucket(BucketRequest::Redundancy))).map_err(failed)?;
+    let Answer::Bucket(BucketAnswer::Redundancy(settings)) = answer else {
         unreachable!("the answer of the catalog fits the request")
     };
     let query = history::set_redundancy(SetRedundancy::forced(&change, &settings));

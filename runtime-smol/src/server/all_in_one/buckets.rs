@@ -3,7 +3,8 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use lode_core::catalog::{CatalogFailure, CatalogRequest, query};
+use lode_core::catalog::interface::{BucketRequest, Request};
+use lode_core::catalog::{CatalogFailure, query};
 use lode_core::object::Bucket;
 use lode_core::s3::call::BucketSetting;
 use lode_core::s3_service::unused_bucket;
@@ -66,24 +67,24 @@ pub(super) async fn create(catalog: &dyn Catalog, wanted: &[Wanted]) -> Result<(
     for Wanted { bucket, anonymous, undo } in wanted {
         let before = catalog.query(query::bucket_settings(bucket.clone())).await?;
         if *bucket == Bucket::objects() && before.as_ref().is_some_and(unused_bucket::is_unused) {
-            catalog.ask(set(bucket, unused_bucket::CREATED)).await?;
+            catalog.execute(set(bucket, unused_bucket::CREATED)).await?;
         } else if before.is_some() {
             continue;
         }
-        catalog.ask(CatalogRequest::CreateBucket { bucket: bucket.clone() }).await?;
+        catalog.execute(Request::Bucket(BucketRequest::Create { bucket: bucket.clone() })).await?;
         tracing::info!(%bucket, "created a bucket");
         if !undo.is_zero() {
             let _may_be_deleted = catalog.query(query::history::set_window(bucket.clone(), *undo, false)).await?;
         }
         if !anonymous.is_empty() {
-            catalog.ask(open_to_everybody(bucket, anonymous)).await?;
+            catalog.execute(open_to_everybody(bucket, anonymous)).await?;
             tracing::warn!(%bucket, actions = anonymous.join(", "), "this bucket allows anonymous access");
         }
     }
     Ok(())
 }
 
-fn open_to_everybody(bucket: &Bucket, actions: &[&str]) -> CatalogRequest {
+fn open_to_everybody(bucket: &Bucket, actions: &[&str]) -> Request {
     let actions = [&["s3:GetBucketLocation"], actions].concat();
     let resources = [format!("arn:aws:s3:::{bucket}"), format!("arn:aws:s3:::{bucket}/*")];
     let statement =
@@ -92,9 +93,9 @@ fn open_to_everybody(bucket: &Bucket, actions: &[&str]) -> CatalogRequest {
     set(bucket, (BucketSetting::Policy.name(), &policy))
 }
 
-fn set(bucket: &Bucket, (name, value): (&str, &str)) -> CatalogRequest {
+fn set(bucket: &Bucket, (name, value): (&str, &str)) -> Request {
     let (Ok(name), Ok(value)) = (name.parse(), value.parse()) else {
         unreachable!("our names are valid, and our values short")
     };
-    CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name, value: Some(value) }
+    Request::Bucket(BucketRequest::SetSetting { bucket: bucket.clone(), name, value: Some(value) })
 }

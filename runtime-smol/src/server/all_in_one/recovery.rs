@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use async_io::Timer;
 use lode_core::base::address::{DiskId, ServerAddress};
-use lode_core::catalog::CatalogRequest;
+use lode_core::catalog::interface::{RecoveryRequest, Request};
 use lode_core::catalog::settings_copy::FoundSettings;
 use lode_core::catalog::stale::{CatalogId, CatalogStatus};
 use lode_core::data_server::disk_set::{CatalogFile, CatalogLoss, CatalogStart, CatalogStep, OwnCatalog};
@@ -255,7 +255,10 @@ async fn mend(
     let copies = redundancy::read(&catalog).await?.fewest_copies(terms.copies);
     let is_in_doubt = store.has_dropped_disks || report.damage().into_iter().next().is_some();
     if !is_in_doubt && store.set.has_all_writes(copies, &store.attendance(false)) {
-        catalog.ask(CatalogRequest::HoldPieces { hold: false }).await.map_err(recovery::ReconcileError::from)?;
+        catalog
+            .execute(Request::Recovery(RecoveryRequest::HoldParts { hold: false }))
+            .await
+            .map_err(recovery::ReconcileError::from)?;
     }
     if let Some((disk, dir, lost)) = new {
         let step = store.set.next_step(CatalogFile::Lost, copies, &store.attendance(terms.may_lack_objects));

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use async_io::Timer;
 use futures::FutureExt as _;
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, Request};
 use lode_core::catalog::redundancy_change::{Change, ChangeRefusal};
-use lode_core::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_core::redundancy::erasure::{Redundancy, Settings};
 use lode_smol::catalog::Catalog;
 
@@ -83,9 +83,12 @@ impl Wish {
             Self::Setting(setting) => Some(setting),
             Self::ByDisks(parity) => store.devices().first_setting(parity.map(|parity| parity.0)),
         };
-        let blobs = catalog.ask(CatalogRequest::Blobs { on: None, after: None, limit: 1 }).await.map_err(failed)?;
-        if setting.is_some() && matches!(blobs, CatalogAnswer::Blobs(blobs) if blobs.is_empty()) {
-            catalog.ask(Change::new(None, setting).request()).await.map_err(failed)?;
+        let blobs = catalog
+            .execute(Request::Blob(BlobRequest::List { on: None, after: None, limit: 1 }))
+            .await
+            .map_err(failed)?;
+        if setting.is_some() && matches!(blobs, Answer::Blob(BlobAnswer::Listed(blobs)) if blobs.is_empty()) {
+            catalog.execute(Change::new(None, setting).storing_request()).await.map_err(failed)?;
         }
         Ok(())
     }
@@ -116,8 +119,8 @@ impl Wish {
 /// # Errors
 /// If the catalog fails.
 pub(super) async fn read(catalog: &dyn Catalog) -> Result<Settings, Failure> {
-    let answer = catalog.ask(CatalogRequest::Upkeep(UpkeepRequest::Redundancy)).await.map_err(failed)?;
-    let CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings)) = answer else {
+    let answer = catalog.execute(Request::Bucket(BucketRequest::Redundancy)).await.map_err(failed)?;
+    let Answer::Bucket(BucketAnswer::Redundancy(settings)) = answer else {
         unreachable!("the answer of the catalog fits the request")
     };
     Ok(settings)

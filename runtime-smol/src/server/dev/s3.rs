@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
-use lode_core::catalog::CatalogRequest;
+use lode_core::catalog::interface::{BucketRequest, Request};
 use lode_core::object::Bucket;
 use lode_core::s3::cors::CorsOrigin;
 use lode_core::s3::encryption::OperatorKeys;
@@ -28,7 +28,7 @@ const KEY_FILE: &str = "s3-root-key";
 /// If the catalog cannot do it.
 pub(super) async fn create_buckets(catalog: &dyn Catalog, buckets: &[Bucket]) -> Result<(), Failure> {
     for bucket in buckets {
-        let created = catalog.ask(CatalogRequest::CreateBucket { bucket: bucket.clone() }).await;
+        let created = catalog.execute(Request::Bucket(BucketRequest::Create { bucket: bucket.clone() })).await;
         created.map_err(|error| Failure::Start(format!("cannot create the bucket {bucket}: {error}")))?;
     }
     Ok(())

@@ -12,7 +12,7 @@ use lode_core::api_server::messages::versions::{
 use lode_core::api_server::messages::{ApiInput, ApiOperation, RelayFailure, UploadTerms};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::id::{OperationId, RequestId};
-use lode_core::catalog::CatalogRequest;
+use lode_core::catalog::interface::{ListRequest, Request};
 use lode_core::catalog::listing::ListQuery;
 use lode_core::http::conditions::Conditions;
 use lode_core::http::select::Content;
@@ -70,7 +70,7 @@ impl Task {
 impl World<'_> {
     pub(super) fn carry_out_version(&mut self, asker: Party, effect: VersionEffect) {
         match effect {
-            VersionEffect::AskCatalog { ask, what } => self.ask_catalog(asker, Waiter::Machine(ask), what),
+            VersionEffect::AskCatalog { ask, what } => self.ask_catalog(asker, Waiter::Machine(ask), what.into()),
             VersionEffect::UploadCopies { request, copies, blob, description, quorum: _, terms } => {
                 let targets = copies.into_iter().map(|(upload, server)| (upload, Holder::of_copy(server)));
                 self.begin_uploads(asker, request, targets, blob, description, terms);
@@ -209,15 +209,17 @@ impl World<'_> {
             }
             VersionedAsk::Versions { name } => {
                 let (path, before, limit) = (self.object_path(name), None, VERSIONS_LIMIT);
-                VersionOperation::AskCatalog(CatalogRequest::Versions { path, before, limit })
+                VersionOperation::ask_catalog(Request::List(ListRequest::VersionsOfKey { path, before, limit }))
             }
-            VersionedAsk::List { behind, limit } => VersionOperation::AskCatalog(CatalogRequest::List(ListQuery {
-                bucket: Bucket::objects(),
-                prefix: String::new(),
-                delimiter: None,
-                after: behind.map(|name| self.object_name(name).as_str().to_owned()),
-                limit: usize::from(limit),
-            })),
+            VersionedAsk::List { behind, limit } => {
+                VersionOperation::ask_catalog(Request::List(ListRequest::Objects(ListQuery {
+                    bucket: Bucket::objects(),
+                    prefix: String::new(),
+                    delimiter: None,
+                    after: behind.map(|name| self.object_name(name).as_str().to_owned()),
+                    limit: usize::from(limit),
+                })))
+            }
         };
         operation.into()
     }
@@ -246,7 +248,7 @@ impl World<'_> {
                 let body = has_body.then_some(AnswerBody { content, ..empty });
                 Answer::Object { head: head.object, body, version: Some(head.version.number()) }
             }
-            VersionResponse::Catalog(answer) => Answer::Catalogued(answer),
+            VersionResponse::Catalog(answer) => Answer::Catalogued(answer.into()),
             // The S3 handler reads the pieces itself.
             VersionResponse::Pieces(found) => {
                 let VersionHead { object: head, version, .. } = found.head;

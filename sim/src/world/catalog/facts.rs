@@ -2,8 +2,12 @@
 
 use lode_core::base::address::ServerAddress;
 use lode_core::base::id::Incarnation;
-use lode_core::catalog::upkeep::{LeaseAnswer, UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Garbage, State, Written};
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, Commit, RecoveryAnswer, RecoveryRequest, Request,
+    TaskAnswer, VersionAnswer, VersionRequest,
+};
+use lode_core::catalog::upkeep::LeaseAnswer;
+use lode_core::catalog::{CatalogFailure, Garbage, State, Written};
 use lode_core::object::{BlobId, Key};
 
 use super::Claim;
@@ -20,30 +24,43 @@ impl World<'_> {
         number.map_or(NameId(u32::MAX), |number| NameId(number.into()))
     }
 
-    pub(super) fn note_transaction(&mut self, what: &CatalogRequest, answer: &CatalogAnswer) {
+    pub(super) fn note_transaction(&mut self, what: &Request, answer: &Answer) {
         self.take_snapshot_if_due(what);
         self.watch_ids(what);
         match (what, answer) {
             (
-                CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit),
-                CatalogAnswer::Written(written),
+                Request::Version(VersionRequest::Commit(commit) | VersionRequest::CommitMarker(commit)),
+                Answer::Version(VersionAnswer::Written(written)),
             ) => {
                 self.watch_number(commit, written.version);
                 self.note_commit(commit, written);
                 self.note_write(&commit.path, written);
             }
-            (CatalogRequest::ShareBlob { manifest, .. }, CatalogAnswer::Written(written)) => {
+            (
+                Request::Version(VersionRequest::ShareBlob { manifest, .. }),
+                Answer::Version(VersionAnswer::Written(written)),
+            ) => {
                 self.hit(Point::S3Shared);
                 self.note_number(&manifest.path, written.version, manifest.blob);
                 self.note_commit(manifest, written);
                 self.note_sharing(&manifest.path, written.version, manifest.blob);
             }
-            (CatalogRequest::DeleteBucket { bucket }, CatalogAnswer::BucketDeleted) => self.forget_numbers(bucket),
-            (CatalogRequest::ShareBlob { .. }, CatalogAnswer::PreconditionFailed) => self.hit(Point::S3NotShared),
-            (CatalogRequest::RemoveVersion { .. } | CatalogRequest::Lock(_), CatalogAnswer::Removed(Some(garbage))) => {
+            (Request::Bucket(BucketRequest::Delete { bucket }), Answer::Bucket(BucketAnswer::Deleted)) => {
+                self.forget_numbers(bucket)
+            }
+            (Request::Version(VersionRequest::ShareBlob { .. }), Answer::PreconditionFailed) => {
+                self.hit(Point::S3NotShared)
+            }
+            (
+                Request::Version(VersionRequest::Remove { .. }) | Request::Lock(_),
+                Answer::Version(VersionAnswer::Removed(Some(garbage))),
+            ) => {
                 self.note_gone(garbage);
             }
-            (CatalogRequest::ClaimRepair { blob, by, lasting }, CatalogAnswer::Claimed(Some(_))) => {
+            (
+                Request::Blob(BlobRequest::ClaimRepair { blob, by, lasting }),
+                Answer::Blob(BlobAnswer::Claimed(Some(_))),
+            ) => {
                 let (now, until) = (self.now, self.catalog_wall() + *lasting);
                 if let Some(catalog) = &mut self.catalog {
                     let earlier = catalog.claims.get(&(*blob, *by)).filter(|claim| !claim.released);
@@ -54,90 +71,36 @@ impl World<'_> {
                     catalog.claims.insert((*blob, *by), claim);
                 }
             }
-            (
-                CatalogRequest::Upkeep(UpkeepRequest::Repairs { by, steps }),
-                CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers)),
-            ) => {
+            (Request::Blob(BlobRequest::Repairs { by, steps }), Answer::Repairs(answers)) => {
                 for ((blob, step), answer) in steps.iter().zip(answers) {
-                    self.note_transaction(&step.clone().request(*blob, *by), answer);
+                    self.note_transaction(&Request::Blob(BlobRequest::for_step(step.clone(), *blob, *by)), answer);
                 }
             }
-            (_, CatalogAnswer::Upkeep(UpkeepAnswer::Lease(LeaseAnswer::Done { .. }))) => self.hit(Point::UpkeepAdopts),
-            (_, CatalogAnswer::Upkeep(UpkeepAnswer::Rebalancing { holder: Some((_, progress)), .. }))
+            (_, Answer::Task(TaskAnswer::Lease(LeaseAnswer::Done { .. }))) => self.hit(Point::UpkeepAdopts),
+            (_, Answer::Task(TaskAnswer::Rebalancing { holder: Some((_, progress)), .. }))
                 if progress.moved_bytes > 0 =>
             {
                 self.hit(Point::UpkeepRebalances)
             }
-            (CatalogRequest::ReleaseRepair { blob, by }, _) => {
+            (Request::Blob(BlobRequest::ReleaseRepair { blob, by }), _) => {
                 let claims = self.catalog.as_mut().map(|catalog| &mut catalog.claims);
                 if let Some(claim) = claims.and_then(|claims| claims.get_mut(&(*blob, *by))) {
                     claim.released = true;
                 }
             }
-            (CatalogRequest::Retire { blob, server, keep, by }, CatalogAnswer::Retired(true)) => {
+            (
+                Request::Blob(BlobRequest::Retire { blob, server, keep, by }),
+                Answer::Blob(BlobAnswer::Retired(true)),
+            ) => {
                 self.note_retired(*blob, server, keep, *by);
             }
-            (CatalogRequest::Compare { commits, .. }, CatalogAnswer::Compared(standing)) if standing.is_stale => {
+            (
+                Request::Recovery(RecoveryRequest::Compare { commits, .. }),
+                Answer::Recovery(RecoveryAnswer::Compared(standing)),
+            ) if standing.is_stale => {
                 self.check_alarm(commits);
             }
-            (
-                CatalogRequest::Commit(_)
-                | CatalogRequest::RemoveVersion { .. }
-                | CatalogRequest::Read { .. }
-                | CatalogRequest::ReadMany { .. }
-                | CatalogRequest::Versions { .. }
-                | CatalogRequest::List(_)
-                | CatalogRequest::ListTagged(_)
-                | CatalogRequest::ListUploads { .. }
-                | CatalogRequest::Upload(_)
-                | CatalogRequest::Settle { .. }
-                | CatalogRequest::Register { .. }
-                | CatalogRequest::Retire { .. }
-                | CatalogRequest::ForgetGarbage { .. }
-                | CatalogRequest::Restore { .. }
-                | CatalogRequest::NoteHolders { .. }
-                | CatalogRequest::Blobs { .. }
-                | CatalogRequest::Garbage { .. }
-                | CatalogRequest::NoteRemoved { .. }
-                | CatalogRequest::ClaimRepair { .. }
-                | CatalogRequest::SetBucket { .. }
-                | CatalogRequest::Buckets
-                | CatalogRequest::Changes(_)
-                | CatalogRequest::AccessKeys(_)
-                | CatalogRequest::CreateBucket { .. }
-                | CatalogRequest::DeleteBucket { .. }
-                | CatalogRequest::DescribeBuckets { .. }
-                | CatalogRequest::SetRetention { .. }
-                | CatalogRequest::SetBucketSetting { .. }
-                | CatalogRequest::BucketSettings { .. }
-                | CatalogRequest::BucketConfiguration { .. }
-                | CatalogRequest::CommitMarker(_)
-                | CatalogRequest::ShareBlob { .. }
-                | CatalogRequest::SetVersioning { .. }
-                | CatalogRequest::RestoreVersioning { .. }
-                | CatalogRequest::ListVersions(_)
-                | CatalogRequest::FindVersion { .. }
-                | CatalogRequest::ChangeProperty { .. }
-                | CatalogRequest::RestoreBucket { .. }
-                | CatalogRequest::Compare { .. }
-                | CatalogRequest::CompareVersions { .. }
-                | CatalogRequest::NoteReading { .. }
-                | CatalogRequest::Reading
-                | CatalogRequest::FormerIds
-                | CatalogRequest::Uploaders
-                | CatalogRequest::Renumber { .. }
-                | CatalogRequest::Upkeep(_)
-                | CatalogRequest::ReportSick { .. }
-                | CatalogRequest::Clear { .. }
-                | CatalogRequest::ClearLater { .. }
-                | CatalogRequest::BucketSizes
-                | CatalogRequest::HoldPieces { .. }
-                | CatalogRequest::ExpireTombstones { .. }
-                | CatalogRequest::Lifecycle(_)
-                | CatalogRequest::Lock(_)
-                | CatalogRequest::Renew { .. },
-                _,
-            ) => {}
+            _ => {}
         }
     }
 
@@ -154,8 +117,8 @@ impl World<'_> {
     }
 
     /// An API server gets the result of a comparison with the catalog.
-    pub(super) fn note_standing(&mut self, api: Node, outcome: &Result<CatalogAnswer, CatalogFailure>) {
-        let Ok(CatalogAnswer::Compared(standing)) = outcome else { return };
+    pub(super) fn note_standing(&mut self, api: Node, outcome: &Result<Answer, CatalogFailure>) {
+        let Ok(Answer::Recovery(RecoveryAnswer::Compared(standing))) = outcome else { return };
         self.note_stale(api, standing.is_stale);
     }
 

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use lode_core::api_server::messages::versions::VersionInput;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{self, Answer};
 
 use super::{CatalogStep, Doing, LATEST_US, PATIENCE, Request, Stage, Waiter};
 use crate::base::chance::Purpose;
@@ -18,7 +19,7 @@ use crate::world::{World, label};
 
 impl World<'_> {
     /// An API server sends a request to the catalog.
-    pub(crate) fn ask_catalog(&mut self, asker: Party, ask: Waiter, what: CatalogRequest) {
+    pub(crate) fn ask_catalog(&mut self, asker: Party, ask: Waiter, what: interface::Request) {
         let arrives = self.now + self.link_delay(asker.node, Node::Catalog);
         let ways = (asker.node, Node::Catalog);
         self.note_message(MessageKind::Request, ways, arrives, || label::catalog_request(&what));
@@ -131,7 +132,7 @@ impl World<'_> {
         let Waiter::Machine(ask) = ask else { return false };
         self.forget_catalog_request(request);
         if !told && self.run_of(asker.node) == Some(asker.run) {
-            self.feed_api(asker.node, VersionInput::Reconnected { ask, what, generation }.into());
+            self.feed_api(asker.node, VersionInput::Reconnected { ask, what: what.into(), generation }.into());
         }
         true
     }
@@ -204,7 +205,7 @@ impl World<'_> {
         }
     }
 
-    fn catalog_answers(&mut self, request: u64, outcome: Result<CatalogAnswer, CatalogFailure>) {
+    fn catalog_answers(&mut self, request: u64, outcome: Result<Answer, CatalogFailure>) {
         let Some(Request { asker, .. }) = self.catalog_request(request) else { return };
         let api = asker.node;
         let arrives = self.now + self.link_delay(Node::Catalog, api);
@@ -212,7 +213,7 @@ impl World<'_> {
         self.arrange_catalog(arrives, request, CatalogStep::Answers(Box::new(outcome)));
     }
 
-    fn catalog_has_answered(&mut self, request: u64, outcome: Result<CatalogAnswer, CatalogFailure>) {
+    fn catalog_has_answered(&mut self, request: u64, outcome: Result<Answer, CatalogFailure>) {
         let Some(open) = self.catalog_request(request) else { return };
         if open.broken && outcome.is_ok() {
             return;
@@ -237,11 +238,13 @@ impl World<'_> {
         self.tell_of_catalog(asker, ask, Err(CatalogFailure::Unknown { reason }));
     }
 
-    fn tell_of_catalog(&mut self, asker: Party, ask: Waiter, outcome: Result<CatalogAnswer, CatalogFailure>) {
+    fn tell_of_catalog(&mut self, asker: Party, ask: Waiter, outcome: Result<Answer, CatalogFailure>) {
         if self.run_of(asker.node) == Some(asker.run) {
             self.note_standing(asker.node, &outcome);
             match ask {
-                Waiter::Machine(ask) => self.feed_api(asker.node, VersionInput::Catalogued { ask, outcome }.into()),
+                Waiter::Machine(ask) => {
+                    self.feed_api(asker.node, VersionInput::Catalogued { ask, outcome: outcome.map(Into::into) }.into())
+                }
                 Waiter::Handler(step) => self.s3_catalogued(step, outcome),
             }
             self.watch_damage(asker.node);

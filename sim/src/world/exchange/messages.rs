@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
-use lode_core::catalog::CatalogAnswer;
+use lode_core::catalog::interface;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::cluster::locate::Collect;
 use lode_core::data_server::messages::{DataOperation, DataResponse};
@@ -119,7 +119,7 @@ pub(crate) enum Answer {
         version: Option<u64>,
     },
     /// The versions of a name, or a page of a listing.
-    Catalogued(CatalogAnswer),
+    Catalogued(interface::Answer),
     /// The response of a data server's state machine about many blobs.
     OfDataServer(Box<DataResponse>),
 }

@@ -6,6 +6,7 @@ use crate::base::trace::Keep;
 use crate::plan::{Action, CatalogSetup, Scope};
 use crate::scenario::Story;
 use crate::world::queue::Event;
+use lode_core::catalog::interface::{BlobRequest, Request};
 
 /// The checkers that fail after this change. It gets the places of an object that is stored as 2+1 on three of four servers.
 fn found(change: impl FnOnce(&mut World<'_>, &[Place])) -> Vec<&'static str> {
@@ -67,7 +68,7 @@ fn a_commit_without_a_spare_shard_is_caught() {
 fn the_id_of_a_shard_in_the_catalog_is_caught() {
     let asked = found(|world, places| {
         let blobs = vec![BlobId::of_name(&world.object_name(places[0].1)).unwrap()];
-        world.watch_ids(&CatalogRequest::Settle { blobs, held_on: None });
+        world.watch_ids(&Request::Blob(BlobRequest::Settle { blobs, held_on: None }));
     });
     assert_eq!(asked, ["whole_ids"]);
 }

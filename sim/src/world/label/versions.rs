@@ -4,9 +4,12 @@ use lode_core::api_server::messages::versions::{
     NewVersion, VersionEffect, VersionInput, VersionOperation, VersionResponse,
 };
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::{
-    BlobOutcome, CatalogAnswer, CatalogFailure, CatalogRequest, LifecycleRequest, LockRequest, State, VersionRecord,
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, GarbageAnswer, GarbageRequest, ListAnswer,
+    ListRequest, RecoveryAnswer, RecoveryRequest, Request, ServerAnswer, ServerRequest, UploadAnswer, VersionAnswer,
+    VersionRequest,
 };
+use lode_core::catalog::{BlobOutcome, CatalogFailure, LifecycleRequest, LockRequest, State, VersionRecord};
 use lode_core::object::BlobId;
 
 use super::head;
@@ -32,84 +35,120 @@ pub(super) fn ask(ask: &VersionedAsk) -> String {
     }
 }
 
-pub(crate) fn catalog_request(request: &CatalogRequest) -> String {
+pub(crate) fn catalog_request(request: &Request) -> String {
     match request {
-        CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit) => {
+        Request::Version(VersionRequest::Commit(commit) | VersionRequest::CommitMarker(commit)) => {
             let (key, blob, holders) = (&commit.path.key, commit.blob, addresses(&commit.holders));
             format!("commit {key} as {}, {blob} on {holders}", state(&commit.state))
         }
-        CatalogRequest::RemoveVersion { path, version } => format!("remove version {version} of {}", path.key),
-        CatalogRequest::ShareBlob { manifest, version } => format!("share version {version} of {}", manifest.path.key),
-        CatalogRequest::ReadMany { keys, .. } => format!("read {} keys", keys.len()),
-        CatalogRequest::Read { path, version: None } => format!("read {}", path.key),
-        CatalogRequest::Read { path, version: Some(version) } => format!("read version {version} of {}", path.key),
-        CatalogRequest::Versions { path, .. } => format!("versions of {}", path.key),
-        CatalogRequest::List(query) | CatalogRequest::ListTagged(query) => format!("list {}", query.limit),
-        CatalogRequest::Settle { blobs, held_on: None } => format!("settle {}", ids(blobs)),
-        CatalogRequest::Settle { blobs, held_on: Some(server) } => format!("settle {}, on {server}", ids(blobs)),
-        CatalogRequest::Register { .. } => "register".to_owned(),
-        CatalogRequest::Retire { blob, server, keep, .. } => {
+        Request::Version(VersionRequest::Remove { path, version }) => {
+            format!("remove version {version} of {}", path.key)
+        }
+        Request::Version(VersionRequest::ShareBlob { manifest, version }) => {
+            format!("share version {version} of {}", manifest.path.key)
+        }
+        Request::Version(VersionRequest::ReadMany { keys, .. }) => format!("read {} keys", keys.len()),
+        Request::Version(VersionRequest::Read { path, version: None }) => format!("read {}", path.key),
+        Request::Version(VersionRequest::Read { path, version: Some(version) }) => {
+            format!("read version {version} of {}", path.key)
+        }
+        Request::List(ListRequest::VersionsOfKey { path, .. }) => format!("versions of {}", path.key),
+        Request::List(ListRequest::Objects(query) | ListRequest::TaggedObjects(query)) => {
+            format!("list {}", query.limit)
+        }
+        Request::Blob(BlobRequest::Settle { blobs, held_on: None }) => format!("settle {}", ids(blobs)),
+        Request::Blob(BlobRequest::Settle { blobs, held_on: Some(server) }) => {
+            format!("settle {}, on {server}", ids(blobs))
+        }
+        Request::Server(ServerRequest::Register { .. }) => "register".to_owned(),
+        Request::Blob(BlobRequest::Retire { blob, server, keep, .. }) => {
             format!("retire {blob} on {server}, as {} have it", addresses(keep))
         }
-        CatalogRequest::ForgetGarbage { .. } => "forget garbage".to_owned(),
-        CatalogRequest::Restore { .. } => "restore".to_owned(),
-        CatalogRequest::NoteHolders { blob, held, gone } => {
+        Request::Garbage(GarbageRequest::Forget { .. }) => "forget garbage".to_owned(),
+        Request::Recovery(RecoveryRequest::RestoreVersions { .. }) => "restore".to_owned(),
+        Request::Blob(BlobRequest::NoteHolders { blob, held, gone }) => {
             format!("note {blob}: held by {}, gone from {}", addresses(held), addresses(gone))
         }
-        CatalogRequest::Blobs { .. } => "blobs".to_owned(),
-        CatalogRequest::Garbage { .. } => "garbage".to_owned(),
-        CatalogRequest::NoteRemoved { server, blobs } => format!("note removed from {server}: {}", ids(blobs)),
-        CatalogRequest::ClaimRepair { blob, .. } => format!("claim {blob}"),
-        CatalogRequest::ReleaseRepair { blob, .. } => format!("release {blob}"),
-        CatalogRequest::SetBucket { .. } => "set the bucket".to_owned(),
-        CatalogRequest::Buckets => "buckets".to_owned(),
-        CatalogRequest::Changes(_) => "change log".to_owned(),
-        CatalogRequest::AccessKeys(_) => "access keys".to_owned(),
-        CatalogRequest::CreateBucket { bucket } => format!("create bucket {bucket}"),
-        CatalogRequest::DeleteBucket { bucket } => format!("delete bucket {bucket}"),
-        CatalogRequest::DescribeBuckets { .. } => "describe buckets".to_owned(),
-        CatalogRequest::SetRetention { bucket, .. } => format!("set what bucket {bucket} keeps"),
-        CatalogRequest::SetBucketSetting { bucket, name, .. } => format!("set {} of bucket {bucket}", name.as_str()),
-        CatalogRequest::BucketSettings { bucket } | CatalogRequest::BucketConfiguration { bucket } => {
+        Request::Blob(BlobRequest::List { .. }) => "blobs".to_owned(),
+        Request::Garbage(GarbageRequest::List { .. }) => "garbage".to_owned(),
+        Request::Garbage(GarbageRequest::NoteRemoved { server, blobs }) => {
+            format!("note removed from {server}: {}", ids(blobs))
+        }
+        Request::Blob(BlobRequest::ClaimRepair { blob, .. }) => format!("claim {blob}"),
+        Request::Blob(BlobRequest::ReleaseRepair { blob, .. }) => format!("release {blob}"),
+        Request::Bucket(BucketRequest::CreateOrUpdate { .. }) => "set the bucket".to_owned(),
+        Request::Bucket(BucketRequest::List) => "buckets".to_owned(),
+        Request::ChangeLog(_) | Request::Unmarked(_) => "change log".to_owned(),
+        Request::AccessKey(_) => "access keys".to_owned(),
+        Request::Bucket(BucketRequest::Create { bucket }) => format!("create bucket {bucket}"),
+        Request::Bucket(BucketRequest::Delete { bucket }) => format!("delete bucket {bucket}"),
+        Request::Bucket(BucketRequest::Describe { .. }) => "describe buckets".to_owned(),
+        Request::Bucket(BucketRequest::SetRetention { bucket, .. }) => format!("set what bucket {bucket} keeps"),
+        Request::Bucket(BucketRequest::SetSetting { bucket, name, .. }) => {
+            format!("set {} of bucket {bucket}", name.as_str())
+        }
+        Request::Bucket(BucketRequest::Settings { bucket } | BucketRequest::Configuration { bucket }) => {
             format!("settings of bucket {bucket}")
         }
-        CatalogRequest::SetVersioning { bucket, versioning } => format!("versioning of bucket {bucket}: {versioning}"),
-        CatalogRequest::RestoreVersioning { bucket, .. } => format!("restore the versioning of bucket {bucket}"),
-        CatalogRequest::ListVersions(query) => format!("list {} versions", query.limit),
-        CatalogRequest::FindVersion { path, .. } => format!("find a version of {}", path.key),
-        CatalogRequest::ChangeProperty { path, version, name, .. } => {
+        Request::Bucket(BucketRequest::SetVersioning { bucket, versioning }) => {
+            format!("versioning of bucket {bucket}: {versioning}")
+        }
+        Request::Recovery(RecoveryRequest::RestoreVersioning { bucket, .. }) => {
+            format!("restore the versioning of bucket {bucket}")
+        }
+        Request::List(ListRequest::Versions(query)) => format!("list {} versions", query.limit),
+        Request::Version(VersionRequest::Find { path, .. }) => format!("find a version of {}", path.key),
+        Request::Version(VersionRequest::ChangeProperty { path, version, name, .. }) => {
             format!("change {name} of version {version} of {}", path.key)
         }
-        CatalogRequest::RestoreBucket { bucket, .. } => format!("restore bucket {bucket}"),
-        CatalogRequest::Compare { commits, .. } => format!("compare {}", ids(commits)),
-        CatalogRequest::CompareVersions { versions } => format!("compare {} versions", versions.len()),
-        CatalogRequest::NoteReading { servers } => format!("note that these were read: {}", addresses(servers)),
-        CatalogRequest::Reading => "which servers were read".to_owned(),
-        CatalogRequest::FormerIds => "the former ids of the catalog".to_owned(),
-        CatalogRequest::Uploaders => "the registered uploaders".to_owned(),
-        CatalogRequest::Renumber { path, version, number } => format!("{path}: version {version} becomes {number}"),
-        CatalogRequest::Renew { id } => format!("renew as {id}"),
-        CatalogRequest::Upkeep(request) => format!("{request:?}"),
-        CatalogRequest::ReportSick { servers, .. } => format!("report {} sick data servers", servers.len()),
-        CatalogRequest::BucketSizes => "sizes of buckets".to_owned(),
-        CatalogRequest::Clear { limit } => format!("clear up to {limit} versions"),
-        CatalogRequest::ClearLater { limit, parts_after } => {
+        Request::Recovery(RecoveryRequest::RestoreBucket { bucket, .. }) => format!("restore bucket {bucket}"),
+        Request::Recovery(RecoveryRequest::Compare { commits, .. }) => format!("compare {}", ids(commits)),
+        Request::Recovery(RecoveryRequest::CompareVersions { versions }) => {
+            format!("compare {} versions", versions.len())
+        }
+        Request::Recovery(RecoveryRequest::NoteReading { servers }) => {
+            format!("note that these were read: {}", addresses(servers))
+        }
+        Request::Recovery(RecoveryRequest::Reading) => "which servers were read".to_owned(),
+        Request::Recovery(RecoveryRequest::FormerIds) => "the former ids of the catalog".to_owned(),
+        Request::Server(ServerRequest::Uploaders) => "the registered uploaders".to_owned(),
+        Request::Recovery(RecoveryRequest::Renumber { path, version, number }) => {
+            format!("{path}: version {version} becomes {number}")
+        }
+        Request::Recovery(RecoveryRequest::Renew { id }) => format!("renew as {id}"),
+        Request::Blob(BlobRequest::Repairs { .. })
+        | Request::Bucket(BucketRequest::Redundancy)
+        | Request::Server(ServerRequest::AddOwners(_))
+        | Request::Task(_)
+        | Request::Run(_)
+        | Request::Identity(_)
+        | Request::History(_)
+        | Request::Outbox(_)
+        | Request::Courier(_)
+        | Request::Origins(_)
+        | Request::Attributed { .. } => format!("{request:?}"),
+        Request::Server(ServerRequest::ReportSick { servers, .. }) => {
+            format!("report {} sick data servers", servers.len())
+        }
+        Request::Bucket(BucketRequest::Sizes) => "sizes of buckets".to_owned(),
+        Request::Garbage(GarbageRequest::Clear { limit }) => format!("clear up to {limit} versions"),
+        Request::Garbage(GarbageRequest::ClearLater { limit, parts_after }) => {
             format!("clear up to {limit} versions, and parts after {parts_after:?}")
         }
-        CatalogRequest::ExpireTombstones { paths, .. } => format!("let up to {} tombstones expire", paths.len()),
-        CatalogRequest::ListUploads { .. } => "list markers of uploads".to_owned(),
-        CatalogRequest::Upload(request) => {
-            (if request.writes() { "change an upload" } else { "read uploads" }).to_owned()
+        Request::Garbage(GarbageRequest::ExpireTombstones { paths, .. }) => {
+            format!("let up to {} tombstones expire", paths.len())
         }
-        CatalogRequest::HoldPieces { hold } => format!("hold pieces: {hold}"),
-        CatalogRequest::Lock(LockRequest::Change { path, version, .. }) => {
+        Request::List(ListRequest::UploadMarkers { .. }) => "list markers of uploads".to_owned(),
+        Request::Upload(request) => (if request.writes() { "change an upload" } else { "read uploads" }).to_owned(),
+        Request::Recovery(RecoveryRequest::HoldParts { hold }) => format!("hold pieces: {hold}"),
+        Request::Lock(LockRequest::Change { path, version, .. }) => {
             format!("change the lock of version {version} of {}", path.key)
         }
-        CatalogRequest::Lock(LockRequest::Remove { path, version }) => {
+        Request::Lock(LockRequest::Remove { path, version }) => {
             format!("remove version {version} of {}, bypassing governance", path.key)
         }
-        CatalogRequest::Lifecycle(LifecycleRequest::TakeTurn { .. }) => "take the turn at lifecycle rules".to_owned(),
-        CatalogRequest::Lifecycle(LifecycleRequest::RemoveHidden { path, version }) => {
+        Request::Lifecycle(LifecycleRequest::TakeTurn { .. }) => "take the turn at lifecycle rules".to_owned(),
+        Request::Lifecycle(LifecycleRequest::RemoveHidden { path, version }) => {
             format!("remove version {version} of {} if it is hidden", path.key)
         }
     }
@@ -126,7 +165,7 @@ fn ids(blobs: &[BlobId]) -> String {
     names.join(", ") + more
 }
 
-pub(crate) fn catalog_outcome(outcome: &Result<CatalogAnswer, CatalogFailure>) -> String {
+pub(crate) fn catalog_outcome(outcome: &Result<Answer, CatalogFailure>) -> String {
     match outcome {
         Ok(answer) => catalog_answer(answer),
         Err(CatalogFailure::Unavailable { reason }) => format!("unavailable: {reason}"),
@@ -135,72 +174,82 @@ pub(crate) fn catalog_outcome(outcome: &Result<CatalogAnswer, CatalogFailure>) -
     }
 }
 
-pub(super) fn catalog_answer(answer: &CatalogAnswer) -> String {
+pub(super) fn catalog_answer(answer: &Answer) -> String {
     match answer {
-        CatalogAnswer::Written(written) => format!("written, version {}", written.version),
-        CatalogAnswer::PreconditionFailed => "precondition failed".to_owned(),
-        CatalogAnswer::NothingToDelete => "nothing to delete".to_owned(),
-        CatalogAnswer::Condemned => "condemned".to_owned(),
-        CatalogAnswer::NoSuchBucket => "no such bucket".to_owned(),
-        CatalogAnswer::NoSuchUpload => "no such upload".to_owned(),
-        CatalogAnswer::Upload(row) => format!("the upload is open: {}", row.as_ref().is_some_and(|row| row.is_open())),
-        CatalogAnswer::UploadParts(found) => format!("{} parts", found.parts.len()),
-        CatalogAnswer::Uploads(uploads) => format!("{} uploads", uploads.len()),
-        CatalogAnswer::BucketSizes(sizes) => format!("sizes of buckets: {}", sizes.is_some()),
-        CatalogAnswer::Cleared(has_more) => format!("cleared; there may be more: {has_more}"),
-        CatalogAnswer::Removed(Some(_)) => "removed".to_owned(),
-        CatalogAnswer::Removed(None) => "no such version".to_owned(),
-        CatalogAnswer::Found(Some(found)) => format!("found {}", record(&found.record)),
-        CatalogAnswer::FoundMany(found) => format!("found {}", found.iter().flatten().count()),
-        CatalogAnswer::Found(None) => "none".to_owned(),
-        CatalogAnswer::Versions(records) => {
+        Answer::Version(VersionAnswer::Written(written)) => format!("written, version {}", written.version),
+        Answer::PreconditionFailed => "precondition failed".to_owned(),
+        Answer::Version(VersionAnswer::NothingToDelete) => "nothing to delete".to_owned(),
+        Answer::Version(VersionAnswer::Condemned) => "condemned".to_owned(),
+        Answer::NoSuchBucket => "no such bucket".to_owned(),
+        Answer::NoSuchUpload => "no such upload".to_owned(),
+        Answer::Upload(UploadAnswer::Row(row)) => {
+            format!("the upload is open: {}", row.as_ref().is_some_and(|row| row.is_open()))
+        }
+        Answer::Upload(UploadAnswer::Parts(found)) => format!("{} parts", found.parts.len()),
+        Answer::Upload(UploadAnswer::Listed(uploads)) => format!("{} uploads", uploads.len()),
+        Answer::Bucket(BucketAnswer::Sizes(sizes)) => format!("sizes of buckets: {}", sizes.is_some()),
+        Answer::Garbage(GarbageAnswer::Cleared(has_more)) => format!("cleared; there may be more: {has_more}"),
+        Answer::Version(VersionAnswer::Removed(Some(_))) => "removed".to_owned(),
+        Answer::Version(VersionAnswer::Removed(None)) => "no such version".to_owned(),
+        Answer::Version(VersionAnswer::Found(Some(found))) => format!("found {}", record(&found.record)),
+        Answer::Version(VersionAnswer::FoundMany(found)) => format!("found {}", found.iter().flatten().count()),
+        Answer::Version(VersionAnswer::Found(None)) => "none".to_owned(),
+        Answer::List(ListAnswer::VersionsOfKey(records)) => {
             format!("versions {}", records.iter().map(record).collect::<Vec<_>>().join("; "))
         }
-        CatalogAnswer::Listed(None) | CatalogAnswer::ListedTagged(None) => "no such bucket".to_owned(),
-        CatalogAnswer::ListedTagged(Some(listed)) => format!("{} objects", listed.page.objects.len()),
-        CatalogAnswer::Listed(Some(page)) => {
+        Answer::List(ListAnswer::Objects(None) | ListAnswer::TaggedObjects(None)) => "no such bucket".to_owned(),
+        Answer::List(ListAnswer::TaggedObjects(Some(listed))) => format!("{} objects", listed.page.objects.len()),
+        Answer::List(ListAnswer::Objects(Some(page))) => {
             let keys: Vec<_> = page.objects.iter().map(|listed| listed.key.as_str()).collect();
             format!("listed {}{}", keys.join(", "), if page.next.is_some() { ", and more" } else { "" })
         }
-        CatalogAnswer::Settled(fates) => match fates.first() {
+        Answer::Blob(BlobAnswer::Settled(fates)) => match fates.first() {
             Some((_, BlobOutcome::Kept(version))) => format!("settled: version {version}"),
             Some((_, BlobOutcome::Gone(version))) => format!("settled: was version {version}"),
             Some((_, BlobOutcome::Condemned)) | None => "settled: condemned".to_owned(),
             Some((_, BlobOutcome::Forgotten)) => "settled: forgotten".to_owned(),
         },
-        CatalogAnswer::Blobs(blobs) => format!("{} blobs", blobs.len()),
-        CatalogAnswer::Garbage(garbage) => format!("{} blobs of garbage", garbage.len()),
-        CatalogAnswer::Claimed(granted) => format!("claimed: {}", granted.is_some()),
-        CatalogAnswer::Uploaders(uploaders) => format!("{} uploaders", uploaders.len()),
-        CatalogAnswer::Forgotten(forgotten) => format!("forgotten: {forgotten}"),
-        CatalogAnswer::Retired(granted) => format!("retired: {granted}"),
-        CatalogAnswer::Compared(standing) => format!("stale: {}", standing.is_stale),
-        CatalogAnswer::Upkeep(answer) => format!("{answer:?}"),
-        CatalogAnswer::SickReports(reports) => {
+        Answer::Blob(BlobAnswer::Listed(blobs)) => format!("{} blobs", blobs.len()),
+        Answer::Garbage(GarbageAnswer::Listed(garbage)) => format!("{} blobs of garbage", garbage.len()),
+        Answer::Blob(BlobAnswer::Claimed(granted)) => format!("claimed: {}", granted.is_some()),
+        Answer::Server(ServerAnswer::Uploaders(uploaders)) => format!("{} uploaders", uploaders.len()),
+        Answer::Garbage(GarbageAnswer::Forgotten(forgotten)) => format!("forgotten: {forgotten}"),
+        Answer::Blob(BlobAnswer::Retired(granted)) => format!("retired: {granted}"),
+        Answer::Recovery(RecoveryAnswer::Compared(standing)) => format!("stale: {}", standing.is_stale),
+        Answer::Repairs(_)
+        | Answer::Bucket(BucketAnswer::Redundancy(_))
+        | Answer::Server(ServerAnswer::Owners(_))
+        | Answer::Task(_)
+        | Answer::Run(_)
+        | Answer::Identity(_)
+        | Answer::History(_)
+        | Answer::Outbox(_)
+        | Answer::Origins(_) => format!("{answer:?}"),
+        Answer::Server(ServerAnswer::SickReports(reports)) => {
             let counts: Vec<_> = reports.iter().map(|report| report.servers.len().to_string()).collect();
             format!("sick data servers by report: {}", counts.join(", "))
         }
-        CatalogAnswer::FormerIds(ids) => format!("{} former ids", ids.len()),
-        CatalogAnswer::Reading(reading) => format!("rebuilt or reconciled: {}", reading.is_some()),
-        CatalogAnswer::Buckets(buckets) => format!("{} buckets", buckets.len()),
-        CatalogAnswer::BucketCreated => "bucket created".to_owned(),
-        CatalogAnswer::BucketExists => "the bucket exists".to_owned(),
-        CatalogAnswer::BucketDeleted => "bucket deleted".to_owned(),
-        CatalogAnswer::BucketNotEmpty => "the bucket is not empty".to_owned(),
-        CatalogAnswer::BucketShrunk => "a part of the bucket is cleared".to_owned(),
-        CatalogAnswer::BucketRecords(buckets) => format!("{} buckets", buckets.len()),
-        CatalogAnswer::Changes(page) => format!("{} changes", page.changes.len()),
-        CatalogAnswer::AccessKeys(_) => "about access keys".to_owned(),
-        CatalogAnswer::BucketSettings(settings) => format!("settings: {}", settings.is_some()),
-        CatalogAnswer::ListedVersions(page) => {
+        Answer::Recovery(RecoveryAnswer::FormerIds(ids)) => format!("{} former ids", ids.len()),
+        Answer::Recovery(RecoveryAnswer::Reading(reading)) => format!("rebuilt or reconciled: {}", reading.is_some()),
+        Answer::Bucket(BucketAnswer::Listed(buckets)) => format!("{} buckets", buckets.len()),
+        Answer::Bucket(BucketAnswer::Created) => "bucket created".to_owned(),
+        Answer::Bucket(BucketAnswer::Exists) => "the bucket exists".to_owned(),
+        Answer::Bucket(BucketAnswer::Deleted) => "bucket deleted".to_owned(),
+        Answer::Bucket(BucketAnswer::NotEmpty) => "the bucket is not empty".to_owned(),
+        Answer::Bucket(BucketAnswer::Shrunk) => "a part of the bucket is cleared".to_owned(),
+        Answer::Bucket(BucketAnswer::Records(buckets)) => format!("{} buckets", buckets.len()),
+        Answer::ChangeLog(page) => format!("{} changes", page.changes.len()),
+        Answer::AccessKey(_) => "about access keys".to_owned(),
+        Answer::Bucket(BucketAnswer::Settings(settings)) => format!("settings: {}", settings.is_some()),
+        Answer::List(ListAnswer::Versions(page)) => {
             format!("{} versions", page.as_ref().map_or(0, |page| page.versions.len()))
         }
-        CatalogAnswer::FoundVersion(found) => format!("found: {}", found.is_some()),
-        CatalogAnswer::NoSuchVersion => "no such version".to_owned(),
-        CatalogAnswer::TooLong => "too long".to_owned(),
-        CatalogAnswer::LifecycleTurn(turn) => format!("turn at lifecycle rules: {}", turn.is_some()),
-        CatalogAnswer::Locked => "locked".to_owned(),
-        CatalogAnswer::Done => "done".to_owned(),
+        Answer::Version(VersionAnswer::FoundListed(found)) => format!("found: {}", found.is_some()),
+        Answer::NoSuchVersion => "no such version".to_owned(),
+        Answer::Version(VersionAnswer::TooLong) => "too long".to_owned(),
+        Answer::LifecycleTurn(turn) => format!("turn at lifecycle rules: {}", turn.is_some()),
+        Answer::Locked => "locked".to_owned(),
+        Answer::Done => "done".to_owned(),
     }
 }
 
@@ -220,7 +269,9 @@ fn state(state: &State) -> String {
 
 pub(super) fn input(input: &VersionInput) -> String {
     match input {
-        VersionInput::Catalogued { outcome, .. } => format!("catalog: {}", catalog_outcome(outcome)),
+        VersionInput::Catalogued { outcome, .. } => {
+            format!("catalog: {}", catalog_outcome(&outcome.clone().map(Into::into)))
+        }
         VersionInput::Reconnected { generation, .. } => format!("catalog: connected again, generation {generation}"),
         VersionInput::Described { properties, .. } => format!("described: {properties}"),
         VersionInput::ReadAhead { whole_bytes: Some(bytes), .. } => format!("the body has {bytes} bytes"),
@@ -258,13 +309,13 @@ pub(super) fn operation(operation: &VersionOperation) -> String {
         }
         VersionOperation::Locate { path, .. } => format!("locate {}", path.key),
         VersionOperation::SetBucket { bucket, .. } => format!("set bucket {bucket}"),
-        VersionOperation::AskCatalog(what) => catalog_request(what),
+        VersionOperation::AskCatalog(what) => catalog_request(&what.clone().into()),
     }
 }
 
 pub(super) fn effect(effect: &VersionEffect) -> String {
     match effect {
-        VersionEffect::AskCatalog { what, .. } => format!("ask the catalog: {}", catalog_request(what)),
+        VersionEffect::AskCatalog { what, .. } => format!("ask the catalog: {}", catalog_request(&what.clone().into())),
         VersionEffect::UploadCopies { copies, blob, .. } => {
             let servers: Vec<_> = copies.iter().map(|(_, server)| server.to_string()).collect();
             format!("upload {} to {}", blob.name(), servers.join(", "))
@@ -301,7 +352,7 @@ pub(super) fn response(response: &VersionResponse) -> String {
         VersionResponse::Deleted { version } => format!("204 deleted by version {version}"),
         VersionResponse::Removed => "204 removed".to_owned(),
         VersionResponse::Head(described) => format!("{}, version {}", head(&described.object), described.version),
-        VersionResponse::Catalog(answer) => format!("200 {}", catalog_answer(answer)),
+        VersionResponse::Catalog(answer) => format!("200 {}", catalog_answer(&answer.clone().into())),
         VersionResponse::Pieces(found) => {
             format!("{} in pieces, version {}", head(&found.head.object), found.head.version)
         }

@@ -4,14 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lode_core::auth::identity::{Identity, Name};
 use lode_core::base::time::WallTime;
-use lode_core::catalog::changes::{ChangeRequest, Subject};
+use lode_core::catalog::changes::Subject;
 use lode_core::catalog::history::BucketId;
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, ChangeLogRequest, GarbageRequest, Request,
+    UploadAnswer,
+};
 use lode_core::catalog::lock::BucketLock;
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::query;
 use lode_core::catalog::{
-    BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, State, UploadQuery, UploadRecord,
-    UploadRequest, VersionRecord, VersionRules,
+    BucketSettings, KeyAnswer, KeyRequest, State, UploadQuery, UploadRecord, UploadRequest, VersionRecord, VersionRules,
 };
 use lode_core::object::origin::Origin;
 use lode_core::object::{BlobId, Bucket, ObjectPath};
@@ -36,41 +39,41 @@ pub(in crate::world) struct Content {
 
 impl Content {
     pub(super) fn of(mut catalog: Catalog, now: WallTime) -> Self {
-        catalog.answer(now, &CatalogRequest::Clear { limit: usize::MAX });
-        let (mut content, mut ask) = (Self::default(), |request| catalog.answer(now, &request));
-        if let CatalogAnswer::Blobs(mut all) = ask(CatalogRequest::Blobs { on: None, after: None, limit: usize::MAX }) {
-            let (request, answer) =
-                query::history::find_kept(all.iter().map(|held| held.record.blob).collect()).split();
-            for kept in answer.of(ask(request)).into_iter().flatten().flatten() {
+        catalog.execute(now, &Request::Garbage(GarbageRequest::Clear { limit: usize::MAX }));
+        let (mut content, mut ask) = (Self::default(), |request| catalog.execute(now, &request));
+        if let Answer::Blob(BlobAnswer::Listed(mut all)) =
+            ask(Request::Blob(BlobRequest::List { on: None, after: None, limit: usize::MAX }))
+        {
+            let (request, reader) =
+                query::history::find_kept(all.iter().map(|held| held.record.blob).collect()).into_parts();
+            for kept in reader.read(ask(request)).into_iter().flatten().flatten() {
                 all.retain(|held| held.record.blob != kept.row.held.record.blob);
                 content.kept.push((kept.row.held.path, kept.row.held.record));
             }
             all.sort_by_key(|held| held.record.version);
             all.into_iter().for_each(|held| content.versions.entry(held.path).or_default().push(held.record));
         }
-        if let CatalogAnswer::Buckets(buckets) = ask(CatalogRequest::Buckets) {
+        if let Answer::Bucket(BucketAnswer::Listed(buckets)) = ask(Request::Bucket(BucketRequest::List)) {
             for (bucket, _) in buckets.into_iter().filter(|(bucket, _)| !bucket.is_hidden()) {
-                if let CatalogAnswer::Uploads(open) =
+                if let Answer::Upload(UploadAnswer::Listed(open)) =
                     ask(UploadRequest::List(UploadQuery::new(bucket.clone(), "", usize::MAX)).into())
                 {
                     content.uploads.extend(open.into_iter().map(|upload| (upload.id.clone(), upload)));
                 }
-                if let CatalogAnswer::BucketSettings(Some(settings)) =
-                    ask(CatalogRequest::BucketConfiguration { bucket: bucket.clone() })
+                if let Answer::Bucket(BucketAnswer::Settings(Some(settings))) =
+                    ask(Request::Bucket(BucketRequest::Configuration { bucket: bucket.clone() }))
                 {
                     content.buckets.insert(bucket, settings.with_size(None));
                 }
             }
         }
-        if let CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)) =
-            ask(CatalogRequest::AccessKeys(KeyRequest::Read { only: None }))
-        {
+        if let Answer::AccessKey(KeyAnswer::Keys(keys)) = ask(Request::AccessKey(KeyRequest::Read { only: None })) {
             content.keys = keys.into_iter().map(|key| (key.id.to_string(), key.is_enabled)).collect();
         }
-        let (request, answer) = query::identities(None).split();
-        content.identities = answer.of(ask(request)).into_iter().flatten().collect();
-        let marked = ChangeRequest::List { only_marked: true, after: None, limit: usize::MAX };
-        if let CatalogAnswer::Changes(page) = ask(CatalogRequest::Changes(marked)) {
+        let (request, reader) = query::identities(None).into_parts();
+        content.identities = reader.read(ask(request)).into_iter().flatten().collect();
+        let marked = ChangeLogRequest::List { only_marked: true, after: None, limit: usize::MAX };
+        if let Answer::ChangeLog(page) = ask(Request::ChangeLog(marked)) {
             content.marked = page.changes.into_iter().map(|change| change.subject).collect();
         }
         for (listed, origin) in imported(&mut catalog) {

@@ -12,7 +12,8 @@ use lode_core::base::time::WallTime;
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::rebuild::FoundCopy;
 use lode_core::catalog::stale::CatalogId;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, changes};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::{CatalogFailure, changes};
 use lode_core::cluster::wire::DiskFault;
 use lode_core::object::BlobId;
 use lode_core::recovery::{BoxFuture, Choices, Driver, Event, Options, Recovery, RecoveryError, SettingsSource};
@@ -116,7 +117,8 @@ impl Driver for InMemory<'_> {
         let left = self.requests_left.load(Ordering::Relaxed);
         self.requests_left.store(left.saturating_sub(1), Ordering::Relaxed);
         let failure = CatalogFailure::Unavailable { reason: "the recovery is interrupted".to_owned() };
-        let outcome = if left == 1 { Err(failure) } else { Ok(locked(&self.catalog).answer(self.now, &request)) };
+        let outcome =
+            if left == 1 { Err(failure) } else { Ok(locked(&self.catalog).execute(self.now, &request.into()).into()) };
         Box::pin(std::future::ready(outcome))
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lode_core::catalog::Commit;
+use lode_core::catalog::interface::Commit;
 use lode_core::object::{BlobId, Bucket, ObjectPath, Version};
 
 use super::content::Content;

@@ -8,7 +8,8 @@ use lode_core::api_server::messages::versions::{VersionOperation, VersionRespons
 use lode_core::api_server::messages::{ApiOperation, ApiResponse};
 use lode_core::base::id::RequestId;
 use lode_core::catalog::changes::Subject;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, State, VersionRecord, Written};
+use lode_core::catalog::interface::{self, Answer, VersionAnswer, VersionRequest};
+use lode_core::catalog::{State, VersionRecord, Written};
 use lode_core::http::refusal::Refusal;
 use lode_core::object::{BlobId, ObjectPath, Version};
 
@@ -131,8 +132,9 @@ impl World<'_> {
         if written.written.is_none() || path.bucket.is_hidden() || !self.is_kept_up() {
             return;
         }
-        let read = CatalogRequest::Read { path: path.clone(), version: Some(written.version) };
-        let Some(CatalogAnswer::Found(Some(found))) = self.look_into_catalog(&read) else { return };
+        let read =
+            interface::Request::Version(VersionRequest::Read { path: path.clone(), version: Some(written.version) });
+        let Some(Answer::Version(VersionAnswer::Found(Some(found)))) = self.look_into_catalog(&read) else { return };
         let writes = self.recoveries.ledger.writes.entry(path.clone()).or_default();
         let position = writes.len();
         for earlier in writes.iter_mut() {

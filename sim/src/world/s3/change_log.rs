@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use lode_core::base::time::Instant;
-use lode_core::catalog::changes::{ChangeRequest, Subject};
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::changes::Subject;
+use lode_core::catalog::interface::{Answer, ChangeLogRequest, Request};
 use lode_core::s3_service::Host as _;
 
 use crate::base::node::Node;
@@ -64,8 +64,8 @@ impl World<'_> {
 
     /// What waits for the log.
     pub(crate) fn marked(&mut self) -> Vec<Subject> {
-        let marked = ChangeRequest::List { only_marked: true, after: None, limit: usize::MAX };
-        let Some(CatalogAnswer::Changes(page)) = self.look_into_catalog(&CatalogRequest::Changes(marked)) else {
+        let marked = ChangeLogRequest::List { only_marked: true, after: None, limit: usize::MAX };
+        let Some(Answer::ChangeLog(page)) = self.look_into_catalog(&Request::ChangeLog(marked)) else {
             return Vec::new();
         };
         page.changes.into_iter().map(|change| change.subject).collect()

@@ -14,10 +14,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use lode_core::base::time::Instant;
+use lode_core::catalog::interface::Request;
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::profile::Effect;
+use lode_core::catalog::query;
 use lode_core::catalog::version_listing::{ListedVersion, VersionQuery};
-use lode_core::catalog::{CatalogRequest, query};
 use lode_core::object::origin::Origin;
 
 use super::client::Client;
@@ -58,8 +59,8 @@ pub(super) struct Copies {
 /// The versions of the imported bucket, latest first.
 pub(in crate::world) fn imported(catalog: &mut Catalog) -> Vec<(ListedVersion, Option<Origin>)> {
     let all = VersionQuery { bucket: parsed(SOURCE), prefix: String::new(), delimiter: None, after: None, limit: 1000 };
-    let (request, reader) = query::origins::list(all).split();
-    let (page, origins) = reader.of(catalog.answer(wall_time(0), &request)).ok().flatten().unwrap_or_default();
+    let (request, reader) = query::origins::list(all).into_parts();
+    let (page, origins) = reader.read(catalog.execute(wall_time(0), &request)).ok().flatten().unwrap_or_default();
     page.versions.into_iter().zip(origins).collect()
 }
 
@@ -101,7 +102,7 @@ impl World<'_> {
     }
 
     /// The catalog has carried out a request, or without one has been recovered.
-    pub(crate) fn follow_import(&mut self, what: Option<&CatalogRequest>) {
+    pub(crate) fn follow_import(&mut self, what: Option<&Request>) {
         let records = std::rc::Rc::clone(&self.s3.records);
         let copies = &mut *records.copies.borrow_mut();
         copies.recoveries += u64::from(what.is_none());

@@ -15,7 +15,8 @@ use lode_core::auth::replica::Replica;
 use lode_core::auth::target::{SendError, SendErrorKind, Target};
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::{Instant, WallTime};
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 use lode_core::http::refusal::Refusal;
 use lode_core::object::{ObjectPath, Version};
 use lode_core::s3::body_check::BodySums;
@@ -198,10 +199,10 @@ impl Host for Server {
 
     fn ask_catalog(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
         Box::pin(async {
-            let Outcome::Catalog(outcome) = self.desk.order(Order::AskCatalog(Box::new(request))).await else {
+            let Outcome::Catalog(outcome) = self.desk.order(Order::AskCatalog(Box::new(request.into()))).await else {
                 unreachable!("each request to the catalog has an outcome")
             };
-            *outcome
+            outcome.map(Into::into)
         })
     }
 

@@ -3,8 +3,9 @@
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
 use lode_core::catalog::history::HistoryAnswer;
+use lode_core::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request};
 use lode_core::catalog::redundancy_change::Change;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, QUOTA};
+use lode_core::catalog::{KeyAnswer, KeyRequest, QUOTA};
 use lode_core::http::refusal::Refusal;
 use lode_core::object::Bucket;
 use lode_core::redundancy::erasure::Redundancy;
@@ -23,9 +24,9 @@ pub(crate) enum Command {
     Redundancy(u16, Scope, Option<Redundancy>),
 }
 
-pub(super) async fn obey(host: &dyn Host, request: CatalogRequest) -> Told {
-    let answer = match host.ask(VersionOperation::AskCatalog(request)).await {
-        ApiResponse::Version(VersionResponse::Catalog(answer)) => answer,
+pub(super) async fn obey(host: &dyn Host, request: Request) -> Told {
+    let answer = match host.ask(VersionOperation::ask_catalog(request)).await {
+        ApiResponse::Version(VersionResponse::Catalog(answer)) => Answer::from(answer),
         ApiResponse::Refused(Refusal::NoSuchBucket) => return Told::Refused("NoSuchBucket".to_owned()),
         other @ (ApiResponse::Version(_)
         | ApiResponse::Refused(_)
@@ -34,15 +35,15 @@ pub(super) async fn obey(host: &dyn Host, request: CatalogRequest) -> Told {
         | ApiResponse::Located(_)
         | ApiResponse::AllLocated { .. }) => return Told::Unknown(format!("{other:?}")),
     };
-    if let CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)) = &answer {
+    if let Answer::AccessKey(KeyAnswer::Keys(keys)) = &answer {
         Told::Value(keys.first().map_or(Value::Unset, |key| if key.is_enabled { Value::On } else { Value::Off }))
-    } else if let CatalogAnswer::BucketSettings(Some(settings)) = &answer {
+    } else if let Answer::Bucket(BucketAnswer::Settings(Some(settings))) = &answer {
         Told::Value(settings.get(QUOTA).map_or(Value::Unset, |bytes| Value::Number(parsed(bytes))))
-    } else if matches!(answer, CatalogAnswer::Done | CatalogAnswer::AccessKeys(KeyAnswer::Done))
+    } else if matches!(answer, Answer::Done | Answer::AccessKey(KeyAnswer::Done))
         || answer == HistoryAnswer::Done.into()
     {
         Told::Done { version: None, name: String::new(), is_late: false }
-    } else if matches!(answer, CatalogAnswer::BucketSettings(None)) {
+    } else if matches!(answer, Answer::Bucket(BucketAnswer::Settings(None))) {
         Told::Refused("NoSuchBucket".to_owned())
     } else {
         Told::Refused(format!("{answer:?}"))
@@ -58,23 +59,23 @@ pub(super) fn change_of(key: u16, of: Scope, to: Option<Redundancy>) -> Change {
     Change::new(bucket, to)
 }
 
-pub(super) fn request_of(command: &Command) -> CatalogRequest {
+pub(super) fn request_of(command: &Command) -> Request {
     let bucket = |key: &u16| parsed::<Bucket>(bucket_of(*key));
     match command {
         Command::Key(number, value) => {
             let key = access_key(&user_of(*number));
-            CatalogRequest::AccessKeys(match value {
+            Request::AccessKey(match value {
                 None => KeyRequest::Read { only: Some(key.id) },
                 Some(Value::New) => KeyRequest::Add(key),
                 Some(Value::Unset) => KeyRequest::Remove { id: key.id },
                 Some(value) => KeyRequest::Enable { id: key.id, is_enabled: *value == Value::On },
             })
         }
-        Command::Redundancy(key, of, to) => change_of(*key, *of, *to).request(),
-        Command::Quota(key, None) => CatalogRequest::BucketSettings { bucket: bucket(key) },
+        Command::Redundancy(key, of, to) => change_of(*key, *of, *to).storing_request(),
+        Command::Quota(key, None) => Request::Bucket(BucketRequest::Settings { bucket: bucket(key) }),
         Command::Quota(key, Some(value)) => {
             let value = if let Value::Number(bytes) = value { Some(parsed(&bytes.to_string())) } else { None };
-            CatalogRequest::SetBucketSetting { bucket: bucket(key), name: parsed(QUOTA), value }
+            Request::Bucket(BucketRequest::SetSetting { bucket: bucket(key), name: parsed(QUOTA), value })
         }
     }
 }

@@ -12,7 +12,8 @@ use lode_core::api_server::messages::versions::{VersionHead, VersionOperation};
 use lode_core::api_server::messages::{ApiInput, ApiResponse};
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::{Instant, WallTime};
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{Answer, Request};
 
 use super::http::{Received, Sent};
 use crate::base::node::Node;
@@ -44,7 +45,7 @@ pub(super) enum Order {
         body: Bytes,
         is_cut: bool,
     },
-    AskCatalog(Box<CatalogRequest>),
+    AskCatalog(Box<Request>),
     Feed(Box<ApiInput>),
     /// Nobody waits for the outcome of this step any more.
     Cancel,
@@ -57,7 +58,7 @@ pub(super) enum Outcome {
     Response(Box<ApiResponse>),
     /// The state machine has relayed this content.
     Content(Box<VersionHead>, Bytes),
-    Catalog(Box<Result<CatalogAnswer, CatalogFailure>>),
+    Catalog(Box<Result<Answer, CatalogFailure>>),
 }
 
 /// The clocks of the node whose task is running.

@@ -21,10 +21,12 @@ use std::time::Duration;
 use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::changes::{BucketField, Subject};
 use lode_core::catalog::history::{self, HistoryAnswer, HistoryRequest, TICK, Window};
+use lode_core::catalog::interface::{
+    Answer, BucketAnswer, BucketRequest, ListAnswer, ListRequest, Request, VersionAnswer, VersionRequest,
+};
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::profile::Effect;
-use lode_core::catalog::upkeep::UpkeepAnswer;
-use lode_core::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, LockRequest, State, VersionRecord, outbox};
+use lode_core::catalog::{BucketSettings, LockRequest, State, VersionRecord, outbox};
 use lode_core::object::event::Source;
 use lode_core::object::{BlobId, Bucket, ObjectPath};
 use lode_core::s3_service::Host as _;
@@ -70,8 +72,10 @@ fn is_among(record: &VersionRecord, all: &[VersionRecord]) -> bool {
 }
 
 /// The key whose tags, ACL or lock a request sets. That is an event even if they stay the same.
-const fn amended_by(what: &CatalogRequest) -> Option<&ObjectPath> {
-    if let CatalogRequest::ChangeProperty { path, .. } | CatalogRequest::Lock(LockRequest::Change { path, .. }) = what {
+const fn amended_by(what: &Request) -> Option<&ObjectPath> {
+    if let Request::Version(VersionRequest::ChangeProperty { path, .. })
+    | Request::Lock(LockRequest::Change { path, .. }) = what
+    {
         Some(path)
     } else {
         None
@@ -109,7 +113,7 @@ impl World<'_> {
     }
 
     /// The catalog has carried out a request.
-    pub(crate) fn follow_history(&mut self, what: &CatalogRequest, answer: &CatalogAnswer) {
+    pub(crate) fn follow_history(&mut self, what: &Request, answer: &Answer) {
         if !self.s3.follower.is_on || matches!(what.profile().effect, Effect::Reads | Effect::Compares) {
             return;
         }
@@ -117,14 +121,11 @@ impl World<'_> {
         let past = &mut *records.past.borrow_mut();
         let was_deleted = past.deleted.is_some();
         self.follow_bucket(past);
-        if matches!(HistoryRequest::of(what), Some(HistoryRequest::Revive { .. }))
-            && was_deleted
-            && past.deleted.is_none()
-        {
+        if matches!(what.as_history(), Some(HistoryRequest::Revive { .. })) && was_deleted && past.deleted.is_none() {
             // It returns with its settings, also if other buckets have had its name meanwhile.
             self.s3_log().unjudged.entry(Scope::Bucket(BUCKETS[0])).or_insert(self.now);
         }
-        if let Some(HistoryRequest::SetWindow { length, .. }) = HistoryRequest::of(what)
+        if let Some(HistoryRequest::SetWindow { length, .. }) = what.as_history()
             && *answer == HistoryAnswer::Done.into()
         {
             past.horizon = past.horizon.max(self.catalog_wall());
@@ -133,7 +134,7 @@ impl World<'_> {
         for key in past.keys.keys().copied().collect::<Vec<_>>() {
             self.follow_key(past, key, what);
         }
-        if let CatalogAnswer::Upkeep(UpkeepAnswer::History(HistoryAnswer::Dropped(dropped, _))) = answer {
+        if let Answer::History(HistoryAnswer::Dropped(dropped, _)) = answer {
             (0..dropped.versions).for_each(|_| self.hit(InnerPoint::UndoWindowPassed));
         }
         self.check_kept();
@@ -153,9 +154,9 @@ impl World<'_> {
     }
 
     fn follow_bucket(&mut self, past: &mut Past) {
-        let found = self.look_into_catalog(&CatalogRequest::BucketConfiguration { bucket: bucket() });
+        let found = self.look_into_catalog(&Request::Bucket(BucketRequest::Configuration { bucket: bucket() }));
         let (wall, follower) = (self.catalog_wall(), &mut self.s3.follower);
-        let Some(CatalogAnswer::BucketSettings(Some(settings))) = found else {
+        let Some(Answer::Bucket(BucketAnswer::Settings(Some(settings)))) = found else {
             if past.deleted.is_none() {
                 (past.deleted, past.horizon) = (Some(wall), past.horizon.max(wall));
                 past.set_window(self.now, Duration::ZERO);
@@ -188,19 +189,26 @@ impl World<'_> {
     }
 
     pub(super) fn live_versions(&mut self, key: u16) -> Vec<VersionRecord> {
-        let all = CatalogRequest::Versions { path: path_of(key), before: None, limit: usize::MAX };
-        if let Some(CatalogAnswer::Versions(versions)) = self.look_into_catalog(&all) { versions } else { Vec::new() }
+        let all = Request::List(ListRequest::VersionsOfKey { path: path_of(key), before: None, limit: usize::MAX });
+        if let Some(Answer::List(ListAnswer::VersionsOfKey(versions))) = self.look_into_catalog(&all) {
+            versions
+        } else {
+            Vec::new()
+        }
     }
 
-    fn follow_key(&mut self, past: &mut Past, key: u16, what: &CatalogRequest) {
+    fn follow_key(&mut self, past: &mut Past, key: u16, what: &Request) {
         let (versions, wall) = (self.live_versions(key), self.catalog_wall());
-        let commit = if let CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit) = what {
-            Some(commit)
-        } else {
-            None
-        };
-        let is_undo = matches!(HistoryRequest::of(what), Some(HistoryRequest::Undo(_) | HistoryRequest::Revive { .. }))
-            || commit.and_then(|commit| commit.conditions.cause()).is_some_and(|cause| cause.source == Source::Undo);
+        let commit =
+            if let Request::Version(VersionRequest::Commit(commit) | VersionRequest::CommitMarker(commit)) = what {
+                Some(commit)
+            } else {
+                None
+            };
+        let is_undo = matches!(what.as_history(), Some(HistoryRequest::Undo(_) | HistoryRequest::Revive { .. }))
+            || commit
+                .and_then(|commit| commit.options.cause.as_ref())
+                .is_some_and(|cause| cause.source == Source::Undo);
         if versions == past.keys[&key].now().versions && amended_by(what).is_none_or(|path| *path != path_of(key)) {
             return;
         }
@@ -223,7 +231,7 @@ impl World<'_> {
         self.s3.follower.note_moves(key, (&before, &step), until, commit.is_some());
         past.keys.entry(key).and_modify(|of_key| {
             of_key.steps.push(step);
-            if !is_undo && !matches!(what, CatalogRequest::ShareBlob { .. }) {
+            if !is_undo && !matches!(what, Request::Version(VersionRequest::ShareBlob { .. })) {
                 of_key.touched = self.now;
             }
         });
@@ -283,13 +291,17 @@ impl World<'_> {
             let times = edges.flat_map(|span| [just_before(*span.start()), *span.end()]).chain([past.horizon]);
             for time in times.filter(|time| past.covers(self.now, *time)).collect::<BTreeSet<_>>() {
                 let (Some(steps), bucket) = (of_key.at(time), bucket().at(time)) else { continue };
-                let exists = catalog.answer(wall, &CatalogRequest::BucketConfiguration { bucket: bucket.clone() })
-                    != CatalogAnswer::BucketSettings(None);
+                let exists = catalog
+                    .execute(wall, &Request::Bucket(BucketRequest::Configuration { bucket: bucket.clone() }))
+                    != Answer::Bucket(BucketAnswer::Settings(None));
                 if !exists && !past.promises(self.now, time) {
                     continue;
                 }
-                let read = CatalogRequest::Read { path: ObjectPath { bucket, ..path_of(*key) }, version: None };
-                let found = if let CatalogAnswer::Found(Some(found)) = catalog.answer(wall, &read) {
+                let read = Request::Version(VersionRequest::Read {
+                    path: ObjectPath { bucket, ..path_of(*key) },
+                    version: None,
+                });
+                let found = if let Answer::Version(VersionAnswer::Found(Some(found))) = catalog.execute(wall, &read) {
                     Look::of(&found.record)
                 } else {
                     None

@@ -13,7 +13,8 @@
 use std::collections::BTreeSet;
 
 use lode_core::base::time::Instant;
-use lode_core::catalog::{CatalogRequest, HeldBlob};
+use lode_core::catalog::HeldBlob;
+use lode_core::catalog::interface::{BlobRequest, GarbageRequest, RecoveryRequest, Request};
 use lode_core::redundancy::copies::Copies;
 use lode_core::redundancy::erasure::{Code, Holder, Redundancy, Shard};
 
@@ -48,11 +49,18 @@ impl World<'_> {
         }
     }
 
-    pub(crate) fn watch_ids(&mut self, what: &CatalogRequest) {
-        use CatalogRequest::{ClaimRepair, Compare, NoteHolders, NoteRemoved, Retire, Settle};
-        let blobs = if let Settle { blobs, .. } | NoteRemoved { blobs, .. } | Compare { commits: blobs, .. } = what {
+    pub(crate) fn watch_ids(&mut self, what: &Request) {
+        let blobs = if let Request::Blob(BlobRequest::Settle { blobs, .. })
+        | Request::Garbage(GarbageRequest::NoteRemoved { blobs, .. })
+        | Request::Recovery(RecoveryRequest::Compare { commits: blobs, .. }) = what
+        {
             blobs.as_slice()
-        } else if let NoteHolders { blob, .. } | Retire { blob, .. } | ClaimRepair { blob, .. } = what {
+        } else if let Request::Blob(
+            BlobRequest::NoteHolders { blob, .. }
+            | BlobRequest::Retire { blob, .. }
+            | BlobRequest::ClaimRepair { blob, .. },
+        ) = what
+        {
             std::slice::from_ref(blob)
         } else {
             return;

@@ -12,7 +12,9 @@ use lode_core::api_server::messages::RelayFailure;
 use lode_core::api_server::messages::versions::{VersionEffect, VersionInput};
 use lode_core::base::id::{OperationId, RequestId};
 use lode_core::base::time::Instant;
-use lode_core::catalog::{CatalogRequest, Commit, changes};
+use lode_core::catalog::CatalogRequest;
+use lode_core::catalog::changes;
+use lode_core::catalog::interface::Commit;
 
 use super::{ApiWatch, Noticed, OpenRequest};
 use crate::base::node::Node;
@@ -80,7 +82,7 @@ impl World<'_> {
                     | CatalogRequest::ShareBlob { manifest: commit, .. },
                 ..
             } => {
-                self.watch_commit(node, watch, commit);
+                self.watch_commit(node, watch, &commit.clone().into());
             }
             VersionEffect::AskCatalog { .. } => {}
             VersionEffect::StoreMarker { copies, blob, .. } => {

@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use lode_core::base::checksum::Checksum;
-use lode_core::catalog::{CatalogRequest, Commit, State, Stored};
+use lode_core::catalog::interface::{self, Commit, VersionRequest};
+use lode_core::catalog::{State, Stored};
 use lode_core::http::conditions::Conditions;
 use lode_core::object::{Bucket, Metadata, ObjectPath};
 use lode_smol::catalog::Catalog as _;
@@ -132,13 +133,13 @@ fn pages_from_anywhere(pages: &mut Pages, names: u64) -> Vec<Duration> {
 fn fill(file: &Path, names: u64) {
     let catalog = SqliteCatalog::open(file).unwrap_or_else(|error| panic!("{error}"));
     for from in (0..names).step_by(512) {
-        let some = (from..names.min(from + 512)).map(|number| catalog.ask(commit(number)));
+        let some = (from..names.min(from + 512)).map(|number| catalog.execute(commit(number)));
         let answers = smol::block_on(join_all(some));
         assert!(answers.iter().all(Result::is_ok), "{answers:?}");
     }
 }
 
-fn commit(number: u64) -> CatalogRequest {
+fn commit(number: u64) -> interface::Request {
     let mut checksum = [7; 32];
     checksum.iter_mut().zip(number.to_be_bytes()).for_each(|(to, from)| *to = from);
     let (checksum, metadata) = (Checksum::new(checksum), Metadata::default());
@@ -146,7 +147,14 @@ fn commit(number: u64) -> CatalogRequest {
     let path = ObjectPath { bucket: Bucket::objects(), key: key(number).parse().expect("a key") };
     let blob = format!("{:016x}-{number:016x}", 1).parse().expect("the id of a blob");
     let holders = ["10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"].map(|text| text.parse().expect("an address")).into();
-    CatalogRequest::Commit(Commit { path, blob, state, holders, conditions: Conditions::default() })
+    interface::Request::Version(VersionRequest::Commit(Commit {
+        path,
+        blob,
+        state,
+        holders,
+        conditions: Conditions::default(),
+        options: Default::default(),
+    }))
 }
 
 fn key(number: u64) -> String {

@@ -1,7 +1,10 @@
 //! Buckets that are deleted while clients write to them, or while they contain many deleted objects.
 
 use futures::future::join_all;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, State};
+use lode_core::catalog::interface::{
+    Answer, BucketAnswer, BucketRequest, GarbageAnswer, GarbageRequest, RecoveryRequest, Request, VersionAnswer,
+};
+use lode_core::catalog::{KEYS_CLEARED_AT_A_TIME, State};
 use lode_core::object::{Bucket, ObjectPath};
 
 use super::races::{Handles, race};
@@ -17,17 +20,17 @@ pub(crate) fn one_is_deleted_or_written(handles: Handles<'_>, rounds: u64) {
     let (mut deleted, mut written) = (0, 0);
     for round in 0..rounds {
         let bucket: Bucket = format!("round-{round}").parse().expect("a bucket");
-        let created = ask(&*handles[0], CatalogRequest::CreateBucket { bucket: bucket.clone() });
-        assert_eq!(created, CatalogAnswer::BucketCreated);
+        let created = ask(&*handles[0], Request::Bucket(BucketRequest::Create { bucket: bucket.clone() }));
+        assert_eq!(created, Answer::Bucket(BucketAnswer::Created));
         let answers = race(handles, |racer| match (racer as u64 + round) % 3 {
-            0 => CatalogRequest::DeleteBucket { bucket: bucket.clone() },
+            0 => Request::Bucket(BucketRequest::Delete { bucket: bucket.clone() }),
             _ => commit(&in_bucket(&bucket, racer as u64), blob(racer as u64 + 1, round), object(1), &[]),
         });
-        let is_written = answers.iter().any(|answer| matches!(answer, CatalogAnswer::Written(_)));
-        let is_deleted = answers.iter().filter(|answer| **answer == CatalogAnswer::BucketDeleted).count();
+        let is_written = answers.iter().any(|answer| matches!(answer, Answer::Version(VersionAnswer::Written(_))));
+        let is_deleted = answers.iter().filter(|answer| **answer == Answer::Bucket(BucketAnswer::Deleted)).count();
         assert_eq!(is_deleted, usize::from(!is_written), "round {round}: {answers:?}");
-        let again = ask(&**handles.last().expect("a handle"), CatalogRequest::DeleteBucket { bucket });
-        let expected = if is_written { CatalogAnswer::BucketNotEmpty } else { CatalogAnswer::NoSuchBucket };
+        let again = ask(&**handles.last().expect("a handle"), Request::Bucket(BucketRequest::Delete { bucket }));
+        let expected = if is_written { Answer::Bucket(BucketAnswer::NotEmpty) } else { Answer::NoSuchBucket };
         assert_eq!(again, expected, "round {round}");
         (deleted, written) = (deleted + is_deleted, written + usize::from(is_written));
     }
@@ -39,27 +42,33 @@ pub(crate) fn one_is_deleted_or_written(handles: Handles<'_>, rounds: u64) {
 pub(crate) fn a_large_one_goes_in_steps(handles: Handles<'_>) {
     let (catalog, bucket) = (&*handles[0], "large".parse::<Bucket>().expect("a bucket"));
     let (create, delete) = (
-        CatalogRequest::CreateBucket { bucket: bucket.clone() },
-        CatalogRequest::DeleteBucket { bucket: bucket.clone() },
+        Request::Bucket(BucketRequest::Create { bucket: bucket.clone() }),
+        Request::Bucket(BucketRequest::Delete { bucket: bucket.clone() }),
     );
     ask(catalog, create.clone());
     let keys = KEYS_CLEARED_AT_A_TIME as u64 * 3 / 2;
     for (number, state) in (0..).zip([object(1), State::Tombstone]) {
-        let write = |key| catalog.ask(commit(&in_bucket(&bucket, key), blob(number + 1, key), state.clone(), &[]));
+        let write = |key| catalog.execute(commit(&in_bucket(&bucket, key), blob(number + 1, key), state.clone(), &[]));
         // Small batches, so that no request waits long for a connection.
         for from in (0..keys).step_by(20) {
             let answers = smol::block_on(join_all((from..from + 20).map(write)));
-            assert!(answers.iter().all(|answer| matches!(answer, Ok(CatalogAnswer::Written(_)))), "{answers:?}");
+            assert!(
+                answers.iter().all(|answer| matches!(answer, Ok(Answer::Version(VersionAnswer::Written(_))))),
+                "{answers:?}"
+            );
         }
     }
-    assert_eq!(ask(catalog, delete.clone()), CatalogAnswer::BucketShrunk);
-    assert_eq!(ask(catalog, delete.clone()), CatalogAnswer::BucketDeleted);
-    assert_eq!(ask(catalog, delete), CatalogAnswer::NoSuchBucket);
-    assert_eq!(ask(catalog, create), CatalogAnswer::BucketCreated);
+    assert_eq!(ask(catalog, delete.clone()), Answer::Bucket(BucketAnswer::Shrunk));
+    assert_eq!(ask(catalog, delete.clone()), Answer::Bucket(BucketAnswer::Deleted));
+    assert_eq!(ask(catalog, delete), Answer::NoSuchBucket);
+    assert_eq!(ask(catalog, create), Answer::Bucket(BucketAnswer::Created));
     let answer = ask(catalog, commit(&in_bucket(&bucket, 0), blob(9, 9), object(1), &[]));
-    assert!(matches!(&answer, CatalogAnswer::Written(written) if written.version.number() == 3), "{answer:?}");
-    let garbage = CatalogRequest::Garbage { after: None, limit: usize::MAX };
-    let CatalogAnswer::Garbage(garbage) = ask(catalog, garbage) else { panic!("garbage") };
+    assert!(
+        matches!(&answer, Answer::Version(VersionAnswer::Written(written)) if written.version.number() == 3),
+        "{answer:?}"
+    );
+    let garbage = Request::Garbage(GarbageRequest::List { after: None, limit: usize::MAX });
+    let Answer::Garbage(GarbageAnswer::Listed(garbage)) = ask(catalog, garbage) else { panic!("garbage") };
     assert_eq!(garbage.len() as u64, keys * 2);
 }
 
@@ -69,19 +78,21 @@ pub(crate) fn new_objects_get_the_present_time(catalog: &dyn lode_smol::catalog:
     use lode_core::object::{Metadata, Properties};
     let (bucket, ahead): (Bucket, _) =
         ("ahead".parse().unwrap(), lode_core::base::time::WallTime::from_millis(1 << 42));
-    ask(catalog, CatalogRequest::RestoreBucket { bucket: bucket.clone(), created: Some(ahead) });
+    ask(catalog, Request::Recovery(RecoveryRequest::RestoreBucket { bucket: bucket.clone(), created: Some(ahead) }));
     ask(
         catalog,
-        CatalogRequest::RestoreVersioning {
+        Request::Recovery(RecoveryRequest::RestoreVersioning {
             bucket: bucket.clone(),
             versioning: BucketVersioning { mode: Versioning::Enabled, since: ahead },
-        },
+        }),
     );
     let State::Object(mut stored) = object(1) else { unreachable!() };
     stored.metadata = Metadata::default().with_properties(Properties::default().of_bucket(ahead).unwrap());
     let (path, state) = (ObjectPath { bucket, key: "a".parse().unwrap() }, State::Object(stored));
     for (number, state) in (1..).zip([state.clone(), State::Tombstone, state]) {
-        let CatalogAnswer::Written(done) = ask(catalog, commit(&path, blob(1, number), state.clone(), &[])) else {
+        let Answer::Version(VersionAnswer::Written(done)) =
+            ask(catalog, commit(&path, blob(1, number), state.clone(), &[]))
+        else {
             panic!("{number} is not written")
         };
         assert_eq!(

@@ -5,7 +5,10 @@ use std::io::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketRequest, GarbageAnswer, GarbageRequest, ListAnswer, ListRequest, Request,
+    VersionAnswer,
+};
 use lode_core::object::{BlobId, ObjectPath, Retention, Version};
 use lode_smol::catalog::Catalog;
 use lode_tests::base::process::Process;
@@ -33,8 +36,8 @@ pub(crate) fn write_until_killed(catalog: &dyn Catalog) {
     let write = async |writer: u64| {
         for count in 0.. {
             let blob = blob(round, count * WRITERS + writer);
-            let answer = catalog.ask(commit(&key(writer), blob, object(writer), &[])).await;
-            let Ok(CatalogAnswer::Written(written)) = answer else { panic!("{answer:?}") };
+            let answer = catalog.execute(commit(&key(writer), blob, object(writer), &[])).await;
+            let Ok(Answer::Version(VersionAnswer::Written(written))) = answer else { panic!("{answer:?}") };
             let mut out = std::io::stdout().lock();
             writeln!(out, "written {writer} {} {blob} .", written.version).expect("it is told");
         }
@@ -47,8 +50,9 @@ pub(crate) fn write_until_killed(catalog: &dyn Catalog) {
 /// first.
 pub(crate) fn what_was_told_is_there(rounds: u64, child: &str, place: &str, open: impl Fn() -> Box<dyn Catalog>) {
     let logs = Scratch::new();
-    let all = CatalogRequest::SetBucket { bucket: path("a").bucket, retention: Retention::Unlimited };
-    assert_eq!(ask(&*open(), all), CatalogAnswer::Done);
+    let all =
+        Request::Bucket(BucketRequest::CreateOrUpdate { bucket: path("a").bucket, retention: Retention::Unlimited });
+    assert_eq!(ask(&*open(), all), Answer::Done);
     let mut told: BTreeMap<(u64, Version), BlobId> = BTreeMap::new();
     for round in 0..rounds {
         let mut command = Command::new(std::env::current_exe().expect("the path of this program is known"));
@@ -81,8 +85,11 @@ fn line(text: &str) -> Option<((u64, Version), BlobId)> {
 fn look(catalog: &dyn Catalog, told: &BTreeMap<(u64, Version), BlobId>) {
     let mut blobs = BTreeSet::new();
     for writer in 0..WRITERS {
-        let everything = CatalogRequest::Versions { path: key(writer), before: None, limit: usize::MAX };
-        let CatalogAnswer::Versions(records) = ask(catalog, everything) else { panic!("these are no versions") };
+        let everything =
+            Request::List(ListRequest::VersionsOfKey { path: key(writer), before: None, limit: usize::MAX });
+        let Answer::List(ListAnswer::VersionsOfKey(records)) = ask(catalog, everything) else {
+            panic!("these are no versions")
+        };
         let there: BTreeMap<Version, BlobId> = records.iter().map(|record| (record.version, record.blob)).collect();
         for ((_, version), blob) in told.range((writer, Version::FIRST)..(writer + 1, Version::FIRST)) {
             assert_eq!(there.get(version), Some(blob), "version {version} of {writer} was told of");
@@ -92,13 +99,13 @@ fn look(catalog: &dyn Catalog, told: &BTreeMap<(u64, Version), BlobId>) {
         assert!(records.iter().all(|record| record.state == object(writer)));
         blobs.extend(there.into_values());
     }
-    let every = CatalogRequest::Blobs { on: None, after: None, limit: usize::MAX };
-    let CatalogAnswer::Blobs(held) = ask(catalog, every) else { panic!("these are no blobs") };
+    let every = Request::Blob(BlobRequest::List { on: None, after: None, limit: usize::MAX });
+    let Answer::Blob(BlobAnswer::Listed(held)) = ask(catalog, every) else { panic!("these are no blobs") };
     assert!(held.iter().map(|held| held.record.blob).eq(blobs.iter().copied()), "each blob has its version");
     assert!(held.iter().all(|held| !held.holders.is_empty()), "each blob has its holders");
     assert_eq!(
-        ask(catalog, CatalogRequest::Garbage { after: None, limit: 10 }),
-        CatalogAnswer::Garbage(vec![]),
+        ask(catalog, Request::Garbage(GarbageRequest::List { after: None, limit: 10 })),
+        Answer::Garbage(GarbageAnswer::Listed(vec![])),
         "nothing is garbage"
     );
 }

@@ -4,7 +4,10 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest, Garbage};
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, GarbageAnswer, GarbageRequest, Request, VersionAnswer, VersionRequest,
+};
+use lode_core::catalog::{BlobOutcome, Garbage};
 use lode_core::object::{BlobId, Version};
 
 use super::races::{Handles, race};
@@ -18,27 +21,27 @@ pub(crate) fn the_oldest_is_forgotten_first(handles: Handles<'_>) {
     for number in [3, 1, 2] {
         let (path, blob) = (path(&number.to_string()), blob(1, number));
         ask(catalog, commit(&path, blob, object(1), &[]));
-        let removed = ask(catalog, CatalogRequest::RemoveVersion { path, version });
-        let CatalogAnswer::Removed(Some(garbage)) = removed else { panic!("{removed:?}") };
+        let removed = ask(catalog, Request::Version(VersionRequest::Remove { path, version }));
+        let Answer::Version(VersionAnswer::Removed(Some(garbage))) = removed else { panic!("{removed:?}") };
         for server in garbage.holders {
-            ask(catalog, CatalogRequest::NoteRemoved { server, blobs: vec![blob] });
+            ask(catalog, Request::Garbage(GarbageRequest::NoteRemoved { server, blobs: vec![blob] }));
         }
         sleep(Duration::from_millis(5));
     }
-    assert_eq!(ask(catalog, forget(Duration::from_secs(1000), 2)), CatalogAnswer::Forgotten(0));
-    assert_eq!(ask(catalog, forget(Duration::ZERO, 2)), CatalogAnswer::Forgotten(2));
+    assert_eq!(ask(catalog, forget(Duration::from_secs(1000), 2)), Answer::Garbage(GarbageAnswer::Forgotten(0)));
+    assert_eq!(ask(catalog, forget(Duration::ZERO, 2)), Answer::Garbage(GarbageAnswer::Forgotten(2)));
     let fates = [BlobOutcome::Forgotten, BlobOutcome::Gone(version), BlobOutcome::Forgotten].into_iter();
-    let settled = CatalogAnswer::Settled((1..).map(|number| blob(1, number)).zip(fates).collect());
+    let settled = Answer::Blob(BlobAnswer::Settled((1..).map(|number| blob(1, number)).zip(fates).collect()));
     let blobs = (1..=3).map(|number| blob(1, number)).collect();
-    assert_eq!(ask(catalog, CatalogRequest::Settle { blobs, held_on: None }), settled);
+    assert_eq!(ask(catalog, Request::Blob(BlobRequest::Settle { blobs, held_on: None })), settled);
 }
 
 /// Many clients forget a few blobs each at the same time. Each blob is forgotten, and counted, exactly once.
 pub(crate) fn each_is_forgotten_once(handles: Handles<'_>, rounds: u64) {
     for round in 0..rounds {
-        ask(&*handles[0], CatalogRequest::Settle { blobs: blobs(round), held_on: None });
+        ask(&*handles[0], Request::Blob(BlobRequest::Settle { blobs: blobs(round), held_on: None }));
         let forgotten = race(handles, |_| forget(Duration::ZERO, 7)).into_iter().map(|answer| {
-            let CatalogAnswer::Forgotten(count) = answer else { panic!("{answer:?}") };
+            let Answer::Garbage(GarbageAnswer::Forgotten(count)) = answer else { panic!("{answer:?}") };
             count
         });
         assert_eq!(forgotten.sum::<usize>(), blobs(round).len(), "round {round}");
@@ -52,29 +55,30 @@ pub(crate) fn no_note_is_lost(handles: Handles<'_>, rounds: u64) {
     for round in 0..rounds {
         let blobs = || blobs(round);
         for holder in 0..4 {
-            ask(&*handles[0], CatalogRequest::Settle { blobs: blobs(), held_on: Some(server(holder)) });
+            ask(&*handles[0], Request::Blob(BlobRequest::Settle { blobs: blobs(), held_on: Some(server(holder)) }));
         }
         let answers = race(handles, |racer| match racer % 6 {
-            gone @ 0..4 => CatalogRequest::NoteRemoved { server: server(gone), blobs: blobs() },
-            found => {
-                CatalogRequest::Settle { blobs: blobs().into_iter().rev().collect(), held_on: Some(server(found)) }
-            }
+            gone @ 0..4 => Request::Garbage(GarbageRequest::NoteRemoved { server: server(gone), blobs: blobs() }),
+            found => Request::Blob(BlobRequest::Settle {
+                blobs: blobs().into_iter().rev().collect(),
+                held_on: Some(server(found)),
+            }),
         });
         let condemned = blobs().into_iter().rev().map(|blob| (blob, BlobOutcome::Condemned)).collect();
-        assert_eq!(answers[4], CatalogAnswer::Settled(condemned), "round {round}");
+        assert_eq!(answers[4], Answer::Blob(BlobAnswer::Settled(condemned)), "round {round}");
         let holders = vec![server(4), server(5)];
         let left = blobs().into_iter().map(|blob| Garbage { blob, holders: holders.clone() }).collect();
-        let garbage = CatalogRequest::Garbage { after: None, limit: 1000 };
-        assert_eq!(ask(&*handles[0], garbage.clone()), CatalogAnswer::Garbage(left), "round {round}");
+        let garbage = Request::Garbage(GarbageRequest::List { after: None, limit: 1000 });
+        assert_eq!(ask(&*handles[0], garbage.clone()), Answer::Garbage(GarbageAnswer::Listed(left)), "round {round}");
         for server in holders {
-            ask(&*handles[0], CatalogRequest::NoteRemoved { server, blobs: blobs() });
+            ask(&*handles[0], Request::Garbage(GarbageRequest::NoteRemoved { server, blobs: blobs() }));
         }
-        assert_eq!(ask(&*handles[0], garbage), CatalogAnswer::Garbage(vec![]), "round {round}");
+        assert_eq!(ask(&*handles[0], garbage), Answer::Garbage(GarbageAnswer::Listed(vec![])), "round {round}");
     }
 }
 
-fn forget(garbage_age: Duration, limit: usize) -> CatalogRequest {
-    CatalogRequest::ForgetGarbage { garbage_age, limit }
+fn forget(garbage_age: Duration, limit: usize) -> Request {
+    Request::Garbage(GarbageRequest::Forget { garbage_age, limit })
 }
 
 fn blobs(round: u64) -> Vec<BlobId> {

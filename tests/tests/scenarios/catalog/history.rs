@@ -3,14 +3,15 @@
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::changes::ChangeRequest;
 use lode_core::catalog::history::{BucketId, EventQuery, HistoryAnswer, HistoryRequest, Keys, Undo};
+use lode_core::catalog::interface::{
+    self, Answer, BlobRequest, BucketRequest, ChangeLogRequest, GarbageRequest, ListRequest, VersionRequest,
+};
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::model::Catalog as Model;
 use lode_core::catalog::origins::OriginRequest;
-use lode_core::catalog::upkeep::UpkeepAnswer;
 use lode_core::catalog::version_listing::VersionQuery;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, State, Versioning};
+use lode_core::catalog::{State, Versioning};
 use lode_core::object::event::{Cause, Source};
 use lode_core::object::{Bucket, ObjectPath, Retention, Version};
 use lode_smol::catalog::Catalog;
@@ -63,7 +64,7 @@ pub(super) fn agree_with_the_model(cases: u32, new_and_empty: &dyn Fn() -> Box<d
         let (catalog, mut model, mut millis) = (new_and_empty(), Model::new(), 1_600_000_000_000);
         let expected = play(&steps, &mut |request| {
             millis += 10;
-            model.answer(WallTime::from_millis(millis), &request)
+            model.execute(WallTime::from_millis(millis), &request)
         });
         for (got, expected) in play(&steps, &mut |request| ask(&*catalog, request)).into_iter().zip(expected) {
             prop_assert_eq!(got, expected);
@@ -90,11 +91,11 @@ pub(super) fn agree_with_the_model(cases: u32, new_and_empty: &dyn Fn() -> Box<d
     TestRunner::new(config).run(&prop::collection::vec(step(), 1..30), agree).unwrap_or_else(|error| panic!("{error}"));
 }
 
-type Ask<'a> = &'a mut dyn FnMut(CatalogRequest) -> CatalogAnswer;
+type Ask<'a> = &'a mut dyn FnMut(interface::Request) -> Answer;
 
 /// Carries out the steps, reads everything, and ends the window. Returns the requests with their answers.
 fn play(steps: &[Step], ask: Ask<'_>) -> Vec<String> {
-    ask(CatalogRequest::CreateBucket { bucket: bucket() });
+    ask(interface::Request::Bucket(BucketRequest::Create { bucket: bucket() }));
     ask(HistoryRequest::SetWindow { bucket: bucket(), length: WINDOW, at_once: false }.into());
     let (id, first) = moment(ask);
     let (mut told, mut times) = (Vec::new(), vec![first]);
@@ -105,14 +106,17 @@ fn play(steps: &[Step], ask: Ask<'_>) -> Vec<String> {
     let (prefix, limit) = (String::new, 1000);
     let mut last = origins::searches(&path("a"));
     for view in times.iter().map(|time| bucket().at(*time)) {
-        last.push(CatalogRequest::Read { path: ObjectPath { bucket: view.clone(), ..path("a") }, version: None });
-        last.push(CatalogRequest::ListTagged(ListQuery {
+        last.push(interface::Request::Version(VersionRequest::Read {
+            path: ObjectPath { bucket: view.clone(), ..path("a") },
+            version: None,
+        }));
+        last.push(interface::Request::List(ListRequest::TaggedObjects(ListQuery {
             bucket: view,
             prefix: prefix(),
             delimiter: None,
             after: None,
             limit,
-        }));
+        })));
     }
     let query = EventQuery { keys: Keys::Prefix(prefix()), after: WallTime::EPOCH, before: None, limit };
     let state = [
@@ -122,15 +126,15 @@ fn play(steps: &[Step], ask: Ask<'_>) -> Vec<String> {
         HistoryRequest::FindKept((1..30).map(|number| blob(1, number)).collect()).into(),
         OriginRequest::List(VersionQuery { bucket: bucket(), prefix: prefix(), delimiter: None, after: None, limit })
             .into(),
-        CatalogRequest::Settle {
+        interface::Request::Blob(BlobRequest::Settle {
             blobs: (1..30).map(|number| blob(1, number)).collect(),
             held_on: "[::1]:1".parse().ok(),
-        },
-        CatalogRequest::Blobs { on: None, after: None, limit },
-        CatalogRequest::Blobs { on: "[::1]:1".parse().ok(), after: None, limit },
-        CatalogRequest::Garbage { after: None, limit },
-        CatalogRequest::BucketSizes,
-        CatalogRequest::Changes(ChangeRequest::List { only_marked: true, after: None, limit }),
+        }),
+        interface::Request::Blob(BlobRequest::List { on: None, after: None, limit }),
+        interface::Request::Blob(BlobRequest::List { on: "[::1]:1".parse().ok(), after: None, limit }),
+        interface::Request::Garbage(GarbageRequest::List { after: None, limit }),
+        interface::Request::Bucket(BucketRequest::Sizes),
+        interface::Request::ChangeLog(ChangeLogRequest::List { only_marked: true, after: None, limit }),
     ];
     last.extend(state.clone());
     last.push(HistoryRequest::SetWindow { bucket: bucket(), length: Duration::ZERO, at_once: true }.into());
@@ -140,9 +144,9 @@ fn play(steps: &[Step], ask: Ask<'_>) -> Vec<String> {
     told
 }
 
-fn requests_of(step: Step, number: u64, id: &BucketId, times: &[WallTime]) -> Vec<CatalogRequest> {
+fn requests_of(step: Step, number: u64, id: &BucketId, times: &[WallTime]) -> Vec<interface::Request> {
     let (version, time) = (|number| Version::new(number).expect("a version"), |step: usize| times[step % times.len()]);
-    let by_ada = |request| -> CatalogRequest {
+    let by_ada = |request| -> interface::Request {
         let cause = Cause {
             source: Source::Request,
             user: "ada".into(),
@@ -150,29 +154,47 @@ fn requests_of(step: Step, number: u64, id: &BucketId, times: &[WallTime]) -> Ve
             address: "::1".into(),
             ..Cause::default()
         };
-        HistoryRequest::By { cause: cause.into(), request }.into()
+        interface::Request::Attributed { cause: cause.into(), request: Box::new(request) }
     };
     match step {
         Step::Put(key) => vec![commit(&path(key), blob(1, number), object(number), &[])],
         Step::Delete(key) => vec![commit(&path(key), blob(1, number), State::Tombstone, &[])],
         Step::Import(id, is_marker) => {
-            vec![CatalogRequest::CommitMarker(origins::import(path("a"), number, id, is_marker))]
+            vec![interface::Request::Version(VersionRequest::CommitMarker(origins::import(
+                path("a"),
+                number,
+                id,
+                is_marker,
+            )))]
         }
         Step::Remove(key, which) => {
-            vec![by_ada(CatalogRequest::RemoveVersion { path: path(key), version: version(which) })]
+            vec![by_ada(interface::Request::Version(VersionRequest::Remove {
+                path: path(key),
+                version: version(which),
+            }))]
         }
         Step::Tag(key, which) => {
             let (name, value) = ("s3-tagging", Some(format!("step={number}")));
-            vec![by_ada(CatalogRequest::ChangeProperty { path: path(key), version: version(which), name, value })]
+            vec![by_ada(interface::Request::Version(VersionRequest::ChangeProperty {
+                path: path(key),
+                version: version(which),
+                name,
+                value,
+            }))]
         }
-        Step::SetVersioning(versioning) => vec![CatalogRequest::SetVersioning { bucket: bucket(), versioning }],
+        Step::SetVersioning(versioning) => {
+            vec![interface::Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning })]
+        }
         Step::Keep(old) => {
             vec![
-                CatalogRequest::SetRetention { bucket: bucket(), retention: Retention::Old(old) },
-                CatalogRequest::Clear { limit: 100 },
+                interface::Request::Bucket(BucketRequest::SetRetention {
+                    bucket: bucket(),
+                    retention: Retention::Old(old),
+                }),
+                interface::Request::Garbage(GarbageRequest::Clear { limit: 100 }),
             ]
         }
-        Step::DeleteBucket => vec![CatalogRequest::DeleteBucket { bucket: bucket() }],
+        Step::DeleteBucket => vec![interface::Request::Bucket(BucketRequest::Delete { bucket: bucket() })],
         Step::GoBack(prefix, to) => {
             let keys = Keys::Prefix(prefix.into());
             let plan = Undo { id: id.clone(), keys, to: time(to), by: None, after: None, limit: 10, apply: None };
@@ -190,9 +212,7 @@ fn requests_of(step: Step, number: u64, id: &BucketId, times: &[WallTime]) -> Ve
 fn moment(ask: Ask<'_>) -> (BucketId, WallTime) {
     let mut found = None;
     loop {
-        let CatalogAnswer::Upkeep(UpkeepAnswer::History(HistoryAnswer::Histories(now, all))) =
-            ask(HistoryRequest::Describe.into())
-        else {
+        let Answer::History(HistoryAnswer::Histories(now, all)) = ask(HistoryRequest::Describe.into()) else {
             panic!("the catalog has no histories")
         };
         let time = *found.get_or_insert(all[0].latest.unwrap_or(now).max(now));
@@ -203,14 +223,14 @@ fn moment(ask: Ask<'_>) -> (BucketId, WallTime) {
 }
 
 /// The request and its answer as a text, without times and sequences.
-fn tell(ask: Ask<'_>, request: CatalogRequest) -> String {
+fn tell(ask: Ask<'_>, request: interface::Request) -> String {
     let (asked, mut answer) = (format!("{request:?}"), ask(request));
-    if let CatalogAnswer::Upkeep(UpkeepAnswer::History(HistoryAnswer::Undone(page))) = &mut answer {
+    if let Answer::History(HistoryAnswer::Undone(page)) = &mut answer {
         page.sequence = 0;
-    } else if let CatalogAnswer::Upkeep(UpkeepAnswer::History(HistoryAnswer::Events(events))) = &mut answer {
+    } else if let Answer::History(HistoryAnswer::Events(events)) = &mut answer {
         // The clock decides the order of different keys in one step.
         events.sort_by(|one, other| one.path.cmp(&other.path));
-    } else if let CatalogAnswer::Changes(page) = &mut answer {
+    } else if let Answer::ChangeLog(page) = &mut answer {
         page.changes.sort_by_key(|change| timeless(&change.subject.to_string()));
     }
     timeless(&format!("{asked}: {answer:?}"))

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, LockChange, LockRequest};
+use lode_core::catalog::interface::{Answer, Request};
+use lode_core::catalog::{LockChange, LockRequest};
 use lode_core::object::Version;
 use lode_smol::catalog::{Catalog, PostgresCatalog};
 use lode_tests::base::extent::some_or_all;
@@ -108,7 +109,7 @@ fn no_statement_removes_what_is_locked() {
     for (holds, left) in [(true, "1"), (false, "0")] {
         let (path, version, change) = (path("a"), Version::FIRST, LockChange::LegalHold(holds));
         let request = LockRequest::Change { path, version, change, bypasses: false };
-        assert_eq!(ask(&catalog, CatalogRequest::Lock(request)), CatalogAnswer::Done);
+        assert_eq!(ask(&catalog, Request::Lock(request)), Answer::Done);
         Postgres::shared().sql(&database, remove);
         assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.versions"), left);
     }

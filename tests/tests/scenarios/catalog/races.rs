@@ -7,9 +7,10 @@ use futures::future::join_all;
 use lode_core::auth::access_key::{Access, AccessKey, SecretKey};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::id::Incarnation;
-use lode_core::catalog::{
-    BlobOutcome, CatalogAnswer, CatalogRequest, Found, KeyAnswer, KeyRequest, LifecycleRequest, State, Written,
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, Request, ServerAnswer, ServerRequest, VersionAnswer, VersionRequest,
 };
+use lode_core::catalog::{BlobOutcome, Found, KeyAnswer, KeyRequest, LifecycleRequest, State, Written};
 use lode_core::object::etag::ETag;
 use lode_core::object::{ObjectPath, Version};
 use lode_smol::catalog::Catalog;
@@ -33,7 +34,7 @@ pub(crate) fn one_creates(handles: Handles<'_>, rounds: u64) {
         let answers = race(handles, create);
         let winners: Vec<usize> = (0..RACERS).filter(|racer| answers.get(*racer).is_some_and(is_first)).collect();
         let [winner] = winners[..] else { panic!("round {round}: {answers:?}") };
-        let refused = answers.iter().filter(|answer| **answer == CatalogAnswer::PreconditionFailed).count();
+        let refused = answers.iter().filter(|answer| **answer == Answer::PreconditionFailed).count();
         assert_eq!(refused, RACERS - 1, "round {round}: {answers:?}");
         for handle in handles {
             let found = found(&**handle, &path).expect("the key is there");
@@ -70,8 +71,8 @@ fn increment(catalog: &dyn Catalog, path: &ObjectPath, writer: u64, increments: 
         let tag = ETag::new(stored.checksum).to_string();
         let next = object(stored.size_bytes + 1);
         let answer = ask(catalog, commit(path, blob(writer, attempts), next, &[("If-Match", &tag)]));
-        let is_written = matches!(answer, CatalogAnswer::Written(_));
-        assert!(is_written || answer == CatalogAnswer::PreconditionFailed, "{answer:?}");
+        let is_written = matches!(answer, Answer::Version(VersionAnswer::Written(_)));
+        assert!(is_written || answer == Answer::PreconditionFailed, "{answer:?}");
         done += u64::from(is_written);
         attempts += 1;
     }
@@ -86,20 +87,22 @@ pub(crate) fn one_gets_a_record(handles: Handles<'_>) {
         AccessKey::new(id, secret, String::new(), Access::FULL).expect("a key")
     };
     for _ in 0..5 {
-        let answers = race(handles, |racer| CatalogRequest::AccessKeys(KeyRequest::Add(key(racer))));
-        let done = CatalogAnswer::AccessKeys(KeyAnswer::Done);
+        let answers = race(handles, |racer| Request::AccessKey(KeyRequest::Add(key(racer))));
+        let done = Answer::AccessKey(KeyAnswer::Done);
         assert_eq!(answers.iter().filter(|answer| **answer == done).count(), 1, "{answers:?}");
-        let answers = race(handles, |_| CatalogRequest::AccessKeys(KeyRequest::Remove { id: key(0).id }));
+        let answers = race(handles, |_| Request::AccessKey(KeyRequest::Remove { id: key(0).id }));
         assert_eq!(answers.iter().filter(|answer| **answer == done).count(), 1, "{answers:?}");
     }
-    let turns =
-        race(handles, |racer| CatalogRequest::Lifecycle(LifecycleRequest::TakeTurn { by: run(racer), lasting }));
-    assert_eq!(turns.iter().filter(|turn| **turn != CatalogAnswer::LifecycleTurn(None)).count(), 1, "{turns:?}");
+    let turns = race(handles, |racer| Request::Lifecycle(LifecycleRequest::TakeTurn { by: run(racer), lasting }));
+    assert_eq!(turns.iter().filter(|turn| **turn != Answer::LifecycleTurn(None)).count(), 1, "{turns:?}");
 
-    let report = |racer, lasting| CatalogRequest::ReportSick { by: run(racer), servers: [].into(), lasting };
+    let report =
+        |racer, lasting| Request::Server(ServerRequest::ReportSick { by: run(racer), servers: [].into(), lasting });
     race(handles, |racer| report(RACERS + racer, Duration::from_millis(1)));
     race(handles, |racer| report(racer, lasting));
-    let CatalogAnswer::SickReports(reports) = ask(&*handles[0], report(0, lasting)) else { panic!("no reports") };
+    let Answer::Server(ServerAnswer::SickReports(reports)) = ask(&*handles[0], report(0, lasting)) else {
+        panic!("no reports")
+    };
     assert_eq!(reports.iter().filter(|report| report.by < run(RACERS)).count(), RACERS);
 }
 
@@ -108,19 +111,23 @@ pub(crate) fn one_repairs(handles: Handles<'_>, rounds: u64) {
     for round in 0..rounds {
         let blob = blob(1, round);
         ask(&*handles[0], commit(&path(&format!("{round}")), blob, object(1), &[]));
-        let claim = |by: u64| CatalogRequest::ClaimRepair {
-            blob,
-            by: Incarnation::new(by),
-            lasting: Duration::from_secs(1_000_000),
+        let claim = |by: u64| {
+            Request::Blob(BlobRequest::ClaimRepair {
+                blob,
+                by: Incarnation::new(by),
+                lasting: Duration::from_secs(1_000_000),
+            })
         };
         let answers = race(handles, |racer| claim(racer as u64));
-        let granted = |racer: &usize| matches!(answers[*racer], CatalogAnswer::Claimed(Some(_)));
+        let granted = |racer: &usize| matches!(answers[*racer], Answer::Blob(BlobAnswer::Claimed(Some(_))));
         let holders: Vec<usize> = (0..RACERS).filter(granted).collect();
         let [holder] = holders[..] else { panic!("round {round}: {answers:?}") };
-        let done = CatalogRequest::ReleaseRepair { blob, by: Incarnation::new(holder as u64) };
-        assert_eq!(ask(&*handles[0], done), CatalogAnswer::Done);
+        let done = Request::Blob(BlobRequest::ReleaseRepair { blob, by: Incarnation::new(holder as u64) });
+        assert_eq!(ask(&*handles[0], done), Answer::Done);
         let last = handles.last().expect("a handle");
-        assert!(matches!(ask(&**last, claim(1000)), CatalogAnswer::Claimed(Some(copies)) if copies.holders.len() == 3));
+        assert!(
+            matches!(ask(&**last, claim(1000)), Answer::Blob(BlobAnswer::Claimed(Some(copies))) if copies.holders.len() == 3)
+        );
     }
 }
 
@@ -130,15 +137,15 @@ pub(crate) fn a_commit_and_a_settlement_agree(handles: Handles<'_>, rounds: u64)
         let (path, blob) = (path(&format!("{round}")), blob(1, round));
         let answers = race(handles, |racer| match racer % 2 {
             0 => commit(&path, blob, object(1), &[]),
-            _ => CatalogRequest::Settle { blobs: vec![blob], held_on: None },
+            _ => Request::Blob(BlobRequest::Settle { blobs: vec![blob], held_on: None }),
         });
         let is_written = is_first(&answers[0]);
         let settled = if is_written { BlobOutcome::Kept(Version::FIRST) } else { BlobOutcome::Condemned };
         for (racer, answer) in answers.iter().enumerate() {
             let agrees = match racer % 2 {
                 0 if is_written => is_first(answer),
-                0 => *answer == CatalogAnswer::Condemned,
-                _ => *answer == CatalogAnswer::Settled(vec![(blob, settled)]),
+                0 => *answer == Answer::Version(VersionAnswer::Condemned),
+                _ => *answer == Answer::Blob(BlobAnswer::Settled(vec![(blob, settled)])),
             };
             assert!(agrees, "round {round}: {answers:?}");
         }
@@ -158,19 +165,20 @@ pub(crate) fn one_copy_stays(handles: Handles<'_>, rounds: u64) {
     for round in 0..rounds {
         let (path, blob) = (path(&format!("{round}")), blob(1, round));
         ask(&*handles[0], commit(&path, blob, object(1), &[]));
-        ask(&*handles[0], CatalogRequest::NoteHolders { blob, held: vec![], gone: vec![three.clone()] });
+        ask(&*handles[0], Request::Blob(BlobRequest::NoteHolders { blob, held: vec![], gone: vec![three.clone()] }));
         let by = Incarnation::new(1);
-        ask(&*handles[0], CatalogRequest::ClaimRepair { blob, by, lasting: Duration::from_secs(1000) });
-        let retire = |server: &ServerAddress, keep: &ServerAddress| CatalogRequest::Retire {
-            blob,
-            by,
-            server: server.clone(),
-            keep: vec![keep.clone()],
+        ask(&*handles[0], Request::Blob(BlobRequest::ClaimRepair { blob, by, lasting: Duration::from_secs(1000) }));
+        let retire = |server: &ServerAddress, keep: &ServerAddress| {
+            Request::Blob(BlobRequest::Retire { blob, by, server: server.clone(), keep: vec![keep.clone()] })
         };
         let answers = race(handles, |racer| if racer % 2 == 0 { retire(&one, &two) } else { retire(&two, &one) });
-        let is_one = answers[0] == CatalogAnswer::Retired(true);
+        let is_one = answers[0] == Answer::Blob(BlobAnswer::Retired(true));
         for (racer, answer) in answers.iter().enumerate() {
-            assert_eq!(*answer, CatalogAnswer::Retired((racer % 2 == 0) == is_one), "round {round}: {answers:?}");
+            assert_eq!(
+                *answer,
+                Answer::Blob(BlobAnswer::Retired((racer % 2 == 0) == is_one)),
+                "round {round}: {answers:?}"
+            );
         }
         let stays = if is_one { &two } else { &one };
         let last = handles.last().expect("a handle");
@@ -188,7 +196,7 @@ pub(crate) fn what_is_answered_is_seen(handles: Handles<'_>, rounds: u64) {
     for round in 0..rounds {
         let writer = &handles[usize::try_from(round).expect("few rounds") % handles.len()];
         let answer = ask(&**writer, commit(&path, blob(1, round), object(round), &[]));
-        assert!(matches!(answer, CatalogAnswer::Written(_)), "{answer:?}");
+        assert!(matches!(answer, Answer::Version(VersionAnswer::Written(_))), "{answer:?}");
         for handle in handles {
             let seen = found(&**handle, &path).expect("the key is there").record;
             assert_eq!((seen.version.number(), seen.blob), (round + 1, blob(1, round)));
@@ -197,24 +205,26 @@ pub(crate) fn what_is_answered_is_seen(handles: Handles<'_>, rounds: u64) {
 }
 
 /// Sends all requests at once, spread over all handles. Returns the answers in the order of the racers.
-pub(crate) fn race(handles: Handles<'_>, request: impl Fn(usize) -> CatalogRequest) -> Vec<CatalogAnswer> {
-    let asked = (0..RACERS).map(|racer| handles[racer % handles.len()].ask(request(racer)));
+pub(crate) fn race(handles: Handles<'_>, request: impl Fn(usize) -> Request) -> Vec<Answer> {
+    let asked = (0..RACERS).map(|racer| handles[racer % handles.len()].execute(request(racer)));
     let answers = smol::block_on(join_all(asked));
     answers.into_iter().map(|answer| answer.expect("the catalog answers")).collect()
 }
 
 /// Whether the commit created the first version of its key.
-fn is_first(answer: &CatalogAnswer) -> bool {
-    let CatalogAnswer::Written(Written { version, garbage, .. }) = answer else { return false };
+fn is_first(answer: &Answer) -> bool {
+    let Answer::Version(VersionAnswer::Written(Written { version, garbage, .. })) = answer else { return false };
     *version == Version::FIRST && garbage.is_empty()
 }
 
-const fn tells_when(answer: &CatalogAnswer) -> bool {
-    matches!(answer, CatalogAnswer::Written(Written { written: Some(_), .. }))
+const fn tells_when(answer: &Answer) -> bool {
+    matches!(answer, Answer::Version(VersionAnswer::Written(Written { written: Some(_), .. })))
 }
 
 fn found(catalog: &dyn Catalog, path: &ObjectPath) -> Option<Found> {
-    let CatalogAnswer::Found(found) = ask(catalog, CatalogRequest::Read { path: path.clone(), version: None }) else {
+    let Answer::Version(VersionAnswer::Found(found)) =
+        ask(catalog, Request::Version(VersionRequest::Read { path: path.clone(), version: None }))
+    else {
         panic!("a read is answered by what is found")
     };
     found

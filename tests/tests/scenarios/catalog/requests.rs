@@ -8,16 +8,20 @@ use lode_core::base::address::ServerAddress;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::{
+    BlobRequest, BucketRequest, Commit, GarbageRequest, ListRequest, RecoveryRequest, Request, ServerRequest,
+    TaskRequest, VersionRequest,
+};
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::lock::LockRetention;
 use lode_core::catalog::origins::OriginRequest;
 use lode_core::catalog::records::IdentityRequest;
 use lode_core::catalog::runs::{BlobRange, Lease, RunRequest};
-use lode_core::catalog::upkeep::{LeaseRequest, MoveProgress, RepairStep, UpkeepRequest};
+use lode_core::catalog::upkeep::{MoveProgress, RepairStep};
 use lode_core::catalog::version_listing::{VersionMarker, VersionQuery, WhichVersion};
 use lode_core::catalog::{
-    BucketVersioning, CatalogRequest, Commit, HeldBlob, KeyRequest, LifecycleRequest, LockChange, LockRequest,
-    SettingName, SettingValue, State, Stored, VersionRecord, Versioning,
+    BucketVersioning, HeldBlob, KeyRequest, LifecycleRequest, LockChange, LockRequest, SettingName, SettingValue,
+    State, Stored, VersionRecord, Versioning,
 };
 use lode_core::http::conditions::Conditions;
 use lode_core::object::etag::ETag;
@@ -30,57 +34,58 @@ use proptest::sample::select;
 
 /// Up to a hundred requests. Most sequences begin by making the most used bucket keep old versions, so that there are
 /// versions to remove.
-pub(crate) fn sequence() -> impl Strategy<Value = Vec<CatalogRequest>> {
-    let setting = retention().prop_map(|retention| CatalogRequest::SetBucket { bucket: Bucket::objects(), retention });
+pub(crate) fn sequence() -> impl Strategy<Value = Vec<Request>> {
+    let setting = retention()
+        .prop_map(|retention| Request::Bucket(BucketRequest::CreateOrUpdate { bucket: Bucket::objects(), retention }));
     (option::weighted(0.7, setting), vec(request(), 1..100))
         .prop_map(|(setting, requests)| setting.into_iter().chain(requests).collect())
 }
 
 /// Any request; most of them are writes.
-fn request() -> impl Strategy<Value = CatalogRequest> {
+fn request() -> impl Strategy<Value = Request> {
     prop_oneof![
         12 => commit(),
-        4 => (path(), version()).prop_map(|(path, version)| CatalogRequest::RemoveVersion { path, version }),
-        2 => (path(), option::of(version())).prop_map(|(path, version)| CatalogRequest::Read { path, version }),
+        4 => (path(), version()).prop_map(|(path, version)| Request::Version(VersionRequest::Remove { path, version })),
+        2 => (path(), option::of(version())).prop_map(|(path, version)| Request::Version(VersionRequest::Read { path, version })),
         2 => (path(), option::of(version()), limit())
-            .prop_map(|(path, before, limit)| CatalogRequest::Versions { path, before, limit }),
+            .prop_map(|(path, before, limit)| Request::List(ListRequest::VersionsOfKey { path, before, limit })),
         3 => list(),
         2 => (btree_set(blob(), 0..4), option::of(entry())).prop_map(|(blobs, held_on)| {
-            CatalogRequest::Settle { blobs: blobs.into_iter().rev().collect(), held_on }
+            Request::Blob(BlobRequest::Settle { blobs: blobs.into_iter().rev().collect(), held_on })
         }),
         2 => (noted_blob(), entries(), entries())
-            .prop_map(|(blob, held, gone)| CatalogRequest::NoteHolders { blob, held, gone }),
+            .prop_map(|(blob, held, gone)| Request::Blob(BlobRequest::NoteHolders { blob, held, gone })),
         2 => (option::of(server()), option::of(blob()), limit())
-            .prop_map(|(on, after, limit)| CatalogRequest::Blobs { on, after, limit }),
-        2 => (option::of(blob()), limit()).prop_map(|(after, limit)| CatalogRequest::Garbage { after, limit }),
+            .prop_map(|(on, after, limit)| Request::Blob(BlobRequest::List { on, after, limit })),
+        2 => (option::of(blob()), limit()).prop_map(|(after, limit)| Request::Garbage(GarbageRequest::List { after, limit })),
         4 => (noted_blob(), incarnation(), entry(), vec(entry(), 0..3))
-            .prop_map(|(blob, by, server, keep)| CatalogRequest::Retire { blob, by, server, keep }),
+            .prop_map(|(blob, by, server, keep)| Request::Blob(BlobRequest::Retire { blob, by, server, keep })),
         3 => (entry(), btree_set(blob(), 0..12)).prop_map(|(server, blobs)| {
-            CatalogRequest::NoteRemoved { server, blobs: blobs.into_iter().rev().collect() }
+            Request::Garbage(GarbageRequest::NoteRemoved { server, blobs: blobs.into_iter().rev().collect() })
         }),
         1 => (no_time_or_all(), none_or_all())
-            .prop_map(|(garbage_age, limit)| CatalogRequest::ForgetGarbage { garbage_age, limit }),
+            .prop_map(|(garbage_age, limit)| Request::Garbage(GarbageRequest::Forget { garbage_age, limit })),
         3 => (noted_blob(), incarnation(), no_time_or_all())
-            .prop_map(|(blob, by, lasting)| CatalogRequest::ClaimRepair { blob, by, lasting }),
-        1 => (noted_blob(), incarnation()).prop_map(|(blob, by)| CatalogRequest::ReleaseRepair { blob, by }),
-        5 => about_upkeep().prop_map(CatalogRequest::Upkeep),
+            .prop_map(|(blob, by, lasting)| Request::Blob(BlobRequest::ClaimRepair { blob, by, lasting })),
+        1 => (noted_blob(), incarnation()).prop_map(|(blob, by)| Request::Blob(BlobRequest::ReleaseRepair { blob, by })),
+        5 => about_upkeep(),
         1 => (incarnation(), btree_set(server(), 0..3), no_time_or_all())
-            .prop_map(|(by, servers, lasting)| CatalogRequest::ReportSick { by, servers, lasting }),
-        1 => incarnation().prop_map(|uploader| CatalogRequest::Register { uploader }),
-        1 => Just(CatalogRequest::Uploaders),
-        2 => vec(held(), 0..6).prop_map(|versions| CatalogRequest::Restore { versions }),
-        1 => (bucket(), retention()).prop_map(|(bucket, retention)| CatalogRequest::SetBucket { bucket, retention }),
-        1 => Just(CatalogRequest::Buckets),
-        1 => Just(CatalogRequest::BucketSizes),
+            .prop_map(|(by, servers, lasting)| Request::Server(ServerRequest::ReportSick { by, servers, lasting })),
+        1 => incarnation().prop_map(|uploader| Request::Server(ServerRequest::Register { uploader })),
+        1 => Just(Request::Server(ServerRequest::Uploaders)),
+        2 => vec(held(), 0..6).prop_map(|versions| Request::Recovery(RecoveryRequest::RestoreVersions { versions })),
+        1 => (bucket(), retention()).prop_map(|(bucket, retention)| Request::Bucket(BucketRequest::CreateOrUpdate { bucket, retention })),
+        1 => Just(Request::Bucket(BucketRequest::List)),
+        1 => Just(Request::Bucket(BucketRequest::Sizes)),
         4 => about_buckets(),
         6 => about_versions(),
-        2 => about_lifecycles().prop_map(CatalogRequest::Lifecycle),
+        2 => about_lifecycles().prop_map(Request::Lifecycle),
         4 => about_locks(),
-        3 => about_access_keys().prop_map(CatalogRequest::AccessKeys),
+        3 => about_access_keys().prop_map(Request::AccessKey),
     ]
 }
 
-fn about_upkeep() -> impl Strategy<Value = UpkeepRequest> {
+fn about_upkeep() -> impl Strategy<Value = Request> {
     let step = prop_oneof![
         no_time_or_all().prop_map(|lasting| RepairStep::Claim { lasting }),
         (vec(entry(), 0..3), vec(entry(), 0..2)).prop_map(|(held, gone)| RepairStep::Note { held, gone }),
@@ -89,20 +94,26 @@ fn about_upkeep() -> impl Strategy<Value = UpkeepRequest> {
     ];
     let lease = (incarnation(), no_time_or_all(), any::<bool>()).prop_flat_map(|(by, lasting, flag)| {
         proptest::sample::select(vec![
-            LeaseRequest::Take { task: "audit".into(), by, lasting, view: flag.into(), max_age: lasting },
-            LeaseRequest::Release { task: "audit".into(), by, result: None },
-            LeaseRequest::Rebalance { by, lasting, progress: flag.then(MoveProgress::default) },
-            LeaseRequest::PauseRebalancing(flag),
+            Request::Task(TaskRequest::TakeLease {
+                task: "audit".into(),
+                by,
+                lasting,
+                view: flag.into(),
+                max_age: lasting,
+            }),
+            Request::Task(TaskRequest::ReleaseLease { task: "audit".into(), by, result: None }),
+            Request::Task(TaskRequest::Rebalance { by, lasting, progress: flag.then(MoveProgress::default) }),
+            Request::Task(TaskRequest::PauseRebalancing(flag)),
         ])
     });
     prop_oneof![
-        (incarnation(), vec((noted_blob(), step), 0..40)).prop_map(|(by, steps)| UpkeepRequest::Repairs { by, steps }),
-        lease.prop_map(UpkeepRequest::Lease),
-        (bucket(), version_up_to(1 << 62)).prop_map(|(bucket, last)| UpkeepRequest::Lease(LeaseRequest::Run(
-            RunRequest::SkipNumbers { bucket, last }
-        ))),
-        about_runs().prop_map(|request| UpkeepRequest::Lease(LeaseRequest::Run(request))),
-        about_identities().prop_map(|request| UpkeepRequest::Lease(LeaseRequest::Identity(request.into()))),
+        (incarnation(), vec((noted_blob(), step), 0..40))
+            .prop_map(|(by, steps)| Request::Blob(BlobRequest::Repairs { by, steps })),
+        lease,
+        (bucket(), version_up_to(1 << 62))
+            .prop_map(|(bucket, last)| Request::Run(RunRequest::SkipNumbers { bucket, last })),
+        about_runs().prop_map(Request::Run),
+        about_identities().prop_map(|request| Request::Identity(request.into())),
     ]
 }
 
@@ -162,7 +173,7 @@ fn about_lifecycles() -> impl Strategy<Value = LifecycleRequest> {
 }
 
 /// Requests about locks. Retentions have ended long ago, or will in many years.
-fn about_locks() -> impl Strategy<Value = CatalogRequest> {
+fn about_locks() -> impl Strategy<Value = Request> {
     let ends = ["GOVERNANCE 1", "GOVERNANCE 7258118400", "COMPLIANCE 7258118401", "COMPLIANCE +3000000000"];
     let retention = select(ends.to_vec()).prop_map(|text| text.parse::<LockRetention>().expect("a retention"));
     let change = prop_oneof![
@@ -179,13 +190,13 @@ fn about_locks() -> impl Strategy<Value = CatalogRequest> {
     };
     let setting = option::weighted(0.8, select(vec![setting(""), setting(rule), "of a later release".to_owned()]));
     prop_oneof![
-        4 => change.prop_map(CatalogRequest::Lock),
-        2 => (path(), version()).prop_map(|(path, version)| CatalogRequest::Lock(LockRequest::Remove { path, version })),
-        1 => (bucket(), setting).prop_map(|(bucket, value)| CatalogRequest::SetBucketSetting {
+        4 => change.prop_map(Request::Lock),
+        2 => (path(), version()).prop_map(|(path, version)| Request::Lock(LockRequest::Remove { path, version })),
+        1 => (bucket(), setting).prop_map(|(bucket, value)| Request::Bucket(BucketRequest::SetSetting {
             bucket,
             name: "object-lock".parse().expect("a name"),
             value: value.map(|value| value.parse().expect("a value")),
-        }),
+        })),
     ]
 }
 
@@ -207,35 +218,39 @@ fn about_access_keys() -> impl Strategy<Value = KeyRequest> {
 }
 
 /// Requests about buckets, usually not the one that always exists.
-fn about_buckets() -> impl Strategy<Value = CatalogRequest> {
+fn about_buckets() -> impl Strategy<Value = Request> {
     let bucket = || prop_oneof![1 => Just(BUCKETS[0]), 6 => Just(BUCKETS[1]), 2 => Just(BUCKETS[2])];
     let bucket = move || bucket().prop_map(|name| name.parse::<Bucket>().expect("a bucket"));
     let created = option::of(Just(WallTime::EPOCH));
     prop_oneof![
-        4 => bucket().prop_map(|bucket| CatalogRequest::CreateBucket { bucket }),
-        4 => bucket().prop_map(|bucket| CatalogRequest::DeleteBucket { bucket }),
-        1 => (bucket(), retention()).prop_map(|(bucket, retention)| CatalogRequest::SetRetention { bucket, retention }),
-        1 => (bucket(), created).prop_map(|(bucket, created)| CatalogRequest::RestoreBucket { bucket, created }),
-        1 => option::of(bucket()).prop_map(|bucket| CatalogRequest::DescribeBuckets { bucket }),
+        4 => bucket().prop_map(|bucket| Request::Bucket(BucketRequest::Create { bucket })),
+        4 => bucket().prop_map(|bucket| Request::Bucket(BucketRequest::Delete { bucket })),
+        1 => (bucket(), retention()).prop_map(|(bucket, retention)| Request::Bucket(BucketRequest::SetRetention { bucket, retention })),
+        1 => (bucket(), created).prop_map(|(bucket, created)| Request::Recovery(RecoveryRequest::RestoreBucket { bucket, created })),
+        1 => option::of(bucket()).prop_map(|bucket| Request::Bucket(BucketRequest::Describe { bucket })),
         3 => (bucket(), select(vec!["quota", "tagging", "lifecycle"]), option::weighted(0.7, select(vec!["7", "é' \"%", "<a/>\n"])))
-            .prop_map(|(bucket, name, value)| CatalogRequest::SetBucketSetting {
+            .prop_map(|(bucket, name, value)| Request::Bucket(BucketRequest::SetSetting {
                 bucket,
                 name: name.parse::<SettingName>().expect("a name"),
                 value: value.map(|value| value.parse::<SettingValue>().expect("a value")),
-            }),
+            })),
         3 => (bucket(), select(&OF_REDUNDANCY[..]), select(vec!["3", "4+2", "other"]))
             .prop_map(|(bucket, name, value)| setting(bucket, name, value)),
-        1 => bucket().prop_map(|bucket| CatalogRequest::BucketSettings { bucket }),
-        1 => bucket().prop_map(|bucket| CatalogRequest::BucketConfiguration { bucket }),
+        1 => bucket().prop_map(|bucket| Request::Bucket(BucketRequest::Settings { bucket })),
+        1 => bucket().prop_map(|bucket| Request::Bucket(BucketRequest::Configuration { bucket })),
     ]
 }
 
-pub(super) fn setting(bucket: Bucket, name: &str, value: &str) -> CatalogRequest {
-    CatalogRequest::SetBucketSetting { bucket, name: name.parse().expect("a name"), value: value.parse().ok() }
+pub(super) fn setting(bucket: Bucket, name: &str, value: &str) -> Request {
+    Request::Bucket(BucketRequest::SetSetting {
+        bucket,
+        name: name.parse().expect("a name"),
+        value: value.parse().ok(),
+    })
 }
 
 /// Requests about versioning as S3 has it.
-fn about_versions() -> impl Strategy<Value = CatalogRequest> {
+fn about_versions() -> impl Strategy<Value = Request> {
     let mode = || select(vec![Versioning::Enabled, Versioning::Suspended]);
     let since = select(vec![WallTime::EPOCH, WallTime::from_millis(1_000_000_000_003)]);
     let which = prop_oneof![
@@ -245,57 +260,57 @@ fn about_versions() -> impl Strategy<Value = CatalogRequest> {
     ];
     let tags = option::of(select(vec!["a=b", "a=%C3%A9&b"]).prop_map(str::to_owned));
     prop_oneof![
-        3 => (bucket(), mode()).prop_map(|(bucket, versioning)| CatalogRequest::SetVersioning { bucket, versioning }),
+        3 => (bucket(), mode()).prop_map(|(bucket, versioning)| Request::Bucket(BucketRequest::SetVersioning { bucket, versioning })),
         1 => (bucket(), mode(), since).prop_map(|(bucket, mode, since)| {
-            CatalogRequest::RestoreVersioning { bucket, versioning: BucketVersioning { mode, since } }
+            Request::Recovery(RecoveryRequest::RestoreVersioning { bucket, versioning: BucketVersioning { mode, since } })
         }),
-        2 => (path(), which).prop_map(|(path, which)| CatalogRequest::FindVersion { path, which }),
+        2 => (path(), which).prop_map(|(path, which)| Request::Version(VersionRequest::Find { path, which })),
         3 => (path(), blob(), entries(), conditions()).prop_map(|(path, blob, holders, conditions)| {
-            CatalogRequest::CommitMarker(Commit { path, blob, state: State::Tombstone, holders, conditions })
+            Request::Version(VersionRequest::CommitMarker(Commit { path, blob, state: State::Tombstone, holders, conditions, options: Default::default() }))
         }),
         1 => (path(), version(), tags).prop_map(|(path, version, value)| {
-            CatalogRequest::ChangeProperty { path, version, name: "s3-tagging", value }
+            Request::Version(VersionRequest::ChangeProperty { path, version, name: "s3-tagging", value })
         }),
         1 => (path(), version()).prop_map(|(path, version)| {
-            CatalogRequest::ChangeProperty { path, version, name: "versioning", value: Some("Suspended".to_owned()) }
+            Request::Version(VersionRequest::ChangeProperty { path, version, name: "versioning", value: Some("Suspended".to_owned()) })
         }),
         3 => list_versions(),
     ]
 }
 
-fn list_versions() -> impl Strategy<Value = CatalogRequest> {
+fn list_versions() -> impl Strategy<Value = Request> {
     let text = || select(vec!["a", "a/", "a/b", "é", "a\0"]).prop_map(str::to_owned);
     let prefix = prop_oneof![2 => Just(String::new()), 1 => text()];
     let after = (text(), option::of(version())).prop_map(|(key, version)| VersionMarker { key, version });
     let delimiter = option::weighted(0.3, Just("/".to_owned()));
     (bucket(), prefix, delimiter, option::of(after), limit()).prop_map(|(bucket, prefix, delimiter, after, limit)| {
-        CatalogRequest::ListVersions(VersionQuery { bucket, prefix, delimiter, after, limit })
+        Request::List(ListRequest::Versions(VersionQuery { bucket, prefix, delimiter, after, limit }))
     })
 }
 
 /// Requests whose answers together contain everything in a catalog except claims.
-pub(crate) fn all_that_is_there() -> Vec<CatalogRequest> {
+pub(crate) fn all_that_is_there() -> Vec<Request> {
     let mut requests = vec![
-        CatalogRequest::Buckets,
-        CatalogRequest::DescribeBuckets { bucket: None },
-        CatalogRequest::BucketSizes,
-        CatalogRequest::Upkeep(UpkeepRequest::Redundancy),
-        CatalogRequest::AccessKeys(KeyRequest::Read { only: None }),
-        CatalogRequest::Blobs { on: None, after: None, limit: usize::MAX },
-        CatalogRequest::Garbage { after: None, limit: usize::MAX },
+        Request::Bucket(BucketRequest::List),
+        Request::Bucket(BucketRequest::Describe { bucket: None }),
+        Request::Bucket(BucketRequest::Sizes),
+        Request::Bucket(BucketRequest::Redundancy),
+        Request::AccessKey(KeyRequest::Read { only: None }),
+        Request::Blob(BlobRequest::List { on: None, after: None, limit: usize::MAX }),
+        Request::Garbage(GarbageRequest::List { after: None, limit: usize::MAX }),
     ];
     for server in SERVERS {
         let on = Some(server.parse().expect("an address"));
-        requests.push(CatalogRequest::Blobs { on, after: None, limit: usize::MAX });
+        requests.push(Request::Blob(BlobRequest::List { on, after: None, limit: usize::MAX }));
     }
     for bucket in BUCKETS {
         let bucket: Bucket = bucket.parse().expect("a bucket");
         for key in KEYS {
             let path = ObjectPath { bucket: bucket.clone(), key: key.parse().expect("a key") };
-            requests.push(CatalogRequest::Read { path: path.clone(), version: None });
-            requests.push(CatalogRequest::Versions { path, before: None, limit: usize::MAX });
+            requests.push(Request::Version(VersionRequest::Read { path: path.clone(), version: None }));
+            requests.push(Request::List(ListRequest::VersionsOfKey { path, before: None, limit: usize::MAX }));
         }
-        requests.push(CatalogRequest::BucketSettings { bucket: bucket.clone() });
+        requests.push(Request::Bucket(BucketRequest::Settings { bucket: bucket.clone() }));
         let (prefix, delimiter) = (String::new(), None);
         let query = VersionQuery { bucket: bucket.clone(), prefix, delimiter, after: None, limit: 1000 };
         requests.push(OriginRequest::List(query).into());
@@ -314,9 +329,16 @@ pub(super) const OF_REDUNDANCY: [&str; 3] = ["cluster-redundancy", "redundancy",
 
 const SERVERS: [&str; 4] = ["10.0.0.1:22345", "10.0.0.10:1", "data-1.example:7501", "[::1]:80"];
 
-fn commit() -> impl Strategy<Value = CatalogRequest> {
+fn commit() -> impl Strategy<Value = Request> {
     (path(), blob(), state(), entries(), conditions()).prop_map(|(path, blob, state, holders, conditions)| {
-        CatalogRequest::Commit(Commit { path, blob, state, holders, conditions })
+        Request::Version(VersionRequest::Commit(Commit {
+            path,
+            blob,
+            state,
+            holders,
+            conditions,
+            options: Default::default(),
+        }))
     })
 }
 
@@ -380,7 +402,7 @@ fn conditions() -> impl Strategy<Value = Conditions> {
     ]
 }
 
-fn list() -> impl Strategy<Value = CatalogRequest> {
+fn list() -> impl Strategy<Value = Request> {
     // No key contains the NUL character, but a client may still ask for one.
     let texts = ["a", "a/", "a/b", "a/b/", "A", "b", "é", "\u{10ffff}", "a%", "a\0", "\0"];
     let text = || select(texts.to_vec()).prop_map(str::to_owned);
@@ -389,7 +411,11 @@ fn list() -> impl Strategy<Value = CatalogRequest> {
     let query = (bucket(), prefix, delimiter, option::of(text()), limit());
     (query, any::<bool>()).prop_map(|((bucket, prefix, delimiter, after, limit), tagged)| {
         let query = ListQuery { bucket, prefix, delimiter, after, limit };
-        if tagged { CatalogRequest::ListTagged(query) } else { CatalogRequest::List(query) }
+        if tagged {
+            Request::List(ListRequest::TaggedObjects(query))
+        } else {
+            Request::List(ListRequest::Objects(query))
+        }
     })
 }
 

@@ -4,13 +4,16 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::changes::{ChangeRequest, Subject};
+use lode_core::catalog::changes::Subject;
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BucketAnswer, ChangeLogRequest, GarbageRequest, ListAnswer, ListRequest, RecoveryAnswer,
+    Request, UploadAnswer, VersionAnswer, VersionRequest,
+};
 use lode_core::catalog::model::Catalog as Model;
 use lode_core::catalog::origins::{OriginAnswer, OriginRequest};
 use lode_core::catalog::stale::CatalogId;
-use lode_core::catalog::upkeep::UpkeepAnswer;
 use lode_core::catalog::uploads::query_of_uploads;
-use lode_core::catalog::{BucketRecord, CatalogAnswer, CatalogRequest, KeyAnswer, Upload, UploadRequest};
+use lode_core::catalog::{BucketRecord, KeyAnswer, Upload, UploadRequest};
 use lode_core::object::{Bucket, ObjectPath, Version};
 use lode_smol::catalog::Catalog;
 use proptest::strategy::Strategy as _;
@@ -31,15 +34,15 @@ const MODEL_NOW: WallTime = WallTime::from_millis(OUR_DAYS_MILLIS + 1);
 /// # Panics
 /// If an answer differs from the model's.
 pub(crate) fn agree_with_the_model(cases: u32, new_and_empty: impl Fn() -> Box<dyn Catalog>) {
-    let agree = |requests: Vec<CatalogRequest>| {
+    let agree = |requests: Vec<Request>| {
         let catalog = new_and_empty();
         let compared = Compared::with(&*catalog);
         let all = all_that_is_there().into_iter().chain(uploads::all_that_is_there());
-        let changes = [true, false].map(|only_marked| ChangeRequest::List { only_marked, after: None, limit: 1000 });
+        let changes = [true, false].map(|only_marked| ChangeLogRequest::List { only_marked, after: None, limit: 1000 });
         requests
             .into_iter()
             .chain(all)
-            .chain(changes.map(CatalogRequest::Changes))
+            .chain(changes.map(Request::ChangeLog))
             .try_for_each(|request| compared.ask(&request))
     };
     traps::all()
@@ -73,9 +76,9 @@ impl<'a> Compared<'a> {
         Self { catalog, model: RefCell::new(Model::new()), written: RefCell::default() }
     }
 
-    fn ask(&self, request: &CatalogRequest) -> Result<(), TestCaseError> {
+    fn ask(&self, request: &Request) -> Result<(), TestCaseError> {
         // Durations in the requests are either zero or endless, so the model's clock can stand still.
-        let mut expected = self.model.borrow_mut().answer(MODEL_NOW, request);
+        let mut expected = self.model.borrow_mut().execute(MODEL_NOW, request);
         forget_creations(&mut expected);
         each_time(request, &mut expected, &mut |_, _, at| {
             if at.as_millis() >= OUR_DAYS_MILLIS {
@@ -83,8 +86,8 @@ impl<'a> Compared<'a> {
             }
             Ok(())
         })?;
-        let answer = smol::block_on(self.catalog.ask(request.clone()));
-        if matches!(request, CatalogRequest::Clear { .. } | CatalogRequest::ClearLater { .. }) {
+        let answer = smol::block_on(self.catalog.execute(request.clone()));
+        if matches!(request, Request::Garbage(GarbageRequest::Clear { .. } | GarbageRequest::ClearLater { .. })) {
             // The catalog forgets the version numbers of the parts that it removes. If their upload is restored, they are
             // numbered from 1 again.
             self.written.borrow_mut().retain(|path, _| path.bucket != Bucket::uploads());
@@ -119,51 +122,61 @@ impl<'a> Compared<'a> {
 type OnTime<'a> = &'a mut dyn FnMut(&ObjectPath, Version, &mut WallTime) -> Result<(), TestCaseError>;
 
 /// Calls `on` with the time of each version in the answer.
-fn each_time(request: &CatalogRequest, answer: &mut CatalogAnswer, on: OnTime<'_>) -> Result<(), TestCaseError> {
+fn each_time(request: &Request, answer: &mut Answer, on: OnTime<'_>) -> Result<(), TestCaseError> {
     if let (
-        CatalogRequest::Commit(commit)
-        | CatalogRequest::CommitMarker(commit)
-        | CatalogRequest::ShareBlob { manifest: commit, .. },
-        CatalogAnswer::Written(written),
+        Request::Version(
+            VersionRequest::Commit(commit)
+            | VersionRequest::CommitMarker(commit)
+            | VersionRequest::ShareBlob { manifest: commit, .. },
+        ),
+        Answer::Version(VersionAnswer::Written(written)),
     ) = (request, &mut *answer)
     {
         let version = written.version;
         written.written.as_mut().map_or(Ok(()), |at| on(&commit.path, version, at))?;
     }
-    if let (CatalogRequest::Read { path, .. }, CatalogAnswer::Found(Some(found))) = (request, &mut *answer) {
+    if let (Request::Version(VersionRequest::Read { path, .. }), Answer::Version(VersionAnswer::Found(Some(found)))) =
+        (request, &mut *answer)
+    {
         on(path, found.record.version, &mut found.record.written)?;
     }
-    if let (CatalogRequest::ReadMany { bucket, keys }, CatalogAnswer::FoundMany(found)) = (request, &mut *answer) {
+    if let (
+        Request::Version(VersionRequest::ReadMany { bucket, keys }),
+        Answer::Version(VersionAnswer::FoundMany(found)),
+    ) = (request, &mut *answer)
+    {
         for (key, found) in keys.iter().zip(found) {
             let path = ObjectPath { bucket: bucket.clone(), key: key.clone() };
             found.as_mut().map_or(Ok(()), |found| on(&path, found.record.version, &mut found.record.written))?;
         }
     }
-    if let (CatalogRequest::Versions { path, .. }, CatalogAnswer::Versions(records)) = (request, &mut *answer) {
+    if let (Request::List(ListRequest::VersionsOfKey { path, .. }), Answer::List(ListAnswer::VersionsOfKey(records))) =
+        (request, &mut *answer)
+    {
         records.iter_mut().try_for_each(|record| on(path, record.version, &mut record.written))?;
     }
-    if let CatalogAnswer::Blobs(blobs) = answer {
+    if let Answer::Blob(BlobAnswer::Listed(blobs)) = answer {
         blobs.iter_mut().try_for_each(|held| on(&held.path, held.record.version, &mut held.record.written))?;
     }
-    let plain = OriginRequest::of(request).map(OriginRequest::plain);
+    let plain = request.as_origins().map(OriginRequest::plain);
     let (found, page) = match (request, &mut *answer) {
-        (_, CatalogAnswer::FoundVersion(found)) => (found.as_mut(), None),
-        (_, CatalogAnswer::ListedVersions(page)) => (None, page.as_mut()),
-        (_, CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Found(found)))) => (Some(&mut found.0), None),
-        (_, CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Listed(page)))) => (None, Some(&mut page.0)),
+        (_, Answer::Version(VersionAnswer::FoundListed(found))) => (found.as_mut(), None),
+        (_, Answer::List(ListAnswer::Versions(page))) => (None, page.as_mut()),
+        (_, Answer::Origins(OriginAnswer::Found(found))) => (Some(&mut found.0), None),
+        (_, Answer::Origins(OriginAnswer::Listed(page))) => (None, Some(&mut page.0)),
         _ => (None, None),
     };
     let request = plain.as_ref().unwrap_or(request);
-    if let (CatalogRequest::FindVersion { path, .. }, Some(found)) = (request, found) {
+    if let (Request::Version(VersionRequest::Find { path, .. }), Some(found)) = (request, found) {
         on(path, found.version, &mut found.written)?;
     }
-    if let (CatalogRequest::ListVersions(query), Some(page)) = (request, page) {
+    if let (Request::List(ListRequest::Versions(query)), Some(page)) = (request, page) {
         for listed in &mut page.versions {
             let path = ObjectPath { bucket: query.bucket.clone(), key: listed.key.clone() };
             on(&path, listed.version, &mut listed.written)?;
         }
     }
-    if let (CatalogRequest::Upload(UploadRequest::Parts { path, .. }), CatalogAnswer::UploadParts(found)) =
+    if let (Request::Upload(UploadRequest::Parts { path, .. }), Answer::Upload(UploadAnswer::Parts(found))) =
         (request, &mut *answer)
     {
         found.current.iter_mut().try_for_each(|record| on(path, record.version, &mut record.written))?;
@@ -173,15 +186,18 @@ fn each_time(request: &CatalogRequest, answer: &mut CatalogAnswer, on: OnTime<'_
     }
     let uploads = query_of_uploads(None, 1);
     let listed = match (request, answer) {
-        (CatalogRequest::ListUploads { .. }, CatalogAnswer::Listed(Some(page))) => Some((&uploads, page)),
-        (CatalogRequest::List(query), CatalogAnswer::Listed(Some(page))) => Some((query, page)),
-        (CatalogRequest::ListTagged(query), CatalogAnswer::ListedTagged(Some(tagged))) => {
+        (Request::List(ListRequest::UploadMarkers { .. }), Answer::List(ListAnswer::Objects(Some(page)))) => {
+            Some((&uploads, page))
+        }
+        (Request::List(ListRequest::Objects(query)), Answer::List(ListAnswer::Objects(Some(page)))) => {
+            Some((query, page))
+        }
+        (Request::List(ListRequest::TaggedObjects(query)), Answer::List(ListAnswer::TaggedObjects(Some(tagged)))) => {
             Some((query, &mut tagged.page))
         }
-        (
-            CatalogRequest::ListTagged(query),
-            CatalogAnswer::Upkeep(UpkeepAnswer::Origins(OriginAnswer::Objects(page))),
-        ) => Some((query, &mut page.0.page)),
+        (Request::List(ListRequest::TaggedObjects(query)), Answer::Origins(OriginAnswer::Objects(page))) => {
+            Some((query, &mut page.0.page))
+        }
         _ => None,
     };
     if let Some((query, page)) = listed {
@@ -195,7 +211,7 @@ fn each_time(request: &CatalogRequest, answer: &mut CatalogAnswer, on: OnTime<'_
 
 /// The clock of the catalog runs and the model's does not, so we compare only whether the time is known. The id of
 /// a catalog is random.
-fn forget_creations(answer: &mut CatalogAnswer) {
+fn forget_creations(answer: &mut Answer) {
     let forget = |record: &mut BucketRecord| {
         if let Some(created) = &mut record.created {
             *created = WallTime::EPOCH;
@@ -211,21 +227,21 @@ fn forget_creations(answer: &mut CatalogAnswer) {
     };
     let forget_times =
         |upload: &mut Upload| upload.ended.iter_mut().chain([&mut upload.record.begun]).for_each(forget_recent);
-    if let CatalogAnswer::Upload(Some(upload)) = answer {
+    if let Answer::Upload(UploadAnswer::Row(Some(upload))) = answer {
         forget_times(upload);
-    } else if let CatalogAnswer::UploadParts(found) = answer {
+    } else if let Answer::Upload(UploadAnswer::Parts(found)) = answer {
         found.upload.iter_mut().for_each(forget_times);
-    } else if let CatalogAnswer::Uploads(records) = answer {
+    } else if let Answer::Upload(UploadAnswer::Listed(records)) = answer {
         records.iter_mut().for_each(|record| forget_recent(&mut record.begun));
-    } else if let CatalogAnswer::BucketRecords(buckets) = answer {
+    } else if let Answer::Bucket(BucketAnswer::Records(buckets)) = answer {
         buckets.iter_mut().for_each(forget);
-    } else if let CatalogAnswer::BucketSettings(Some(settings)) = answer {
+    } else if let Answer::Bucket(BucketAnswer::Settings(Some(settings))) = answer {
         forget(&mut settings.record);
-    } else if let CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)) = answer {
+    } else if let Answer::AccessKey(KeyAnswer::Keys(keys)) = answer {
         keys.iter_mut().for_each(|key| key.created = WallTime::EPOCH);
-    } else if let CatalogAnswer::LifecycleTurn(Some(turn)) = answer {
+    } else if let Answer::LifecycleTurn(Some(turn)) = answer {
         turn.now = WallTime::EPOCH;
-    } else if let CatalogAnswer::Changes(page) = answer {
+    } else if let Answer::ChangeLog(page) = answer {
         page.is_partial &= !page.changes.is_empty();
         for change in &mut page.changes {
             change.revision = 0;
@@ -238,11 +254,11 @@ fn forget_creations(answer: &mut CatalogAnswer) {
         // The model's clock stands still, so buckets of one name may have been created at the same time.
         page.changes.sort_by(|one, other| one.subject.cmp(&other.subject));
         page.changes.dedup();
-    } else if let CatalogAnswer::Compared(standing) = answer {
+    } else if let Answer::Recovery(RecoveryAnswer::Compared(standing)) = answer {
         standing.id = CatalogId::new(0);
     }
 }
 
-fn fail(request: &CatalogRequest, what: &str) -> TestCaseError {
+fn fail(request: &Request, what: &str) -> TestCaseError {
     TestCaseError::fail(format!("{request:?} was answered by {what}"))
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
 use lode_core::base::id::Incarnation;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::interface::{Answer, BlobAnswer, BlobRequest, GarbageRequest, Request};
 use lode_core::object::Bucket;
 use lode_core::redundancy::erasure::Holder;
 use lode_smol::catalog::sqlite::SqliteCatalog;
@@ -21,29 +21,29 @@ fn shard(index: usize) -> ServerAddress {
     Holder::parse_entry(&format!("{SERVER}/10+2.{index}")).expect("an entry")
 }
 
-fn on(server: &str) -> CatalogRequest {
-    CatalogRequest::Blobs { on: Some(server.parse().expect("an address")), after: None, limit: 10 }
+fn on(server: &str) -> Request {
+    Request::Blob(BlobRequest::List { on: Some(server.parse().expect("an address")), after: None, limit: 10 })
 }
 
 /// An entry is mistaken for another that begins like it, or a server's blob is no longer found when one of its entries goes. In the
 /// end, one version and one blob of garbage have shards.
-pub(super) fn trap() -> Vec<CatalogRequest> {
+pub(super) fn trap() -> Vec<Request> {
     let ([first, second], by) = ([blob(1, 1), blob(1, 2)], Incarnation::new(1));
     let [bare, longer] = [SERVER, "10.0.0.10:12/2+1.0"].map(|text| Holder::parse_entry(text).expect("an entry"));
-    let note = |blob, held, gone| CatalogRequest::NoteHolders { blob, held, gone };
+    let note = |blob, held, gone| Request::Blob(BlobRequest::NoteHolders { blob, held, gone });
     let changes = [
         commit(&path("a"), first, object(1), &[]),
         note(first, vec![longer], vec![]),
         note(first, vec![bare.clone(), shard(1), shard(10), shard(11)], vec![]),
         note(first, vec![], vec![bare.clone(), shard(11)]),
         commit(&path("a"), second, object(2), &[]),
-        CatalogRequest::Settle { blobs: vec![second], held_on: Some(shard(1)) },
-        CatalogRequest::NoteRemoved { server: bare.clone(), blobs: vec![first] },
-        CatalogRequest::NoteRemoved { server: shard(1), blobs: vec![first] },
-        CatalogRequest::ClaimRepair { blob: second, by, lasting: Duration::MAX },
-        CatalogRequest::Retire { blob: second, by, server: bare, keep: vec![] },
-        CatalogRequest::Retire { blob: second, by, server: shard(1), keep: vec![shard(10)] },
-        CatalogRequest::Retire { blob: second, by, server: shard(1), keep: vec![] },
+        Request::Blob(BlobRequest::Settle { blobs: vec![second], held_on: Some(shard(1)) }),
+        Request::Garbage(GarbageRequest::NoteRemoved { server: bare.clone(), blobs: vec![first] }),
+        Request::Garbage(GarbageRequest::NoteRemoved { server: shard(1), blobs: vec![first] }),
+        Request::Blob(BlobRequest::ClaimRepair { blob: second, by, lasting: Duration::MAX }),
+        Request::Blob(BlobRequest::Retire { blob: second, by, server: bare, keep: vec![] }),
+        Request::Blob(BlobRequest::Retire { blob: second, by, server: shard(1), keep: vec![shard(10)] }),
+        Request::Blob(BlobRequest::Retire { blob: second, by, server: shard(1), keep: vec![] }),
         note(second, vec![shard(1), shard(10)], vec![]),
     ];
     let settings = OF_REDUNDANCY.into_iter().zip(["10+2", "3", "other"]);
@@ -63,7 +63,7 @@ fn a_backup_that_is_moved_to_postgres_has_the_shards_and_the_settings() {
     let moved = smol::block_on(PostgresCatalog::connect(&url)).expect("a catalog");
     smol::block_on(move_to_postgres(&backup, &moved, |_| ())).expect("it is moved");
 
-    let CatalogAnswer::Blobs(held) = ask(&moved, on(SERVER)) else { panic!("no blobs") };
+    let Answer::Blob(BlobAnswer::Listed(held)) = ask(&moved, on(SERVER)) else { panic!("no blobs") };
     assert!(held[0].holders.contains(&shard(10)) && held[0].retired == [shard(1)], "{held:?}");
     for request in all_that_is_there() {
         assert_eq!(ask(&moved, request.clone()), ask(&original, request));

@@ -7,9 +7,13 @@ use lode_core::base::checksum::Checksum;
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::extents::Extents;
-use lode_core::catalog::share::{exchanging, part_of};
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketRequest, Commit, CommitOptions, GarbageAnswer, GarbageRequest, Request,
+    VersionAnswer, VersionRequest,
+};
+use lode_core::catalog::share::part_for;
 use lode_core::catalog::uploads::single::single_upload;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, Commit, LockChange, LockRequest, State, Stored};
+use lode_core::catalog::{LockChange, LockRequest, State, Stored};
 use lode_core::http::conditions::Conditions;
 use lode_core::object::{Bucket, Metadata, ObjectPath, Properties, Retention, Version};
 use proptest::collection::vec;
@@ -23,58 +27,63 @@ use super::{ask, blob, path};
 const BLOBS: u64 = 8;
 
 /// Requests about two objects. Each sequence begins with an object that can be shared.
-pub(crate) fn sequence() -> impl Strategy<Value = Vec<CatalogRequest>> {
+pub(crate) fn sequence() -> impl Strategy<Value = Vec<Request>> {
     (properties(), vec(request(), 1..40)).prop_map(|(properties, requests)| {
-        let first = CatalogRequest::Commit(commit("a", 0, state(properties, None)));
-        let create = CatalogRequest::CreateBucket { bucket: Bucket::uploads() };
-        let keys = (0..4).filter_map(|upload| Some(part_of(&commit("a", 0, state("", Some(upload))))?.key)).collect();
-        let last = [CatalogRequest::ReadMany { bucket: Bucket::uploads(), keys }, CatalogRequest::BucketSizes];
+        let first = Request::Version(VersionRequest::Commit(commit("a", 0, state(properties, None))));
+        let create = Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() });
+        let keys = (0..4).filter_map(|upload| Some(part_for(&commit("a", 0, state("", Some(upload))))?.key)).collect();
+        let last = [
+            Request::Version(VersionRequest::ReadMany { bucket: Bucket::uploads(), keys }),
+            Request::Bucket(BucketRequest::Sizes),
+        ];
         [create, first].into_iter().chain(requests).chain(last).collect()
     })
 }
 
 /// A locked version with a retired copy is shared, first without the bucket of uploads.
-pub(crate) fn trap() -> Vec<CatalogRequest> {
+pub(crate) fn trap() -> Vec<Request> {
     let held = "s3-legal-hold=ON";
     let share = |number| share("a", Version::FIRST, number, state(held, Some(0)));
     vec![
-        CatalogRequest::Commit(commit("a", 0, state(held, None))),
+        Request::Version(VersionRequest::Commit(commit("a", 0, state(held, None)))),
         claim(0),
         retire(0),
         share(BLOBS),
-        CatalogRequest::CreateBucket { bucket: Bucket::uploads() },
+        Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }),
         share(BLOBS + 1),
-        CatalogRequest::RemoveVersion { path: path("a"), version: Version::FIRST },
-        CatalogRequest::Commit(commit("a", 1, state("", None))),
-        CatalogRequest::Clear { limit: 9 },
-        CatalogRequest::Blobs { on: Some(server(1)), after: None, limit: 9 },
+        Request::Version(VersionRequest::Remove { path: path("a"), version: Version::FIRST }),
+        Request::Version(VersionRequest::Commit(commit("a", 1, state("", None)))),
+        Request::Garbage(GarbageRequest::Clear { limit: 9 }),
+        Request::Blob(BlobRequest::List { on: Some(server(1)), after: None, limit: 9 }),
         retire(0),
     ]
 }
 
 /// A locked version gets another manifest. Its lock holds, and the old manifest keeps no part alive.
-pub(crate) fn exchange() -> Vec<CatalogRequest> {
+pub(crate) fn exchange() -> Vec<Request> {
     let (held, version) = ("s3-legal-hold=ON", Version::FIRST);
-    let manifest = Commit { conditions: exchanging(), ..commit("a", BLOBS + 1, state(held, Some(0))) };
-    let (old, remove) = (part_of(&manifest).expect("a part"), |path| CatalogRequest::RemoveVersion { path, version });
-    let exchange = CatalogRequest::ShareBlob { manifest, version };
+    let options = CommitOptions { exchanges_manifest: true, ..CommitOptions::default() };
+    let manifest = Commit { options, ..commit("a", BLOBS + 1, state(held, Some(0))) };
+    let (old, remove) =
+        (part_for(&manifest).expect("a part"), |path| Request::Version(VersionRequest::Remove { path, version }));
+    let exchange = Request::Version(VersionRequest::ShareBlob { manifest, version });
     vec![
-        CatalogRequest::CreateBucket { bucket: Bucket::uploads() },
-        CatalogRequest::Commit(commit("a", 0, state(held, None))),
+        Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }),
+        Request::Version(VersionRequest::Commit(commit("a", 0, state(held, None)))),
         exchange.clone(),
         share("a", version, BLOBS, state(held, Some(0))),
         exchange,
         remove(old),
         remove(path("a")),
-        CatalogRequest::Clear { limit: 9 },
-        CatalogRequest::Blobs { on: None, after: None, limit: 9 },
+        Request::Garbage(GarbageRequest::Clear { limit: 9 }),
+        Request::Blob(BlobRequest::List { on: None, after: None, limit: 9 }),
         hold(path("a"), version, false),
         remove(path("a")),
-        CatalogRequest::Clear { limit: 9 },
+        Request::Garbage(GarbageRequest::Clear { limit: 9 }),
     ]
 }
 
-fn request() -> impl Strategy<Value = CatalogRequest> {
+fn request() -> impl Strategy<Value = Request> {
     let key = || select(vec!["a", "a", "b"]);
     let version = || select(vec![1, 1, 2, 3]).prop_map(|number| Version::new(number).expect("a version"));
     let (any_blob, upload) = (|| 0..2 * BLOBS, || 0..4_u64);
@@ -83,15 +92,15 @@ fn request() -> impl Strategy<Value = CatalogRequest> {
             share(key, version, number, state(properties, Some(upload)))
         }),
         2 => (key(), 0..BLOBS, properties(), prop::option::of(upload())).prop_map(|(key, number, properties, upload)| {
-            CatalogRequest::Commit(commit(key, number, state(properties, upload)))
+            Request::Version(VersionRequest::Commit(commit(key, number, state(properties, upload))))
         }),
-        2 => (key(), version()).prop_map(|(key, version)| CatalogRequest::RemoveVersion { path: path(key), version }),
+        2 => (key(), version()).prop_map(|(key, version)| Request::Version(VersionRequest::Remove { path: path(key), version })),
         1 => (key(), version(), any::<bool>()).prop_map(|(key, version, holds)| hold(path(key), version, holds)),
-        2 => Just(CatalogRequest::Clear { limit: usize::MAX }),
+        2 => Just(Request::Garbage(GarbageRequest::Clear { limit: usize::MAX })),
         1 => select(vec![Retention::Old(0), Retention::Unlimited]).prop_map(|retention| {
-            CatalogRequest::SetRetention { bucket: Bucket::objects(), retention }
+            Request::Bucket(BucketRequest::SetRetention { bucket: Bucket::objects(), retention })
         }),
-        1 => any_blob().prop_map(|number| CatalogRequest::Settle { blobs: vec![blob(1, number)], held_on: None }),
+        1 => any_blob().prop_map(|number| Request::Blob(BlobRequest::Settle { blobs: vec![blob(1, number)], held_on: None })),
         1 => (0..2_u64).prop_map(claim),
         1 => (0..2_u64).prop_map(retire),
     ]
@@ -120,44 +129,60 @@ fn server(number: u64) -> ServerAddress {
 
 fn commit(key: &str, number: u64, state: State) -> Commit {
     let holders = vec![server(1), server(2 + number % 3)];
-    Commit { path: path(key), blob: blob(1, number), state, holders, conditions: Conditions::default() }
+    Commit {
+        path: path(key),
+        blob: blob(1, number),
+        state,
+        holders,
+        conditions: Conditions::default(),
+        options: Default::default(),
+    }
 }
 
-fn share(key: &str, version: Version, number: u64, state: State) -> CatalogRequest {
-    CatalogRequest::ShareBlob { manifest: commit(key, number, state), version }
+fn share(key: &str, version: Version, number: u64, state: State) -> Request {
+    Request::Version(VersionRequest::ShareBlob { manifest: commit(key, number, state), version })
 }
 
-const fn hold(path: ObjectPath, version: Version, holds: bool) -> CatalogRequest {
-    CatalogRequest::Lock(LockRequest::Change { path, version, change: LockChange::LegalHold(holds), bypasses: false })
+const fn hold(path: ObjectPath, version: Version, holds: bool) -> Request {
+    Request::Lock(LockRequest::Change { path, version, change: LockChange::LegalHold(holds), bypasses: false })
 }
 
-fn claim(number: u64) -> CatalogRequest {
-    CatalogRequest::ClaimRepair { blob: blob(1, number), by: Incarnation::new(1), lasting: Duration::MAX }
+fn claim(number: u64) -> Request {
+    Request::Blob(BlobRequest::ClaimRepair { blob: blob(1, number), by: Incarnation::new(1), lasting: Duration::MAX })
 }
 
-fn retire(number: u64) -> CatalogRequest {
-    CatalogRequest::Retire { blob: blob(1, number), by: Incarnation::new(1), server: server(1), keep: Vec::new() }
+fn retire(number: u64) -> Request {
+    Request::Blob(BlobRequest::Retire {
+        blob: blob(1, number),
+        by: Incarnation::new(1),
+        server: server(1),
+        keep: Vec::new(),
+    })
 }
 
 /// Some share a version while others remove it, and every other one is locked. At most one of them shares it, a locked one
 /// stays, and its data stays as long as it does.
 pub(crate) fn a_version_is_shared_once(handles: Handles<'_>, rounds: u64) {
     let any = &*handles[0];
-    ask(any, CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
+    ask(any, Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }));
     for round in 0..rounds {
         let (key, is_locked) = (format!("shared{round}"), round % 2 == 0);
         let properties = if is_locked { "s3-legal-hold=ON" } else { "" };
         let number = |step: usize| 1_000_000 + round * 100 + step as u64;
-        ask(any, CatalogRequest::Commit(commit(&key, number(99), state(properties, None))));
+        ask(any, Request::Version(VersionRequest::Commit(commit(&key, number(99), state(properties, None)))));
         let answers = race(handles, |racer| match racer % 4 {
-            3 => CatalogRequest::RemoveVersion { path: path(&key), version: Version::FIRST },
+            3 => Request::Version(VersionRequest::Remove { path: path(&key), version: Version::FIRST }),
             _ => share(&key, Version::FIRST, number(racer), state(properties, Some(number(racer)))),
         });
-        let shared = answers.iter().filter(|answer| matches!(answer, CatalogAnswer::Written(_))).count();
+        let shared =
+            answers.iter().filter(|answer| matches!(answer, Answer::Version(VersionAnswer::Written(_)))).count();
         assert!(shared == 1 || (shared == 0 && !is_locked), "round {round}: {answers:?}");
-        while ask(any, CatalogRequest::Clear { limit: 10 }) == CatalogAnswer::Cleared(true) {}
-        let stays = ask(any, CatalogRequest::Read { path: path(&key), version: None }) != CatalogAnswer::Found(None);
-        let data = ask(any, claim(number(99))) != CatalogAnswer::Claimed(None);
+        while ask(any, Request::Garbage(GarbageRequest::Clear { limit: 10 }))
+            == Answer::Garbage(GarbageAnswer::Cleared(true))
+        {}
+        let stays = ask(any, Request::Version(VersionRequest::Read { path: path(&key), version: None }))
+            != Answer::Version(VersionAnswer::Found(None));
+        let data = ask(any, claim(number(99))) != Answer::Blob(BlobAnswer::Claimed(None));
         assert_eq!((stays, data), (is_locked, is_locked), "round {round}: {answers:?}");
     }
 }

@@ -3,8 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use lode_core::catalog::interface::{
+    Answer, BucketRequest, GarbageAnswer, GarbageRequest, RecoveryRequest, Request, VersionAnswer, VersionRequest,
+};
 use lode_core::catalog::stale::HeldVersion;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, State, Versioning};
+use lode_core::catalog::{State, Versioning};
 use lode_core::object::{Bucket, ObjectPath, Retention, Version};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -20,28 +23,31 @@ fn in_bucket(bucket: &str, key: &str) -> ObjectPath {
     ObjectPath { bucket: bucket.parse().expect("a bucket"), key: key.parse().expect("a key") }
 }
 
-fn expire(paths: Vec<ObjectPath>, age: Duration) -> CatalogRequest {
-    CatalogRequest::ExpireTombstones { paths, age }
+fn expire(paths: Vec<ObjectPath>, age: Duration) -> Request {
+    Request::Garbage(GarbageRequest::ExpireTombstones { paths, age })
 }
 
 /// Records that no copy is left of the garbage among the first blobs of this uploader.
-fn collect(uploader: u64, blobs: u64) -> Vec<CatalogRequest> {
-    let removed = |server: &str| CatalogRequest::NoteRemoved {
-        server: server.parse().expect("an address"),
-        blobs: (0..blobs).map(|number| blob(uploader, number)).collect(),
+fn collect(uploader: u64, blobs: u64) -> Vec<Request> {
+    let removed = |server: &str| {
+        Request::Garbage(GarbageRequest::NoteRemoved {
+            server: server.parse().expect("an address"),
+            blobs: (0..blobs).map(|number| blob(uploader, number)).collect(),
+        })
     };
     ["10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"].map(removed).into()
 }
 
 /// Writes, deletions and expiries of a few keys, to compare a catalog with the model.
-pub(crate) fn sequence() -> impl Strategy<Value = Vec<CatalogRequest>> {
+pub(crate) fn sequence() -> impl Strategy<Value = Vec<Request>> {
     vec(step(), 1..40).prop_map(|steps| {
-        let create = BUCKETS.map(|name| CatalogRequest::CreateBucket { bucket: name.parse().expect("a bucket") });
+        let create =
+            BUCKETS.map(|name| Request::Bucket(BucketRequest::Create { bucket: name.parse().expect("a bucket") }));
         create.into_iter().chain(steps.into_iter().flatten()).collect()
     })
 }
 
-fn step() -> impl Strategy<Value = Vec<CatalogRequest>> {
+fn step() -> impl Strategy<Value = Vec<Request>> {
     let path = || (select(&BUCKETS[..]), select(&KEYS[..])).prop_map(|(bucket, key)| in_bucket(bucket, key));
     // No bucket gets both versioning and a retention: a tombstone could then be ahead of the model's clock, which stands still.
     let bucket = |at: usize| Just(BUCKETS[at].parse::<Bucket>().expect("a bucket"));
@@ -51,12 +57,12 @@ fn step() -> impl Strategy<Value = Vec<CatalogRequest>> {
     let one = prop_oneof![
         6 => (path(), 0_u64..80).prop_map(|(path, number)| commit(&path, blob(1, number), object(number), &[])),
         10 => (vec(path(), 0..8), age).prop_map(|(paths, age)| expire(paths, age)),
-        2 => (path(), version()).prop_map(|(path, version)| CatalogRequest::RemoveVersion { path, version }),
-        2 => (bucket(0), retention).prop_map(|(bucket, retention)| CatalogRequest::SetRetention { bucket, retention }),
-        1 => prop::bool::weighted(0.3).prop_map(|hold| CatalogRequest::HoldPieces { hold }),
-        1 => bucket(1).prop_map(|bucket| CatalogRequest::SetVersioning { bucket, versioning: Versioning::Enabled }),
+        2 => (path(), version()).prop_map(|(path, version)| Request::Version(VersionRequest::Remove { path, version })),
+        2 => (bucket(0), retention).prop_map(|(bucket, retention)| Request::Bucket(BucketRequest::SetRetention { bucket, retention })),
+        1 => prop::bool::weighted(0.3).prop_map(|hold| Request::Recovery(RecoveryRequest::HoldParts { hold })),
+        1 => bucket(1).prop_map(|bucket| Request::Bucket(BucketRequest::SetVersioning { bucket, versioning: Versioning::Enabled })),
         1 => (path(), version()).prop_map(|(path, version)| {
-            CatalogRequest::CompareVersions { versions: vec![HeldVersion { path, version, blob: blob(1, 0) }] }
+            Request::Recovery(RecoveryRequest::CompareVersions { versions: vec![HeldVersion { path, version, blob: blob(1, 0) }] })
         }),
     ];
     let delete = (path(), 0_u64..79, prop::bool::weighted(0.9)).prop_map(|(path, number, is_collected)| {
@@ -71,28 +77,28 @@ fn step() -> impl Strategy<Value = Vec<CatalogRequest>> {
 /// stays, and no version number is used twice.
 pub(crate) fn a_key_is_written_while_it_is_forgotten(handles: Handles<'_>, rounds: u64) {
     let (catalog, path) = (&*handles[0], in_bucket("other", "a"));
-    ask(catalog, CatalogRequest::CreateBucket { bucket: path.bucket.clone() });
+    ask(catalog, Request::Bucket(BucketRequest::Create { bucket: path.bucket.clone() }));
     ask(catalog, commit(&path, blob(0, 0), object(0), &[]));
     let (mut numbers, mut forgotten) = (BTreeSet::from([Version::FIRST]), 0);
-    let mut is_written = |answer: &CatalogAnswer| {
-        let CatalogAnswer::Written(written) = answer else { return false };
+    let mut is_written = |answer: &Answer| {
+        let Answer::Version(VersionAnswer::Written(written)) = answer else { return false };
         assert!(numbers.last() < Some(&written.version) && numbers.insert(written.version), "{written:?} {numbers:?}");
         true
     };
     for round in 1..=rounds {
         assert!(is_written(&ask(catalog, commit(&path, blob(0, round), State::Tombstone, &[]))), "round {round}");
-        let listed = ask(catalog, CatalogRequest::Garbage { after: None, limit: usize::MAX });
-        let CatalogAnswer::Garbage(garbage) = listed else { panic!("{listed:?}") };
+        let listed = ask(catalog, Request::Garbage(GarbageRequest::List { after: None, limit: usize::MAX }));
+        let Answer::Garbage(GarbageAnswer::Listed(garbage)) = listed else { panic!("{listed:?}") };
         let blobs: Vec<_> = garbage.iter().map(|garbage| garbage.blob).collect();
         for server in garbage.into_iter().flat_map(|garbage| garbage.holders).collect::<BTreeSet<_>>() {
-            ask(catalog, CatalogRequest::NoteRemoved { server, blobs: blobs.clone() });
+            ask(catalog, Request::Garbage(GarbageRequest::NoteRemoved { server, blobs: blobs.clone() }));
         }
         let answers = race(handles, |racer| match (racer as u64 + round) % 2 {
             0 => expire(vec![path.clone()], Duration::ZERO),
             _ => commit(&path, blob(racer as u64 + 1, round), object(1), &[("If-None-Match", "*")]),
         });
         assert_eq!(answers.iter().filter(|answer| is_written(answer)).count(), 1, "round {round}: {answers:?}");
-        forgotten += answers.iter().filter(|answer| **answer == CatalogAnswer::Forgotten(1)).count();
+        forgotten += answers.iter().filter(|answer| **answer == Answer::Garbage(GarbageAnswer::Forgotten(1))).count();
     }
     assert!(forgotten > 0, "the writers were always first");
 }

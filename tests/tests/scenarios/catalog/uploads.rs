@@ -5,11 +5,14 @@ use std::time::Duration;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::extents::{Extents, parts_prefix, upload_path};
+use lode_core::catalog::interface::{
+    Answer, BucketAnswer, BucketRequest, Commit, CommitOptions, GarbageAnswer, GarbageRequest, ListRequest,
+    RecoveryRequest, Request, ServerRequest, VersionAnswer, VersionRequest,
+};
 use lode_core::catalog::stale::HeldVersion;
 use lode_core::catalog::uploads::single::single_upload;
 use lode_core::catalog::{
-    CatalogAnswer, CatalogRequest, Commit, CompletedUpload, Completion, HeldBlob, State, Stored, UploadQuery,
-    UploadRecord, UploadRequest, VersionRecord,
+    CompletedUpload, Completion, HeldBlob, State, Stored, UploadQuery, UploadRecord, UploadRequest, VersionRecord,
 };
 use lode_core::http::conditions::Conditions;
 use lode_core::object::{Bucket, Metadata, ObjectPath, Properties, Retention, Version};
@@ -22,10 +25,10 @@ use super::races::{Handles, race};
 use super::{ask, blob, path};
 
 /// Requests about two uploads, two single ones, their parts, and three objects that may consist of them.
-pub(crate) fn sequence() -> impl Strategy<Value = Vec<CatalogRequest>> {
+pub(crate) fn sequence() -> impl Strategy<Value = Vec<Request>> {
     (vec(row_request(), 0..4), vec(request(), 1..60)).prop_map(|(rows, requests)| {
-        let create = CatalogRequest::CreateBucket { bucket: Bucket::uploads() };
-        [create, CatalogRequest::CreateBucket { bucket: other_bucket() }]
+        let create = Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() });
+        [create, Request::Bucket(BucketRequest::Create { bucket: other_bucket() })]
             .into_iter()
             .chain(rows)
             .chain(requests)
@@ -34,44 +37,45 @@ pub(crate) fn sequence() -> impl Strategy<Value = Vec<CatalogRequest>> {
 }
 
 /// Sequences that random generation rarely produces.
-pub(crate) fn traps() -> [Vec<CatalogRequest>; 3] {
+pub(crate) fn traps() -> [Vec<Request>; 3] {
     let restore = |path: ObjectPath, number, state| {
         let written = WallTime::from_millis(1_000_000_000_001);
         let record = VersionRecord { version: Version::FIRST, blob: blob(1, number), state, written };
         HeldBlob { path, record, holders: Vec::new(), retired: Vec::new() }
     };
-    let restored = |versions| CatalogRequest::Restore { versions };
-    let clear = |limit| CatalogRequest::Clear { limit };
-    let retention = |retention| CatalogRequest::SetRetention { bucket: Bucket::objects(), retention };
+    let restored = |versions| Request::Recovery(RecoveryRequest::RestoreVersions { versions });
+    let clear = |limit| Request::Garbage(GarbageRequest::Clear { limit });
+    let retention = |retention| Request::Bucket(BucketRequest::SetRetention { bucket: Bucket::objects(), retention });
     let write = |name: &str, number| commit(path(name), number, State::Tombstone);
     [
         // The commit ends the upload and drops its unused part. The keys of its parts leave a trace when they go.
         vec![
-            CatalogRequest::CreateBucket { bucket: Bucket::uploads() },
-            CatalogRequest::Register { uploader: blob(9, 1).uploader() },
+            Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }),
+            Request::Server(ServerRequest::Register { uploader: blob(9, 1).uploader() }),
             UploadRequest::Begin(record(1, path("a"))).into(),
             commit(part_path(1, 1), 1, object_with(Properties::default())),
             commit(part_path(1, 2), 2, object_with(Properties::default())),
-            CatalogRequest::BucketSizes,
-            CatalogRequest::Commit(Commit {
+            Request::Bucket(BucketRequest::Sizes),
+            Request::Version(VersionRequest::Commit(Commit {
                 path: path("a"),
                 blob: blob(9, 3),
                 state: object_with(pieces_of(&[1], 1)),
                 holders: Vec::new(),
-                conditions: Conditions::default().keeping_parts([part_path(1, 1).key].into()),
-            }),
-            CatalogRequest::BucketSizes,
+                conditions: Conditions::default(),
+                options: keeping_parts([part_path(1, 1).key]),
+            })),
+            Request::Bucket(BucketRequest::Sizes),
             UploadRequest::Parts { id: upload(1), path: path("a"), after: String::new(), limit: 9 }.into(),
             write("a", 4),
             UploadRequest::Restore(record(1, path("a"))).into(),
             clear(9),
-            CatalogRequest::CompareVersions {
+            Request::Recovery(RecoveryRequest::CompareVersions {
                 versions: vec![HeldVersion { path: part_path(1, 1), version: Version::FIRST, blob: blob(9, 1) }],
-            },
+            }),
         ],
         // Removing a part of one upload removes the last reference to another, which was already looked at.
         vec![
-            CatalogRequest::CreateBucket { bucket: Bucket::uploads() },
+            Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }),
             restored(vec![
                 restore(part_path(2, 1), 1, object_with(pieces_of(&[1], 0))),
                 restore(part_path(1, 1), 2, State::Tombstone),
@@ -94,23 +98,23 @@ pub(crate) fn traps() -> [Vec<CatalogRequest>; 3] {
     ]
 }
 
-fn request() -> impl Strategy<Value = CatalogRequest> {
+fn request() -> impl Strategy<Value = Request> {
     let limit = select(vec![0, 1, 2, usize::MAX]);
     let retention = select(vec![Retention::Old(0), Retention::Old(2), Retention::Unlimited]);
     let bucket = select(vec![Bucket::objects(), Bucket::uploads()]);
     prop_oneof![
             10 => write(),
     4 => row_request(),
-    1 => Just(CatalogRequest::BucketSizes),
-    1 => select(vec![CatalogRequest::DeleteBucket { bucket: other_bucket() }, CatalogRequest::CreateBucket { bucket: other_bucket() }]),
+    1 => Just(Request::Bucket(BucketRequest::Sizes)),
+    1 => select(vec![Request::Bucket(BucketRequest::Delete { bucket: other_bucket() }), Request::Bucket(BucketRequest::Create { bucket: other_bucket() })]),
             4 => (any_path(), 1_u64..4).prop_map(|(path, version)| {
-                CatalogRequest::RemoveVersion { path, version: version_of(version) }
+                Request::Version(VersionRequest::Remove { path, version: version_of(version) })
             }),
-            3 => limit.clone().prop_map(|limit| CatalogRequest::Clear { limit }),
-            2 => limit.prop_map(|limit| CatalogRequest::ClearLater { limit, parts_after: Duration::MAX }),
-            1 => any::<bool>().prop_map(|hold| CatalogRequest::HoldPieces { hold }),
-            1 => (bucket, retention).prop_map(|(bucket, retention)| CatalogRequest::SetRetention { bucket, retention }),
-            1 => vec(held(), 0..4).prop_map(|versions| CatalogRequest::Restore { versions }),
+            3 => limit.clone().prop_map(|limit| Request::Garbage(GarbageRequest::Clear { limit })),
+            2 => limit.prop_map(|limit| Request::Garbage(GarbageRequest::ClearLater { limit, parts_after: Duration::MAX })),
+            1 => any::<bool>().prop_map(|hold| Request::Recovery(RecoveryRequest::HoldParts { hold })),
+            1 => (bucket, retention).prop_map(|(bucket, retention)| Request::Bucket(BucketRequest::SetRetention { bucket, retention })),
+            1 => vec(held(), 0..4).prop_map(|versions| Request::Recovery(RecoveryRequest::RestoreVersions { versions })),
         ]
 }
 
@@ -124,7 +128,7 @@ fn record(number: u64, path: ObjectPath) -> Box<UploadRecord> {
     Box::new(UploadRecord { id: upload(number), path, begun, bucket_created: None, content_type, metadata })
 }
 
-fn row_request() -> impl Strategy<Value = CatalogRequest> {
+fn row_request() -> impl Strategy<Value = Request> {
     let targets = vec![path("a"), path("a/é"), path("b"), ObjectPath { bucket: other_bucket(), ..path("a") }];
     let created = select(vec![None, None, Some(WallTime::from_millis(7))]);
     let record = (1_u64..3, select(targets), created)
@@ -153,8 +157,8 @@ fn row_request() -> impl Strategy<Value = CatalogRequest> {
 }
 
 /// Reads everything about these uploads and objects.
-pub(crate) fn all_that_is_there() -> Vec<CatalogRequest> {
-    let versions = |path| CatalogRequest::Versions { path, before: None, limit: usize::MAX };
+pub(crate) fn all_that_is_there() -> Vec<Request> {
+    let versions = |path| Request::List(ListRequest::VersionsOfKey { path, before: None, limit: usize::MAX });
     let query = |bucket| lode_core::catalog::listing::ListQuery {
         bucket,
         prefix: String::new(),
@@ -162,18 +166,21 @@ pub(crate) fn all_that_is_there() -> Vec<CatalogRequest> {
         after: None,
         limit: 1000,
     };
-    let list = [Bucket::uploads(), Bucket::objects()].map(|bucket| CatalogRequest::List(query(bucket)));
-    let uploads = [1, 1000].map(|limit| CatalogRequest::ListUploads { after: None, limit });
+    let list = [Bucket::uploads(), Bucket::objects()].map(|bucket| Request::List(ListRequest::Objects(query(bucket))));
+    let uploads = [1, 1000].map(|limit| Request::List(ListRequest::UploadMarkers { after: None, limit }));
     let many = [Bucket::uploads(), Bucket::objects()].map(|bucket| {
         // Some keys are in the other bucket, and each is there twice.
-        CatalogRequest::ReadMany { bucket, keys: paths().into_iter().chain(paths()).map(|path| path.key).collect() }
+        Request::Version(VersionRequest::ReadMany {
+            bucket,
+            keys: paths().into_iter().chain(paths()).map(|path| path.key).collect(),
+        })
     });
     let rows = [1, 2].map(|number| {
         UploadRequest::Parts { id: upload(number), path: path("a"), after: String::new(), limit: usize::MAX }.into()
     });
     let open = [Bucket::objects(), other_bucket()]
         .map(|bucket| UploadRequest::List(UploadQuery::new(bucket, "", 1000)).into());
-    let sizes = [CatalogRequest::BucketSizes];
+    let sizes = [Request::Bucket(BucketRequest::Sizes)];
     paths()
         .into_iter()
         .map(versions)
@@ -186,16 +193,27 @@ pub(crate) fn all_that_is_there() -> Vec<CatalogRequest> {
         .collect()
 }
 
-fn write() -> impl Strategy<Value = CatalogRequest> {
+fn keeping_parts(keys: impl IntoIterator<Item = lode_core::object::Key>) -> CommitOptions {
+    CommitOptions { kept_parts: Some(std::sync::Arc::new(keys.into_iter().collect())), ..CommitOptions::default() }
+}
+
+fn write() -> impl Strategy<Value = Request> {
     let keeping = |parts: &[u64]| {
         let keys = parts.iter().flat_map(|part| [1, 2].map(|of| part_path(of, *part).key));
-        Conditions::default().keeping_parts(keys.collect())
+        keeping_parts(keys)
     };
-    let conditions = select(vec![Conditions::default(), keeping(&[]), keeping(&[1])]);
-    (any_path(), 0_u64..80, state(), conditions).prop_map(|(path, number, state, conditions)| {
+    let options = select(vec![CommitOptions::default(), keeping(&[]), keeping(&[1])]);
+    (any_path(), 0_u64..80, state(), options).prop_map(|(path, number, state, options)| {
         let holders = vec!["10.0.0.1:1".parse().expect("an address")];
         let blob = blob(1, number);
-        CatalogRequest::Commit(Commit { path, blob, state, holders, conditions })
+        Request::Version(VersionRequest::Commit(Commit {
+            path,
+            blob,
+            state,
+            holders,
+            conditions: Conditions::default(),
+            options,
+        }))
     })
 }
 
@@ -260,16 +278,23 @@ fn version_of(number: u64) -> Version {
     Version::new(number).expect("a version")
 }
 
-fn commit(path: ObjectPath, number: u64, state: State) -> CatalogRequest {
+fn commit(path: ObjectPath, number: u64, state: State) -> Request {
     let conditions = Conditions::default();
-    CatalogRequest::Commit(Commit { path, blob: blob(9, number), state, holders: Vec::new(), conditions })
+    Request::Version(VersionRequest::Commit(Commit {
+        path,
+        blob: blob(9, number),
+        state,
+        holders: Vec::new(),
+        conditions,
+        options: Default::default(),
+    }))
 }
 
 /// While an object with pieces is removed and the catalog clears what is left, others copy the object. Either a copy is
 /// refused, or the parts stay.
 pub(crate) fn a_copy_has_its_parts(handles: Handles<'_>, rounds: u64) {
     let any = &*handles[0];
-    ask(any, CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
+    ask(any, Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }));
     let (mut copied, mut refused) = (0, 0);
     for round in 0..rounds {
         let id = round + 100;
@@ -281,7 +306,7 @@ pub(crate) fn a_copy_has_its_parts(handles: Handles<'_>, rounds: u64) {
             commit(part.clone(), number(1), plain()),
             commit(first.clone(), number(2), object_with(pieces_of(&[id], id))),
         ] {
-            assert!(matches!(ask(any, request), CatalogAnswer::Written(_)), "round {round}");
+            assert!(matches!(ask(any, request), Answer::Version(VersionAnswer::Written(_))), "round {round}");
         }
 
         let copy = path("copy");
@@ -290,13 +315,20 @@ pub(crate) fn a_copy_has_its_parts(handles: Handles<'_>, rounds: u64) {
             racer if racer % 4 == 1 => {
                 commit(copy.clone(), number(10 + racer as u64), object_with(pieces_of(&[id], 0)))
             }
-            _ => CatalogRequest::Clear { limit: 10 },
+            _ => Request::Garbage(GarbageRequest::Clear { limit: 10 }),
         });
-        while ask(any, CatalogRequest::Clear { limit: 10 }) == CatalogAnswer::Cleared(true) {}
+        while ask(any, Request::Garbage(GarbageRequest::Clear { limit: 10 }))
+            == Answer::Garbage(GarbageAnswer::Cleared(true))
+        {}
         // The first racer writes a tombstone.
-        let is_copied = answers.iter().skip(1).any(|answer| matches!(answer, CatalogAnswer::Written(_)));
-        let found = ask(any, CatalogRequest::Read { path: part, version: None });
-        assert_eq!(matches!(found, CatalogAnswer::Found(Some(_))), is_copied, "round {round}: {answers:?}");
+        let is_copied =
+            answers.iter().skip(1).any(|answer| matches!(answer, Answer::Version(VersionAnswer::Written(_))));
+        let found = ask(any, Request::Version(VersionRequest::Read { path: part, version: None }));
+        assert_eq!(
+            matches!(found, Answer::Version(VersionAnswer::Found(Some(_)))),
+            is_copied,
+            "round {round}: {answers:?}"
+        );
         (copied, refused) = (copied + u64::from(is_copied), refused + u64::from(!is_copied));
         if is_copied {
             ask(any, commit(copy, number(99), State::Tombstone));
@@ -308,10 +340,10 @@ pub(crate) fn a_copy_has_its_parts(handles: Handles<'_>, rounds: u64) {
 /// Clients complete, abort and add to one upload at once. It ends once, and its bytes leave the size of the bucket.
 pub(crate) fn an_upload_ends_once(handles: Handles<'_>, rounds: u64) {
     let any = &*handles[0];
-    ask(any, CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
+    ask(any, Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }));
     let size = || {
-        let found = ask(any, CatalogRequest::BucketSettings { bucket: Bucket::objects() });
-        let CatalogAnswer::BucketSettings(Some(settings)) = found else { panic!("{found:?}") };
+        let found = ask(any, Request::Bucket(BucketRequest::Settings { bucket: Bucket::objects() }));
+        let Answer::Bucket(BucketAnswer::Settings(Some(settings))) = found else { panic!("{found:?}") };
         settings.size.expect("a size").bytes
     };
     for round in 0..rounds {
@@ -329,9 +361,9 @@ pub(crate) fn an_upload_ends_once(handles: Handles<'_>, rounds: u64) {
         let ended: Vec<_> = answers
             .iter()
             .enumerate()
-            .filter(|(racer, answer)| ends(*racer) && **answer != CatalogAnswer::NoSuchUpload)
+            .filter(|(racer, answer)| ends(*racer) && **answer != Answer::NoSuchUpload)
             .collect();
         let [(_, ending)] = ended[..] else { panic!("round {round}: {answers:?}") };
-        assert_eq!(size() - before, if *ending == CatalogAnswer::Done { 0 } else { 100 }, "round {round}: {answers:?}");
+        assert_eq!(size() - before, if *ending == Answer::Done { 0 } else { 100 }, "round {round}: {answers:?}");
     }
 }

@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{Answer, BucketRequest, ListAnswer, ListRequest, Request, VersionAnswer};
 use lode_core::object::{BlobId, ObjectPath, Retention, Version};
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
 
@@ -29,15 +30,18 @@ pub(crate) struct Entry {
     pub(crate) blob: BlobId,
     pub(crate) began: Instant,
     pub(crate) ended: Instant,
-    pub(crate) outcome: Result<CatalogAnswer, CatalogFailure>,
+    pub(crate) outcome: Result<Answer, CatalogFailure>,
 }
 
 impl Load {
     /// Starts the writers, which use two catalogs on this database.
     pub(crate) fn start(database: &str) -> Self {
         let catalogs = [Arc::new(connect(database)), Arc::new(connect(database))];
-        let all = CatalogRequest::SetBucket { bucket: path("a").bucket, retention: Retention::Unlimited };
-        assert_eq!(smol::block_on(catalogs[0].ask(all)), Ok(CatalogAnswer::Done));
+        let all = Request::Bucket(BucketRequest::CreateOrUpdate {
+            bucket: path("a").bucket,
+            retention: Retention::Unlimited,
+        });
+        assert_eq!(smol::block_on(catalogs[0].execute(all)), Ok(Answer::Done));
         let (stop, written) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
         let entries = Arc::new(Mutex::new(Vec::new()));
         let writer = |number: u64| {
@@ -90,7 +94,7 @@ impl Drop for Load {
 fn write(catalog: &PostgresCatalog, writer: u64, count: u64) -> Entry {
     let (path, blob) = (path(&format!("key-{}", writer % KEYS)), blob(writer + 1, count));
     let began = Instant::now();
-    let outcome = smol::block_on(catalog.ask(commit(&path, blob, &[])));
+    let outcome = smol::block_on(catalog.execute(commit(&path, blob, &[])));
     let failed = outcome.is_err();
     let entry = Entry { path, blob, began, ended: Instant::now(), outcome };
     if failed {
@@ -106,9 +110,10 @@ pub(crate) fn balance(database: &str, entries: &[Entry]) -> usize {
     let mut there: BTreeMap<BlobId, (ObjectPath, Version)> = BTreeMap::new();
     for key in 0..KEYS {
         let path = path(&format!("key-{key}"));
-        let everything = CatalogRequest::Versions { path: path.clone(), before: None, limit: usize::MAX };
-        let answer = smol::block_on(catalog.ask(everything));
-        let Ok(CatalogAnswer::Versions(records)) = answer else { panic!("{answer:?}") };
+        let everything =
+            Request::List(ListRequest::VersionsOfKey { path: path.clone(), before: None, limit: usize::MAX });
+        let answer = smol::block_on(catalog.execute(everything));
+        let Ok(Answer::List(ListAnswer::VersionsOfKey(records))) = answer else { panic!("{answer:?}") };
         let numbers: Vec<u64> = records.iter().rev().map(|record| record.version.number()).collect();
         assert!(numbers.iter().copied().eq(1..=numbers.len() as u64), "a number of {path} is left out: {numbers:?}");
         for record in records {
@@ -120,7 +125,7 @@ pub(crate) fn balance(database: &str, entries: &[Entry]) -> usize {
     for entry in entries {
         let found = there.get(&entry.blob);
         match &entry.outcome {
-            Ok(CatalogAnswer::Written(written)) => {
+            Ok(Answer::Version(VersionAnswer::Written(written))) => {
                 assert_eq!(found, Some(&(entry.path.clone(), written.version)), "{entry:?}");
             }
             Err(CatalogFailure::Unavailable { .. } | CatalogFailure::Full { .. }) => {

@@ -3,7 +3,11 @@
 use std::thread;
 use std::time::Duration;
 
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, Commit, State, Versioning};
+use lode_core::catalog::interface::{
+    Answer, BlobRequest, BucketAnswer, BucketRequest, Commit, GarbageAnswer, GarbageRequest, Request, VersionAnswer,
+    VersionRequest,
+};
+use lode_core::catalog::{State, Versioning};
 use lode_core::object::{Bucket, ObjectPath, Retention};
 use lode_smol::catalog::Catalog as _;
 use lode_tests::base::wait;
@@ -45,18 +49,27 @@ fn beside(database: &str, statements: &str, meanwhile: impl FnOnce()) {
 fn a_bucket_is_changed_beside_a_vacuum_and_a_write_to_another_one() {
     let database = Postgres::shared().database();
     let catalog = connect(&database);
-    let ask = |request| smol::block_on(catalog.ask(request)).expect("the catalog answers");
+    let ask = |request| smol::block_on(catalog.execute(request)).expect("the catalog answers");
     let like_vacuum_and_write = "
         LOCK TABLE lode.keys, lode.versions, lode.buckets, lode.bucket_creations IN SHARE UPDATE EXCLUSIVE MODE;
         PERFORM lode.share_bucket('objects')";
     beside(&database, like_vacuum_and_write, || {
-        assert_eq!(ask(CatalogRequest::CreateBucket { bucket: other() }), CatalogAnswer::BucketCreated);
+        assert_eq!(
+            ask(Request::Bucket(BucketRequest::Create { bucket: other() })),
+            Answer::Bucket(BucketAnswer::Created)
+        );
         let versioning = Versioning::Enabled;
-        assert_eq!(ask(CatalogRequest::SetVersioning { bucket: other(), versioning }), CatalogAnswer::Done);
+        assert_eq!(ask(Request::Bucket(BucketRequest::SetVersioning { bucket: other(), versioning })), Answer::Done);
         let retention = Retention::Old(3);
-        assert_eq!(ask(CatalogRequest::SetRetention { bucket: other(), retention }), CatalogAnswer::Done);
-        assert_eq!(ask(CatalogRequest::DeleteBucket { bucket: other() }), CatalogAnswer::BucketDeleted);
-        assert_eq!(ask(CatalogRequest::CreateBucket { bucket: Bucket::objects() }), CatalogAnswer::BucketExists);
+        assert_eq!(ask(Request::Bucket(BucketRequest::SetRetention { bucket: other(), retention })), Answer::Done);
+        assert_eq!(
+            ask(Request::Bucket(BucketRequest::Delete { bucket: other() })),
+            Answer::Bucket(BucketAnswer::Deleted)
+        );
+        assert_eq!(
+            ask(Request::Bucket(BucketRequest::Create { bucket: Bucket::objects() })),
+            Answer::Bucket(BucketAnswer::Exists)
+        );
     });
 }
 
@@ -65,22 +78,22 @@ fn a_bucket_is_changed_beside_a_vacuum_and_a_write_to_another_one() {
 fn a_write_that_waits_for_its_bucket_sees_the_change_and_holds_up_no_other() {
     let database = Postgres::shared().database();
     let catalog = connect(&database);
-    let ask = |request| smol::block_on(catalog.ask(request)).expect("the catalog answers");
-    ask(CatalogRequest::CreateBucket { bucket: other() });
+    let ask = |request| smol::block_on(catalog.execute(request)).expect("the catalog answers");
+    ask(Request::Bucket(BucketRequest::Create { bucket: other() }));
     let delete = "PERFORM lode.hold_bucket('other'); DELETE FROM lode.buckets WHERE bucket = 'other'";
     thread::scope(|scope| {
         let mut waiting = None;
         beside(&database, delete, || {
-            assert!(matches!(ask(commit(&path("a"), blob(1, 1), &[])), CatalogAnswer::Written(_)));
+            assert!(matches!(ask(commit(&path("a"), blob(1, 1), &[])), Answer::Version(VersionAnswer::Written(_))));
             let write = commit(&ObjectPath { bucket: other(), ..path("a") }, blob(1, 2), &[]);
             // On a slow machine, the wait may exceed the limit for a statement.
             let catalog = &catalog;
             waiting = Some(scope.spawn(move || {
-                wait::until(LIMIT, "the write is answered", || smol::block_on(catalog.ask(write.clone())).ok())
+                wait::until(LIMIT, "the write is answered", || smol::block_on(catalog.execute(write.clone())).ok())
             }));
             wait_for(&database, "wait_event = 'advisory'");
         });
-        assert_eq!(waiting.expect("it has begun").join().expect("it ends"), CatalogAnswer::NoSuchBucket);
+        assert_eq!(waiting.expect("it has begun").join().expect("it ends"), Answer::NoSuchBucket);
     });
 }
 
@@ -90,18 +103,19 @@ fn a_write_that_waits_for_its_bucket_sees_the_change_and_holds_up_no_other() {
 fn tombstones_do_not_expire_while_their_bucket_is_held() {
     let database = Postgres::shared().database();
     let catalog = connect(&database);
-    let ask = |request| smol::block_on(catalog.ask(request));
+    let ask = |request| smol::block_on(catalog.execute(request));
     let path = ObjectPath { bucket: other(), ..path("a") };
-    let CatalogRequest::Commit(delete) = commit(&path, blob(1, 2), &[]) else { unreachable!() };
+    let Request::Version(VersionRequest::Commit(delete)) = commit(&path, blob(1, 2), &[]) else { unreachable!() };
     for request in [
-        CatalogRequest::CreateBucket { bucket: other() },
+        Request::Bucket(BucketRequest::Create { bucket: other() }),
         commit(&path, blob(1, 1), &[]),
-        CatalogRequest::Commit(Commit { state: State::Tombstone, ..delete.clone() }),
-        CatalogRequest::NoteHolders { blob: blob(1, 1), held: Vec::new(), gone: delete.holders },
+        Request::Version(VersionRequest::Commit(Commit { state: State::Tombstone, ..delete.clone() })),
+        Request::Blob(BlobRequest::NoteHolders { blob: blob(1, 1), held: Vec::new(), gone: delete.holders }),
     ] {
         ask(request).expect("the catalog answers");
     }
-    let expire = || ask(CatalogRequest::ExpireTombstones { paths: vec![path.clone()], age: Duration::ZERO });
+    let expire =
+        || ask(Request::Garbage(GarbageRequest::ExpireTombstones { paths: vec![path.clone()], age: Duration::ZERO }));
     beside(&database, "PERFORM lode.hold_bucket('other')", || assert!(expire().is_err(), "it has not waited"));
-    assert_eq!(expire(), Ok(CatalogAnswer::Forgotten(1)));
+    assert_eq!(expire(), Ok(Answer::Garbage(GarbageAnswer::Forgotten(1))));
 }

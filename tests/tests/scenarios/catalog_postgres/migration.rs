@@ -6,11 +6,13 @@ use lode_core::auth::access_key::{Access, AccessKey, SecretKey};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketRequest, GarbageAnswer, GarbageRequest, ListAnswer, ListRequest,
+    RecoveryAnswer, RecoveryRequest, Request, VersionAnswer, VersionRequest,
+};
 use lode_core::catalog::listing::{ListQuery, Listed, Page};
 use lode_core::catalog::stale::CatalogId;
-use lode_core::catalog::{
-    BlobOutcome, CatalogAnswer, CatalogRequest, Found, Garbage, HeldBlob, KeyRequest, State, VersionRecord,
-};
+use lode_core::catalog::{BlobOutcome, Found, Garbage, HeldBlob, KeyRequest, State, VersionRecord};
 use lode_core::object::Version;
 use lode_smol::catalog::Catalog as _;
 use lode_tests::base::claim::Claim;
@@ -48,17 +50,17 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
     let database = Postgres::shared().database();
     Postgres::shared().sql(&database, &format!("CREATE SCHEMA lode; {SCHEMA_1} {ROWS}"));
     let catalog = connect(&database);
-    let answer = |request| smol::block_on(catalog.ask(request)).expect("the catalog answers");
+    let answer = |request| smol::block_on(catalog.execute(request)).expect("the catalog answers");
     let version = |number| Version::new(number).expect("a version");
 
     // The rows above have the same values that `commit` writes.
-    let CatalogRequest::Commit(like) = commit(&path("a"), blob(1, 2), &[]) else { unreachable!() };
+    let Request::Version(VersionRequest::Commit(like)) = commit(&path("a"), blob(1, 2), &[]) else { unreachable!() };
     let written = WallTime::from_millis(5000);
     let record = VersionRecord { version: version(2), blob: blob(1, 2), state: like.state, written };
     let holders: Vec<ServerAddress> = like.holders.into_iter().take(2).collect();
     let found = Found { record: record.clone(), holders: holders.clone() };
-    let read = CatalogRequest::Read { path: path("a"), version: None };
-    assert_eq!(answer(read), CatalogAnswer::Found(Some(found)));
+    let read = Request::Version(VersionRequest::Read { path: path("a"), version: None });
+    assert_eq!(answer(read), Answer::Version(VersionAnswer::Found(Some(found))));
     let State::Object(stored) = &record.state else { panic!("no object") };
     let listed = Listed {
         key: path("a").key,
@@ -67,17 +69,22 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
         checksum: stored.checksum,
         written,
     };
-    let page = CatalogAnswer::Listed(Some(Page { objects: vec![listed], ..Page::default() }));
+    let page = Answer::List(ListAnswer::Objects(Some(Page { objects: vec![listed], ..Page::default() })));
     let all = ListQuery { bucket: path("a").bucket, prefix: String::new(), delimiter: None, after: None, limit: 10 };
-    assert_eq!(answer(CatalogRequest::List(all)), page);
-    let deleted = CatalogRequest::Versions { path: path("b"), before: None, limit: 10 };
-    assert!(matches!(answer(deleted), CatalogAnswer::Versions(of) if of.len() == 1 && of[0].state == State::Tombstone));
+    assert_eq!(answer(Request::List(ListRequest::Objects(all))), page);
+    let deleted = Request::List(ListRequest::VersionsOfKey { path: path("b"), before: None, limit: 10 });
+    assert!(
+        matches!(answer(deleted), Answer::List(ListAnswer::VersionsOfKey(of)) if of.len() == 1 && of[0].state == State::Tombstone)
+    );
 
     let held = HeldBlob { path: path("a"), record, holders: holders.clone(), retired: vec![] };
-    let on = || CatalogRequest::Blobs { on: Some(holders[0].clone()), after: None, limit: 10 };
-    assert_eq!(answer(on()), CatalogAnswer::Blobs(vec![held]));
+    let on = || Request::Blob(BlobRequest::List { on: Some(holders[0].clone()), after: None, limit: 10 });
+    assert_eq!(answer(on()), Answer::Blob(BlobAnswer::Listed(vec![held])));
     let garbage = vec![Garbage { blob: blob(1, 1), holders: vec![holders[0].clone()] }];
-    assert_eq!(answer(CatalogRequest::Garbage { after: None, limit: 10 }), CatalogAnswer::Garbage(garbage));
+    assert_eq!(
+        answer(Request::Garbage(GarbageRequest::List { after: None, limit: 10 })),
+        Answer::Garbage(GarbageAnswer::Listed(garbage))
+    );
     let blobs = || (1..=4).map(|number| blob(1, number));
     let fates = [
         BlobOutcome::Gone(version(1)),
@@ -85,19 +92,30 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
         BlobOutcome::Kept(version(1)),
         BlobOutcome::Condemned,
     ];
-    let settle = CatalogRequest::Settle { blobs: blobs().collect(), held_on: None };
-    assert_eq!(answer(settle), CatalogAnswer::Settled(blobs().zip(fates).collect()));
+    let settle = Request::Blob(BlobRequest::Settle { blobs: blobs().collect(), held_on: None });
+    assert_eq!(answer(settle), Answer::Blob(BlobAnswer::Settled(blobs().zip(fates).collect())));
     let (by, lasting) = (Incarnation::new(6), Duration::from_secs(1));
-    assert_eq!(answer(CatalogRequest::ClaimRepair { blob: blob(1, 2), by, lasting }), CatalogAnswer::Claimed(None));
+    assert_eq!(
+        answer(Request::Blob(BlobRequest::ClaimRepair { blob: blob(1, 2), by, lasting })),
+        Answer::Blob(BlobAnswer::Claimed(None))
+    );
     let next = answer(commit(&path("c"), blob(1, 5), &[]));
-    assert!(matches!(&next, CatalogAnswer::Written(written) if written.version == version(4)), "{next:?}");
+    assert!(
+        matches!(&next, Answer::Version(VersionAnswer::Written(written)) if written.version == version(4)),
+        "{next:?}"
+    );
 
     let (server, keep) = (holders[0].clone(), vec![holders[1].clone()]);
     let by = Incarnation::new(5);
-    assert_eq!(answer(CatalogRequest::Retire { blob: blob(1, 2), by, server, keep }), CatalogAnswer::Retired(true));
-    assert!(matches!(answer(on()), CatalogAnswer::Blobs(held) if held.len() == 2 && held[0].retired == holders[..1]));
-    let forget = CatalogRequest::ForgetGarbage { garbage_age: Duration::ZERO, limit: 10 };
-    assert_eq!(answer(forget), CatalogAnswer::Forgotten(1));
+    assert_eq!(
+        answer(Request::Blob(BlobRequest::Retire { blob: blob(1, 2), by, server, keep })),
+        Answer::Blob(BlobAnswer::Retired(true))
+    );
+    assert!(
+        matches!(answer(on()), Answer::Blob(BlobAnswer::Listed(held)) if held.len() == 2 && held[0].retired == holders[..1])
+    );
+    let forget = Request::Garbage(GarbageRequest::Forget { garbage_age: Duration::ZERO, limit: 10 });
+    assert_eq!(answer(forget), Answer::Garbage(GarbageAnswer::Forgotten(1)));
 }
 
 const UNDO_6: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/6_undo.sql");
@@ -125,14 +143,14 @@ const UNDO_7: &str = include_str!("../../../../runtime-smol/src/catalog/postgres
 #[ignore = "needs PostgreSQL"]
 fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
-    let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
+    let ask = |request| smol::block_on(connect(&database).execute(request)).expect("the catalog answers");
     ask(commit(&path("a"), blob(1, 1), &[]));
     postgres.sql(
         &database,
         "UPDATE lode.catalog_state SET is_stale = true, may_lack_objects = true, last_bucket_deletion = 5, floor = 70",
     );
     let state = || postgres.sql(&database, "SELECT * FROM lode.catalog_state");
-    let (before, sizes) = (state(), ask(CatalogRequest::BucketSizes));
+    let (before, sizes) = (state(), ask(Request::Bucket(BucketRequest::Sizes)));
 
     postgres.sql(&database, &format!("{UNDO_TO_9}{UNDO_9}{UNDO_8}{UNDO_7}"));
     assert_eq!(postgres.sql(&database, "SELECT lode.clock_millis() > 0"), "t");
@@ -142,7 +160,7 @@ fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
         FROM lode.identity, lode.bucket_creations, lode.uploads_to_clear WHERE bucket = '' AND upload = ''";
     assert_eq!(postgres.sql(&database, of_version_5), "t|5|70|t|5");
 
-    assert_eq!(ask(CatalogRequest::BucketSizes), sizes);
+    assert_eq!(ask(Request::Bucket(BucketRequest::Sizes)), sizes);
     assert_eq!(state(), before);
 }
 
@@ -150,19 +168,19 @@ fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
 #[ignore = "needs PostgreSQL"]
 fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
-    let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
+    let ask = |request| smol::block_on(connect(&database).execute(request)).expect("the catalog answers");
     let (id, secret) = ("lode".parse().expect("an id"), SecretKey::new(r#"a "secret" \ é"#.into()));
     let mut key = AccessKey::new(id, secret, r#"{"a": 1}"#.into(), Access::FULL).expect("a key");
     key.is_enabled = false;
-    ask(CatalogRequest::AccessKeys(KeyRequest::Add(key)));
+    ask(Request::AccessKey(KeyRequest::Add(key)));
     let servers: Vec<ServerAddress> =
         ["10.0.0.1:1", "[::1]:1"].map(|server| server.parse().expect("an address")).into();
-    let renew = |id| ask(CatalogRequest::Renew { id: CatalogId::new(id) });
+    let renew = |id| ask(Request::Recovery(RecoveryRequest::Renew { id: CatalogId::new(id) }));
     renew(3);
-    ask(CatalogRequest::NoteReading { servers: servers.clone() });
+    ask(Request::Recovery(RecoveryRequest::NoteReading { servers: servers.clone() }));
     renew(u64::MAX);
     renew(4);
-    let keys = || ask(CatalogRequest::AccessKeys(KeyRequest::Read { only: None }));
+    let keys = || ask(Request::AccessKey(KeyRequest::Read { only: None }));
     let before = keys();
     postgres.sql(
         &database,
@@ -181,12 +199,15 @@ fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
     postgres.sql(&database, "INSERT INTO lode.uploads_to_clear VALUES ('h000000000001aa', 1), ('h000000000002cc', 1)");
 
     assert_eq!(keys(), before);
-    let read = ask(CatalogRequest::Reading);
+    let read = ask(Request::Recovery(RecoveryRequest::Reading));
     assert!(
-        matches!(&read, CatalogAnswer::Reading(Some(read)) if read.servers == servers.into_iter().collect()),
+        matches!(&read, Answer::Recovery(RecoveryAnswer::Reading(Some(read))) if read.servers == servers.into_iter().collect()),
         "{read:?}"
     );
-    assert_eq!(ask(CatalogRequest::FormerIds), CatalogAnswer::FormerIds([3, u64::MAX].map(CatalogId::new).into()));
+    assert_eq!(
+        ask(Request::Recovery(RecoveryRequest::FormerIds)),
+        Answer::Recovery(RecoveryAnswer::FormerIds([3, u64::MAX].map(CatalogId::new).into()))
+    );
     assert_eq!([column("upload", "uploads_to_clear"), column("upload", "unfinished_uploads")], ["{aa,cc}", "{bb}"]);
 }
 
@@ -223,9 +244,9 @@ const RESTORE_BACKUP: &str = include_str!("../../../../runtime-smol/src/catalog/
 fn the_backup_of_a_migration_has_the_rows_from_before_it() {
     for undo in (1..=5).map(|steps| [UNDO_TO_9, UNDO_9, UNDO_8, UNDO_7, UNDO_6][..steps].concat()) {
         let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
-        let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
-        let blobs = CatalogRequest::Blobs { on: None, after: None, limit: 10 };
-        let state = || (ask(blobs.clone()), ask(CatalogRequest::BucketSizes));
+        let ask = |request| smol::block_on(connect(&database).execute(request)).expect("the catalog answers");
+        let blobs = Request::Blob(BlobRequest::List { on: None, after: None, limit: 10 });
+        let state = || (ask(blobs.clone()), ask(Request::Bucket(BucketRequest::Sizes)));
         let has_backup = || postgres.sql(&database, "SELECT to_regclass('lode.backup_keys') IS NOT NULL") == "t";
         ask(commit(&path("a"), blob(1, 1), &[]));
         let before = state();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request, VersionAnswer};
 use lode_core::object::{Bucket, Retention};
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::postgres::{PostgresCatalog, PostgresError};
@@ -21,7 +21,10 @@ fn eight_open_an_empty_database_at_once() {
     });
     for catalog in catalogs {
         let objects = vec![(Bucket::objects(), Retention::Old(0))];
-        assert_eq!(smol::block_on(catalog.ask(CatalogRequest::Buckets)), Ok(CatalogAnswer::Buckets(objects)));
+        assert_eq!(
+            smol::block_on(catalog.execute(Request::Bucket(BucketRequest::List))),
+            Ok(Answer::Bucket(BucketAnswer::Listed(objects)))
+        );
     }
     assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.schema_version"), "15");
 }
@@ -70,8 +73,8 @@ fn a_user_who_may_create_nothing_but_tables_in_the_schema_will_do() {
         postgres.sql(&database, &format!("{made}; REVOKE ALL ON FUNCTION pg_control_system FROM PUBLIC"));
         for number in 1..=2 {
             let written =
-                smol::block_on(connect(&url).ask(super::commit(&super::path("a"), super::blob(1, number), &[])));
-            assert!(matches!(written, Ok(CatalogAnswer::Written(_))), "{made}: {written:?}");
+                smol::block_on(connect(&url).execute(super::commit(&super::path("a"), super::blob(1, number), &[])));
+            assert!(matches!(written, Ok(Answer::Version(VersionAnswer::Written(_)))), "{made}: {written:?}");
         }
     }
 }
@@ -106,8 +109,8 @@ fn durable_commits_are_asked_for_whatever_the_database_says() {
              RETURN NEW; END $$;
          CREATE TRIGGER note BEFORE INSERT ON lode.versions FOR EACH ROW EXECUTE FUNCTION note()",
     );
-    let written = smol::block_on(catalog.ask(super::commit(&super::path("a"), super::blob(1, 1), &[])));
-    assert!(matches!(written, Ok(CatalogAnswer::Written(_))), "{written:?}");
+    let written = smol::block_on(catalog.execute(super::commit(&super::path("a"), super::blob(1, 1), &[])));
+    assert!(matches!(written, Ok(Answer::Version(VersionAnswer::Written(_)))), "{written:?}");
     assert_eq!(Postgres::shared().sql(&database, "SELECT how FROM noted"), "on read committed");
 }
 
@@ -120,7 +123,7 @@ fn a_short_burst_of_requests_does_not_open_a_connection_for_each() {
     let catalog = Arc::new(connect(&database));
     let read = |_| {
         let catalog = Arc::clone(&catalog);
-        smol::spawn(async move { catalog.ask(CatalogRequest::Buckets).await })
+        smol::spawn(async move { catalog.execute(Request::Bucket(BucketRequest::List)).await })
     };
     let outcomes = smol::block_on(join_all((0..16).map(read)));
     assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{Answer, Request, VersionAnswer, VersionRequest};
 use lode_smol::catalog::Catalog as _;
 use lode_tests::base::wait;
 use lode_tests::peers::postgres::Postgres;
@@ -120,7 +121,9 @@ pub(crate) fn ask_a_server_that_hangs() -> Duration {
     let catalog = Arc::new(connect(&postgres.database()));
     let read = |number: u64| {
         let (catalog, path) = (Arc::clone(&catalog), path(&format!("{number}")));
-        smol::spawn(async move { catalog.ask(CatalogRequest::Read { path, version: None }).await })
+        smol::spawn(
+            async move { catalog.execute(Request::Version(VersionRequest::Read { path, version: None })).await },
+        )
     };
     // On a busy machine, a new server may take too long to open so many connections at once.
     wait::until_true(wait::LIMIT, "the pool has its connections", || {
@@ -150,11 +153,11 @@ pub(crate) fn ask_a_server_that_is_away() -> Duration {
     let catalog = Arc::new(connect(&postgres.database()));
     postgres.stop();
     let began = Instant::now();
-    let read = || CatalogRequest::Read { path: path("a"), version: None };
+    let read = || Request::Version(VersionRequest::Read { path: path("a"), version: None });
     let ask = |number: u64| {
         let catalog = Arc::clone(&catalog);
         let request = if number.is_multiple_of(2) { read() } else { commit(&path("a"), blob(1, number), &[]) };
-        smol::spawn(async move { catalog.ask(request).await })
+        smol::spawn(async move { catalog.execute(request).await })
     };
     for outcome in smol::block_on(join_all((0..100).map(ask))) {
         assert!(matches!(outcome, Err(CatalogFailure::Unavailable { .. })), "{outcome:?}");
@@ -162,7 +165,7 @@ pub(crate) fn ask_a_server_that_is_away() -> Duration {
     let took = began.elapsed();
     assert!(took < BOUND, "{took:?}");
     postgres.start_again();
-    assert_eq!(smol::block_on(catalog.ask(read())), Ok(CatalogAnswer::Found(None)));
+    assert_eq!(smol::block_on(catalog.execute(read())), Ok(Answer::Version(VersionAnswer::Found(None))));
     took
 }
 
@@ -178,9 +181,9 @@ fn requests_that_are_given_up_spoil_nothing() {
             None
         };
         let request = commit(&path("a"), blob(1, number), &[]);
-        smol::block_on(smol::future::or(async { Some(catalog.ask(request).await) }, give_up));
-        let read = CatalogRequest::Read { path: path("a"), version: None };
-        let found = smol::block_on(catalog.ask(read));
-        assert!(matches!(found, Ok(CatalogAnswer::Found(_))), "{found:?}");
+        smol::block_on(smol::future::or(async { Some(catalog.execute(request).await) }, give_up));
+        let read = Request::Version(VersionRequest::Read { path: path("a"), version: None });
+        let found = smol::block_on(catalog.execute(read));
+        assert!(matches!(found, Ok(Answer::Version(VersionAnswer::Found(_)))), "{found:?}");
     }
 }

@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lode_core::base::id::Incarnation;
+use lode_core::catalog::interface::{
+    BlobRequest, BucketRequest, Commit, GarbageRequest, ListRequest, RecoveryRequest, Request, VersionRequest,
+};
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::origins::{OriginRequest, Wanted};
 use lode_core::catalog::stale::{CatalogId, HeldVersion};
-use lode_core::catalog::upkeep::{RepairStep, UpkeepRequest};
+use lode_core::catalog::upkeep::RepairStep;
 use lode_core::catalog::version_listing::{VersionQuery, WhichVersion};
-use lode_core::catalog::{
-    CatalogRequest, Commit, KeyRequest, LifecycleRequest, LockChange, LockRequest, State, UploadQuery, UploadRequest,
-};
+use lode_core::catalog::{KeyRequest, LifecycleRequest, LockChange, LockRequest, State, UploadQuery, UploadRequest};
 use lode_core::object::origin::OriginId;
 use lode_core::object::{Bucket, ObjectPath, Version};
 use lode_core::s3::call::UploadId;
@@ -65,36 +66,41 @@ fn version(number: u64) -> Version {
 }
 
 /// What clients and the upkeep ask all the time. Each `round` has its own blobs and versions.
-fn requests(round: u64) -> Vec<CatalogRequest> {
+fn requests(round: u64) -> Vec<Request> {
     let hot = ObjectPath { bucket: history(), key: "hot".parse().expect("a key") };
     let (plain, gone) = (path(&format!("k{round}")), path(&format!("gone{round}")));
     let (by, server) = (Incarnation::new(1), "10.0.0.1:1".parse().expect("an address"));
     let (old, kept, lasting) = (version(100 * round), blob(9, round + 4), Duration::from_secs(60));
-    let CatalogRequest::Commit(delete) = commit(&gone, blob(round, 4), &[]) else { unreachable!() };
+    let Request::Version(VersionRequest::Commit(delete)) = commit(&gone, blob(round, 4), &[]) else { unreachable!() };
     let mut requests = vec![
         commit(&hot, blob(round, 1), &[]),
         commit(&plain, blob(round, 2), &[("If-Match", "*")]),
         commit(&gone, blob(round, 3), &[("If-None-Match", "*")]),
-        CatalogRequest::Commit(Commit { state: State::Tombstone, ..delete }),
+        Request::Version(VersionRequest::Commit(Commit { state: State::Tombstone, ..delete })),
     ];
     for path in [hot.clone(), plain.clone(), path("missing")] {
         requests.extend([
-            CatalogRequest::Read { path: path.clone(), version: None },
-            CatalogRequest::Read { path: path.clone(), version: Some(old) },
-            CatalogRequest::ReadMany { bucket: path.bucket.clone(), keys: vec![path.key.clone(); 3] },
-            CatalogRequest::Versions { path: path.clone(), before: None, limit: PAGE },
-            CatalogRequest::FindVersion { path: path.clone(), which: WhichVersion::Latest },
-            CatalogRequest::FindVersion { path: path.clone(), which: WhichVersion::Number(old) },
+            Request::Version(VersionRequest::Read { path: path.clone(), version: None }),
+            Request::Version(VersionRequest::Read { path: path.clone(), version: Some(old) }),
+            Request::Version(VersionRequest::ReadMany { bucket: path.bucket.clone(), keys: vec![path.key.clone(); 3] }),
+            Request::List(ListRequest::VersionsOfKey { path: path.clone(), before: None, limit: PAGE }),
+            Request::Version(VersionRequest::Find { path: path.clone(), which: WhichVersion::Latest }),
+            Request::Version(VersionRequest::Find { path: path.clone(), which: WhichVersion::Number(old) }),
             OriginRequest::Find(path.clone(), Wanted::Id(OriginId::read("1").expect("an id"))).into(),
-            CatalogRequest::ChangeProperty { path: path.clone(), version: old, name: "s3-tagging", value: None },
-            CatalogRequest::Lock(LockRequest::Change {
+            Request::Version(VersionRequest::ChangeProperty {
+                path: path.clone(),
+                version: old,
+                name: "s3-tagging",
+                value: None,
+            }),
+            Request::Lock(LockRequest::Change {
                 path: path.clone(),
                 version: old,
                 change: LockChange::LegalHold(false),
                 bypasses: false,
             }),
-            CatalogRequest::RemoveVersion { path: path.clone(), version: old },
-            CatalogRequest::Lifecycle(LifecycleRequest::RemoveHidden { path, version: version(100 * round + 1) }),
+            Request::Version(VersionRequest::Remove { path: path.clone(), version: old }),
+            Request::Lifecycle(LifecycleRequest::RemoveHidden { path, version: version(100 * round + 1) }),
         ]);
     }
     for bucket in [history(), Bucket::objects()] {
@@ -103,11 +109,11 @@ fn requests(round: u64) -> Vec<CatalogRequest> {
         let versions =
             VersionQuery { bucket: bucket.clone(), prefix: String::new(), delimiter: None, after: None, limit: PAGE };
         requests.extend([
-            CatalogRequest::List(list.clone()),
-            CatalogRequest::ListTagged(list),
-            CatalogRequest::ListVersions(versions),
-            CatalogRequest::BucketConfiguration { bucket: bucket.clone() },
-            CatalogRequest::BucketSettings { bucket },
+            Request::List(ListRequest::Objects(list.clone())),
+            Request::List(ListRequest::TaggedObjects(list)),
+            Request::List(ListRequest::Versions(versions)),
+            Request::Bucket(BucketRequest::Configuration { bucket: bucket.clone() }),
+            Request::Bucket(BucketRequest::Settings { bucket }),
         ]);
     }
     let id = UploadId::read(&format!("{:048x}", 2 * round + 1)).expect("an ID");
@@ -127,37 +133,37 @@ fn requests(round: u64) -> Vec<CatalogRequest> {
     ]);
     let held = |path| HeldVersion { path, version: version(30_000), blob: blob(77, 1) };
     requests.extend([
-        CatalogRequest::ListUploads { after: None, limit: PAGE },
-        CatalogRequest::AccessKeys(KeyRequest::Read { only: None }),
-        CatalogRequest::BucketSizes,
-        CatalogRequest::Settle {
+        Request::List(ListRequest::UploadMarkers { after: None, limit: PAGE }),
+        Request::AccessKey(KeyRequest::Read { only: None }),
+        Request::Bucket(BucketRequest::Sizes),
+        Request::Blob(BlobRequest::Settle {
             blobs: vec![kept, blob(round, 9)],
             held_on: Some("10.0.0.2:1".parse().expect("an address")),
-        },
-        CatalogRequest::Compare { catalog: Some(ID), commits: vec![kept, blob(round, 1)] },
-        CatalogRequest::CompareVersions { versions: vec![held(hot.clone()), held(plain)] },
-        CatalogRequest::Blobs { on: None, after: Some(kept), limit: PAGE },
-        CatalogRequest::Upkeep(UpkeepRequest::Repairs { by, steps: vec![(kept, RepairStep::Claim { lasting })] }),
-        CatalogRequest::Upkeep(UpkeepRequest::Redundancy),
-        CatalogRequest::ClaimRepair { blob: kept, by, lasting },
-        CatalogRequest::NoteHolders {
+        }),
+        Request::Recovery(RecoveryRequest::Compare { catalog: Some(ID), commits: vec![kept, blob(round, 1)] }),
+        Request::Recovery(RecoveryRequest::CompareVersions { versions: vec![held(hot.clone()), held(plain)] }),
+        Request::Blob(BlobRequest::List { on: None, after: Some(kept), limit: PAGE }),
+        Request::Blob(BlobRequest::Repairs { by, steps: vec![(kept, RepairStep::Claim { lasting })] }),
+        Request::Bucket(BucketRequest::Redundancy),
+        Request::Blob(BlobRequest::ClaimRepair { blob: kept, by, lasting }),
+        Request::Blob(BlobRequest::NoteHolders {
             blob: kept,
             held: vec!["10.0.0.3:1".parse().expect("an address")],
             gone: Vec::new(),
-        },
-        CatalogRequest::ReleaseRepair { blob: kept, by },
-        CatalogRequest::Garbage { after: None, limit: PAGE },
-        CatalogRequest::NoteRemoved { server, blobs: vec![blob(8, 2 * round)] },
-        CatalogRequest::ForgetGarbage { garbage_age: Duration::ZERO, limit: PAGE },
-        CatalogRequest::ExpireTombstones { paths: vec![hot, gone], age: lasting },
-        CatalogRequest::Clear { limit: PAGE },
+        }),
+        Request::Blob(BlobRequest::ReleaseRepair { blob: kept, by }),
+        Request::Garbage(GarbageRequest::List { after: None, limit: PAGE }),
+        Request::Garbage(GarbageRequest::NoteRemoved { server, blobs: vec![blob(8, 2 * round)] }),
+        Request::Garbage(GarbageRequest::Forget { garbage_age: Duration::ZERO, limit: PAGE }),
+        Request::Garbage(GarbageRequest::ExpireTombstones { paths: vec![hot, gone], age: lasting }),
+        Request::Garbage(GarbageRequest::Clear { limit: PAGE }),
     ]);
     requests
 }
 
-fn ask_all(catalog: &PostgresCatalog, requests: impl IntoIterator<Item = CatalogRequest>) {
+fn ask_all(catalog: &PostgresCatalog, requests: impl IntoIterator<Item = Request>) {
     for request in requests {
-        let outcome = smol::block_on(catalog.ask(request.clone()));
+        let outcome = smol::block_on(catalog.execute(request.clone()));
         assert!(outcome.is_ok(), "{request:?}: {outcome:?}");
     }
 }
@@ -175,7 +181,7 @@ fn excesses(step: &Value, found: &mut Vec<String>) {
 }
 
 /// Makes the requests, and returns the plans of their statements.
-fn plans_of(postgres: &Postgres, catalog: &PostgresCatalog, requests: Vec<CatalogRequest>) -> Vec<Value> {
+fn plans_of(postgres: &Postgres, catalog: &PostgresCatalog, requests: Vec<Request>) -> Vec<Value> {
     let (before, count) = (postgres.log().len(), requests.len());
     ask_all(catalog, requests);
     let log = postgres.log();
@@ -187,7 +193,7 @@ fn plans_of(postgres: &Postgres, catalog: &PostgresCatalog, requests: Vec<Catalo
 }
 
 /// Makes the requests, and describes each statement that has gone through too many rows.
-fn costly(postgres: &Postgres, catalog: &PostgresCatalog, requests: Vec<CatalogRequest>) -> Vec<String> {
+fn costly(postgres: &Postgres, catalog: &PostgresCatalog, requests: Vec<Request>) -> Vec<String> {
     let describe = |plan: &Value| {
         let mut found = Vec::new();
         excesses(&plan["Plan"], &mut found);
@@ -201,7 +207,7 @@ fn costly(postgres: &Postgres, catalog: &PostgresCatalog, requests: Vec<CatalogR
 fn prepare(postgres: &Postgres) -> String {
     postgres.set("autovacuum", "off");
     let database = postgres.database();
-    ask_all(&connect(&database), [CatalogRequest::Renew { id: ID }]);
+    ask_all(&connect(&database), [Request::Recovery(RecoveryRequest::Renew { id: ID })]);
     postgres.sql(&database, "INSERT INTO lode.buckets (bucket, retention) VALUES ('history', NULL)");
     database
 }
@@ -257,7 +263,9 @@ fn a_page_of_the_shards_on_a_server_takes_few_rows_however_many_it_has() {
     postgres.sql(&database, &format!("{fill}; {rare}"));
     postgres.sql(&database, "VACUUM ANALYZE");
     // The garbage has lower ids. A pass goes through it once, and not for each page.
-    let on = |server: &str| CatalogRequest::Blobs { on: server.parse().ok(), after: Some(blob(9, 1)), limit: 100 };
+    let on = |server: &str| {
+        Request::Blob(BlobRequest::List { on: server.parse().ok(), after: Some(blob(9, 1)), limit: 100 })
+    };
     let found = costly(&postgres, &explained(&database, "auto"), vec![on("10.0.0.1:1"), on("10.0.0.2:1")]);
     assert!(found.is_empty(), "{}", found.join("\n"));
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{Answer, Request, VersionAnswer, VersionRequest};
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::postgres::{PostgresCatalog, PostgresError};
 use lode_tests::base::process::{Process, Signal};
@@ -105,7 +106,7 @@ fn a_pooler_that_gives_each_client_a_connection_of_its_own_will_do() {
                 // On a busy machine, a request may give up waiting for one of Lode's own connections.
                 let began = Instant::now();
                 loop {
-                    match catalog.ask(written.clone()).await {
+                    match catalog.execute(written.clone()).await {
                         Err(CatalogFailure::Unavailable { reason })
                             if reason.contains("have been in use") && began.elapsed() < LIMIT => {}
                         outcome => return outcome,
@@ -114,7 +115,7 @@ fn a_pooler_that_gives_each_client_a_connection_of_its_own_will_do() {
             })
         };
         for outcome in smol::block_on(join_all((0..64).map(ask))) {
-            assert!(matches!(outcome, Ok(CatalogAnswer::Written(_))), "{outcome:?}");
+            assert!(matches!(outcome, Ok(Answer::Version(VersionAnswer::Written(_)))), "{outcome:?}");
         }
     }
     assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.schema_version"), "15");
@@ -127,8 +128,8 @@ fn a_pooler_that_gives_each_client_a_connection_of_its_own_will_do() {
 fn a_pooler_with_one_connection_for_one_client_will_do() {
     let pooler = Pooler::start(&Postgres::shared().database(), "pool_mode = session\ndefault_pool_size = 1");
     let catalog = connect(&pooler.url);
-    let read = CatalogRequest::Read { path: path("a"), version: None };
-    assert_eq!(smol::block_on(catalog.ask(read)), Ok(CatalogAnswer::Found(None)));
+    let read = Request::Version(VersionRequest::Read { path: path("a"), version: None });
+    assert_eq!(smol::block_on(catalog.execute(read)), Ok(Answer::Version(VersionAnswer::Found(None))));
 }
 
 /// The mode of a pooler can be changed at any time.
@@ -137,8 +138,9 @@ fn a_pooler_with_one_connection_for_one_client_will_do() {
 fn a_pooler_that_begins_to_share_its_connections_is_found_out() {
     let pooler = Pooler::start(&Postgres::shared().database(), "pool_mode = session");
     let catalog = connect(&pooler.url);
-    let read = || smol::block_on(catalog.ask(CatalogRequest::Read { path: path("a"), version: None }));
-    assert_eq!(read(), Ok(CatalogAnswer::Found(None)));
+    let read =
+        || smol::block_on(catalog.execute(Request::Version(VersionRequest::Read { path: path("a"), version: None })));
+    assert_eq!(read(), Ok(Answer::Version(VersionAnswer::Found(None))));
     let file = pooler.folder.join("pgbouncer.ini");
     let settings = std::fs::read_to_string(&file).expect("it was written");
     let settings = settings.replace("pool_mode = session", "pool_mode = transaction\nserver_reset_query_always = 1");

@@ -2,7 +2,8 @@
 
 use std::process::Command;
 
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::CatalogAnswer;
+use lode_core::catalog::interface::{Answer, Request, ServerRequest, VersionAnswer, VersionRequest};
 use lode_smol::catalog::postgres::PostgresError;
 use lode_smol::catalog::{Asked, Catalog as _, PostgresCatalog};
 use lode_tests::base::scratch::Scratch;
@@ -88,14 +89,14 @@ fn servers_answer_503_and_write_nothing_until_the_restore_is_done() {
 fn open_connections_notice_each_kind_of_restore() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     let catalog = connect(&database);
-    let read = || CatalogRequest::Read { path: path("a"), version: None };
-    smol::block_on(catalog.ask(commit(&path("a"), blob(1, 1), &[]))).expect("the catalog answers");
+    let read = || Request::Version(VersionRequest::Read { path: path("a"), version: None });
+    smol::block_on(catalog.execute(commit(&path("a"), blob(1, 1), &[]))).expect("the catalog answers");
     let (backup, script) = (Backup::of(&database, "custom"), Backup::of(&database, "plain"));
     let mut known = 0;
     let mut assert_is_noticed = |how: &str| {
         let mut rises = 0;
         let found = loop {
-            let asked = smol::block_on(catalog.ask_in(known, read()));
+            let asked = smol::block_on(catalog.ask_in(known, read().into()));
             let Asked::Reconnected { generation, .. } = asked else { break asked };
             (known, rises) = (generation, rises + 1);
         };
@@ -111,10 +112,12 @@ fn open_connections_notice_each_kind_of_restore() {
 
     postgres.sql(&database, DROP);
     backup.restore(&["--section=pre-data"]);
-    for request in
-        [read(), commit(&path("b"), blob(1, 2), &[]), CatalogRequest::Register { uploader: blob(1, 2).uploader() }]
-    {
-        let failure = smol::block_on(catalog.ask(request)).expect_err("the tables are empty");
+    for request in [
+        read(),
+        commit(&path("b"), blob(1, 2), &[]),
+        Request::Server(ServerRequest::Register { uploader: blob(1, 2).uploader() }),
+    ] {
+        let failure = smol::block_on(catalog.execute(request)).expect_err("the tables are empty");
         assert!(failure.to_string().contains("being restored"), "{failure}");
     }
     backup.restore(&["--section=data", "--section=post-data", "--jobs=3"]);

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::CatalogFailure;
+use lode_core::catalog::interface::{Answer, BucketRequest, Request, VersionAnswer, VersionRequest};
 use lode_smol::catalog::{Asked, Catalog as _, PostgresCatalog};
 use lode_tests::base::wait;
 use lode_tests::cluster::is_ready;
@@ -19,20 +20,21 @@ const MANUAL: &str = include_str!("../../../../runtime-smol/docs/cluster.md");
 
 const WAITING: &str = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
 
-fn write(catalog: &PostgresCatalog, key: &str, number: u64) -> Result<CatalogAnswer, CatalogFailure> {
-    smol::block_on(catalog.ask(commit(&path(key), blob(1, number), &[])))
+fn write(catalog: &PostgresCatalog, key: &str, number: u64) -> Result<Answer, CatalogFailure> {
+    smol::block_on(catalog.execute(commit(&path(key), blob(1, number), &[])))
 }
 
 fn write_soon(catalog: &PostgresCatalog, key: &str, number: u64) {
     wait::until_true(LIMIT, "a write succeeds", || {
-        matches!(write(catalog, key, number), Ok(CatalogAnswer::Written(_)))
+        matches!(write(catalog, key, number), Ok(Answer::Version(VersionAnswer::Written(_))))
     });
 }
 
 /// Whether the key exists. `None` if the catalog fails.
 fn has(catalog: &PostgresCatalog, key: &str) -> Option<bool> {
-    let found = smol::block_on(catalog.ask(CatalogRequest::Read { path: path(key), version: None }));
-    found.ok().map(|found| matches!(found, CatalogAnswer::Found(Some(_))))
+    let found =
+        smol::block_on(catalog.execute(Request::Version(VersionRequest::Read { path: path(key), version: None })));
+    found.ok().map(|found| matches!(found, Answer::Version(VersionAnswer::Found(Some(_)))))
 }
 
 /// The indented line of the manual that begins with this text.
@@ -80,13 +82,13 @@ fn after_a_failover_nothing_is_sent_in_the_old_generation_and_the_old_primary_is
     write_soon(&catalog, "lost", 2);
     let fenced = |generation| {
         wait::until(LIMIT, "the catalog is reached", || {
-            let asked = smol::block_on(catalog.ask_in(generation, commit(&path("fenced"), blob(1, 3), &[])));
+            let asked = smol::block_on(catalog.ask_in(generation, commit(&path("fenced"), blob(1, 3), &[]).into()));
             assert!(!matches!(asked, Asked::Outcome(Ok(_))), "{asked:?}");
             if let Asked::Reconnected { generation, .. } = asked { Some(generation) } else { None }
         })
     };
     let before = fenced(0);
-    let same = smol::block_on(catalog.ask_in(before, CatalogRequest::Buckets));
+    let same = smol::block_on(catalog.ask_in(before, Request::Bucket(BucketRequest::List).into()));
     assert!(matches!(same, Asked::Outcome(Ok(_))), "{same:?}");
 
     primary.kill();
@@ -153,7 +155,7 @@ fn while_the_synchronous_standby_is_away_reads_go_on_and_commits_do_not_pile_up(
     let mut write_many = |catalog: &Arc<PostgresCatalog>| {
         let write = |number: u64| {
             let (catalog, request) = (Arc::clone(catalog), commit(&path(&number.to_string()), blob(1, number), &[]));
-            smol::spawn(async move { catalog.ask(request).await })
+            smol::spawn(async move { catalog.execute(request).await })
         };
         numbers.by_ref().take(40).map(write).collect::<Vec<_>>()
     };

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, VersionAnswer};
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
 use lode_tests::base::scratch::Scratch;
 use lode_tests::base::wait;
@@ -128,11 +128,15 @@ fn a_self_signed_server_and_a_client_prove_themselves_with_their_certificates() 
 fn verified_connections_carry_large_messages_and_are_closed() {
     let stage = Stage::new("server", "trust");
     let catalog = connect(&stage.url("sslmode=verify-full&sslrootcert=~/ca.crt"));
-    let written = smol::block_on(catalog.ask(commit(&path("a"), blob(1, 1), &[])));
-    assert!(matches!(written, Ok(CatalogAnswer::Written(_))), "{written:?}");
+    let written = smol::block_on(catalog.execute(commit(&path("a"), blob(1, 1), &[])));
+    assert!(matches!(written, Ok(Answer::Version(VersionAnswer::Written(_)))), "{written:?}");
     let blobs: Vec<_> = (0..2000).map(|number| blob(2, number)).collect();
-    let settled = smol::block_on(catalog.ask(CatalogRequest::Settle { blobs, held_on: None }));
-    assert!(matches!(&settled, Ok(CatalogAnswer::Settled(fates)) if fates.len() == 2000), "{:?}", settled.err());
+    let settled = smol::block_on(catalog.execute(Request::Blob(BlobRequest::Settle { blobs, held_on: None })));
+    assert!(
+        matches!(&settled, Ok(Answer::Blob(BlobAnswer::Settled(fates))) if fates.len() == 2000),
+        "{:?}",
+        settled.err()
+    );
     let all = "SELECT bool_and(ssl) FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE application_name = 'lode'";
     assert_eq!(stage.postgres.sql("postgres", all), "t");
     drop(catalog);

@@ -16,9 +16,13 @@ use crate::base::checksum::Checksum;
 use crate::base::id::{Incarnation, OperationId, OperationIds, RequestId};
 use crate::base::machine::{Effects, Machine as _};
 use crate::base::time::{Instant, WallTime};
+use crate::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketRequest, Commit, RecoveryAnswer, RecoveryRequest, Request, ServerRequest,
+    VersionAnswer, VersionRequest,
+};
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::{CatalogId, remember};
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Commit, HeldBlob, State, Stored};
+use crate::catalog::{CatalogFailure, HeldBlob, State, Stored};
 use crate::cluster::bus::BusEvent;
 use crate::cluster::config::{ApiConfig, UpkeepConfig};
 use crate::cluster::inventory::{FullEntry, FullPage, InventoryEntry, InventoryPage};
@@ -177,7 +181,7 @@ impl Cluster {
         };
         // All uploads come from an API server that ran earlier.
         let uploader = cluster.ids.incarnation();
-        cluster.catalog.answer(WallTime::EPOCH, &CatalogRequest::Register { uploader });
+        cluster.catalog.execute(WallTime::EPOCH, &Request::Server(ServerRequest::Register { uploader }));
         for api in 0..cluster.apis.len() {
             cluster.feed(api, ApiInput::Bus(BusEvent::Up));
         }
@@ -209,8 +213,8 @@ impl Cluster {
     /// Changes a setting of the bucket that has all objects.
     pub(super) fn set(&mut self, name: &str, to: &str) {
         let (name, value) = (name.parse().unwrap(), Some(to.parse().unwrap()));
-        let request = CatalogRequest::SetBucketSetting { bucket: Bucket::objects(), name, value };
-        assert_eq!(self.catalog.answer(self.wall(), &request), CatalogAnswer::Done);
+        let request = Request::Bucket(BucketRequest::SetSetting { bucket: Bucket::objects(), name, value });
+        assert_eq!(self.catalog.execute(self.wall(), &request), Answer::Done);
     }
 
     pub(super) fn put_fragments(&mut self, key: &str, on: &[Holder], size_bytes: u64) -> BlobId {
@@ -222,8 +226,17 @@ impl Cluster {
         let state = State::Object(Stored { size_bytes, checksum: Checksum::new([1; 32]), content_type, metadata });
         let path = ObjectPath { bucket: Bucket::objects(), key: key.parse().unwrap() };
         let (holders, conditions) = (on.iter().map(Holder::entry).collect(), Conditions::default());
-        let commit = CatalogRequest::Commit(Commit { path: path.clone(), blob, state, holders, conditions });
-        let CatalogAnswer::Written(written) = self.catalog.answer(self.wall(), &commit) else { panic!("{commit:?}") };
+        let commit = Request::Version(VersionRequest::Commit(Commit {
+            path: path.clone(),
+            blob,
+            state,
+            holders,
+            conditions,
+            options: Default::default(),
+        }));
+        let Answer::Version(VersionAnswer::Written(written)) = self.catalog.execute(self.wall(), &commit) else {
+            panic!("{commit:?}")
+        };
         self.labels.insert(blob, (path, VersionLabel { version: written.version, written: self.wall() }));
         blob
     }
@@ -246,8 +259,10 @@ impl Cluster {
 
     /// This data server has heard that the blob was committed to the catalog.
     pub(super) fn remembers(&mut self, number: u8, blob: BlobId) {
-        let answer = self.catalog.answer(self.wall(), &CatalogRequest::Compare { catalog: None, commits: Vec::new() });
-        let CatalogAnswer::Compared(status) = answer else { panic!("{answer:?}") };
+        let answer = self
+            .catalog
+            .execute(self.wall(), &Request::Recovery(RecoveryRequest::Compare { catalog: None, commits: Vec::new() }));
+        let Answer::Recovery(RecoveryAnswer::Compared(status)) = answer else { panic!("{answer:?}") };
         self.remembered.insert((address(number), status.id), alloc::vec![blob]);
     }
 
@@ -255,7 +270,7 @@ impl Cluster {
     pub(super) fn uploader_restarts(&mut self) {
         let uploader = Incarnation::new(self.ids.incarnation().number() + 1);
         self.ids = OperationIds::new(uploader);
-        self.catalog.answer(self.wall(), &CatalogRequest::Register { uploader });
+        self.catalog.execute(self.wall(), &Request::Server(ServerRequest::Register { uploader }));
     }
 
     /// Restarts all API servers, with this catalog.
@@ -354,9 +369,9 @@ impl Cluster {
 
     /// Returns the blobs of all versions.
     pub(super) fn kept(&mut self) -> Vec<HeldBlob> {
-        let all = CatalogRequest::Blobs { on: None, after: None, limit: usize::MAX };
-        match self.catalog.answer(self.wall(), &all) {
-            CatalogAnswer::Blobs(blobs) => blobs,
+        let all = Request::Blob(BlobRequest::List { on: None, after: None, limit: usize::MAX });
+        match self.catalog.execute(self.wall(), &all) {
+            Answer::Blob(BlobAnswer::Listed(blobs)) => blobs,
             other => panic!("{other:?}"),
         }
     }
@@ -418,7 +433,7 @@ impl Cluster {
         match effect {
             ApiEffect::Bus(_) => {}
             ApiEffect::Version(VersionEffect::AskCatalog { ask, what }) => {
-                let outcome = self.ask(&what, fault);
+                let outcome = self.ask(&what.into(), fault).map(Into::into);
                 self.feed(api, VersionInput::Catalogued { ask, outcome }.into());
             }
             ApiEffect::Remove { removal, server, name, .. } => {
@@ -450,13 +465,13 @@ impl Cluster {
         }
     }
 
-    fn ask(&mut self, what: &CatalogRequest, fault: Fault) -> Result<CatalogAnswer, CatalogFailure> {
+    fn ask(&mut self, what: &Request, fault: Fault) -> Result<Answer, CatalogFailure> {
         let reason = "it was restarted".to_string();
         match fault {
-            Fault::None => Ok(self.catalog.answer(self.wall(), what)),
+            Fault::None => Ok(self.catalog.execute(self.wall(), what)),
             Fault::Fails => Err(CatalogFailure::Unavailable { reason }),
             Fault::AnswerLost => {
-                self.catalog.answer(self.wall(), what);
+                self.catalog.execute(self.wall(), what);
                 Err(CatalogFailure::Unknown { reason })
             }
         }
@@ -495,7 +510,7 @@ impl Cluster {
                 self.questions += 1;
                 if let Some(blob) = self.removed_when_asked.take() {
                     let (path, VersionLabel { version, .. }) = self.labels[&blob].clone();
-                    self.catalog.answer(self.wall(), &CatalogRequest::RemoveVersion { path, version });
+                    self.catalog.execute(self.wall(), &Request::Version(VersionRequest::Remove { path, version }));
                     self.disks.values_mut().for_each(|disk| _ = disk.remove(&blob));
                 }
                 let is_sound = |blob: &BlobId| !self.damaged.contains(&(server.clone(), *blob));

@@ -9,11 +9,13 @@ use core::time::Duration;
 use super::cluster::{Cluster, upkeep};
 use crate::api_server::upkeep::report::{LifecyclePass, UpkeepCounters};
 use crate::base::checksum::Checksum;
+use crate::catalog::interface::{
+    Answer, BucketAnswer, BucketRequest, Commit, ListAnswer, ListRequest, RecoveryAnswer, RecoveryRequest, Request,
+    UploadAnswer, VersionAnswer, VersionRequest,
+};
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
 use crate::catalog::version_listing::VersionQuery;
-use crate::catalog::{
-    CatalogAnswer, CatalogRequest, Commit, State, Stored, UploadQuery, UploadRecord, UploadRequest, Versioning,
-};
+use crate::catalog::{State, Stored, UploadQuery, UploadRecord, UploadRequest, Versioning};
 use crate::cluster::config::UpkeepConfig;
 use crate::http::conditions::Conditions;
 use crate::object::{Bucket, Metadata, ObjectPath, Version};
@@ -30,18 +32,18 @@ fn cluster(apis: u64, rules: &[&str]) -> Cluster {
     let rules = rules.iter().map(|rule| format!("<Rule><Status>Enabled</Status>{rule}</Rule>")).collect::<String>();
     let value = format!("<LifecycleConfiguration>{rules}</LifecycleConfiguration>").parse().unwrap();
     let (bucket, name) = (Bucket::objects(), "lifecycle".parse().unwrap());
-    tell(&mut cluster, &CatalogRequest::SetBucketSetting { bucket, name, value: Some(value) });
+    tell(&mut cluster, &Request::Bucket(BucketRequest::SetSetting { bucket, name, value: Some(value) }));
     cluster
 }
 
-fn tell(cluster: &mut Cluster, what: &CatalogRequest) {
-    let answer = cluster.catalog.answer(cluster.wall(), what);
-    assert!(matches!(answer, CatalogAnswer::Done | CatalogAnswer::Upload(Some(_))), "{what:?}: {answer:?}");
+fn tell(cluster: &mut Cluster, what: &Request) {
+    let answer = cluster.catalog.execute(cluster.wall(), what);
+    assert!(matches!(answer, Answer::Done | Answer::Upload(UploadAnswer::Row(Some(_)))), "{what:?}: {answer:?}");
 }
 
 fn keeps_versions(cluster: &mut Cluster) {
     let (bucket, versioning) = (Bucket::objects(), Versioning::Enabled);
-    tell(cluster, &CatalogRequest::SetVersioning { bucket, versioning });
+    tell(cluster, &Request::Bucket(BucketRequest::SetVersioning { bucket, versioning }));
 }
 
 fn path(key: &str) -> ObjectPath {
@@ -51,8 +53,11 @@ fn path(key: &str) -> ObjectPath {
 /// All versions, with a `-` behind delete markers.
 fn versions(cluster: &mut Cluster) -> Vec<String> {
     let (bucket, prefix, delimiter) = (Bucket::objects(), String::new(), None);
-    let query = CatalogRequest::ListVersions(VersionQuery { bucket, prefix, delimiter, after: None, limit: 99 });
-    let CatalogAnswer::ListedVersions(Some(page)) = cluster.catalog.answer(cluster.wall(), &query) else { panic!() };
+    let query =
+        Request::List(ListRequest::Versions(VersionQuery { bucket, prefix, delimiter, after: None, limit: 99 }));
+    let Answer::List(ListAnswer::Versions(Some(page))) = cluster.catalog.execute(cluster.wall(), &query) else {
+        panic!()
+    };
     let told = page
         .versions
         .iter()
@@ -127,8 +132,15 @@ fn old_versions_go_and_then_the_marker_that_is_left() {
     }
     let blob = cluster.upload(&[1, 2]);
     let (path, state, holders, conditions) = (path("b"), State::Tombstone, Vec::new(), Conditions::default());
-    let marker = CatalogRequest::CommitMarker(Commit { path, blob, state, holders, conditions });
-    assert!(matches!(cluster.catalog.answer(cluster.wall(), &marker), CatalogAnswer::Written(_)));
+    let marker = Request::Version(VersionRequest::CommitMarker(Commit {
+        path,
+        blob,
+        state,
+        holders,
+        conditions,
+        options: Default::default(),
+    }));
+    assert!(matches!(cluster.catalog.execute(cluster.wall(), &marker), Answer::Version(VersionAnswer::Written(_))));
     cluster.pass(DAY * 18 / 10);
     assert_eq!(versions(&mut cluster).len(), 6);
     cluster.pass(DAY * 4 / 10);
@@ -146,7 +158,10 @@ fn only_objects_with_the_tag_go() {
         cluster.put(key, &[1, 2]);
     }
     let (path, version, name) = (path("one"), Version::FIRST, kept::TAGGING);
-    tell(&mut cluster, &CatalogRequest::ChangeProperty { path, version, name, value: Some("a=b&c=d".into()) });
+    tell(
+        &mut cluster,
+        &Request::Version(VersionRequest::ChangeProperty { path, version, name, value: Some("a=b&c=d".into()) }),
+    );
     cluster.pass(DAY * 22 / 10);
     assert_eq!(versions(&mut cluster), ["other1"]);
 }
@@ -156,9 +171,9 @@ fn write_marker(cluster: &mut Cluster, number: usize, metadata: Metadata) -> Obj
     let blob = cluster.upload(&[1, 2]);
     let state = State::Object(Stored { size_bytes: 9, checksum: Checksum::new([1; 32]), content_type: None, metadata });
     let (holders, conditions) = (Vec::new(), Conditions::default());
-    let commit = Commit { path: path.clone(), blob, state, holders, conditions };
-    let written = cluster.catalog.answer(cluster.wall(), &CatalogRequest::Commit(commit));
-    assert!(matches!(written, CatalogAnswer::Written(_)), "{written:?}");
+    let commit = Commit { path: path.clone(), blob, state, holders, conditions, options: Default::default() };
+    let written = cluster.catalog.execute(cluster.wall(), &Request::Version(VersionRequest::Commit(commit)));
+    assert!(matches!(written, Answer::Version(VersionAnswer::Written(_))), "{written:?}");
     path
 }
 
@@ -167,7 +182,7 @@ fn uploads_are_aborted_by_the_rules_of_the_bucket_that_they_are_for() {
     let abort = "<Filter><Prefix>a</Prefix></Filter><AbortIncompleteMultipartUpload>\
                  <DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>";
     let mut cluster = cluster(1, &[abort]);
-    cluster.catalog.answer(cluster.wall(), &CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
+    cluster.catalog.execute(cluster.wall(), &Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }));
     cluster.pass(DAY / 10);
     for (number, key) in ["a", "b"].into_iter().enumerate() {
         let marker = write_marker(&mut cluster, number, Metadata::default());
@@ -192,8 +207,8 @@ fn uploads_are_aborted_by_the_rules_of_the_bucket_that_they_are_for() {
 }
 
 fn open_uploads(cluster: &mut Cluster, bucket: Bucket) -> Vec<String> {
-    let listed = cluster.catalog.answer(cluster.wall(), &UploadRequest::List(UploadQuery::new(bucket, "", 10)).into());
-    let CatalogAnswer::Uploads(uploads) = listed else { panic!("{listed:?}") };
+    let listed = cluster.catalog.execute(cluster.wall(), &UploadRequest::List(UploadQuery::new(bucket, "", 10)).into());
+    let Answer::Upload(UploadAnswer::Listed(uploads)) = listed else { panic!("{listed:?}") };
     uploads.iter().map(|upload| upload.path.key.as_str().into()).collect()
 }
 
@@ -201,13 +216,16 @@ fn open_uploads(cluster: &mut Cluster, bucket: Bucket) -> Vec<String> {
 fn a_marker_ends_with_its_bucket_even_if_it_cannot_be_read() {
     let mut cluster = cluster(1, &[]);
     let photos = "photos".parse::<Bucket>().unwrap();
-    let ask = |cluster: &mut Cluster, what| cluster.catalog.answer(cluster.wall(), &what);
-    ask(&mut cluster, CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
+    let ask = |cluster: &mut Cluster, what| cluster.catalog.execute(cluster.wall(), &what);
+    ask(&mut cluster, Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }));
     // Returns the marker that cannot be read.
     let begin = |cluster: &mut Cluster, number, key: &str| {
-        assert_eq!(ask(cluster, CatalogRequest::CreateBucket { bucket: photos.clone() }), CatalogAnswer::BucketCreated);
-        let described = ask(cluster, CatalogRequest::DescribeBuckets { bucket: Some(photos.clone()) });
-        let CatalogAnswer::BucketRecords(records) = described else { panic!("{described:?}") };
+        assert_eq!(
+            ask(cluster, Request::Bucket(BucketRequest::Create { bucket: photos.clone() })),
+            Answer::Bucket(BucketAnswer::Created)
+        );
+        let described = ask(cluster, Request::Bucket(BucketRequest::Describe { bucket: Some(photos.clone()) }));
+        let Answer::Bucket(BucketAnswer::Records(records)) = described else { panic!("{described:?}") };
         let metadata = BucketOfUpload::of(&records[0]).unwrap().add_to(Metadata::default()).unwrap();
         let readable = write_marker(cluster, number, metadata.clone());
         cluster.targets.insert(readable, ObjectPath { bucket: photos.clone(), key: key.parse().unwrap() });
@@ -215,8 +233,8 @@ fn a_marker_ends_with_its_bucket_even_if_it_cannot_be_read() {
     };
     begin(&mut cluster, 1, "first");
     let unknown = write_marker(&mut cluster, 5, Metadata::default());
-    let deleted = ask(&mut cluster, CatalogRequest::DeleteBucket { bucket: photos.clone() });
-    assert_eq!(deleted, CatalogAnswer::BucketDeleted);
+    let deleted = ask(&mut cluster, Request::Bucket(BucketRequest::Delete { bucket: photos.clone() }));
+    assert_eq!(deleted, Answer::Bucket(BucketAnswer::Deleted));
     let second = begin(&mut cluster, 3, "second");
     cluster.pass(DAY / 2);
     let left: BTreeSet<_> = cluster.kept().into_iter().map(|held| held.path).collect();
@@ -238,14 +256,15 @@ fn a_stale_catalog_removes_nothing() {
     let mut cluster = cluster(1, &[&format!("<Filter/>{EXPIRATION}")]);
     cluster.put("a", &[1, 2]);
     cluster.pass(DAY / 10);
-    let CatalogAnswer::Compared(status) =
-        cluster.catalog.answer(cluster.wall(), &CatalogRequest::Compare { catalog: None, commits: Vec::new() })
+    let Answer::Recovery(RecoveryAnswer::Compared(status)) = cluster
+        .catalog
+        .execute(cluster.wall(), &Request::Recovery(RecoveryRequest::Compare { catalog: None, commits: Vec::new() }))
     else {
         panic!()
     };
     let lost = cluster.upload(&[]);
-    let compare = CatalogRequest::Compare { catalog: Some(status.id), commits: [lost].into() };
-    cluster.catalog.answer(cluster.wall(), &compare);
+    let compare = Request::Recovery(RecoveryRequest::Compare { catalog: Some(status.id), commits: [lost].into() });
+    cluster.catalog.execute(cluster.wall(), &compare);
     cluster.pass(DAY * 3);
     assert_eq!(versions(&mut cluster), ["a1"]);
 }
@@ -264,7 +283,10 @@ fn days_count_from_the_origin_of_an_import_and_from_the_arrival_of_a_replica() {
         cluster.put(key, &[1, 2]);
         let (version, value) =
             (Version::new(version).unwrap(), Some(format!("{way},{:016},0,{},,", 0, then + version)));
-        tell(&mut cluster, &CatalogRequest::ChangeProperty { path: path(key), version, name: "origin", value });
+        tell(
+            &mut cluster,
+            &Request::Version(VersionRequest::ChangeProperty { path: path(key), version, name: "origin", value }),
+        );
     }
     cluster.pass(DAY / 2);
     assert_eq!(versions(&mut cluster), ["a2", "b2", "b1", "c2-", "c1"]);

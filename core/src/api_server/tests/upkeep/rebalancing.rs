@@ -11,7 +11,7 @@ use super::stories::MINUTE;
 use crate::api_server::messages::ApiInput;
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::RebalancingState::{self, Even, Limited, Moving, Paused};
-use crate::catalog::upkeep::LeaseRequest;
+use crate::catalog::interface::{Request, TaskRequest};
 use crate::cluster::config::UpkeepConfig;
 use crate::redundancy::erasure::{Code, Holder};
 use crate::redundancy::placement::hardware::Hardware;
@@ -74,14 +74,14 @@ fn a_pause_stops_the_moves_and_outlasts_a_restart() {
     for progress in cluster.apis.iter().map(|api| api.rebalancing().unwrap().progress) {
         assert!(progress.moved_bytes > 0 && progress.left_bytes > 0, "{progress:?}");
     }
-    cluster.catalog.answer(cluster.wall(), &LeaseRequest::PauseRebalancing(true).into());
+    cluster.catalog.execute(cluster.wall(), &Request::Task(TaskRequest::PauseRebalancing(true)));
     cluster.pass(MINUTE / 10);
     let before = held(&cluster);
     cluster.pass(3 * MINUTE);
     cluster.restart_with(cluster.catalog.clone());
     cluster.pass(MINUTE);
     assert_eq!((held(&cluster), states(&cluster)), (before.clone(), [Paused; 2].into()));
-    cluster.catalog.answer(cluster.wall(), &LeaseRequest::PauseRebalancing(false).into());
+    cluster.catalog.execute(cluster.wall(), &Request::Task(TaskRequest::PauseRebalancing(false)));
     cluster.pass(5 * MINUTE);
     assert!(held(&cluster)[4] > before[4] && states(&cluster) == [Even; 2]);
 }
@@ -110,7 +110,7 @@ fn no_long_move_starts_to_copy_in_a_pause() {
     // Each takes the bandwidth of 100 s.
     let mut cluster = disks_with(&[200; 5], 10, 4);
     cluster.pass(MINUTE);
-    cluster.catalog.answer(cluster.wall(), &LeaseRequest::PauseRebalancing(true).into());
+    cluster.catalog.execute(cluster.wall(), &Request::Task(TaskRequest::PauseRebalancing(true)));
     cluster.pass(5 * MINUTE);
     assert_eq!(copies_made(&cluster), 1);
 }
@@ -140,7 +140,7 @@ fn a_disk_that_repairs_have_just_filled_does_not_get_too_much() {
 fn the_server_that_takes_a_pause_shows_it_at_once() {
     let mut cluster = disks(&[200; 5]);
     for (is_paused, state) in [(true, Paused), (false, Moving), (true, Paused)] {
-        cluster.catalog.answer(cluster.wall(), &LeaseRequest::PauseRebalancing(is_paused).into());
+        cluster.catalog.execute(cluster.wall(), &Request::Task(TaskRequest::PauseRebalancing(is_paused)));
         cluster.feed(0, ApiInput::RebalancingPaused { is_paused });
         cluster.pass(if cluster.apis[0].rebalancing().is_none() { MINUTE * 21 / 60 } else { Duration::ZERO });
         assert_eq!(states(&cluster)[0], state);

@@ -10,7 +10,7 @@ use crate::api_server::messages::ApiInput;
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::Tally;
 use crate::api_server::verdict::{Cause, Observed};
-use crate::catalog::CatalogRequest;
+use crate::catalog::interface::{BlobRequest, Request};
 use crate::cluster::config::UpkeepConfig;
 use crate::redundancy::placement::hardware::Hardware;
 
@@ -156,8 +156,8 @@ fn a_copy_that_was_on_its_way_during_the_count_is_not_missing_for_hours() {
     let mut cluster = on(&["a", "b", "c"]);
     let blob = cluster.put("o", &[1, 2, 3]);
     // The repair finds the blob claimed, and makes no copy that would start a new count.
-    let claim = CatalogRequest::ClaimRepair { blob, by: blob.uploader(), lasting: 100 * MINUTE };
-    cluster.catalog.answer(cluster.wall(), &claim);
+    let claim = Request::Blob(BlobRequest::ClaimRepair { blob, by: blob.uploader(), lasting: 100 * MINUTE });
+    cluster.catalog.execute(cluster.wall(), &claim);
     cluster.disks.get_mut(&address(3)).unwrap().remove(&blob);
     cluster.pass(11 * SECOND);
     assert_eq!((tally(&cluster).short, survives(&cluster)), (1, Some((1, 1))));

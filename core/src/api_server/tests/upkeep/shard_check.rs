@@ -9,7 +9,7 @@ use super::stories::MINUTE;
 use crate::api_server::polling::Polling;
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::{CodingTally, Tally};
-use crate::catalog::{CatalogAnswer, CatalogRequest};
+use crate::catalog::interface::{Answer, GarbageAnswer, GarbageRequest, RecoveryRequest, Request};
 use crate::cluster::config::UpkeepConfig;
 use crate::http::refusal::Refusal;
 use crate::object::BlobId;
@@ -169,8 +169,9 @@ fn shards_share_the_outcome_of_their_blob() {
         assert_eq!([old, kept, aborted].map(|blob| cluster.fragments(blob).len()), [0, 6, set_aside]);
         assert_eq!(cluster.apis[0].upkeep().unwrap().set_aside.copies, set_aside as u64);
     }
-    let garbage = cluster.catalog.answer(cluster.wall(), &CatalogRequest::Garbage { after: None, limit: 9 });
-    assert_eq!((garbage, cluster.apis[0].foreign_copies()), (CatalogAnswer::Garbage(Vec::new()), None));
+    let garbage =
+        cluster.catalog.execute(cluster.wall(), &Request::Garbage(GarbageRequest::List { after: None, limit: 9 }));
+    assert_eq!((garbage, cluster.apis[0].foreign_copies()), (Answer::Garbage(GarbageAnswer::Listed(Vec::new())), None));
     assert!(is_listed_as_stored(&mut cluster));
 }
 
@@ -197,7 +198,10 @@ fn a_shard_proves_a_catalog_stale_only_if_that_lacks_its_blob() {
         let backup = cluster.catalog.clone();
         let blob = cluster.put_shards("after", "2+1", &[4, 5, 6]);
         let mut catalog = if is_known { cluster.catalog.clone() } else { backup };
-        catalog.answer(cluster.wall(), &CatalogRequest::NoteReading { servers: (1..=3).map(address).collect() });
+        catalog.execute(
+            cluster.wall(),
+            &Request::Recovery(RecoveryRequest::NoteReading { servers: (1..=3).map(address).collect() }),
+        );
         cluster.restart_with(catalog);
         cluster.pass(3 * MINUTE);
         assert_eq!(cluster.apis[0].unready_reason(cluster.now), (!is_known).then_some(Refusal::StaleCatalog));
@@ -209,6 +213,6 @@ fn a_shard_proves_a_catalog_stale_only_if_that_lacks_its_blob() {
 fn the_holders_of_shards_are_polled_under_their_addresses() {
     let (mut cluster, mut polling) = (Cluster::of(0, 6, 3, &rare()), Polling::default());
     cluster.put_shards("a", "4+2", &SIX);
-    let page = cluster.catalog.answer(cluster.wall(), &polling.next_page());
-    assert_eq!(polling.servers_in(page), SIX.map(address).into());
+    let page = cluster.catalog.execute(cluster.wall(), &polling.next_page_request());
+    assert_eq!(polling.servers_in_page(page), SIX.map(address).into());
 }

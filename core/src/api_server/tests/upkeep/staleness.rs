@@ -14,9 +14,10 @@ use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse};
 use crate::api_server::tests::bench::address;
 use crate::base::id::RequestId;
 use crate::base::machine::{Effects, Machine as _};
+use crate::catalog::interface::{RecoveryRequest, Request, ServerRequest};
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::{CatalogId, CatalogStatus};
-use crate::catalog::{CatalogRequest, LockChange, LockRequest};
+use crate::catalog::{LockChange, LockRequest};
 use crate::http::refusal::Refusal;
 use crate::object::{Bucket, ObjectPath, Version};
 
@@ -50,9 +51,9 @@ fn no_lock_is_changed_while_the_catalog_is_stale() {
     cluster.pass(MINUTE);
     let path = ObjectPath { bucket: Bucket::objects(), key: "before".parse().unwrap() };
     let (version, change) = (Version::FIRST, LockChange::LegalHold(true));
-    let change = CatalogRequest::Lock(LockRequest::Change { path, version, change, bypasses: false });
+    let change = Request::Lock(LockRequest::Change { path, version, change, bypasses: false });
     let (request, mut effects) = (RequestId(u64::MAX), Effects::new());
-    let operation = Box::new(VersionOperation::AskCatalog(change).into());
+    let operation = Box::new(VersionOperation::ask_catalog(change).into());
     cluster.apis[1].handle(cluster.now, ApiInput::Request { request, operation }, &mut effects);
     let refused = ApiResponse::Refused(Refusal::StaleCatalog);
     assert_eq!(effects.drain().last(), Some(ApiEffect::Respond { request, response: refused }));
@@ -68,7 +69,7 @@ fn a_stale_catalog_that_is_taken_as_it_is_has_its_garbage_collected_again() {
     cluster.pass(MINUTE);
     assert_eq!(cluster.apis[1].unready_reason(cluster.now), Some(Refusal::StaleCatalog));
     let id = CatalogId::new(7);
-    cluster.catalog.answer(cluster.wall(), &CatalogRequest::Renew { id });
+    cluster.catalog.execute(cluster.wall(), &Request::Recovery(RecoveryRequest::Renew { id }));
     // Commits to the catalog under its former id do not matter any more.
     cluster.pass(10 * MINUTE);
     assert_eq!(cluster.apis[1].catalog_status(), Some(CatalogStatus { id, is_stale: false }));
@@ -89,12 +90,12 @@ fn a_recovered_catalog_is_counted_and_repaired_at_once() {
             (cluster.apis[0].unready_reason(cluster.now), cluster.holders(blob).len()),
             (Some(Refusal::LostCatalog), 2)
         );
-        cluster.catalog.answer(cluster.wall(), &CatalogRequest::Restore { versions });
+        cluster.catalog.execute(cluster.wall(), &Request::Recovery(RecoveryRequest::RestoreVersions { versions }));
         let last = match gets_another_id {
-            true => CatalogRequest::Renew { id: CatalogId::new(7) },
-            false => CatalogRequest::Register { uploader: blob.uploader() },
+            true => Request::Recovery(RecoveryRequest::Renew { id: CatalogId::new(7) }),
+            false => Request::Server(ServerRequest::Register { uploader: blob.uploader() }),
         };
-        cluster.catalog.answer(cluster.wall(), &last);
+        cluster.catalog.execute(cluster.wall(), &last);
         cluster.pass(MINUTE / 2);
         let counted = cluster.apis.iter().map(|api| api.upkeep().unwrap().audited.unwrap().tally.blobs);
         assert_eq!((counted.collect::<Vec<_>>(), cluster.holders(blob).len()), (alloc::vec![1, 1], 3));
@@ -117,7 +118,7 @@ fn a_server_that_was_not_read_for_the_catalog_makes_it_stale_if_it_has_more_and_
         }
         let read = if was_read { alloc::vec![1, 2, 3, 4] } else { alloc::vec![1, 2] };
         let servers = read.into_iter().map(address).collect();
-        backup.answer(cluster.wall(), &CatalogRequest::NoteReading { servers });
+        backup.execute(cluster.wall(), &Request::Recovery(RecoveryRequest::NoteReading { servers }));
         cluster.restart_with(backup);
         cluster.pass(MINUTE);
         assert_eq!(cluster.apis[0].unready_reason(cluster.now), None);
@@ -136,7 +137,7 @@ fn a_server_that_was_not_read_for_the_catalog_makes_it_stale_if_it_has_more_and_
 fn a_server_that_was_not_read_makes_the_catalog_stale_if_it_remembers_an_unknown_uploader() {
     for is_registered in [false, true] {
         let mut cluster = calm(4);
-        cluster.catalog.answer(cluster.wall(), &CatalogRequest::Renew { id: CatalogId::new(7) });
+        cluster.catalog.execute(cluster.wall(), &Request::Recovery(RecoveryRequest::Renew { id: CatalogId::new(7) }));
         cluster.put("before", &[1, 2, 3]);
         let mut backup = cluster.catalog.clone();
         cluster.uploader_restarts();
@@ -145,13 +146,16 @@ fn a_server_that_was_not_read_makes_the_catalog_stale_if_it_remembers_an_unknown
         cluster.stops(4);
         if is_registered {
             // The reconciliation has found a later version by the same uploader, and this one is gone.
-            backup.answer(cluster.wall(), &CatalogRequest::Register { uploader: lost.uploader() });
+            backup.execute(cluster.wall(), &Request::Server(ServerRequest::Register { uploader: lost.uploader() }));
             cluster.disks.values_mut().for_each(|disk| _ = disk.remove(&lost));
         }
         // Reconciled twice: the commit is remembered under the second of the former ids 3 and 7.
         for id in [CatalogId::new(3), CatalogId::new(8)] {
-            backup.answer(cluster.wall(), &CatalogRequest::NoteReading { servers: (1..=3).map(address).collect() });
-            backup.answer(cluster.wall(), &CatalogRequest::Renew { id });
+            backup.execute(
+                cluster.wall(),
+                &Request::Recovery(RecoveryRequest::NoteReading { servers: (1..=3).map(address).collect() }),
+            );
+            backup.execute(cluster.wall(), &Request::Recovery(RecoveryRequest::Renew { id }));
         }
         cluster.restart_with(backup);
         cluster.pass(MINUTE);
@@ -199,7 +203,7 @@ fn data_servers_that_never_answer_do_not_hide_that_the_catalog_was_reconciled() 
         cluster.pass(MINUTE);
         assert!(cluster.apis[0].catalog_status().is_some_and(|status| status.is_stale));
         let id = CatalogId::new(7);
-        cluster.catalog.answer(cluster.wall(), &CatalogRequest::Renew { id });
+        cluster.catalog.execute(cluster.wall(), &Request::Recovery(RecoveryRequest::Renew { id }));
         cluster.pass(Duration::from_secs(10));
         assert_eq!(cluster.apis[0].catalog_status(), Some(CatalogStatus { id, is_stale: false }), "{failing}");
     }

@@ -9,8 +9,11 @@ use crate::api_server::ApiServer;
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::{ForeignCopies, TaskState};
 use crate::base::id::{Incarnation, OperationIds};
+use crate::catalog::CONDEMNED_FACTOR;
+use crate::catalog::interface::{
+    Answer, BlobRequest, GarbageAnswer, GarbageRequest, RecoveryRequest, Request, ServerRequest,
+};
 use crate::catalog::model::Catalog;
-use crate::catalog::{CONDEMNED_FACTOR, CatalogAnswer, CatalogRequest};
 use crate::cluster::config::{ApiConfig, UpkeepConfig};
 use crate::http::refusal::Refusal;
 use crate::object::BlobId;
@@ -249,7 +252,7 @@ fn who_has_claimed_a_repair_and_died_is_replaced_when_the_claim_is_over() {
     let mut cluster = rarely_audited(3);
     let blob = cluster.put("a", &[1, 2]);
     let (by, lasting) = (Incarnation::new(9), Duration::from_secs(30));
-    cluster.catalog.answer(cluster.wall(), &CatalogRequest::ClaimRepair { blob, by, lasting });
+    cluster.catalog.execute(cluster.wall(), &Request::Blob(BlobRequest::ClaimRepair { blob, by, lasting }));
     cluster.pass(Duration::from_secs(29));
     assert_eq!(cluster.holders(blob).len(), 2);
     cluster.pass(MINUTE);
@@ -295,8 +298,8 @@ fn what_no_version_has_is_removed_after_the_garbage_age_and_forgotten() {
     cluster.pass(Duration::from_secs(30) * CONDEMNED_FACTOR + MINUTE);
     let all: Vec<_> = cluster.disks.values().flat_map(|disk| disk.keys().copied()).collect();
     assert_eq!(all, [kept; 3]);
-    let forget = CatalogRequest::ForgetGarbage { garbage_age: Duration::ZERO, limit: 9 };
-    assert_eq!(cluster.catalog.answer(cluster.wall(), &forget), CatalogAnswer::Forgotten(0));
+    let forget = Request::Garbage(GarbageRequest::Forget { garbage_age: Duration::ZERO, limit: 9 });
+    assert_eq!(cluster.catalog.execute(cluster.wall(), &forget), Answer::Garbage(GarbageAnswer::Forgotten(0)));
 }
 
 /// Found by the simulator: the first server was swept again and again, and the others never.
@@ -340,7 +343,7 @@ fn an_empty_catalog_in_the_place_of_a_lost_one_is_noticed_but_a_rebuilt_one_is_n
         let mut catalog = Catalog::new();
         if was_rebuilt {
             let servers = [1, 2, 3].map(address).into();
-            catalog.answer(cluster.wall(), &CatalogRequest::NoteReading { servers });
+            catalog.execute(cluster.wall(), &Request::Recovery(RecoveryRequest::NoteReading { servers }));
         }
         cluster.restart_with(catalog);
         cluster.pass(MINUTE);
@@ -350,7 +353,9 @@ fn an_empty_catalog_in_the_place_of_a_lost_one_is_noticed_but_a_rebuilt_one_is_n
         );
         if !was_rebuilt {
             // The operator starts afresh.
-            cluster.catalog.answer(cluster.wall(), &CatalogRequest::Register { uploader: Incarnation::new(56) });
+            cluster
+                .catalog
+                .execute(cluster.wall(), &Request::Server(ServerRequest::Register { uploader: Incarnation::new(56) }));
         }
         for _ in 0..100 {
             cluster.pass(MINUTE);
@@ -373,7 +378,7 @@ fn who_has_stored_a_version_belongs_to_the_catalog() {
     cluster.put("a", &[1, 2, 3]);
     let versions = cluster.kept();
     let mut catalog = Catalog::new();
-    catalog.answer(cluster.wall(), &CatalogRequest::Restore { versions });
+    catalog.execute(cluster.wall(), &Request::Recovery(RecoveryRequest::RestoreVersions { versions }));
     cluster.restart_with(catalog);
     cluster.pass(10 * MINUTE);
     assert_eq!((foreign_copies(&cluster), cluster.kept().len()), (alloc::vec![0, 0], 1));

@@ -5,8 +5,11 @@ use core::time::Duration;
 use super::cluster::{Cluster, upkeep};
 use crate::api_server::tests::bench::address;
 use crate::base::checksum::Checksum;
+use crate::catalog::interface::{
+    Answer, BucketRequest, Commit, RecoveryAnswer, RecoveryRequest, Request, VersionAnswer, VersionRequest,
+};
 use crate::catalog::stale::HeldVersion;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Commit, State, Stored, Versioning};
+use crate::catalog::{State, Stored, Versioning};
 use crate::cluster::config::UpkeepConfig;
 use crate::http::conditions::Conditions;
 use crate::object::{BlobId, Metadata, ObjectPath, Version};
@@ -17,7 +20,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 fn cluster() -> Cluster {
     let config = UpkeepConfig { set_aside_for: HOUR, repair_after: 24 * HOUR, ..upkeep() };
     let mut cluster = Cluster::of(2, 3, 2, &config);
-    ask(&mut cluster, &CatalogRequest::CreateBucket { bucket: path("photos").bucket });
+    ask(&mut cluster, &Request::Bucket(BucketRequest::Create { bucket: path("photos").bucket }));
     cluster
 }
 
@@ -25,14 +28,25 @@ fn path(bucket: &str) -> ObjectPath {
     ObjectPath { bucket: bucket.parse().unwrap(), key: "a".parse().unwrap() }
 }
 
-fn ask(cluster: &mut Cluster, what: &CatalogRequest) -> CatalogAnswer {
-    cluster.catalog.answer(cluster.wall(), what)
+fn ask(cluster: &mut Cluster, what: &Request) -> Answer {
+    cluster.catalog.execute(cluster.wall(), what)
 }
 
 fn write(cluster: &mut Cluster, bucket: &str, state: State, on: [u8; 2]) -> (BlobId, Version) {
     let (blob, holders) = (cluster.upload(&on), on.map(address).into());
-    let commit = Commit { path: path(bucket), blob, state, holders, conditions: Conditions::default() };
-    let CatalogAnswer::Written(written) = ask(cluster, &CatalogRequest::Commit(commit)) else { panic!("{bucket}") };
+    let commit = Commit {
+        path: path(bucket),
+        blob,
+        state,
+        holders,
+        conditions: Conditions::default(),
+        options: Default::default(),
+    };
+    let Answer::Version(VersionAnswer::Written(written)) =
+        ask(cluster, &Request::Version(VersionRequest::Commit(commit)))
+    else {
+        panic!("{bucket}")
+    };
     (blob, written.version)
 }
 
@@ -55,8 +69,11 @@ fn nothing_is_left_of_a_deleted_object_but_its_numbers_are_not_used_again() {
     cluster.pass(HOUR / 6);
     assert!(cluster.kept().is_empty() && cluster.disks.values().all(|disk| disk.is_empty()));
     let versions = alloc::vec![HeldVersion { path: path("photos"), version, blob }];
-    let compared = ask(&mut cluster, &CatalogRequest::CompareVersions { versions });
-    assert!(matches!(compared, CatalogAnswer::Compared(status) if !status.is_stale), "a forgotten copy is no alarm");
+    let compared = ask(&mut cluster, &Request::Recovery(RecoveryRequest::CompareVersions { versions }));
+    assert!(
+        matches!(compared, Answer::Recovery(RecoveryAnswer::Compared(status)) if !status.is_stale),
+        "a forgotten copy is no alarm"
+    );
     assert!(put(&mut cluster, "photos").1 > version);
 }
 
@@ -75,11 +92,14 @@ fn a_tombstone_stays_while_a_data_server_has_the_deleted_object() {
 
 #[test]
 fn tombstones_stay_if_clients_see_them_or_the_catalog_may_lack_objects() {
-    let versioning = CatalogRequest::SetVersioning { bucket: path("photos").bucket, versioning: Versioning::Suspended };
+    let versioning = Request::Bucket(BucketRequest::SetVersioning {
+        bucket: path("photos").bucket,
+        versioning: Versioning::Suspended,
+    });
     for (bucket, before) in [
-        ("objects", CatalogRequest::Buckets),
+        ("objects", Request::Bucket(BucketRequest::List)),
         ("photos", versioning),
-        ("photos", CatalogRequest::HoldPieces { hold: true }),
+        ("photos", Request::Recovery(RecoveryRequest::HoldParts { hold: true })),
     ] {
         let mut cluster = cluster();
         ask(&mut cluster, &before);

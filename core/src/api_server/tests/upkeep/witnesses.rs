@@ -4,9 +4,8 @@ use core::time::Duration;
 
 use super::cluster::{Cluster, upkeep};
 use crate::api_server::messages::versions::VersionOperation;
-use crate::catalog::changes::ChangeRequest;
+use crate::catalog::interface::{Answer, ChangeLogRequest, Request};
 use crate::catalog::model::Catalog;
-use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::cluster::config::UpkeepConfig;
 use crate::http::refusal::Refusal;
 
@@ -51,10 +50,10 @@ fn a_removed_version_keeps_its_labels_until_the_log_tells_of_it_or_is_overdue() 
         assert_eq!((cluster.kept().len(), cluster.holders(blob).len()), (0, 3));
         if is_logged {
             let now = cluster.wall();
-            let mut ask = |request| cluster.catalog.answer(now, &CatalogRequest::Changes(request));
-            let marks = ask(ChangeRequest::List { only_marked: true, after: None, limit: 99 });
-            let CatalogAnswer::Changes(page) = marks else { panic!("{marks:?}") };
-            ask(ChangeRequest::Logged(page.changes));
+            let mut ask = |request| cluster.catalog.execute(now, &Request::ChangeLog(request));
+            let marks = ask(ChangeLogRequest::List { only_marked: true, after: None, limit: 99 });
+            let Answer::ChangeLog(page) = marks else { panic!("{marks:?}") };
+            ask(ChangeLogRequest::Logged(page.changes));
             cluster.pass(Duration::from_millis(200));
         } else {
             cluster.pass(55 * MINUTE);

@@ -4,8 +4,8 @@ use core::time::Duration;
 
 use super::cluster::{Cluster, upkeep};
 use crate::base::id::{Incarnation, RequestId};
-use crate::catalog::CatalogAnswer;
-use crate::catalog::upkeep::{LeaseAnswer, LeaseRequest, UpkeepAnswer};
+use crate::catalog::interface::{Answer, Request, TaskAnswer, TaskRequest};
+use crate::catalog::upkeep::LeaseAnswer;
 use crate::cluster::config::UpkeepConfig;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -24,15 +24,14 @@ fn copies_made(cluster: &Cluster) -> u64 {
 }
 
 fn rival_must_wait(cluster: &mut Cluster, lasting: Duration) -> bool {
-    let take = LeaseRequest::Take {
+    let take = Request::Task(TaskRequest::TakeLease {
         task: "repair".into(),
         by: Incarnation::new(7),
         lasting,
         view: 0,
         max_age: Duration::ZERO,
-    };
-    cluster.catalog.answer(cluster.wall(), &take.into())
-        == CatalogAnswer::Upkeep(UpkeepAnswer::Lease(LeaseAnswer::Wait))
+    });
+    cluster.catalog.execute(cluster.wall(), &take.into()) == Answer::Task(TaskAnswer::Lease(LeaseAnswer::Wait))
 }
 
 #[test]

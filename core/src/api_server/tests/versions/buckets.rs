@@ -3,7 +3,8 @@
 use super::cluster::{Cluster, Fault, SIZE};
 use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
 use crate::base::time::WallTime;
-use crate::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME};
+use crate::catalog::KEYS_CLEARED_AT_A_TIME;
+use crate::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request, VersionRequest};
 use crate::http::conditions::Conditions;
 use crate::http::refusal::Refusal;
 use crate::object::{Bucket, Metadata, ObjectPath, Retention, Version};
@@ -13,7 +14,7 @@ fn set(cluster: &mut Cluster, bucket: &str, retention: Retention) {
 }
 
 fn told(cluster: &mut Cluster) -> VersionResponse {
-    cluster.request(VersionOperation::AskCatalog(CatalogRequest::Buckets));
+    cluster.request(VersionOperation::ask_catalog(Request::Bucket(BucketRequest::List)));
     cluster.last_version_response().clone()
 }
 
@@ -21,9 +22,9 @@ fn told(cluster: &mut Cluster) -> VersionResponse {
 fn what_the_objects_keep_is_set_and_told() {
     let mut cluster = Cluster::of(3);
     set(&mut cluster, "objects", Retention::Old(1));
-    assert_eq!(cluster.last_version_response(), &VersionResponse::Catalog(CatalogAnswer::Done));
+    assert_eq!(cluster.last_version_response(), &VersionResponse::Catalog(Answer::Done.into()));
     let buckets = alloc::vec![(Bucket::objects(), Retention::Old(1))];
-    assert_eq!(told(&mut cluster), VersionResponse::Catalog(CatalogAnswer::Buckets(buckets)));
+    assert_eq!(told(&mut cluster), VersionResponse::Catalog(Answer::Bucket(BucketAnswer::Listed(buckets)).into()));
     for _ in 0..3 {
         cluster.put("a", &[]);
     }
@@ -32,10 +33,10 @@ fn what_the_objects_keep_is_set_and_told() {
     assert_eq!((cluster.stored.len(), cluster.last_refusal()), (6, &Refusal::NoSuchVersion));
 }
 
-fn ask(cluster: &mut Cluster, what: CatalogRequest) -> CatalogAnswer {
-    cluster.request(VersionOperation::AskCatalog(what));
+fn ask(cluster: &mut Cluster, what: Request) -> Answer {
+    cluster.request(VersionOperation::ask_catalog(what));
     match cluster.last_version_response() {
-        VersionResponse::Catalog(answer) => answer.clone(),
+        VersionResponse::Catalog(answer) => answer.clone().into(),
         other => panic!("{other:?}"),
     }
 }
@@ -62,7 +63,7 @@ fn no_bucket_is_made_by_setting_what_it_keeps() {
     set(&mut cluster, "photos", Retention::Unlimited);
     assert_eq!(cluster.last_refusal(), &Refusal::NoSuchBucket);
     let buckets = alloc::vec![(Bucket::objects(), Retention::Old(0))];
-    assert_eq!(told(&mut cluster), VersionResponse::Catalog(CatalogAnswer::Buckets(buckets)));
+    assert_eq!(told(&mut cluster), VersionResponse::Catalog(Answer::Bucket(BucketAnswer::Listed(buckets)).into()));
 }
 
 #[test]
@@ -72,26 +73,26 @@ fn a_bucket_is_created_used_and_deleted() {
     assert_eq!((cluster.last_refusal(), cluster.stored.len()), (&Refusal::NoSuchBucket, 0));
     delete(&mut cluster, "a");
     assert_eq!(cluster.last_refusal(), &Refusal::NoSuchBucket);
-    let create = CatalogRequest::CreateBucket { bucket: photos() };
-    assert_eq!(ask(&mut cluster, create.clone()), CatalogAnswer::BucketCreated);
-    assert_eq!(ask(&mut cluster, create), CatalogAnswer::BucketExists);
+    let create = Request::Bucket(BucketRequest::Create { bucket: photos() });
+    assert_eq!(ask(&mut cluster, create.clone()), Answer::Bucket(BucketAnswer::Created));
+    assert_eq!(ask(&mut cluster, create), Answer::Bucket(BucketAnswer::Exists));
     put(&mut cluster, "a");
     assert!(matches!(cluster.last_version_response(), VersionResponse::Written { .. }));
     set(&mut cluster, "photos", Retention::Old(1));
-    assert_eq!(cluster.last_version_response(), &VersionResponse::Catalog(CatalogAnswer::Done));
+    assert_eq!(cluster.last_version_response(), &VersionResponse::Catalog(Answer::Done.into()));
     set(&mut cluster, "photos", Retention::Old(0));
-    let remove = CatalogRequest::DeleteBucket { bucket: photos() };
-    assert_eq!(ask(&mut cluster, remove.clone()), CatalogAnswer::BucketNotEmpty);
+    let remove = Request::Bucket(BucketRequest::Delete { bucket: photos() });
+    assert_eq!(ask(&mut cluster, remove.clone()), Answer::Bucket(BucketAnswer::NotEmpty));
     delete(&mut cluster, "a");
-    assert_eq!(ask(&mut cluster, remove.clone()), CatalogAnswer::BucketDeleted);
-    assert_eq!(ask(&mut cluster, remove), CatalogAnswer::NoSuchBucket);
+    assert_eq!(ask(&mut cluster, remove.clone()), Answer::Bucket(BucketAnswer::Deleted));
+    assert_eq!(ask(&mut cluster, remove), Answer::NoSuchBucket);
 }
 
 #[test]
 fn each_object_says_when_its_bucket_was_created() {
     let mut cluster = Cluster::of(3);
     cluster.clock = WallTime::from_millis(5000);
-    ask(&mut cluster, CatalogRequest::CreateBucket { bucket: photos() });
+    ask(&mut cluster, Request::Bucket(BucketRequest::Create { bucket: photos() }));
     put(&mut cluster, "a");
     let created = cluster.description.as_ref().and_then(|said| said.properties().bucket_created());
     assert_eq!(created, Some(WallTime::from_millis(5000)));
@@ -103,9 +104,9 @@ fn each_object_says_when_its_bucket_was_created() {
 fn the_bucket_of_a_prepared_object_is_not_looked_up_but_checked_at_the_commit() {
     let mut cluster = Cluster::of(3);
     cluster.clock = WallTime::from_millis(5000);
-    ask(&mut cluster, CatalogRequest::CreateBucket { bucket: photos() });
-    let CatalogAnswer::BucketSettings(Some(settings)) =
-        ask(&mut cluster, CatalogRequest::BucketSettings { bucket: photos() })
+    ask(&mut cluster, Request::Bucket(BucketRequest::Create { bucket: photos() }));
+    let Answer::Bucket(BucketAnswer::Settings(Some(settings))) =
+        ask(&mut cluster, Request::Bucket(BucketRequest::Settings { bucket: photos() }))
     else {
         panic!("the bucket exists")
     };
@@ -115,13 +116,16 @@ fn the_bucket_of_a_prepared_object_is_not_looked_up_but_checked_at_the_commit() 
     new.prepare_for(&settings.record);
     cluster.asked.clear();
     cluster.request(VersionOperation::Put(new.clone()));
-    assert!(matches!(cluster.asked[..], [CatalogRequest::Commit(_), ..]), "{:?}", cluster.asked);
+    assert!(matches!(cluster.asked[..], [Request::Version(VersionRequest::Commit(_)), ..]), "{:?}", cluster.asked);
     assert_eq!(cluster.description.as_ref().unwrap().properties(), &"bucket-created=5000".parse().unwrap());
 
     delete(&mut cluster, "a");
-    assert_eq!(ask(&mut cluster, CatalogRequest::DeleteBucket { bucket: photos() }), CatalogAnswer::BucketDeleted);
+    assert_eq!(
+        ask(&mut cluster, Request::Bucket(BucketRequest::Delete { bucket: photos() })),
+        Answer::Bucket(BucketAnswer::Deleted)
+    );
     cluster.clock = WallTime::from_millis(6000);
-    ask(&mut cluster, CatalogRequest::CreateBucket { bucket: photos() });
+    ask(&mut cluster, Request::Bucket(BucketRequest::Create { bucket: photos() }));
     cluster.request(VersionOperation::Put(new));
     assert_eq!(cluster.last_refusal(), &Refusal::NoSuchBucket);
 }
@@ -130,14 +134,20 @@ fn the_bucket_of_a_prepared_object_is_not_looked_up_but_checked_at_the_commit() 
 #[test]
 fn a_bucket_goes_in_steps_where_much_was_deleted() {
     let mut cluster = Cluster::of(1);
-    ask(&mut cluster, CatalogRequest::CreateBucket { bucket: photos() });
+    ask(&mut cluster, Request::Bucket(BucketRequest::Create { bucket: photos() }));
     for number in 0..=KEYS_CLEARED_AT_A_TIME {
         let key = alloc::format!("{number}");
         put(&mut cluster, &key);
         delete(&mut cluster, &key);
     }
-    assert_eq!(ask(&mut cluster, CatalogRequest::DeleteBucket { bucket: photos() }), CatalogAnswer::BucketDeleted);
-    assert_eq!(ask(&mut cluster, CatalogRequest::CreateBucket { bucket: photos() }), CatalogAnswer::BucketCreated);
+    assert_eq!(
+        ask(&mut cluster, Request::Bucket(BucketRequest::Delete { bucket: photos() })),
+        Answer::Bucket(BucketAnswer::Deleted)
+    );
+    assert_eq!(
+        ask(&mut cluster, Request::Bucket(BucketRequest::Create { bucket: photos() })),
+        Answer::Bucket(BucketAnswer::Created)
+    );
     put(&mut cluster, "0");
     let version = Version::new(3).unwrap();
     assert!(matches!(cluster.last_version_response(), VersionResponse::Written { version: of, .. } if *of == version));
@@ -146,7 +156,7 @@ fn a_bucket_goes_in_steps_where_much_was_deleted() {
 #[test]
 fn nothing_is_sent_before_the_bucket_is_known() {
     let mut cluster = Cluster::of(3);
-    ask(&mut cluster, CatalogRequest::CreateBucket { bucket: photos() });
+    ask(&mut cluster, Request::Bucket(BucketRequest::Create { bucket: photos() }));
     cluster.asks.push_back(Fault::Fails);
     put(&mut cluster, "a");
     assert!(matches!(cluster.last_refusal(), Refusal::CatalogUnavailable { .. }));

@@ -19,9 +19,10 @@ use crate::base::id::Incarnation;
 use crate::base::machine::Machine as _;
 use crate::base::name::ObjectName;
 use crate::base::time::WallTime;
+use crate::catalog::interface::{Answer, Request, VersionAnswer, VersionRequest};
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::{CatalogId, remember};
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Found, State};
+use crate::catalog::{CatalogFailure, Found, State};
 use crate::cluster::bus::{BusCommand, BusEvent};
 use crate::cluster::config::{ApiConfig, UpkeepConfig};
 use crate::cluster::inventory::{InventoryEntry, InventoryPage};
@@ -71,7 +72,7 @@ pub(super) struct Cluster {
     pub(super) relays: VecDeque<Fault>,
     pub(super) asks: VecDeque<Fault>,
     /// The requests to the catalog, in this order.
-    pub(super) asked: Vec<CatalogRequest>,
+    pub(super) asked: Vec<Request>,
     /// Properties that are learned while the next body passes.
     pub(super) learned: Option<Properties>,
     /// The description sent with the last upload.
@@ -229,8 +230,11 @@ impl Cluster {
     }
 
     pub(super) fn read(&mut self, key: &str) -> Option<Found> {
-        match self.catalog.answer(self.clock, &CatalogRequest::Read { path: path(key), version: None }) {
-            CatalogAnswer::Found(found) => found,
+        match self
+            .catalog
+            .execute(self.clock, &Request::Version(VersionRequest::Read { path: path(key), version: None }))
+        {
+            Answer::Version(VersionAnswer::Found(found)) => found,
             other => panic!("{other:?}"),
         }
     }
@@ -294,7 +298,7 @@ impl Cluster {
                 alloc::vec![VersionInput::Reconnected { ask, what, generation: self.generation }.into()]
             }
             ApiEffect::Version(VersionEffect::AskCatalog { ask, what }) => {
-                alloc::vec![VersionInput::Catalogued { ask, outcome: self.ask(&what) }.into()]
+                alloc::vec![VersionInput::Catalogued { ask, outcome: self.ask(&what.into()).map(Into::into) }.into()]
             }
             ApiEffect::Version(VersionEffect::Fetch { fetch, server, blob, first, length_bytes, checksum, .. }) => {
                 let fault = self.fetches.pop_front().unwrap_or(Fault::None);
@@ -411,8 +415,8 @@ impl Cluster {
         Some(input)
     }
 
-    fn ask(&mut self, what: &CatalogRequest) -> Result<CatalogAnswer, CatalogFailure> {
-        if matches!(what, CatalogRequest::Commit(_))
+    fn ask(&mut self, what: &Request) -> Result<Answer, CatalogFailure> {
+        if matches!(what, Request::Version(VersionRequest::Commit(_)))
             && let Some(left) = self.overwritten_before_commits.checked_sub(1)
         {
             self.overwritten_before_commits = left;
@@ -422,14 +426,14 @@ impl Cluster {
         let reason = "it was restarted".to_string();
         match self.asks.pop_front().unwrap_or(Fault::None) {
             Fault::AnswerLost => {
-                self.catalog.answer(self.clock, what);
+                self.catalog.execute(self.clock, what);
                 Err(CatalogFailure::Unknown { reason })
             }
             Fault::RequestLost => Err(CatalogFailure::Unknown { reason }),
             Fault::Fails | Fault::FailsForGood | Fault::BreaksOffAfter(_) => {
                 Err(CatalogFailure::Unavailable { reason })
             }
-            Fault::None | Fault::Mangles | Fault::Late => Ok(self.catalog.answer(self.clock, what)),
+            Fault::None | Fault::Mangles | Fault::Late => Ok(self.catalog.execute(self.clock, what)),
         }
     }
 

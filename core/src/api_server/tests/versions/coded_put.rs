@@ -14,7 +14,7 @@ use crate::api_server::messages::versions::{NewVersion, VersionEffect, VersionIn
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse};
 use crate::base::checksum::Checksum;
 use crate::base::id::OperationId;
-use crate::catalog::CatalogRequest;
+use crate::catalog::interface::{BucketRequest, Request};
 use crate::http::conditions::Conditions;
 use crate::http::transfer::{BodyFault, RemoveOutcome, TransferFailure, UploadOutcome};
 use crate::object::{BlobId, Bucket, MAX_PROPERTIES_BYTES, Metadata, OWN_PROPERTIES_BYTES, Properties};
@@ -38,7 +38,7 @@ impl Writer {
     fn new(servers: u8, code: &str) -> Self {
         let mut cluster = Cluster::of(0);
         let (bucket, name, value) = (Bucket::objects(), Settings::OF_CLUSTER.parse().unwrap(), code.parse().ok());
-        cluster.catalog.answer(cluster.clock, &CatalogRequest::SetBucketSetting { bucket, name, value });
+        cluster.catalog.execute(cluster.clock, &Request::Bucket(BucketRequest::SetSetting { bucket, name, value }));
         cluster.restart(servers);
         Self { cluster, running: Vec::new(), stored: BTreeSet::new(), read: None, is_written: None }
     }
@@ -80,7 +80,7 @@ impl Writer {
             ApiEffect::Version(VersionEffect::ReadAhead { read, .. }) => self.read = Some(read),
             // The upkeep gets no answers, so it mends nothing.
             ApiEffect::Version(VersionEffect::AskCatalog { ask, what })
-                if !matches!(what, CatalogRequest::Upkeep(_)) =>
+                if !matches!(what, crate::catalog::CatalogRequest::Upkeep(_)) =>
             {
                 let outcome = Ok(self.cluster.catalog.answer(self.cluster.clock, &what));
                 self.feed(VersionInput::Catalogued { ask, outcome }.into());

@@ -3,8 +3,8 @@
 use super::cluster::{Cluster, Fault, path};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::base::time::WallTime;
-use crate::catalog::changes::ChangeRequest;
-use crate::catalog::{CatalogAnswer, CatalogRequest, State};
+use crate::catalog::State;
+use crate::catalog::interface::{Answer, BucketRequest, ChangeLogRequest, GarbageAnswer, GarbageRequest, Request};
 use crate::http::conditions::Conditions;
 use crate::http::refusal::Refusal;
 use crate::object::{Bucket, Retention, Version};
@@ -156,7 +156,7 @@ fn on_full_disks_nothing_is_left_of_what_is_deleted() {
 fn a_tombstone_stays_on_full_disks_as_long_as_it_hides_something() {
     let mut cluster = Cluster::of(3);
     let (bucket, retention) = (Bucket::objects(), Retention::Old(1));
-    cluster.catalog.answer(cluster.clock, &CatalogRequest::SetBucket { bucket, retention });
+    cluster.catalog.execute(cluster.clock, &Request::Bucket(BucketRequest::CreateOrUpdate { bucket, retention }));
     cluster.put("a", &[]);
     fill(&mut cluster, 1..=3);
     delete(&mut cluster, &[]);
@@ -185,11 +185,11 @@ fn a_tombstone_stays_if_the_catalog_fails_meanwhile_and_the_object_is_deleted() 
 }
 
 fn log_changes(cluster: &mut Cluster) {
-    let mut ask = |request| cluster.catalog.answer(cluster.clock, &CatalogRequest::Changes(request));
-    let CatalogAnswer::Changes(page) = ask(ChangeRequest::List { only_marked: true, after: None, limit: 99 }) else {
+    let mut ask = |request| cluster.catalog.execute(cluster.clock, &Request::ChangeLog(request));
+    let Answer::ChangeLog(page) = ask(ChangeLogRequest::List { only_marked: true, after: None, limit: 99 }) else {
         panic!()
     };
-    ask(ChangeRequest::Logged(page.changes));
+    ask(ChangeLogRequest::Logged(page.changes));
 }
 
 #[test]
@@ -206,8 +206,9 @@ fn of_many_removed_versions_only_the_copies_on_a_failing_server_are_left_to_the_
     log_changes(&mut cluster);
     cluster.pass(core::time::Duration::from_secs(3));
     assert!(cluster.stored.keys().map(|(server, _)| server).eq([&failing; 4]), "{:?}", cluster.stored);
-    let left = cluster.catalog.answer(cluster.clock, &CatalogRequest::Garbage { after: None, limit: 10 });
-    let CatalogAnswer::Garbage(left) = left else { panic!("{left:?}") };
+    let left =
+        cluster.catalog.execute(cluster.clock, &Request::Garbage(GarbageRequest::List { after: None, limit: 10 }));
+    let Answer::Garbage(GarbageAnswer::Listed(left)) = left else { panic!("{left:?}") };
     assert!(left.iter().flat_map(|garbage| &garbage.holders).eq([&failing; 4]), "{left:?}");
 }
 

@@ -3,8 +3,8 @@
 use super::cluster::{Cluster, SIZE, path};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{NewVersion, ObjectInExtents, VersionOperation, VersionResponse};
-use crate::catalog::CatalogRequest;
 use crate::catalog::extents::{Extents, upload_path};
+use crate::catalog::interface::{BucketRequest, Request};
 use crate::cluster::locate::Collect;
 use crate::http::conditions::Conditions;
 use crate::http::range::ByteRange;
@@ -27,7 +27,8 @@ fn put(cluster: &mut Cluster, path: ObjectPath, metadata: Metadata) {
 /// The object `a` was uploaded in parts. All blobs of the cluster have the same length, and so has its manifest.
 fn stored() -> Cluster {
     let mut cluster = Cluster::of(3);
-    cluster.request(VersionOperation::AskCatalog(CatalogRequest::CreateBucket { bucket: Bucket::uploads() }));
+    cluster
+        .request(VersionOperation::ask_catalog(Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() })));
     let upload = UploadId::read(&"07".repeat(24)).unwrap();
     put(&mut cluster, upload_path(&upload).unwrap(), Metadata::default());
     let extents = Extents::new(TOTAL_BYTES, SIZE, alloc::vec![upload.clone()]).unwrap();

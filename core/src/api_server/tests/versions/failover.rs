@@ -8,11 +8,12 @@ use super::cluster::{Cluster, Fault, path};
 use crate::api_server::messages::versions::{VersionEffect, VersionOperation, VersionResponse};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse};
 use crate::base::id::Incarnation;
+use crate::catalog::interface::{BucketRequest, ListRequest, RecoveryRequest, Request, ServerRequest, VersionRequest};
 use crate::catalog::listing::ListQuery;
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::CatalogId;
 use crate::catalog::version_listing::WhichVersion;
-use crate::catalog::{CatalogRequest, Versioning, lock};
+use crate::catalog::{Versioning, lock};
 use crate::cluster::locate::Collect;
 use crate::http::refusal::Refusal;
 use crate::object::{Bucket, Version};
@@ -34,12 +35,12 @@ fn questions() -> Vec<VersionOperation> {
     let (bucket, prefix) = (Bucket::objects(), "".into());
     let list = ListQuery { bucket, prefix, delimiter: None, after: None, limit: 9 };
     let asks = [
-        CatalogRequest::List(list.clone()),
-        CatalogRequest::ListTagged(list),
-        CatalogRequest::Read { path: path("new"), version: None },
-        CatalogRequest::Versions { path: path("new"), before: None, limit: 9 },
-        CatalogRequest::FindVersion { path: path("new"), which: WhichVersion::Latest },
-        CatalogRequest::BucketSettings { bucket: "photos".parse().unwrap() },
+        Request::List(ListRequest::Objects(list.clone())),
+        Request::List(ListRequest::TaggedObjects(list)),
+        Request::Version(VersionRequest::Read { path: path("new"), version: None }),
+        Request::List(ListRequest::VersionsOfKey { path: path("new"), before: None, limit: 9 }),
+        Request::Version(VersionRequest::Find { path: path("new"), which: WhichVersion::Latest }),
+        Request::Bucket(BucketRequest::Settings { bucket: "photos".parse().unwrap() }),
     ];
     let others = [
         VersionOperation::Get { path: path("new"), version: None, selection: Default::default() },
@@ -47,7 +48,7 @@ fn questions() -> Vec<VersionOperation> {
         VersionOperation::Delete { path: path("new"), conditions: Default::default() },
         VersionOperation::Remove { path: path("new"), version: Version::FIRST },
     ];
-    asks.into_iter().map(VersionOperation::AskCatalog).chain(others).collect()
+    asks.into_iter().map(VersionOperation::ask_catalog).chain(others).collect()
 }
 
 fn is_written(cluster: &Cluster) -> bool {
@@ -70,13 +71,18 @@ fn the_first_request_after_a_failover_is_not_told_that_an_own_commit_does_not_ex
 fn a_stale_catalog_takes_no_change_that_needs_the_log() {
     let (bucket, value) = (Bucket::objects, "<ObjectLockConfiguration/>".parse().ok());
     for change in [
-        CatalogRequest::ChangeProperty { path: path("old"), version: Version::FIRST, name: ACL, value: None },
-        CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled },
-        CatalogRequest::SetBucketSetting { bucket: bucket(), name: lock::SETTING.parse().unwrap(), value },
+        Request::Version(VersionRequest::ChangeProperty {
+            path: path("old"),
+            version: Version::FIRST,
+            name: ACL,
+            value: None,
+        }),
+        Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }),
+        Request::Bucket(BucketRequest::SetSetting { bucket: bucket(), name: lock::SETTING.parse().unwrap(), value }),
     ] {
         let (mut cluster, standby) = with_lagging_standby();
         cluster.fails_over_to(standby);
-        cluster.request(VersionOperation::AskCatalog(change.clone()));
+        cluster.request(VersionOperation::ask_catalog(change.clone()));
         assert_eq!(cluster.last_refusal(), &Refusal::StaleCatalog, "{change:?}");
     }
 }
@@ -207,10 +213,11 @@ fn a_client_that_leaves_while_it_waits_leaves_nothing_behind() {
 fn an_empty_catalog_beside_objects_serves_nothing_until_it_is_started_afresh() {
     let (mut cluster, _) = with_lagging_standby();
     cluster.catalog = Catalog::new();
-    cluster.catalog.answer(cluster.clock, &CatalogRequest::Renew { id: CatalogId::new(7) });
+    cluster.catalog.execute(cluster.clock, &Request::Recovery(RecoveryRequest::Renew { id: CatalogId::new(7) }));
     cluster.restart(3);
     let copies = cluster.stored.len();
-    for question in questions().into_iter().chain([VersionOperation::AskCatalog(CatalogRequest::Buckets)]) {
+    for question in questions().into_iter().chain([VersionOperation::ask_catalog(Request::Bucket(BucketRequest::List))])
+    {
         cluster.request(question.clone());
         assert_eq!(cluster.last_refusal(), &Refusal::LostCatalog, "{question:?}");
     }
@@ -218,7 +225,9 @@ fn an_empty_catalog_beside_objects_serves_nothing_until_it_is_started_afresh() {
     cluster.put("a", &[]);
     assert_eq!(cluster.last_refusal(), &Refusal::LostCatalog);
     assert_eq!(cluster.bench.server.unready_reason(cluster.bench.now), Some(Refusal::LostCatalog));
-    cluster.catalog.answer(cluster.clock, &CatalogRequest::Register { uploader: Incarnation::new(77) });
+    cluster
+        .catalog
+        .execute(cluster.clock, &Request::Server(ServerRequest::Register { uploader: Incarnation::new(77) }));
     cluster.pass(SECOND);
     cluster.put("a", &[]);
     assert!(is_written(&cluster) && !cluster.bench.server.is_catalog_lost());
@@ -235,7 +244,9 @@ fn a_data_server_that_joins_later_shows_that_the_catalog_is_lost_unless_that_is_
         cluster.pass(SECOND);
         assert_eq!(cluster.bench.server.unready_reason(cluster.bench.now), None);
         if is_in_use {
-            cluster.catalog.answer(cluster.clock, &CatalogRequest::Register { uploader: Incarnation::new(77) });
+            cluster
+                .catalog
+                .execute(cluster.clock, &Request::Server(ServerRequest::Register { uploader: Incarnation::new(77) }));
         }
         let effects = cluster.bench.hear(&of_ours(3));
         cluster.carry_out(effects);

@@ -7,9 +7,9 @@ use super::super::bench::{address, of_ours};
 use super::cluster::{Cluster, Fault};
 use crate::api_server::messages::{ApiEffect, ApiInput};
 use crate::base::id::Incarnation;
-use crate::catalog::CatalogRequest;
+use crate::catalog::interface::{RecoveryRequest, Request, ServerRequest};
 use crate::catalog::stale::CatalogId;
-use crate::catalog::upkeep::{LeaseRequest, Owners};
+use crate::catalog::upkeep::Owners;
 use crate::cluster::bus::{BusCommand, BusEvent};
 use crate::cluster::wire::{DiskOwner, OwnerId};
 use crate::http::refusal::Refusal;
@@ -56,7 +56,7 @@ fn a_new_disk_joins_only_if_it_takes_our_claim() {
 #[test]
 fn disks_stay_ours_when_the_catalog_gets_another_id() {
     let (mut cluster, own) = in_use();
-    cluster.catalog.answer(cluster.clock, &CatalogRequest::Renew { id: CatalogId::new(5) });
+    cluster.catalog.execute(cluster.clock, &Request::Recovery(RecoveryRequest::Renew { id: CatalogId::new(5) }));
     cluster.restart(0);
     hear(&mut cluster, 5, OTHER);
     hear(&mut cluster, 4, own);
@@ -65,12 +65,12 @@ fn disks_stay_ours_when_the_catalog_gets_another_id() {
 
 #[test]
 fn all_disks_of_an_owner_count_after_a_recovery_or_the_operators_word() {
-    let read = CatalogRequest::NoteReading { servers: [address(4)].into() };
-    for request in [read, LeaseRequest::AddOwners(Owners::ALL).into()] {
+    let read = Request::Recovery(RecoveryRequest::NoteReading { servers: [address(4)].into() });
+    for request in [read, Request::Server(ServerRequest::AddOwners(Owners::ALL))] {
         let (mut cluster, _) = in_use();
         hear(&mut cluster, 5, OTHER);
         assert_eq!(members(&cluster), [1, 2, 3]);
-        cluster.catalog.answer(cluster.clock, &request);
+        cluster.catalog.execute(cluster.clock, &request);
         hear(&mut cluster, 4, OTHER);
         cluster.unanswering.extend((1..=5).map(address));
         cluster.pass(Duration::from_secs(1));

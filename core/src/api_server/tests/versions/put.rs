@@ -9,7 +9,8 @@ use crate::api_server::messages::ApiInput;
 use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
-use crate::catalog::{CatalogAnswer, CatalogRequest, State};
+use crate::catalog::State;
+use crate::catalog::interface::{Answer, Request, ServerAnswer, ServerRequest, VersionRequest};
 use crate::cluster::bus::BusEvent;
 use crate::cluster::config::{ApiConfig, UpkeepConfig};
 use crate::http::conditions::Conditions;
@@ -144,7 +145,7 @@ fn a_small_put_writes_to_the_catalog_once() {
         cluster.uploads.extend([Fault::None, Fault::None, third]);
         cluster.put("a", &[]);
         cluster.late_ones_end();
-        assert!(matches!(cluster.asked[..], [CatalogRequest::Commit(_)]), "{:?}", cluster.asked);
+        assert!(matches!(cluster.asked[..], [Request::Version(VersionRequest::Commit(_))]), "{:?}", cluster.asked);
         assert_eq!(cluster.read("a").unwrap().holders.len(), 3);
     }
 }
@@ -412,9 +413,9 @@ fn nothing_is_uploaded_before_the_catalog_knows_whose_it_is() {
     cluster.put("a", &[]);
     assert_eq!(written(&cluster), 1);
     let uploader = cluster.bench.server.incarnation();
-    let register = CatalogRequest::Register { uploader: Incarnation::new(9) };
-    let known = cluster.catalog.answer(WallTime::EPOCH, &register);
-    assert!(matches!(known, CatalogAnswer::Uploaders(known) if known.contains(&uploader)));
+    let register = Request::Server(ServerRequest::Register { uploader: Incarnation::new(9) });
+    let known = cluster.catalog.execute(WallTime::EPOCH, &register);
+    assert!(matches!(known, Answer::Server(ServerAnswer::Uploaders(known)) if known.contains(&uploader)));
 }
 
 /// The data servers may know that the catalog was reset to an older state, so they are asked first. Writes wait for

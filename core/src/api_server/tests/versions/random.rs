@@ -9,7 +9,8 @@ use super::cluster::{Cluster, Fault, SIZE};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::VersionResponse;
 use crate::base::checksum::Checksum;
-use crate::catalog::{CatalogRequest, State};
+use crate::catalog::State;
+use crate::catalog::interface::{BlobRequest, Request};
 
 fn trouble_with_uploads() -> impl Strategy<Value = Fault> {
     prop_oneof![
@@ -92,7 +93,7 @@ proptest! {
             let holders = cluster.holders("a");
             let is_struck_off = |server: &_| {
                 cluster.asked.iter().any(|asked| {
-                    matches!(asked, CatalogRequest::NoteHolders { blob, gone, .. }
+                    matches!(asked, Request::Blob(BlobRequest::NoteHolders { blob, gone, .. })
                         if *blob == found.record.blob && gone.contains(server))
                 })
             };

@@ -7,12 +7,14 @@ use super::cluster::{Cluster, Fault, path};
 use crate::api_server::messages::ApiInput;
 use crate::api_server::tests::bench::of_ours;
 use crate::base::id::Incarnation;
-use crate::catalog::changes::{ChangeRequest, Subject};
+use crate::catalog::Found;
+use crate::catalog::changes::Subject;
+use crate::catalog::interface::{
+    Answer, ChangeLogRequest, Commit, RecoveryRequest, Request, RunAnswer, ServerAnswer, ServerRequest, VersionRequest,
+};
 use crate::catalog::model::Catalog;
 use crate::catalog::runs::{BlobRange, Lease, RunRequest};
 use crate::catalog::stale::CatalogId;
-use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Commit, Found};
 use crate::http::conditions::Conditions;
 use crate::http::refusal::Refusal;
 use crate::object::BlobId;
@@ -30,15 +32,15 @@ pub(super) fn pass(cluster: &mut Cluster, seconds: u64) {
 
 fn leases(cluster: &mut Cluster) -> Vec<Lease> {
     let read = RunRequest::Renew { by: Incarnation::new(0), ids: None };
-    match cluster.catalog.answer(cluster.clock, &read.into()) {
-        CatalogAnswer::Upkeep(UpkeepAnswer::Runs(leases)) => leases,
+    match cluster.catalog.execute(cluster.clock, &read.into()) {
+        Answer::Run(RunAnswer::Leases(leases)) => leases,
         other => panic!("{other:?}"),
     }
 }
 
 fn is_void(cluster: &mut Cluster, blob: BlobId) -> bool {
-    let list = CatalogRequest::Changes(ChangeRequest::List { only_marked: true, after: None, limit: usize::MAX });
-    let CatalogAnswer::Changes(page) = cluster.catalog.answer(cluster.clock, &list) else { panic!() };
+    let list = Request::ChangeLog(ChangeLogRequest::List { only_marked: true, after: None, limit: usize::MAX });
+    let Answer::ChangeLog(page) = cluster.catalog.execute(cluster.clock, &list) else { panic!() };
     let covers = |ids: BlobRange| (ids.first()..=ids.last()).contains(&blob);
     page.changes.iter().any(|change| matches!(change.subject, Subject::Void(ids) if covers(ids)))
 }
@@ -84,10 +86,16 @@ fn the_interrupted_writes_of_an_earlier_release_become_void() {
     let by = Incarnation::new(77);
     let [first, committed, last] = [0, 1, 2].map(|number| BlobId::numbered(by, (1 << 40) + number));
     let Found { record, holders } = cluster.read("a").unwrap();
-    let commit =
-        Commit { path: path("b"), blob: committed, state: record.state, holders, conditions: Conditions::default() };
-    cluster.catalog.answer(cluster.clock, &CatalogRequest::Commit(commit));
-    cluster.catalog.answer(cluster.clock, &RunRequest::Renew { by, ids: BlobRange::new(first, last) }.into());
+    let commit = Commit {
+        path: path("b"),
+        blob: committed,
+        state: record.state,
+        holders,
+        conditions: Conditions::default(),
+        options: Default::default(),
+    };
+    cluster.catalog.execute(cluster.clock, &Request::Version(VersionRequest::Commit(commit)));
+    cluster.catalog.execute(cluster.clock, &RunRequest::Renew { by, ids: BlobRange::new(first, last) }.into());
     cluster.is_alone = true;
     cluster.restart(3);
     assert_eq!([first, committed, last].map(|blob| is_void(&mut cluster, blob)), [true, false, true]);
@@ -114,7 +122,7 @@ fn a_run_that_was_settled_commits_none_of_those_blobs_and_goes_on_with_others() 
     let [lease] = leases(&mut cluster)[..] else { panic!() };
     let closed = Lease { is_closed: true, ..lease };
     for request in [RunRequest::Close(lease), RunRequest::Fence(lease.ids.last()), RunRequest::Forget(closed)] {
-        cluster.catalog.answer(cluster.clock, &request.into());
+        cluster.catalog.execute(cluster.clock, &request.into());
     }
     cluster.late_ones_end();
     assert_eq!(cluster.last_refusal(), &Refusal::UploadTooOld);
@@ -142,7 +150,7 @@ fn a_lease_covers_a_long_upload_and_is_given_back_when_the_run_is_idle_or_stops(
 
 pub(super) fn empty_catalog(cluster: &Cluster) -> Catalog {
     let mut empty = Catalog::new();
-    empty.answer(cluster.clock, &CatalogRequest::Renew { id: CatalogId::new(7) });
+    empty.execute(cluster.clock, &Request::Recovery(RecoveryRequest::Renew { id: CatalogId::new(7) }));
     empty
 }
 
@@ -155,5 +163,8 @@ fn a_write_that_has_begun_does_not_register_in_a_lost_catalog() {
     cluster.put("a", &[("if-none-match", "*")]);
     pass(&mut cluster, 2);
     assert_eq!(cluster.last_refusal(), &Refusal::LostCatalog);
-    assert_eq!(cluster.catalog.answer(cluster.clock, &CatalogRequest::Uploaders), CatalogAnswer::Uploaders(Vec::new()));
+    assert_eq!(
+        cluster.catalog.execute(cluster.clock, &Request::Server(ServerRequest::Uploaders)),
+        Answer::Server(ServerAnswer::Uploaders(Vec::new()))
+    );
 }

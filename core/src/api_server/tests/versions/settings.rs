@@ -9,9 +9,9 @@ use super::cluster::Cluster;
 use crate::api_server::messages::ApiInput;
 use crate::api_server::messages::versions::VersionOperation;
 use crate::base::id::Incarnation;
+use crate::catalog::interface::{Answer, BucketRequest, Request, TaskAnswer};
 use crate::catalog::redundancy_change::{Change, ChangeRefusal};
-use crate::catalog::upkeep::{LeaseAnswer, UpkeepAnswer, UpkeepRequest};
-use crate::catalog::{CatalogAnswer, CatalogRequest};
+use crate::catalog::upkeep::LeaseAnswer;
 use crate::cluster::bus::BusEvent;
 use crate::redundancy::erasure::Settings;
 use crate::redundancy::placement::hardware::Hardware;
@@ -29,19 +29,19 @@ fn copies_of_put(cluster: &mut Cluster, key: &str) -> usize {
 #[test]
 fn the_first_write_follows_the_setting_and_no_write_asks_for_it() {
     let mut cluster = Cluster::of(0);
-    cluster.catalog.answer(cluster.clock, &change("", "5").request());
+    cluster.catalog.execute(cluster.clock, &change("", "5").storing_request());
     cluster.restart(6);
     cluster.asked.clear();
     assert_eq!(copies_of_put(&mut cluster, "a"), 5);
-    assert!(!cluster.asked.contains(&CatalogRequest::Upkeep(UpkeepRequest::Redundancy)));
+    assert!(!cluster.asked.contains(&Request::Bucket(BucketRequest::Redundancy)));
 }
 
 #[test]
 fn a_change_holds_at_once_on_its_server_and_within_seconds_on_others() {
     let mut cluster = Cluster::kept_up(6);
-    cluster.request(VersionOperation::AskCatalog(change("objects", "2+3").request()));
+    cluster.request(VersionOperation::ask_catalog(change("objects", "2+3").storing_request()));
     assert_eq!(copies_of_put(&mut cluster, "a"), 4);
-    cluster.catalog.answer(cluster.clock, &change("objects", "inherit").request());
+    cluster.catalog.execute(cluster.clock, &change("objects", "inherit").storing_request());
     cluster.pass(Duration::from_secs(5));
     assert_eq!(copies_of_put(&mut cluster, "b"), 3);
 }
@@ -84,9 +84,10 @@ fn a_change_needs_its_disks_and_a_weaker_one_a_confirmation() {
 #[test]
 fn one_change_is_made_at_a_time() {
     let mut cluster = Cluster::of(0);
-    let [[first, release], [second, _]] = [1, 2].map(|by| Change::lease(Incarnation::new(by), Duration::from_secs(9)));
-    let granted = CatalogAnswer::Upkeep(UpkeepAnswer::Lease(LeaseAnswer::Proceed));
-    let answers = [&first, &second, &release, &second].map(|request| cluster.catalog.answer(cluster.clock, request));
+    let [[first, release], [second, _]] =
+        [1, 2].map(|by| Change::lease_requests(Incarnation::new(by), Duration::from_secs(9)));
+    let granted = Answer::Task(TaskAnswer::Lease(LeaseAnswer::Proceed));
+    let answers = [&first, &second, &release, &second].map(|request| cluster.catalog.execute(cluster.clock, request));
     assert_eq!(answers.map(|answer| answer == granted), [true, false, false, true]);
 }
 
@@ -94,7 +95,7 @@ fn one_change_is_made_at_a_time() {
 fn a_full_disk_that_the_code_needs_is_reported() {
     for (servers, expected) in [(6, Some(true)), (7, None)] {
         let mut cluster = Cluster::kept_up(servers);
-        cluster.request(VersionOperation::AskCatalog(change("", "4+2").request()));
+        cluster.request(VersionOperation::ask_catalog(change("", "4+2").storing_request()));
         let mut full = of_ours(1);
         full.details.as_mut().unwrap().accepts_writes = false;
         cluster.bench.feed(ApiInput::Bus(BusEvent::Heartbeat(full.to_message().into())));

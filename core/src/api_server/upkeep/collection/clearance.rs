@@ -23,7 +23,8 @@ use crate::api_server::upkeep::labelling::{LabelOutcome, Labelling};
 use crate::api_server::upkeep::task::CatalogOutcome;
 use crate::api_server::upkeep::unlogged::{self, Unlogged};
 use crate::base::id::OperationId;
-use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest, Garbage};
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, VersionAnswer, VersionRequest};
+use crate::catalog::{BlobOutcome, Garbage};
 use crate::cluster::inventory::FullPage;
 use crate::object::ObjectPath;
 
@@ -89,14 +90,17 @@ impl Clearance {
                     }
                     return;
                 }
-                let (Some(paths), Ok(CatalogAnswer::FoundMany(versions))) = (reads.remove(&ask), outcome) else {
+                let (Some(paths), Ok(Answer::Version(VersionAnswer::FoundMany(versions)))) =
+                    (reads.remove(&ask), outcome)
+                else {
                     self.lacks_labels = true;
                     return;
                 };
                 for (path, latest) in paths.into_iter().zip(versions) {
                     match latest.filter(|found| found.record.blob.commit_proof().is_some()) {
                         Some(found) if found.holders.is_empty() => {
-                            let lookup = CatalogRequest::Settle { blobs: [found.record.blob].into(), held_on: None };
+                            let lookup =
+                                Request::Blob(BlobRequest::Settle { blobs: [found.record.blob].into(), held_on: None });
                             lookups.insert(context.ask_catalog(TASK, lookup), path);
                         }
                         Some(found) => _ = labels.insert(context.await_label(TASK, Labelling::of_found(found)), path),
@@ -129,7 +133,10 @@ impl Clearance {
             for of_bucket in paths.chunk_by(|one, other| one.bucket == other.bucket) {
                 let bucket = of_bucket[0].bucket.clone();
                 let keys = of_bucket.iter().map(|path| path.key.clone()).collect();
-                reads.insert(context.ask_catalog(TASK, CatalogRequest::ReadMany { bucket, keys }), of_bucket.to_vec());
+                reads.insert(
+                    context.ask_catalog(TASK, Request::Version(VersionRequest::ReadMany { bucket, keys })),
+                    of_bucket.to_vec(),
+                );
             }
             self.step = Step::Labelling { reads, labels: BTreeMap::new(), lookups: BTreeMap::new() };
         }
@@ -180,5 +187,5 @@ impl Clearance {
 
 /// Whether the catalog has found the one blob that it was asked for, as a version.
 fn is_kept(outcome: &CatalogOutcome) -> bool {
-    matches!(outcome, Ok(CatalogAnswer::Settled(outcomes)) if matches!(outcomes[..], [(_, BlobOutcome::Kept(_))]))
+    matches!(outcome, Ok(Answer::Blob(BlobAnswer::Settled(outcomes))) if matches!(outcomes[..], [(_, BlobOutcome::Kept(_))]))
 }

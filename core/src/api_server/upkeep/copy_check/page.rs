@@ -11,7 +11,8 @@ use crate::api_server::upkeep::job::size_of;
 use crate::api_server::upkeep::repair::wanted_for;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
-use crate::catalog::{CatalogRequest, HeldBlob, tombstones};
+use crate::catalog::interface::{BlobRequest, Request};
+use crate::catalog::{HeldBlob, tombstones};
 use crate::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use crate::http::transfer::TransferFailure;
 use crate::object::{BlobId, ObjectPath};
@@ -108,7 +109,7 @@ impl Page {
             self.confirming.insert(server);
         }
         for (entry, blobs) in found {
-            context.write_for_check(TASK, CatalogRequest::Settle { blobs, held_on: Some(entry) });
+            context.write_for_check(TASK, Request::Blob(BlobRequest::Settle { blobs, held_on: Some(entry) }));
         }
     }
 

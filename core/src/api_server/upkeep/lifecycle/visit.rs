@@ -4,10 +4,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::base::time::WallTime;
+use crate::catalog::BucketRecord;
+use crate::catalog::interface::Request;
 use crate::catalog::listing::ListQuery;
 use crate::catalog::origins::{ObjectPage, OriginPage, OriginRequest};
 use crate::catalog::version_listing::{ListedContent, VersionMarker, VersionQuery};
-use crate::catalog::{BucketRecord, CatalogRequest};
 use crate::object::origin::Way;
 use crate::object::{Bucket, Key, ObjectPath, Version};
 use crate::s3::lifecycle::{Calendar, Content, Lifecycle};
@@ -129,7 +130,7 @@ impl Visit {
     }
 
     /// Asks for the next page.
-    pub(super) fn question(&self, limit: usize) -> CatalogRequest {
+    pub(super) fn question(&self, limit: usize) -> Request {
         let (bucket, prefix, delimiter) = (self.record.bucket.clone(), self.prefix.clone(), None);
         let after = self.after.clone();
         let list = if self.record.rules().mode().is_some() {

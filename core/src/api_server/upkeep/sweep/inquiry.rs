@@ -23,9 +23,11 @@ use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::catalog::changes::KEPT_FOR;
 use crate::catalog::history::{HistoryAnswer, HistoryRequest};
+use crate::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, ListAnswer, ListRequest, Request, RunAnswer, VersionAnswer, VersionRequest,
+};
 use crate::catalog::runs::{BlobRange, RunRequest};
-use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogFailure, CatalogRequest, State, VersionRecord, share};
+use crate::catalog::{BlobOutcome, CatalogFailure, State, VersionRecord, share};
 use crate::cluster::inventory::FullPage;
 use crate::object::{BlobId, ObjectPath};
 
@@ -85,7 +87,11 @@ impl Inquiry {
             let path = entry.description.path;
             (unknown.size_bytes, unknown.path) = (entry.size_bytes, Some(path.clone()));
             if let Some(label) = entry.label {
-                self.look_up(&path, CatalogRequest::Read { path: path.clone(), version: Some(label.version) }, context);
+                self.look_up(
+                    &path,
+                    Request::Version(VersionRequest::Read { path: path.clone(), version: Some(label.version) }),
+                    context,
+                );
                 self.look_up(
                     &path,
                     HistoryRequest::KeptAs { path: path.clone(), version: label.version }.into(),
@@ -94,14 +100,18 @@ impl Inquiry {
             }
             self.look_up(
                 &path,
-                CatalogRequest::Versions { path: path.clone(), before: None, limit: LATEST_VERSIONS },
+                Request::List(ListRequest::VersionsOfKey { path: path.clone(), before: None, limit: LATEST_VERSIONS }),
                 context,
             );
             // Copies may need a shared blob long after its own version is gone.
             if !path.bucket.is_hidden()
                 && let Some(part) = share::place_when_shared(entry.blob.split_shard().0)
             {
-                self.look_up(&part, CatalogRequest::Read { path: part.clone(), version: None }, context);
+                self.look_up(
+                    &part,
+                    Request::Version(VersionRequest::Read { path: part.clone(), version: None }),
+                    context,
+                );
             }
         }
         // A damaged blob has no description. But neither has one that lies behind this page by now.
@@ -112,26 +122,26 @@ impl Inquiry {
     pub(super) fn catalog_answered(
         &mut self,
         ask: OperationId,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
+        outcome: Result<Answer, CatalogFailure>,
         context: &mut UpkeepContext<'_>,
     ) -> Verdict {
         match (self.asked.remove(&ask), outcome) {
-            (Some(path), Ok(CatalogAnswer::Found(found))) => {
+            (Some(path), Ok(Answer::Version(VersionAnswer::Found(found)))) => {
                 found.iter().for_each(|found| self.compare(&path, &found.record, context));
             }
-            (Some(path), Ok(CatalogAnswer::Versions(records))) => {
+            (Some(path), Ok(Answer::List(ListAnswer::VersionsOfKey(records)))) => {
                 records.iter().for_each(|record| self.compare(&path, record, context));
                 if matches!(records[..], [VersionRecord { state: State::Tombstone, .. }]) {
                     self.deleted.insert(path);
                 }
             }
-            (Some(path), Ok(CatalogAnswer::Upkeep(UpkeepAnswer::History(HistoryAnswer::Kept(all))))) => {
+            (Some(path), Ok(Answer::History(HistoryAnswer::Kept(all)))) => {
                 all.iter().for_each(|kept| self.compare(&path, &kept.row.held.record, context));
             }
             // The catalog of a program that embeds Lode may keep no history.
-            (Some(_), Ok(CatalogAnswer::Done)) => {}
+            (Some(_), Ok(Answer::Done)) => {}
             (Some(_), Ok(_) | Err(_)) => self.has_failed = true,
-            (None, Ok(CatalogAnswer::Settled(outcomes))) => {
+            (None, Ok(Answer::Blob(BlobAnswer::Settled(outcomes)))) => {
                 // It was asked twice, because a recovery may have restored the version in between.
                 if let (Some((blob, path)), [(_, BlobOutcome::Condemned | BlobOutcome::Forgotten)]) =
                     (&self.contradiction, &outcomes[..])
@@ -142,7 +152,7 @@ impl Inquiry {
                 }
                 return Some(BTreeMap::new());
             }
-            (None, Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Voided(Some(ages))))) => {
+            (None, Ok(Answer::Run(RunAnswer::Voided(Some(ages))))) => {
                 let ages: BTreeMap<_, _> = self.whole_ids().into_iter().zip(ages).collect();
                 // A tombstone expires, and a blob that outlived it would come back in a recovery.
                 let is_deleted =
@@ -153,13 +163,13 @@ impl Inquiry {
                 return Some(core::mem::take(&mut self.blobs));
             }
             // The catalog of a program that embeds Lode may not name void blobs.
-            (None, Ok(CatalogAnswer::Done)) => return Some(core::mem::take(&mut self.blobs)),
+            (None, Ok(Answer::Done)) => return Some(core::mem::take(&mut self.blobs)),
             (None, Ok(_) | Err(_)) => return Some(BTreeMap::new()),
         }
         self.go_on(context)
     }
 
-    fn look_up(&mut self, path: &ObjectPath, what: CatalogRequest, context: &mut UpkeepContext<'_>) {
+    fn look_up(&mut self, path: &ObjectPath, what: Request, context: &mut UpkeepContext<'_>) {
         self.asked.insert(context.ask_catalog(TASK, what), path.clone());
     }
 
@@ -171,14 +181,14 @@ impl Inquiry {
             && let Some(part) = stored.metadata.properties().pieces().as_ref().and_then(share::part_in)
             && !path.bucket.is_hidden()
         {
-            self.look_up(&part, CatalogRequest::Read { path: part.clone(), version: None }, context);
+            self.look_up(&part, Request::Version(VersionRequest::Read { path: part.clone(), version: None }), context);
         }
     }
 
     fn go_on(&self, context: &mut UpkeepContext<'_>) -> Verdict {
         let what = match &self.contradiction {
             _ if !self.asked.is_empty() => return None,
-            Some((blob, _)) => CatalogRequest::Settle { blobs: alloc::vec![*blob], held_on: None },
+            Some((blob, _)) => Request::Blob(BlobRequest::Settle { blobs: alloc::vec![*blob], held_on: None }),
             None if self.has_failed || self.blobs.is_empty() => return Some(BTreeMap::new()),
             None => RunRequest::Void(self.whole_ids().into_iter().map(BlobRange::of).collect()).into(),
         };

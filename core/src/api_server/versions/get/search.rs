@@ -10,7 +10,8 @@ use crate::api_server::context::Context;
 use crate::api_server::locate_queries::Wanted;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob};
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request};
+use crate::catalog::{CatalogFailure, HeldBlob};
 use crate::cluster::locate::{Collect, LocateOutcome};
 use crate::cluster::membership::Trust;
 use crate::http::refusal::Refusal;
@@ -155,8 +156,8 @@ impl GetVersion {
     }
 
     /// The catalog has answered during the wait.
-    pub(super) fn polled(&mut self, outcome: Result<CatalogAnswer, CatalogFailure>, context: &mut Context<'_>) {
-        let (Some(sending), Ok(CatalogAnswer::Blobs(blobs))) = (&mut self.sending, outcome) else { return };
+    pub(super) fn polled(&mut self, outcome: Result<Answer, CatalogFailure>, context: &mut Context<'_>) {
+        let (Some(sending), Ok(Answer::Blob(BlobAnswer::Listed(blobs)))) = (&mut self.sending, outcome) else { return };
         let has_time = sending.late.time_left(context) >= context.config.short_patience;
         let Some(entries) = sending.entries_in(blobs).filter(|_| has_time) else { return };
         // A repair often puts a copy or a shard back where it was, and then the record looks the same.
@@ -189,8 +190,8 @@ impl Sending {
     }
 
     /// Asks for the holders by blob id, because the blob may no longer belong to the current version.
-    fn lookup(&self) -> CatalogRequest {
-        CatalogRequest::Blobs { on: None, after: self.blob.before(), limit: 1 }
+    fn lookup(&self) -> Request {
+        Request::Blob(BlobRequest::List { on: None, after: self.blob.before(), limit: 1 })
     }
 
     /// The holders in the answer to a [`lookup`](Self::lookup). `None` if the blob is gone.

@@ -9,7 +9,7 @@ use crate::api_server::messages::RelayFailure;
 use crate::api_server::messages::versions::{BrokenRelay, VersionEffect};
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
-use crate::catalog::CatalogRequest;
+use crate::catalog::interface::{BlobRequest, Request};
 use crate::http::transfer::{FetchOutcome, TransferFailure};
 use crate::redundancy::erasure::{Layout, ShardNote};
 
@@ -108,7 +108,7 @@ impl GetVersion {
         // This cannot wait for the end of the body, because a repair may have put the shards back by then.
         let (held, gone) = sending.shards.take_corrections();
         if !held.is_empty() || !gone.is_empty() {
-            context.tell_catalog(CatalogRequest::NoteHolders { blob: sending.blob, held, gone });
+            context.tell_catalog(Request::Blob(BlobRequest::NoteHolders { blob: sending.blob, held, gone }));
             context.look_at_blob(sending.blob);
         }
         sending.withdraw_all_but(&fetches, context);

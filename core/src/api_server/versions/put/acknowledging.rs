@@ -26,7 +26,8 @@ use crate::api_server::pending::Committed;
 use crate::api_server::upkeep::{LabelOutcome, Labelling};
 use crate::api_server::versions::clearing::Clearing;
 use crate::base::time::Instant;
-use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogFailure, CatalogRequest, Found, HeldBlob, Written};
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, VersionAnswer};
+use crate::catalog::{BlobOutcome, CatalogFailure, Found, HeldBlob, Written};
 use crate::cluster::inventory::CommittedBlob;
 use crate::http::refusal::Refusal;
 use crate::object::{BlobId, CommitProof};
@@ -62,7 +63,7 @@ impl PutVersion {
         context.note_commit(blob, &self.entries(&holders));
         let held = self.entries(holders.iter().filter(|server| !durable.holders.contains(server)));
         if !held.is_empty() {
-            context.tell_catalog(CatalogRequest::NoteHolders { blob, held, gone: Vec::new() });
+            context.tell_catalog(Request::Blob(BlobRequest::NoteHolders { blob, held, gone: Vec::new() }));
         }
         if !self.write.is_complete() {
             context.note_weak_write();
@@ -86,7 +87,10 @@ impl PutVersion {
 
     fn read_version(&mut self, context: &mut Context<'_>) {
         self.state = Progress::Acknowledging(Step::ReadingVersion);
-        context.ask_catalog(self.request, CatalogRequest::Blobs { on: None, after: self.blob.before(), limit: 1 });
+        context.ask_catalog(
+            self.request,
+            Request::Blob(BlobRequest::List { on: None, after: self.blob.before(), limit: 1 }),
+        );
     }
 
     /// Answers when the latest version of the key has its label.
@@ -141,8 +145,10 @@ impl PutVersion {
         }
         if may_have_missed_recovery(self.catalog_asked_at, context) {
             self.state = Progress::Acknowledging(Step::Rechecking);
-            return context
-                .ask_catalog(self.request, CatalogRequest::Settle { blobs: alloc::vec![blob], held_on: None });
+            return context.ask_catalog(
+                self.request,
+                Request::Blob(BlobRequest::Settle { blobs: alloc::vec![blob], held_on: None }),
+            );
         }
         self.acknowledge(context);
     }
@@ -150,11 +156,11 @@ impl PutVersion {
     pub(super) fn step_answered(
         &mut self,
         step: Step,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
+        outcome: Result<Answer, CatalogFailure>,
         context: &mut Context<'_>,
     ) {
         match (step, outcome) {
-            (Step::ReadingVersion, Ok(CatalogAnswer::Blobs(page))) => {
+            (Step::ReadingVersion, Ok(Answer::Blob(BlobAnswer::Listed(page)))) => {
                 let is_own = |held: &&HeldBlob| held.record.blob == self.blob && held.path == self.description.path;
                 match page.first().filter(is_own) {
                     Some(held) => {
@@ -168,8 +174,8 @@ impl PutVersion {
                     None => self.read_latest(context),
                 }
             }
-            (Step::ReadingLatest, Ok(CatalogAnswer::Found(latest))) => self.rely_on(latest, context),
-            (Step::Rechecking, Ok(CatalogAnswer::Settled(outcomes))) => {
+            (Step::ReadingLatest, Ok(Answer::Version(VersionAnswer::Found(latest)))) => self.rely_on(latest, context),
+            (Step::Rechecking, Ok(Answer::Blob(BlobAnswer::Settled(outcomes)))) => {
                 if matches!(outcomes[..], [(_, BlobOutcome::Kept(_) | BlobOutcome::Gone(_))]) {
                     self.acknowledge(context);
                 } else {

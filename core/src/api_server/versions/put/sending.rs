@@ -14,7 +14,7 @@ use crate::api_server::readiness::copies_now;
 use crate::api_server::versions::targets::{Targets, has_room};
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
-use crate::catalog::CatalogRequest;
+use crate::catalog::interface::{Request, ServerRequest};
 use crate::http::refusal::Refusal;
 use crate::http::transfer::{BodyFault, TransferFailure, UploadOutcome};
 use crate::object::CommitProof;
@@ -28,7 +28,7 @@ impl PutVersion {
             self.state = Progress::Registering;
             context.take_lease();
             let uploader = context.ids.incarnation();
-            return context.ask_catalog(self.request, CatalogRequest::Register { uploader });
+            return context.ask_catalog(self.request, Request::Server(ServerRequest::Register { uploader }));
         }
         let wanted = self.wanted(context);
         if wanted.code.is_some() && self.declared_bytes.is_none() {
@@ -40,7 +40,7 @@ impl PutVersion {
     }
 
     pub(super) fn begin_write(&mut self, wanted: Wanted, context: &mut Context<'_>) {
-        let is_foreign_marker = self.marks && self.conditions.marker_origin().is_some();
+        let is_foreign_marker = self.marks && self.options.marker_origin().is_some();
         let proof = if is_foreign_marker { CommitProof::LogEntry } else { CommitProof::Label };
         self.blob = context.begin_blob(self.request, proof);
         self.state = Progress::Sending;

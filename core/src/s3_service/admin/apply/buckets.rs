@@ -11,9 +11,8 @@ use super::{Admin, Failure, Plan, Step, at_line};
 use crate::auth::identity::{Identity, Name};
 use crate::base::json;
 use crate::catalog::history::{self, HistoryRequest, MAX_WINDOW, Window};
-use crate::catalog::{
-    BucketLock, BucketRecord, BucketSettings, CatalogRequest, QUOTA, SettingName, Versioning, outbox, query,
-};
+use crate::catalog::interface::{BucketRequest, Request};
+use crate::catalog::{BucketLock, BucketRecord, BucketSettings, QUOTA, SettingName, Versioning, outbox, query};
 use crate::object::{Bucket, Retention};
 use crate::s3::access::{BucketPolicy, is_public, settings_for_public};
 use crate::s3::call::BucketSetting;
@@ -30,14 +29,16 @@ struct ExportedWindow {
 }
 
 /// The bucket whose settings a step changes.
-pub(super) fn bucket_of(request: &CatalogRequest) -> Option<&Bucket> {
-    if let Some(HistoryRequest::SetWindow { bucket, .. }) = HistoryRequest::of(request) {
+pub(super) fn bucket_of(request: &Request) -> Option<&Bucket> {
+    if let Some(HistoryRequest::SetWindow { bucket, .. }) = request.as_history() {
         return Some(bucket);
     }
-    if let CatalogRequest::SetBucketSetting { bucket, .. }
-    | CatalogRequest::SetVersioning { bucket, .. }
-    | CatalogRequest::SetRetention { bucket, .. }
-    | CatalogRequest::CreateBucket { bucket } = request
+    if let Request::Bucket(
+        BucketRequest::SetSetting { bucket, .. }
+        | BucketRequest::SetVersioning { bucket, .. }
+        | BucketRequest::SetRetention { bucket, .. }
+        | BucketRequest::Create { bucket },
+    ) = request
     {
         return Some(bucket);
     }
@@ -75,7 +76,10 @@ impl Admin<'_> {
         let present = self.service.query(query::bucket_configuration(bucket.clone())).await?;
         if present.is_none() {
             self.service.refuse_view(self.client(), bucket).await?;
-            push(format!("create the bucket {bucket}"), CatalogRequest::CreateBucket { bucket: bucket.clone() });
+            push(
+                format!("create the bucket {bucket}"),
+                Request::Bucket(BucketRequest::Create { bucket: bucket.clone() }),
+            );
         }
         let is_new = present.is_none() || self.service.is_hidden(bucket).await?;
         let present = present.unwrap_or_else(|| {
@@ -101,7 +105,7 @@ impl Admin<'_> {
             rules.retention = retention;
             push(
                 format!("let {bucket} keep {retention} old versions"),
-                CatalogRequest::SetRetention { bucket: bucket.clone(), retention },
+                Request::Bucket(BucketRequest::SetRetention { bucket: bucket.clone(), retention }),
             );
         }
         let has_locks = declared.has_locks || present.record.lock.is_some();
@@ -113,7 +117,7 @@ impl Admin<'_> {
             rules = rules.with_mode(versioning, self.now());
             push(
                 format!("set the versioning of {bucket} to {versioning}"),
-                CatalogRequest::SetVersioning { bucket: bucket.clone(), versioning },
+                Request::Bucket(BucketRequest::SetVersioning { bucket: bucket.clone(), versioning }),
             );
         }
         if let Some(retention) = declared.old_versions.filter(|wanted| *wanted != rules.retention) {
@@ -125,7 +129,7 @@ impl Admin<'_> {
             }
             push(
                 format!("let {bucket} keep {retention} old versions"),
-                CatalogRequest::SetRetention { bucket: bucket.clone(), retention },
+                Request::Bucket(BucketRequest::SetRetention { bucket: bucket.clone(), retention }),
             );
         }
 
@@ -139,7 +143,10 @@ impl Admin<'_> {
             let value = wanted.values.get(name).cloned();
             let description =
                 format!("{} the {} setting of {bucket}", if value.is_some() { "set" } else { "remove" }, name.as_str());
-            push(description, CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name: name.clone(), value });
+            push(
+                description,
+                Request::Bucket(BucketRequest::SetSetting { bucket: bucket.clone(), name: name.clone(), value }),
+            );
         }
         Ok(())
     }

@@ -8,7 +8,8 @@ use alloc::vec::Vec;
 use super::{Admin, Failure, Plan, Step, at_line};
 use crate::auth::access_key::{AccessKey, KeyId, MetricsScope};
 use crate::auth::identity::{Group, Identity, Label, Name, Owner, ServiceAccount, User};
-use crate::catalog::{CatalogRequest, KeyRequest, query};
+use crate::catalog::interface::Request;
+use crate::catalog::{KeyRequest, query};
 use crate::s3::call::BucketSetting;
 use crate::s3::declared::{Declared, DeclaredAccount, DeclaredGroup, DeclaredKey, DeclaredUser};
 use crate::s3_service::admin::keys::check_text;
@@ -225,9 +226,8 @@ impl Admin<'_> {
         if self.service.is_root(id.as_str()) || planned.records.contains_key(&Name::Key(id.clone())) {
             return Err(taken(&id, "the root key, a user or a service account"));
         }
-        let mut push = |description: String, request| {
-            planned.plan.push(description, Step::Catalog(CatalogRequest::AccessKeys(request)))
-        };
+        let mut push =
+            |description: String, request| planned.plan.push(description, Step::Catalog(Request::AccessKey(request)));
         let old = self.service.query(query::access_keys(Some(id.clone()))).await?.pop();
         let is_enabled = is_enabled.unwrap_or_else(|| old.as_ref().is_none_or(|old| old.is_enabled));
         // A new secret or name keeps the scope, so that monitoring goes on. Other permissions make it another access key.

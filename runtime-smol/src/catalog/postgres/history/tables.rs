@@ -9,8 +9,9 @@ use lode_core::catalog::changes::Subject;
 use lode_core::catalog::history::{
     BucketId, Clocks, EventQuery, Kept, KeptQuery, Keys, Neighbours, Row, Tables, Usage,
 };
+use lode_core::catalog::interface::{Answer, BucketAnswer, RecoveryRequest, Request};
 use lode_core::catalog::listing::Scan;
-use lode_core::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, State, VersionRecord};
+use lode_core::catalog::{BucketSettings, HeldBlob, State, VersionRecord};
 use lode_core::object::event::{Cause, Event, EventKind, Source};
 use lode_core::object::origin::{Origin, OriginId};
 use lode_core::object::{Bucket, Key, ObjectPath, Properties, Version};
@@ -34,8 +35,8 @@ impl At<'_> {
 }
 
 impl Tables for At<'_> {
-    async fn ask(&mut self, request: &CatalogRequest) -> Result<CatalogAnswer, DbError> {
-        if let CatalogRequest::Restore { versions } = request {
+    async fn ask(&mut self, request: &Request) -> Result<Answer, DbError> {
+        if let Request::Recovery(RecoveryRequest::RestoreVersions { versions }) = request {
             return restore::restore_held(self.session, versions).await;
         }
         let was_nested = self.session.nest(true);
@@ -71,7 +72,7 @@ impl Tables for At<'_> {
     }
 
     async fn settings(&mut self, bucket: &Bucket) -> Result<Option<BucketSettings>, DbError> {
-        let CatalogAnswer::BucketSettings(found) = settings::read(self.session, bucket, false).await? else {
+        let Answer::Bucket(BucketAnswer::Settings(found)) = settings::read(self.session, bucket, false).await? else {
             return Ok(None);
         };
         Ok(found.map(|settings| settings.with_size(None)))

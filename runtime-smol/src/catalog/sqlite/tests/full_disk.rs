@@ -3,10 +3,11 @@
 use super::*;
 use crate::base::small_disk::{run_again_on_a_small_disk, small_disk};
 use lode_core::catalog::BlobOutcome;
+use lode_core::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, VersionAnswer, VersionRequest};
 use std::fs;
 use std::process::Command;
 
-fn assert_no_room(outcome: &Result<CatalogAnswer, CatalogFailure>) {
+fn assert_no_room(outcome: &Result<Answer, CatalogFailure>) {
     let Err(CatalogFailure::Full { reason }) = outcome else { panic!("{outcome:?}") };
     assert!(reason.contains("free some space on the disk that holds the catalog"), "{reason}");
 }
@@ -37,7 +38,7 @@ fn a_full_disk_refuses_and_keeps_what_it_has() {
         };
         assert_no_room(&refused);
         assert!(free_bytes < 1 << 20 || number > first + 100, "{first} to {number}");
-        let many = (0..200).map(|more| catalog.ask(commit(&format!("many-{more}"), 1_000_000 + more, 1)));
+        let many = (0..200).map(|more| catalog.execute(commit(&format!("many-{more}"), 1_000_000 + more, 1)));
         smol::block_on(futures::future::join_all(many))
             .iter()
             .filter(|outcome| !is_written(outcome))
@@ -95,11 +96,19 @@ fn what_removes_something_has_room_on_a_full_disk() {
         }
         let (path, blob) = (path(&number.to_string()), blob(objects + number));
         let (holders, conditions) = (vec!["10.0.0.1:1".parse().unwrap()], Conditions::default());
-        let delete = Commit { path: path.clone(), blob, state: State::Tombstone, holders, conditions };
-        let deleted = ask(&catalog, CatalogRequest::Commit(delete));
+        let delete = Commit {
+            path: path.clone(),
+            blob,
+            state: State::Tombstone,
+            holders,
+            conditions,
+            options: Default::default(),
+        };
+        let deleted = ask(&catalog, Request::Version(VersionRequest::Commit(delete)));
         assert!(is_written(&deleted), "{number}: {deleted:?}");
-        let removed = ask(&catalog, CatalogRequest::RemoveVersion { path, version: Version::new(2).unwrap() });
-        assert!(matches!(removed, Ok(CatalogAnswer::Removed(Some(_)))), "{number}: {removed:?}");
+        let removed =
+            ask(&catalog, Request::Version(VersionRequest::Remove { path, version: Version::new(2).unwrap() }));
+        assert!(matches!(removed, Ok(Answer::Version(VersionAnswer::Removed(Some(_))))), "{number}: {removed:?}");
         // A new object may use space that became free inside the file, but not the space reserved for deletions.
         let new = ask(&catalog, commit("new", 9_000_000 + number, 1));
         if !is_written(&new) {
@@ -130,8 +139,8 @@ fn two_servers_delete_hundreds_of_objects_on_a_full_disk() {
     for number in 0..objects {
         let (path, blob) = (path(&number.to_string()), blob(objects + number));
         let (holders, conditions) = (vec!["10.0.0.1:1".parse().unwrap()], Conditions::default());
-        let delete = Commit { path, blob, state: State::Tombstone, holders, conditions };
-        let deleted = ask(&catalogs[usize::from(number % 2 == 1)], CatalogRequest::Commit(delete));
+        let delete = Commit { path, blob, state: State::Tombstone, holders, conditions, options: Default::default() };
+        let deleted = ask(&catalogs[usize::from(number % 2 == 1)], Request::Version(VersionRequest::Commit(delete)));
         assert!(is_written(&deleted), "{number}: {deleted:?}");
     }
 }
@@ -154,8 +163,8 @@ fn the_room_that_the_journal_takes_during_a_read_comes_back() {
         let number = numbers.next().unwrap();
         let (path, blob) = (path(&number.to_string()), blob(100 + number));
         let (holders, conditions) = (vec!["10.0.0.1:1".parse().unwrap()], Conditions::default());
-        let delete = Commit { path, blob, state: State::Tombstone, holders, conditions };
-        let deleted = ask(&catalog, CatalogRequest::Commit(delete));
+        let delete = Commit { path, blob, state: State::Tombstone, holders, conditions, options: Default::default() };
+        let deleted = ask(&catalog, Request::Version(VersionRequest::Commit(delete)));
         assert!(is_written(&deleted), "{deleted:?}");
     };
     let reader = rusqlite::Connection::open(&file).unwrap();
@@ -200,8 +209,8 @@ fn what_can_be_neither_written_nor_overwritten_is_not_known_until_it_is_settled(
     assert!(reason.contains("free some space on the disk that holds the catalog"), "{reason}");
     assert!(is_there(&catalog, "a"), "reads go on");
     fs::remove_file(&filler).unwrap();
-    let settle = CatalogRequest::Settle { blobs: vec![blob(1)], held_on: None };
-    let condemned = CatalogAnswer::Settled(vec![(blob(1), BlobOutcome::Condemned)]);
+    let settle = Request::Blob(BlobRequest::Settle { blobs: vec![blob(1)], held_on: None });
+    let condemned = Answer::Blob(BlobAnswer::Settled(vec![(blob(1), BlobOutcome::Condemned)]));
     assert_eq!(ask(&catalog, settle), Ok(condemned));
     assert!(is_written(&ask(&catalog, commit("c", 2, 1))));
     drop(catalog);

@@ -1,6 +1,9 @@
 //! Tests writes that share a transaction, and blobs that share a row of the index by server.
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketRequest, GarbageRequest, Request, VersionRequest,
+};
 use lode_core::catalog::model::Catalog as Model;
 use lode_core::object::Retention;
 use proptest::prelude::*;
@@ -18,20 +21,20 @@ fn blobs() -> Vec<BlobId> {
     [0, 1, 0xfff, 0x1000, 0x1001, 0x1ffe, 0x1fff, 0x5000, 0x5fff].map(blob).into()
 }
 
-fn write() -> impl Strategy<Value = CatalogRequest> {
+fn write() -> impl Strategy<Value = Request> {
     let (some, bucket) =
         (|| subsequence(servers(), 0..3), || select(vec![Bucket::objects(), "other".parse().unwrap()]));
     let object = (select(vec!["a", "b"]), select(vec![1, u64::from(u32::MAX), 1 << 40]));
     prop_oneof![
         4 => (bucket(), object, select(blobs()), some()).prop_map(|(bucket, (key, size_bytes), blob, holders)| {
-            let CatalogRequest::Commit(commit) = commit(key, 0, size_bytes) else { panic!("a commit") };
-            CatalogRequest::Commit(Commit { path: ObjectPath { bucket, ..path(key) }, blob, holders, ..commit })
+            let Request::Version(VersionRequest::Commit(commit)) = commit(key, 0, size_bytes) else { panic!("a commit") };
+            Request::Version(VersionRequest::Commit(Commit { path: ObjectPath { bucket, ..path(key) }, blob, holders, ..commit }))
         }),
         1 => (bucket(), 0..3_u32)
-            .prop_map(|(bucket, old)| CatalogRequest::SetBucket { bucket, retention: Retention::Old(old) }),
+            .prop_map(|(bucket, old)| Request::Bucket(BucketRequest::CreateOrUpdate { bucket, retention: Retention::Old(old) })),
         2 => (select(blobs()), some(), some())
-            .prop_map(|(blob, held, gone)| CatalogRequest::NoteHolders { blob, held, gone }),
-        1 => select(servers()).prop_map(|server| CatalogRequest::NoteRemoved { server, blobs: blobs() }),
+            .prop_map(|(blob, held, gone)| Request::Blob(BlobRequest::NoteHolders { blob, held, gone })),
+        1 => select(servers()).prop_map(|server| Request::Garbage(GarbageRequest::NoteRemoved { server, blobs: blobs() })),
     ]
 }
 
@@ -43,18 +46,18 @@ proptest! {
         let folder = tempfile::tempdir().unwrap();
         let (catalog, mut model) = (open(&folder.path().join("catalog")), Model::new());
         for group in writes.chunks(10) {
-            let asked = group.iter().map(|write| catalog.ask(write.clone()));
+            let asked = group.iter().map(|write| catalog.execute(write.clone()));
             smol::block_on(futures::future::try_join_all(asked)).unwrap();
-            group.iter().for_each(|write| _ = model.answer(WallTime::EPOCH, write));
+            group.iter().for_each(|write| _ = model.execute(WallTime::EPOCH, write));
 
-            let mut reads = vec![CatalogRequest::BucketSizes, CatalogRequest::Garbage { after: None, limit: 99 }];
+            let mut reads = vec![Request::Bucket(BucketRequest::Sizes), Request::Garbage(GarbageRequest::List { after: None, limit: 99 })];
             for after in blobs().into_iter().map(Some).chain([None]) {
-                reads.extend(servers().into_iter().map(|on| CatalogRequest::Blobs { on: Some(on), after, limit: 2 }));
+                reads.extend(servers().into_iter().map(|on| Request::Blob(BlobRequest::List { on: Some(on), after, limit: 2 })));
             }
             for read in reads {
-                let mut answers = [ask(&catalog, read.clone()).unwrap(), model.answer(WallTime::EPOCH, &read)];
+                let mut answers = [ask(&catalog, read.clone()).unwrap(), model.execute(WallTime::EPOCH, &read)];
                 for answer in &mut answers {
-                    if let CatalogAnswer::Blobs(page) = answer {
+                    if let Answer::Blob(BlobAnswer::Listed(page)) = answer {
                         page.iter_mut().for_each(|held| held.record.written = WallTime::EPOCH);
                     }
                 }

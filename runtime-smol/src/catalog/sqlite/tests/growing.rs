@@ -1,6 +1,7 @@
 //! Tests that the journal does not grow without bound.
 
 use super::*;
+use lode_core::catalog::interface::{BucketRequest, Request, ServerRequest};
 use std::fs;
 
 fn journal_bytes(file: &Path) -> u64 {
@@ -10,7 +11,7 @@ fn journal_bytes(file: &Path) -> u64 {
 fn write(catalog: &SqliteCatalog, numbers: std::ops::Range<u64>) {
     let numbers: Vec<u64> = numbers.collect();
     for some in numbers.chunks(256) {
-        let asked = some.iter().map(|number| catalog.ask(commit(&format!("key-{number}"), *number, 1)));
+        let asked = some.iter().map(|number| catalog.execute(commit(&format!("key-{number}"), *number, 1)));
         assert!(smol::block_on(futures::future::join_all(asked)).iter().all(is_written));
     }
 }
@@ -106,10 +107,10 @@ fn after_a_failed_sync_nothing_is_answered_and_the_close_keeps_the_journal() {
     let failure = rusqlite::Error::SqliteFailure(rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_IOERR_FSYNC), None);
     checkpoint::note_failure(&connection, &failure).unwrap();
     catalog.writer = Writer::new(connection, &file, &file, FileId::at(&file)).spawn().unwrap();
-    let write = || CatalogRequest::Register { uploader: lode_core::base::id::Incarnation::new(1) };
-    smol::block_on(catalog.ask(write())).unwrap();
-    for request in [write(), CatalogRequest::Buckets] {
-        assert!(smol::block_on(catalog.ask(request)).is_err());
+    let write = || Request::Server(ServerRequest::Register { uploader: lode_core::base::id::Incarnation::new(1) });
+    smol::block_on(catalog.execute(write())).unwrap();
+    for request in [write(), Request::Bucket(BucketRequest::List)] {
+        assert!(smol::block_on(catalog.execute(request)).is_err());
     }
     catalog.close();
     assert!(journal_bytes(&file) > 0);

@@ -5,6 +5,10 @@ use super::*;
 use lode_core::auth::access_key::{Access, AccessKey, SecretKey};
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
+use lode_core::catalog::interface::{
+    Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, GarbageAnswer, GarbageRequest, ListAnswer,
+    ListRequest, RecoveryAnswer, RecoveryRequest, Request, VersionAnswer, VersionRequest,
+};
 use lode_core::catalog::listing::{ListQuery, Listed};
 use lode_core::catalog::stale::{CatalogId, CatalogStatus};
 use lode_core::catalog::{
@@ -61,16 +65,21 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
     let [one, two] = ["10.0.0.1:1", "10.0.0.2:1"].map(|server| server.parse().unwrap());
     let holders = vec![one, two];
     let found = Found { record: record.clone(), holders: holders.clone() };
-    let read = CatalogRequest::Read { path: path("a"), version: None };
-    assert_eq!(answer(read), CatalogAnswer::Found(Some(found)));
-    let deleted = CatalogRequest::Versions { path: path("b"), before: None, limit: 10 };
-    assert!(matches!(answer(deleted), CatalogAnswer::Versions(of) if of.len() == 1 && of[0].state == State::Tombstone));
+    let read = Request::Version(VersionRequest::Read { path: path("a"), version: None });
+    assert_eq!(answer(read), Answer::Version(VersionAnswer::Found(Some(found))));
+    let deleted = Request::List(ListRequest::VersionsOfKey { path: path("b"), before: None, limit: 10 });
+    assert!(
+        matches!(answer(deleted), Answer::List(ListAnswer::VersionsOfKey(of)) if of.len() == 1 && of[0].state == State::Tombstone)
+    );
 
     let held = HeldBlob { path: path("a"), record, holders: holders.clone(), retired: vec![] };
-    let on = || CatalogRequest::Blobs { on: Some(holders[0].clone()), after: None, limit: 10 };
-    assert_eq!(answer(on()), CatalogAnswer::Blobs(vec![held]));
+    let on = || Request::Blob(BlobRequest::List { on: Some(holders[0].clone()), after: None, limit: 10 });
+    assert_eq!(answer(on()), Answer::Blob(BlobAnswer::Listed(vec![held])));
     let garbage = vec![Garbage { blob: blob(1), holders: vec![holders[0].clone()] }];
-    assert_eq!(answer(CatalogRequest::Garbage { after: None, limit: 10 }), CatalogAnswer::Garbage(garbage));
+    assert_eq!(
+        answer(Request::Garbage(GarbageRequest::List { after: None, limit: 10 })),
+        Answer::Garbage(GarbageAnswer::Listed(garbage))
+    );
     let outcomes = [
         BlobOutcome::Gone(version(1)),
         BlobOutcome::Kept(version(2)),
@@ -78,18 +87,29 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
         BlobOutcome::Condemned,
     ]
     .into_iter();
-    let settled = CatalogAnswer::Settled((1..).map(blob).zip(outcomes).collect());
-    assert_eq!(answer(CatalogRequest::Settle { blobs: (1..=4).map(blob).collect(), held_on: None }), settled);
-    let claim = CatalogRequest::ClaimRepair { blob: blob(2), by: Incarnation::new(6), lasting: Duration::from_secs(1) };
-    assert_eq!(answer(claim), CatalogAnswer::Claimed(None));
-    assert!(matches!(answer(commit("c", 5, 1)), CatalogAnswer::Written(written) if written.version == version(4)));
+    let settled = Answer::Blob(BlobAnswer::Settled((1..).map(blob).zip(outcomes).collect()));
+    assert_eq!(
+        answer(Request::Blob(BlobRequest::Settle { blobs: (1..=4).map(blob).collect(), held_on: None })),
+        settled
+    );
+    let claim = Request::Blob(BlobRequest::ClaimRepair {
+        blob: blob(2),
+        by: Incarnation::new(6),
+        lasting: Duration::from_secs(1),
+    });
+    assert_eq!(answer(claim), Answer::Blob(BlobAnswer::Claimed(None)));
+    assert!(
+        matches!(answer(commit("c", 5, 1)), Answer::Version(VersionAnswer::Written(written)) if written.version == version(4))
+    );
 
     let (by, server, keep) = (Incarnation::new(5), holders[0].clone(), vec![holders[1].clone()]);
-    let retire = CatalogRequest::Retire { blob: blob(2), by, server, keep };
-    assert_eq!(answer(retire), CatalogAnswer::Retired(true));
-    assert!(matches!(answer(on()), CatalogAnswer::Blobs(held) if held.len() == 2 && held[0].retired == holders[..1]));
-    let forget = CatalogRequest::ForgetGarbage { garbage_age: Duration::ZERO, limit: 10 };
-    assert_eq!(answer(forget), CatalogAnswer::Forgotten(1));
+    let retire = Request::Blob(BlobRequest::Retire { blob: blob(2), by, server, keep });
+    assert_eq!(answer(retire), Answer::Blob(BlobAnswer::Retired(true)));
+    assert!(
+        matches!(answer(on()), Answer::Blob(BlobAnswer::Listed(held)) if held.len() == 2 && held[0].retired == holders[..1])
+    );
+    let forget = Request::Garbage(GarbageRequest::Forget { garbage_age: Duration::ZERO, limit: 10 });
+    assert_eq!(answer(forget), Answer::Garbage(GarbageAnswer::Forgotten(1)));
 }
 
 /// Before schema 4, the table for listings contained only the keys.
@@ -108,10 +128,12 @@ fn a_listing_tells_the_current_versions_that_schema_1_has_left() {
 
     let (bucket, prefix) = (Bucket::objects(), String::new());
     let all = ListQuery { bucket, prefix, delimiter: None, after: None, limit: 10 };
-    let answer = ask(&open(&file), CatalogRequest::List(all)).unwrap();
+    let answer = ask(&open(&file), Request::List(ListRequest::Objects(all))).unwrap();
     let (checksum, written) = (Checksum::new([9; 32]), WallTime::from_millis(5000));
     let a = Listed { key: "a".parse().unwrap(), version: version(2), size_bytes: 7, checksum, written };
-    assert!(matches!(answer, CatalogAnswer::Listed(Some(page)) if page.objects == [a] && page.next.is_none()));
+    assert!(
+        matches!(answer, Answer::List(ListAnswer::Objects(Some(page))) if page.objects == [a] && page.next.is_none())
+    );
 }
 
 /// Creates a catalog with schema 5 that is stale and may lack objects. A bucket with versions up to 70 was deleted, at a
@@ -148,22 +170,28 @@ fn what_schema_5_kept_in_special_rows_still_holds() {
     let answer = |request| ask(&catalog, request).unwrap();
 
     let standing = CatalogStatus { id: CatalogId::new(42), is_stale: true };
-    assert_eq!(answer(CatalogRequest::Compare { catalog: None, commits: vec![] }), CatalogAnswer::Compared(standing));
+    assert_eq!(
+        answer(Request::Recovery(RecoveryRequest::Compare { catalog: None, commits: vec![] })),
+        Answer::Recovery(RecoveryAnswer::Compared(standing))
+    );
     let sizes = vec![(Bucket::objects(), BucketSize::new(1, 7))];
-    assert_eq!(answer(CatalogRequest::BucketSizes), CatalogAnswer::BucketSizes(Some(sizes)));
+    assert_eq!(answer(Request::Bucket(BucketRequest::Sizes)), Answer::Bucket(BucketAnswer::Sizes(Some(sizes))));
 
-    let CatalogRequest::Commit(mut first) = commit("a", 9, 1) else { panic!("a commit") };
+    let Request::Version(VersionRequest::Commit(mut first)) = commit("a", 9, 1) else { panic!("a commit") };
     first.path.bucket = "new".parse().unwrap();
-    answer(CatalogRequest::CreateBucket { bucket: first.path.bucket.clone() });
-    let CatalogAnswer::Written(written) = answer(CatalogRequest::Commit(first)) else { panic!("it is written") };
+    answer(Request::Bucket(BucketRequest::Create { bucket: first.path.bucket.clone() }));
+    let Answer::Version(VersionAnswer::Written(written)) = answer(Request::Version(VersionRequest::Commit(first)))
+    else {
+        panic!("it is written")
+    };
     assert_eq!((written.version, written.written), (version(71), Some(WallTime::from_millis(9_000_000_000_001))));
 
     // The tombstone of `b` stays as long as objects may be missing.
-    answer(CatalogRequest::Renew { id: CatalogId::new(43) });
-    let remove = || CatalogRequest::Lifecycle(LifecycleRequest::RemoveHidden { path: path("b"), version: version(1) });
-    assert_eq!(answer(remove()), CatalogAnswer::Removed(None));
-    answer(CatalogRequest::HoldPieces { hold: false });
-    assert!(matches!(answer(remove()), CatalogAnswer::Removed(Some(_))));
+    answer(Request::Recovery(RecoveryRequest::Renew { id: CatalogId::new(43) }));
+    let remove = || Request::Lifecycle(LifecycleRequest::RemoveHidden { path: path("b"), version: version(1) });
+    assert_eq!(answer(remove()), Answer::Version(VersionAnswer::Removed(None)));
+    answer(Request::Recovery(RecoveryRequest::HoldParts { hold: false }));
+    assert!(matches!(answer(remove()), Answer::Version(VersionAnswer::Removed(Some(_)))));
 }
 
 #[test]
@@ -188,10 +216,15 @@ fn the_small_tables_of_schema_6_become_records_and_queues() {
     let (secret, name) = (SecretKey::new(r#"a "secret" \ é"#.into()), r#"{"a": 1}"#.into());
     let mut key = AccessKey::new("lode".parse().unwrap(), secret, name, Access::FULL).unwrap();
     (key.is_enabled, key.created) = (false, WallTime::from_millis(7));
-    let keys = answer(CatalogRequest::AccessKeys(KeyRequest::Read { only: None }));
-    assert_eq!(keys, CatalogAnswer::AccessKeys(KeyAnswer::Keys(vec![key])));
-    assert!(matches!(answer(CatalogRequest::Reading), CatalogAnswer::Reading(Some(read)) if read.servers.len() == 2));
-    assert_eq!(answer(CatalogRequest::FormerIds), CatalogAnswer::FormerIds([3, u64::MAX].map(CatalogId::new).into()));
+    let keys = answer(Request::AccessKey(KeyRequest::Read { only: None }));
+    assert_eq!(keys, Answer::AccessKey(KeyAnswer::Keys(vec![key])));
+    assert!(
+        matches!(answer(Request::Recovery(RecoveryRequest::Reading)), Answer::Recovery(RecoveryAnswer::Reading(Some(read))) if read.servers.len() == 2)
+    );
+    assert_eq!(
+        answer(Request::Recovery(RecoveryRequest::FormerIds)),
+        Answer::Recovery(RecoveryAnswer::FormerIds([3, u64::MAX].map(CatalogId::new).into()))
+    );
     let text = |select: &str| connection.query_row(select, (), |row| row.get::<_, String>(0));
     assert_eq!(text("SELECT group_concat(upload) FROM uploads_to_clear").unwrap(), "aa,cc");
     assert_eq!(text("SELECT group_concat(upload) FROM unfinished_uploads").unwrap(), "bb");
@@ -225,14 +258,24 @@ fn schemas_10_to_8_are_undone_and_done_again_and_nothing_is_lost() {
     for request in [
         commit("a b", 0x12345, 5),
         commit("c@1", 2, 7),
-        CatalogRequest::ChangeProperty { path: path("a b"), version: version(1), name: "s3-acl", value: None },
-        CatalogRequest::RemoveVersion { path: path("c@1"), version: version(1) },
-        CatalogRequest::SetBucketSetting { bucket: Bucket::objects(), name: "cors".parse().unwrap(), value: None },
+        Request::Version(VersionRequest::ChangeProperty {
+            path: path("a b"),
+            version: version(1),
+            name: "s3-acl",
+            value: None,
+        }),
+        Request::Version(VersionRequest::Remove { path: path("c@1"), version: version(1) }),
+        Request::Bucket(BucketRequest::SetSetting {
+            bucket: Bucket::objects(),
+            name: "cors".parse().unwrap(),
+            value: None,
+        }),
     ] {
         ask(&catalog, request).unwrap();
     }
-    let held = CatalogRequest::Blobs { on: "10.0.0.1:1".parse().ok(), after: None, limit: 10 };
-    let state = |catalog| [held.clone(), CatalogRequest::BucketSizes].map(|request| ask(&catalog, request).unwrap());
+    let held = Request::Blob(BlobRequest::List { on: "10.0.0.1:1".parse().ok(), after: None, limit: 10 });
+    let state =
+        |catalog| [held.clone(), Request::Bucket(BucketRequest::Sizes)].map(|request| ask(&catalog, request).unwrap());
     let before = state(catalog);
 
     let connection = rusqlite::Connection::open(&file).unwrap();
@@ -257,12 +300,12 @@ fn there_is_no_way_back_while_a_version_or_garbage_has_a_shard() {
         run(include_str!("../schema_9_undo.sql")).inspect_err(|_| drop(open(&file)))
     };
     ask(&catalog, commit("a", 1, 5)).unwrap();
-    let note = CatalogRequest::NoteHolders { blob: blob(1), held: vec![server.clone()], gone: vec![] };
+    let note = Request::Blob(BlobRequest::NoteHolders { blob: blob(1), held: vec![server.clone()], gone: vec![] });
     for request in [note, commit("a", 2, 5)] {
         ask(&catalog, request).unwrap();
         assert!(undo().unwrap_err().to_string().contains("there are still shards"));
     }
-    ask(&catalog, CatalogRequest::NoteRemoved { server, blobs: vec![blob(1)] }).unwrap();
+    ask(&catalog, Request::Garbage(GarbageRequest::NoteRemoved { server, blobs: vec![blob(1)] })).unwrap();
     assert_eq!((undo(), schema_of(&file)), (Ok(()), 8));
 }
 

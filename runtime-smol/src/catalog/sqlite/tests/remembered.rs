@@ -5,7 +5,8 @@ use std::cell::Cell;
 use rusqlite::Connection;
 
 use super::super::remembered::Remembered;
-use super::{CatalogAnswer, CatalogRequest, path};
+use super::path;
+use lode_core::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request, VersionAnswer, VersionRequest};
 
 #[test]
 fn nothing_is_read_twice_until_somebody_writes() {
@@ -15,19 +16,21 @@ fn nothing_is_read_twice_until_somebody_writes() {
     one.execute_batch("PRAGMA journal_mode = wal; CREATE TABLE numbers (number)").unwrap();
     let (remembered, reads) = (Remembered::new(&file).unwrap(), Cell::new(0));
     let read = |key: &str| {
-        let answer = remembered.or_read(&CatalogRequest::Read { path: path(key), version: None }, || {
-            reads.set(reads.get() + 1);
-            Ok::<_, ()>(CatalogAnswer::Found(None))
-        });
-        assert_eq!(answer, Ok(CatalogAnswer::Found(None)));
+        let answer =
+            remembered.or_read(&Request::Version(VersionRequest::Read { path: path(key), version: None }), || {
+                reads.set(reads.get() + 1);
+                Ok::<_, ()>(Answer::Version(VersionAnswer::Found(None)))
+            });
+        assert_eq!(answer, Ok(Answer::Version(VersionAnswer::Found(None))));
         reads.get()
     };
     let read_settings = || {
-        let answer = remembered.or_read(&CatalogRequest::BucketConfiguration { bucket: path("a").bucket }, || {
-            reads.set(reads.get() + 1);
-            Ok::<_, ()>(CatalogAnswer::BucketSettings(None))
-        });
-        assert_eq!(answer, Ok(CatalogAnswer::BucketSettings(None)));
+        let answer =
+            remembered.or_read(&Request::Bucket(BucketRequest::Configuration { bucket: path("a").bucket }), || {
+                reads.set(reads.get() + 1);
+                Ok::<_, ()>(Answer::Bucket(BucketAnswer::Settings(None)))
+            });
+        assert_eq!(answer, Ok(Answer::Bucket(BucketAnswer::Settings(None))));
         reads.get()
     };
     assert_eq!([read("a"), read("a"), read("b"), read("a"), read("b")], [1, 1, 2, 2, 2]);
@@ -48,10 +51,13 @@ fn what_is_read_while_somebody_writes_is_not_remembered() {
     writer.execute_batch("PRAGMA journal_mode = wal; CREATE TABLE numbers (number)").unwrap();
     let (remembered, reads) = (Remembered::new(&file).unwrap(), Cell::new(0));
     for expected in [1, 2, 3] {
-        let answer = remembered.or_read(&CatalogRequest::Read { path: path("a"), version: None }, || {
-            reads.set(reads.get() + 1);
-            writer.execute("INSERT INTO numbers VALUES (1)", ()).map(|_| CatalogAnswer::Found(None))
-        });
-        assert_eq!((answer, reads.get()), (Ok(CatalogAnswer::Found(None)), expected));
+        let answer =
+            remembered.or_read(&Request::Version(VersionRequest::Read { path: path("a"), version: None }), || {
+                reads.set(reads.get() + 1);
+                writer
+                    .execute("INSERT INTO numbers VALUES (1)", ())
+                    .map(|_| Answer::Version(VersionAnswer::Found(None)))
+            });
+        assert_eq!((answer, reads.get()), (Ok(Answer::Version(VersionAnswer::Found(None))), expected));
     }
 }

@@ -9,7 +9,9 @@ use crate::catalog::sqlite::place::with_suffix;
 use crate::catalog::sqlite::seal::PAGE_BYTES;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::KeyRequest;
-use lode_core::catalog::changes::ChangeRequest;
+use lode_core::catalog::interface::{
+    BlobRequest, BucketRequest, ChangeLogRequest, GarbageRequest, ListRequest, Request, VersionRequest,
+};
 use lode_core::catalog::listing::ListQuery;
 use lode_core::object::Version;
 use rusqlite::Connection;
@@ -102,19 +104,19 @@ fn trees(file: &Path) -> Vec<(String, Vec<usize>)> {
 fn answers(connection: &Connection, tables: &[String]) -> Vec<Result<String, rusqlite::Error>> {
     let list = ListQuery { bucket: Bucket::objects(), prefix: String::new(), delimiter: None, after: None, limit: 99 };
     let requests = [
-        CatalogRequest::Settle { blobs: (0..OBJECTS).map(blob).collect(), held_on: None },
-        CatalogRequest::Read { path: path("3"), version: None },
-        CatalogRequest::List(list),
-        CatalogRequest::Blobs { on: "10.0.0.1:1".parse().ok(), after: None, limit: 99 },
-        CatalogRequest::Garbage { after: None, limit: 99 },
-        CatalogRequest::ForgetGarbage { garbage_age: Duration::ZERO, limit: 99 },
-        CatalogRequest::BucketSizes,
-        CatalogRequest::AccessKeys(KeyRequest::Read { only: None }),
-        CatalogRequest::Changes(ChangeRequest::List { only_marked: true, after: None, limit: 0 }),
-        CatalogRequest::RemoveVersion { path: path("4"), version: Version::FIRST },
+        Request::Blob(BlobRequest::Settle { blobs: (0..OBJECTS).map(blob).collect(), held_on: None }),
+        Request::Version(VersionRequest::Read { path: path("3"), version: None }),
+        Request::List(ListRequest::Objects(list)),
+        Request::Blob(BlobRequest::List { on: "10.0.0.1:1".parse().ok(), after: None, limit: 99 }),
+        Request::Garbage(GarbageRequest::List { after: None, limit: 99 }),
+        Request::Garbage(GarbageRequest::Forget { garbage_age: Duration::ZERO, limit: 99 }),
+        Request::Bucket(BucketRequest::Sizes),
+        Request::AccessKey(KeyRequest::Read { only: None }),
+        Request::ChangeLog(ChangeLogRequest::List { only_marked: true, after: None, limit: 0 }),
+        Request::Version(VersionRequest::Remove { path: path("4"), version: Version::FIRST }),
         commit("5", 99, 1),
     ];
-    let answer = |request: &CatalogRequest| {
+    let answer = |request: &Request| {
         let _undone = (way_of(request) == Way::InTurn).then(|| connection.unchecked_transaction()).transpose()?;
         carry_out(connection, WallTime::from_millis(1 << 42), request).map(|answer| format!("{answer:?}"))
     };
@@ -196,7 +198,7 @@ fn a_flipped_index_entry_fails_the_request_and_the_backup() {
     flip_in_index_of_blobs(&file);
 
     let catalog = open(&file);
-    let outcome = ask(&catalog, CatalogRequest::Settle { blobs: vec![blob(OBJECTS - 1)], held_on: None });
+    let outcome = ask(&catalog, Request::Blob(BlobRequest::Settle { blobs: vec![blob(OBJECTS - 1)], held_on: None }));
     let Err(CatalogFailure::Unavailable { reason }) = outcome else { panic!("{outcome:?}") };
     assert!(reason.contains("another program has written") && reason.contains("lode catalog recover"), "{reason}");
     assert!(catalog.take_failure());

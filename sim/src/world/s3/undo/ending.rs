@@ -80,8 +80,8 @@ impl World<'_> {
     }
 
     fn judge_targets(&mut self) -> Result<(), (&'static str, String)> {
-        let (request, reader) = query::outbox::targets().split();
-        let records = self.look_into_catalog(&request).and_then(|answer| reader.of(answer).ok()).unwrap_or_default();
+        let (request, reader) = query::outbox::targets().into_parts();
+        let records = self.look_into_catalog(&request).and_then(|answer| reader.read(answer).ok()).unwrap_or_default();
         let gap_of = |id: &str| {
             let mut own = records.iter().filter(|(name, _)| name.as_target().is_some_and(|of| of.to_string() == id));
             own.find_map(|(_, record)| record.as_progress()?.gap)

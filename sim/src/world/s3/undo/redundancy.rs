@@ -1,7 +1,7 @@
 //! Weaker redundancy must wait for the bucket's undo window.
 
 use lode_core::base::time::Instant;
-use lode_core::catalog::CatalogRequest;
+use lode_core::catalog::interface::Request;
 use lode_core::object::Properties;
 use lode_core::redundancy::erasure::Redundancy;
 
@@ -26,7 +26,7 @@ pub(super) enum Held {
 
 impl World<'_> {
     /// What this API server asks the catalog, if the client changes a setting of redundancy.
-    pub(in crate::world::s3) fn redundancy_request(&mut self, node: Node, sent: &Sent) -> Option<CatalogRequest> {
+    pub(in crate::world::s3) fn redundancy_request(&mut self, node: Node, sent: &Sent) -> Option<Request> {
         let Sent::Operator(Command::Redundancy(key, of, to)) = sent else { return None };
         if matches!(self.s3.follower.held, Held::Unchanged) {
             let promise = self.s3.records.past.borrow().promise_at(self.now);

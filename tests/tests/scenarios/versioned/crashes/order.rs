@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, State};
+use lode_core::catalog::interface::{Answer, BlobAnswer, BlobRequest, GarbageAnswer, GarbageRequest, Request};
+use lode_core::catalog::{HeldBlob, State};
 use lode_core::object::etag::ETag;
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
 use lode_tests::base::wait;
@@ -62,8 +63,8 @@ impl Disorder {
         Self {
             not_three: off.map(|(blob, held)| told(blob, &on(blob), &noted(held))).collect(),
             orphans: held.iter().filter(is_orphan).map(|(blob, on)| told(blob, on, "")).collect(),
-            has_garbage: ask(catalog, CatalogRequest::Garbage { after: None, limit: 1 })
-                != CatalogAnswer::Garbage(vec![]),
+            has_garbage: ask(catalog, Request::Garbage(GarbageRequest::List { after: None, limit: 1 }))
+                != Answer::Garbage(GarbageAnswer::Listed(vec![])),
         }
     }
 }
@@ -88,8 +89,8 @@ fn noted(held: &HeldBlob) -> String {
 
 /// The blobs of all versions.
 fn kept(catalog: &PostgresCatalog) -> BTreeMap<String, HeldBlob> {
-    let answer = ask(catalog, CatalogRequest::Blobs { on: None, after: None, limit: ALL });
-    let CatalogAnswer::Blobs(blobs) = answer else { panic!("the catalog tells no blobs, but {answer:?}") };
+    let answer = ask(catalog, Request::Blob(BlobRequest::List { on: None, after: None, limit: ALL }));
+    let Answer::Blob(BlobAnswer::Listed(blobs)) = answer else { panic!("the catalog tells no blobs, but {answer:?}") };
     assert!(blobs.len() < ALL, "there are more versions than are looked at");
     blobs.into_iter().map(|held| (held.record.blob.to_string(), held)).collect()
 }
@@ -102,6 +103,6 @@ fn etag(held: &HeldBlob) -> Option<String> {
     }
 }
 
-fn ask(catalog: &PostgresCatalog, request: CatalogRequest) -> CatalogAnswer {
-    smol::block_on(catalog.ask(request)).unwrap_or_else(|error| panic!("{error}"))
+fn ask(catalog: &PostgresCatalog, request: Request) -> Answer {
+    smol::block_on(catalog.execute(request)).unwrap_or_else(|error| panic!("{error}"))
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::id::Incarnation;
-use crate::catalog::CatalogAnswer;
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request};
 use crate::catalog::model::Catalog;
 use crate::redundancy::erasure::Holder;
 
@@ -13,9 +13,14 @@ const FORMS: [&str; 3] = ["3", "4+2", "2+2"];
 fn backups(cluster: &mut Cluster) -> [Catalog; 2] {
     let (held, mut retiring) = (cluster.kept().remove(0), cluster.catalog.clone());
     let (blob, by) = (held.record.blob, Incarnation::new(77));
-    retiring.answer(cluster.wall(), &CatalogRequest::ClaimRepair { blob, by, lasting: Duration::ZERO });
-    let retire = CatalogRequest::Retire { blob, by, server: held.holders[0].clone(), keep: held.holders[1..].to_vec() };
-    assert_eq!(retiring.answer(cluster.wall(), &retire), CatalogAnswer::Retired(true));
+    retiring.execute(cluster.wall(), &Request::Blob(BlobRequest::ClaimRepair { blob, by, lasting: Duration::ZERO }));
+    let retire = Request::Blob(BlobRequest::Retire {
+        blob,
+        by,
+        server: held.holders[0].clone(),
+        keep: held.holders[1..].to_vec(),
+    });
+    assert_eq!(retiring.execute(cluster.wall(), &retire), Answer::Blob(BlobAnswer::Retired(true)));
     [cluster.catalog.clone(), retiring]
 }
 

@@ -13,7 +13,8 @@ use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, WallTime};
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Found, HeldBlob, State, Stored, VersionRecord};
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, VersionAnswer, VersionRequest};
+use crate::catalog::{CatalogFailure, Found, HeldBlob, State, Stored, VersionRecord};
 use crate::cluster::bus::BusCommand;
 use crate::cluster::wire::Held;
 use crate::http::range::ByteRange;
@@ -159,7 +160,7 @@ impl World {
                         Err(CatalogFailure::Unavailable { reason: "it hangs".into() }),
                     )
                 } else {
-                    (self.bench.now, Ok(self.ask(what)))
+                    (self.bench.now, Ok(self.ask(what.into()).into()))
                 };
                 self.due.push((at, VersionInput::Catalogued { ask, outcome }.into()));
             }
@@ -215,19 +216,21 @@ impl World {
         Vec::new()
     }
 
-    fn ask(&mut self, what: CatalogRequest) -> CatalogAnswer {
+    fn ask(&mut self, what: Request) -> Answer {
         let state = State::Object(Stored::of_blob(SIZE, Checksum::new([1; 32]), None, Metadata::default()));
         let record = VersionRecord { version: Version::FIRST, blob: BLOB, state, written: WallTime::EPOCH };
         let holders = self.recorded.iter().map(Holder::entry).collect();
         match what {
-            CatalogRequest::Read { .. } => CatalogAnswer::Found(Some(Found { record, holders })),
-            CatalogRequest::Blobs { on: None, after, limit: 1 } if after == BLOB.before() => {
-                CatalogAnswer::Blobs([HeldBlob { path: path("a"), record, holders, retired: Vec::new() }].into())
+            Request::Version(VersionRequest::Read { .. }) => {
+                Answer::Version(VersionAnswer::Found(Some(Found { record, holders })))
             }
-            CatalogRequest::NoteHolders { blob: BLOB, held, gone } => {
+            Request::Blob(BlobRequest::List { on: None, after, limit: 1 }) if after == BLOB.before() => Answer::Blob(
+                BlobAnswer::Listed([HeldBlob { path: path("a"), record, holders, retired: Vec::new() }].into()),
+            ),
+            Request::Blob(BlobRequest::NoteHolders { blob: BLOB, held, gone }) => {
                 self.recorded.extend(held.iter().map(Holder::of));
                 self.recorded.retain(|holder| !gone.contains(&holder.entry()));
-                CatalogAnswer::Done
+                Answer::Done
             }
             other => panic!("{other:?}"),
         }

@@ -1,18 +1,17 @@
-//! The requests of the [upkeep](lode_core::catalog::upkeep). The steps of many repairs need two statements: one locks and reads
-//! their rows, and one writes those that have changed.
+//! Carries out the steps of many repairs with two statements: one locks and reads their rows, and one writes those that have
+//! changed.
 
 use std::collections::BTreeMap;
 
-use lode_core::catalog::runs::RunRequest;
-use lode_core::catalog::upkeep::{LeaseRequest, RepairStep, UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{CatalogAnswer, NotedCopies, records};
+use lode_core::catalog::NotedCopies;
+use lode_core::catalog::interface::{Answer, BlobAnswer};
+use lode_core::catalog::upkeep::RepairStep;
 use lode_core::object::BlobId;
 
+use super::bind;
 use super::error::DbError;
-use super::records::run;
 use super::row::each;
 use super::session::Session;
-use super::{bind, settings};
 
 /// Locks the rows in the order of their IDs, so that two batches do not deadlock.
 const LOCK: &str = "
@@ -27,15 +26,6 @@ const WRITE: &str = "
          AS n (blob, holders, retired, claimed_by, claimed_until)
     WHERE l.blob = n.blob";
 
-const FENCE: &str = "
-    INSERT INTO lode.forgotten AS f (uploader, last) VALUES (left($1::text, 16), $1)
-    ON CONFLICT (uploader) DO UPDATE SET last = greatest(f.last, excluded.last)";
-
-/// The new floor is that of [`raised_floor`](lode_core::catalog::tombstones::raised_floor).
-const SKIP_NUMBERS: &str = "
-    INSERT INTO lode.bucket_creations AS c (bucket, floor) SELECT bucket, $2 + 1 FROM lode.buckets WHERE bucket = $1
-    ON CONFLICT (bucket) DO UPDATE SET floor = greatest(c.floor + 1, excluded.floor)";
-
 #[derive(Clone, PartialEq)]
 struct Row {
     copies: NotedCopies,
@@ -45,32 +35,11 @@ struct Row {
     now: i64,
 }
 
-pub(super) async fn answer(session: &mut Session, request: &UpkeepRequest) -> Result<CatalogAnswer, DbError> {
-    match request {
-        UpkeepRequest::Repairs { by, steps } => repairs(session, bind::incarnation(*by), steps).await,
-        UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Fence(last))) => {
-            session.write(sqlx::query(FENCE).bind(last.to_string())).await?;
-            Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Fenced))
-        }
-        UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(ranges))) => {
-            super::change_log::void(session, ranges).await
-        }
-        UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::SkipNumbers { bucket, last })) => {
-            session.write(sqlx::query(SKIP_NUMBERS).bind(bucket.as_str()).bind(bind::version(*last))).await?;
-            Ok(CatalogAnswer::Done)
-        }
-        UpkeepRequest::Lease(LeaseRequest::Outbox(request)) => Box::pin(super::outbox::answer(session, request)).await,
-        UpkeepRequest::Lease(LeaseRequest::Origins(request)) => {
-            Box::pin(super::versions::with_origins(session, request)).await
-        }
-        UpkeepRequest::Lease(request) => run(session, records::leases(request)).await,
-        UpkeepRequest::Redundancy => {
-            Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings::redundancy(session).await?)))
-        }
-    }
-}
-
-async fn repairs(session: &mut Session, by: i64, steps: &[(BlobId, RepairStep)]) -> Result<CatalogAnswer, DbError> {
+pub(super) async fn carry_out(
+    session: &mut Session,
+    by: i64,
+    steps: &[(BlobId, RepairStep)],
+) -> Result<Answer, DbError> {
     let blobs: Vec<_> = steps.iter().map(|(blob, _)| *blob).collect();
     session.begin().await?;
     let rows = session.rows(sqlx::query(LOCK).bind(bind::ids(&blobs))).await?;
@@ -90,39 +59,39 @@ async fn repairs(session: &mut Session, by: i64, steps: &[(BlobId, RepairStep)])
         .bind(Vec::from_iter(after.values().map(|row| row.claimed_until)));
     session.rows(write).await?;
     session.commit().await?;
-    Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers)))
+    Ok(Answer::Repairs(answers))
 }
 
 /// Does to a row what the statements in `copies` do.
-fn apply(step: &RepairStep, by: i64, row: Option<&mut Row>) -> CatalogAnswer {
+fn apply(step: &RepairStep, by: i64, row: Option<&mut Row>) -> Answer {
     let is_own = row.as_ref().is_some_and(|row| row.claimed_by == Some(by));
     match (step, row) {
         (RepairStep::Claim { lasting }, Some(row)) if row.is_kept && (is_own || row.claimed_until <= Some(row.now)) => {
             (row.claimed_by, row.claimed_until) = (Some(by), Some(row.now + bind::millis(*lasting)));
-            CatalogAnswer::Claimed(Some(row.copies.clone()))
+            Answer::Blob(BlobAnswer::Claimed(Some(row.copies.clone())))
         }
-        (RepairStep::Claim { .. }, _) => CatalogAnswer::Claimed(None),
+        (RepairStep::Claim { .. }, _) => Answer::Blob(BlobAnswer::Claimed(None)),
         (RepairStep::Retire { server, keep }, Some(row)) if row.is_kept && is_own => {
             let NotedCopies { holders, retired } = &mut row.copies;
             if keep.iter().all(|other| other != server && holders.contains(other)) {
                 retired.extend(holders.extract_if(.., |holder| holder == server));
                 retired.sort();
             }
-            CatalogAnswer::Retired(retired.contains(server))
+            Answer::Blob(BlobAnswer::Retired(retired.contains(server)))
         }
-        (RepairStep::Retire { .. }, _) => CatalogAnswer::Retired(false),
+        (RepairStep::Retire { .. }, _) => Answer::Blob(BlobAnswer::Retired(false)),
         (RepairStep::Note { held, gone }, Some(Row { copies: NotedCopies { holders, retired }, .. })) => {
             holders.extend(held.iter().filter(|server| !retired.contains(server)).cloned());
             holders.sort();
             holders.dedup();
             holders.retain(|server| !gone.contains(server));
             retired.retain(|server| !gone.contains(server));
-            CatalogAnswer::Done
+            Answer::Done
         }
         (RepairStep::Release, Some(row)) if is_own => {
             (row.claimed_by, row.claimed_until) = (None, None);
-            CatalogAnswer::Done
+            Answer::Done
         }
-        (RepairStep::Note { .. } | RepairStep::Release, _) => CatalogAnswer::Done,
+        (RepairStep::Note { .. } | RepairStep::Release, _) => Answer::Done,
     }
 }

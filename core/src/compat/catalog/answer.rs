@@ -1,25 +1,23 @@
-//! What a catalog answers.
+//! The answers of a catalog, as they were released.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
-use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::changes::ChangePage;
-use super::listing::{Page, TaggedPage};
-use super::stale::{CatalogId, CatalogStatus, Reading};
-use super::upkeep::UpkeepAnswer;
-use super::version_listing::{ListedVersion, VersionPage};
-use super::{
-    BucketRecord, BucketSettings, Found, HeldBlob, KeyAnswer, LifecycleTurn, Upload, UploadParts, UploadRecord,
-    VersionRecord,
-};
-use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
-use crate::base::time::WallTime;
-use crate::object::{BlobId, Bucket, BucketSize, Retention, Version};
+use crate::catalog::changes::ChangePage;
+use crate::catalog::interface::Answer;
+use crate::catalog::listing::{Page, TaggedPage};
+use crate::catalog::stale::{CatalogId, CatalogStatus, Reading};
+use crate::catalog::upkeep::{LeaseAnswer, MoveProgress};
+use crate::catalog::version_listing::{ListedVersion, VersionPage};
+use crate::catalog::{
+    BlobOutcome, BucketRecord, BucketSettings, Found, Garbage, HeldBlob, KeyAnswer, LifecycleTurn, NotedCopies,
+    SickReport, Upload, UploadParts, UploadRecord, VersionRecord, Written,
+};
+use crate::object::{BlobId, Bucket, BucketSize, Retention};
+use crate::redundancy::erasure::Settings;
 
-/// An answer of the catalog. [`CatalogRequest`](super::CatalogRequest) says which requests have which answers.
+/// An answer of the catalog. [`CatalogRequest`](crate::catalog::CatalogRequest) says which requests have which answers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CatalogAnswer {
     /// The commit was carried out: the blob is the current version now.
@@ -87,7 +85,7 @@ pub enum CatalogAnswer {
     /// What was done about access keys, or the keys.
     AccessKeys(KeyAnswer),
     /// The write needs an upload that is not, or no longer, in the
-    /// [necessary state](super::uploads::NeededUpload). Nothing was written.
+    /// [necessary state](crate::catalog::uploads::NeededUpload). Nothing was written.
     NoSuchUpload,
     /// The row of an upload, if it has one.
     Upload(Option<Box<Upload>>),
@@ -115,94 +113,24 @@ pub enum CatalogAnswer {
     Upkeep(UpkeepAnswer),
     /// The turn at carrying out lifecycle rules; `None` if another run of an API server has it.
     LifecycleTurn(Option<LifecycleTurn>),
-    /// A [lock](super::lock) forbids this. Nothing was changed.
+    /// A [lock](crate::catalog::lock) forbids this. Nothing was changed.
     Locked,
 }
 
-/// Which data servers do not work for one run of an API server.
+/// The answer to an [`UpkeepRequest`](super::UpkeepRequest).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SickReport {
-    /// The run of the API server.
-    pub by: Incarnation,
-    /// The data servers that do not work.
-    pub servers: BTreeSet<ServerAddress>,
-}
-
-/// A write that has become the current version.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Written {
-    pub version: Version,
-    /// When the version was written, by the clock of the catalog. `None` if the blob had already been committed.
-    pub written: Option<WallTime>,
-    /// The blobs of older versions that this write displaced, latest first. If it replaced the version `null`, the blob
-    /// of that one comes first.
-    pub garbage: Vec<Garbage>,
-}
-
-/// A blob that belongs to no version and never will again.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Garbage {
-    pub blob: BlobId,
-    /// Where copies were recorded, including retired ones, ordered by address.
-    pub holders: Vec<ServerAddress>,
-}
-
-/// Where the copies of a blob are, as far as the catalog knows.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NotedCopies {
-    /// Copies that count, ordered by address.
-    pub holders: Vec<ServerAddress>,
-    /// Copies that no longer count and are to be removed, ordered by address.
-    pub retired: Vec<ServerAddress>,
-}
-
-/// What has become of a blob.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BlobOutcome {
-    /// It belongs to this version of its key.
-    Kept(Version),
-    /// It belonged to this version of its key, which was removed.
-    Gone(Version),
-    /// It never belonged to a version, and never will.
-    Condemned,
-    /// It belongs to no version, and never will. The catalog no longer knows whether it ever did.
-    Forgotten,
-}
-
-/// The catalog failed to answer.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum CatalogFailure {
-    /// Nothing was changed, and nothing will be.
-    #[error("the catalog is unavailable ({reason}); nothing was changed")]
-    Unavailable {
-        /// The error of the catalog.
-        reason: String,
+#[non_exhaustive]
+pub enum UpkeepAnswer {
+    /// The answer to each step.
+    Repairs(Vec<CatalogAnswer>),
+    Lease(LeaseAnswer),
+    Redundancy(Settings),
+    Rebalancing {
+        is_paused: bool,
+        /// The run that has the lease, and what it has last reported.
+        holder: Option<(Incarnation, MoveProgress)>,
     },
-    /// The request may have been carried out, or may still be.
-    #[error("the connection to the catalog broke ({reason}); it is unknown whether the request was carried out")]
-    Unknown {
-        /// What interrupted the request.
-        reason: String,
-    },
-    /// Like [`Unavailable`](Self::Unavailable), because the disk of the catalog is full. Waiting does not help.
-    #[error("the catalog has no space left ({reason}); nothing was changed")]
-    Full {
-        /// The error of the catalog.
-        reason: String,
-    },
-}
-
-impl CatalogFailure {
-    /// The failure of a catalog whose answer does not fit the request.
-    pub(crate) fn of_invalid_response(answer: &CatalogAnswer) -> Self {
-        Self::Unknown { reason: alloc::format!("it gave an unexpected answer: {answer:?}") }
-    }
-
-    /// What went wrong, without what that means for the request.
-    #[must_use]
-    pub fn into_reason(self) -> String {
-        match self {
-            Self::Unavailable { reason } | Self::Unknown { reason } | Self::Full { reason } => reason,
-        }
-    }
+    /// Carries an answer that the released enums cannot name.
+    #[doc(hidden)]
+    Internal(Box<Answer>),
 }

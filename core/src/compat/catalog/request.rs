@@ -1,25 +1,29 @@
-//! Requests to a catalog.
+//! The requests to a catalog, as they were released.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::changes::ChangeRequest;
-use super::listing::ListQuery;
-use super::stale::{CatalogId, HeldVersion};
-use super::upkeep::UpkeepRequest;
-use super::version_listing::{VersionQuery, WhichVersion};
-use super::versioning::{BucketVersioning, Versioning};
-use super::{HeldBlob, KeyRequest, LifecycleRequest, LockRequest, SettingName, SettingValue, State, UploadRequest};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
+use crate::catalog::changes::{Change, Subject};
+use crate::catalog::interface::Request;
+use crate::catalog::listing::ListQuery;
+use crate::catalog::stale::{CatalogId, HeldVersion};
+use crate::catalog::upkeep::{MoveProgress, PassResult, RepairStep};
+use crate::catalog::version_listing::{VersionQuery, WhichVersion};
+use crate::catalog::versioning::{BucketVersioning, Versioning};
+use crate::catalog::{
+    HeldBlob, KeyRequest, LifecycleRequest, LockRequest, SettingName, SettingValue, State, UploadRequest,
+};
 use crate::http::conditions::Conditions;
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Retention, Version};
 
 /// A request to the catalog. Each is one transaction. The documentation of each variant names the possible answers.
-/// New code asks through a [`query`](super::query), whose type names the answer.
+/// New code asks through a [`query`](crate::catalog::query), whose type names the answer.
 ///
 /// Holders of blobs are [entries](crate::redundancy::erasure::Holder::entry), and are compared exactly. So the catalog treats each shard
 /// like a copy on a server of its own.
@@ -28,7 +32,7 @@ pub enum CatalogRequest {
     /// Makes a blob or a tombstone the current version of a key. Answered by `Written`, `PreconditionFailed`,
     /// `NothingToDelete`, `Condemned`, `NoSuchBucket` or `NoSuchUpload`.
     Commit(Commit),
-    /// [Shares](super::share) the blob of a version: it becomes the part of a single upload, and the version gets a manifest
+    /// [Shares](crate::catalog::share) the blob of a version: it becomes the part of a single upload, and the version gets a manifest
     /// of that part in its place. Answered by `Written`, with the number and the time that the version keeps; by `Condemned`;
     /// by `NoSuchBucket` if there is no bucket of uploads; or by `PreconditionFailed` if the version is gone, is shared
     /// already, or is not as the manifest describes it.
@@ -39,7 +43,7 @@ pub enum CatalogRequest {
         version: Version,
     },
     /// Removes one version for good; its blob becomes garbage. If it was the current version, the previous one becomes
-    /// current. Answered by `Removed`, or by `Locked` if the version has a [lock](super::lock).
+    /// current. Answered by `Removed`, or by `Locked` if the version has a [lock](crate::catalog::lock).
     RemoveVersion {
         /// The object.
         path: ObjectPath,
@@ -66,7 +70,7 @@ pub enum CatalogRequest {
     List(ListQuery),
     /// Finds out for each of these blobs whether it belongs to a version. A blob that belongs to none becomes garbage,
     /// if it is not garbage yet, and no commit accepts it any more. This settles an upload whose commit ended in
-    /// [`CatalogFailure::Unknown`](super::CatalogFailure::Unknown), and it clears blobs from data servers that the
+    /// [`CatalogFailure::Unknown`](crate::catalog::CatalogFailure::Unknown), and it clears blobs from data servers that the
     /// catalog does not know. Answered by `Settled`.
     Settle {
         /// The blobs, without duplicates.
@@ -131,7 +135,7 @@ pub enum CatalogRequest {
     /// Forgets garbage that has no recorded copies any more, oldest first. Answered by `Forgotten`. If a forgotten blob
     /// was never committed, its uploader can no longer commit it, nor any blob whose upload it began earlier: an API
     /// server that hung for hours in the middle of a PUT must not create a version whose blob was already removed.
-    /// Blobs that were never committed are remembered [longer](super::CONDEMNED_FACTOR), because uploads that began
+    /// Blobs that were never committed are remembered [longer](crate::catalog::CONDEMNED_FACTOR), because uploads that began
     /// earlier may still be under way.
     ForgetGarbage {
         /// Only blobs that have been garbage for at least this long.
@@ -170,7 +174,7 @@ pub enum CatalogRequest {
         retention: Retention,
     },
     /// Checks whether the catalog knows these blobs, all of which were committed to it, and returns its id. If it lacks
-    /// one, the catalog is stale from then on; see [`stale`](super::stale). Answered by `Compared`.
+    /// one, the catalog is stale from then on; see [`stale`](crate::catalog::stale). Answered by `Compared`.
     Compare {
         /// The catalog that the blobs were committed to. If this catalog has another id by now, the blobs prove
         /// nothing.
@@ -241,7 +245,7 @@ pub enum CatalogRequest {
     },
     /// Changes the retention of an existing bucket. Keys that now have too many old versions lose them at their next
     /// write, or when [`Clear`](Self::Clear) reaches them. Answered by `Done` or `NoSuchBucket`, or by `Locked` if a
-    /// bucket with [locks](super::lock) would keep no old versions. [`SetBucket`](Self::SetBucket) has that answer, too.
+    /// bucket with [locks](crate::catalog::lock) would keep no old versions. [`SetBucket`](Self::SetBucket) has that answer, too.
     SetRetention {
         bucket: Bucket,
         /// How many old versions of each key the bucket keeps.
@@ -265,13 +269,13 @@ pub enum CatalogRequest {
         /// How long the report counts, by the clock of the catalog.
         lasting: Duration,
     },
-    /// A request of the [upkeep](super::upkeep).
+    /// A request of the [upkeep](crate::catalog::upkeep).
     Upkeep(UpkeepRequest),
-    /// A request about the [change log](super::changes).
+    /// A request about the [change log](crate::catalog::changes).
     Changes(ChangeRequest),
     /// Reads or changes the access keys of S3 clients. Answered by `AccessKeys`.
     AccessKeys(KeyRequest),
-    /// Does some of the removals that are due: of the parts of dead [uploads](super::extents), and of old versions that
+    /// Does some of the removals that are due: of the parts of dead [uploads](crate::catalog::extents), and of old versions that
     /// a bucket no longer keeps. Their blobs become garbage. Uploads that ended a day ago are forgotten.
     /// A stale catalog removes nothing. Answered by `Cleared`.
     Clear {
@@ -297,7 +301,7 @@ pub enum CatalogRequest {
         /// Whether objects may be missing.
         hold: bool,
     },
-    /// Stores a [setting](super::BucketSettings) of a bucket, or removes it. Answered by `Done` or `NoSuchBucket`. The
+    /// Stores a [setting](crate::catalog::BucketSettings) of a bucket, or removes it. Answered by `Done` or `NoSuchBucket`. The
     /// setting `object-lock` cannot be removed, and needs a bucket that keeps versions; else the answer is `Locked`.
     SetBucketSetting {
         bucket: Bucket,
@@ -310,9 +314,9 @@ pub enum CatalogRequest {
     /// Like [`BucketSettings`](Self::BucketSettings), but tells how much the bucket holds only if it has a quota. That is all
     /// that a write needs, and the size can cost more than the rest.
     BucketConfiguration { bucket: Bucket },
-    /// Sets the versioning of a bucket as S3 defines it; see [`versioning`](super::versioning). The bucket then keeps
+    /// Sets the versioning of a bucket as S3 defines it; see [`versioning`](crate::catalog::versioning). The bucket then keeps
     /// old versions: all of them, unless it already kept a number of them. Answered by `Done` or `NoSuchBucket`, or by
-    /// `Locked` if it would be suspended in a bucket with [locks](super::lock).
+    /// `Locked` if it would be suspended in a bucket with [locks](crate::catalog::lock).
     SetVersioning { bucket: Bucket, versioning: Versioning },
     /// Gives a bucket back the versioning that it had in a lost catalog. Does nothing if versioning was set since then.
     /// Answered by `Done` or `NoSuchBucket`.
@@ -326,8 +330,8 @@ pub enum CatalogRequest {
     CommitMarker(Commit),
     /// Changes one [property](crate::object::Properties) of an object's version, or removes it. The version keeps its number and
     /// its time. Data servers do not learn of the change. Answered by `Done`, `NoSuchVersion` or `TooLong`. A lock is not
-    /// changed in this way: the answer is `Locked`. A change of the tags [marks](super::tagging) the version.
-    /// A tombstone takes only the [mark](super::versioning) `Suspended`, which gives it the id `null`, and an origin.
+    /// changed in this way: the answer is `Locked`. A change of the tags [marks](crate::catalog::tagging) the version.
+    /// A tombstone takes only the [mark](crate::catalog::versioning) `Suspended`, which gives it the id `null`, and an origin.
     ChangeProperty {
         path: ObjectPath,
         version: Version,
@@ -339,14 +343,14 @@ pub enum CatalogRequest {
     Lifecycle(LifecycleRequest),
     /// A request about locked versions.
     Lock(LockRequest),
-    /// Forgets those of these keys that have nothing but a [tombstone](super::tombstones) that is no longer needed. Its
+    /// Forgets those of these keys that have nothing but a [tombstone](crate::catalog::tombstones) that is no longer needed. Its
     /// blob becomes garbage. Answered by `Forgotten`.
     ExpireTombstones {
         paths: Vec<ObjectPath>,
         /// Only tombstones that were written at least this long ago, by the clock of the catalog.
         age: Duration,
     },
-    /// Lists the [markers](super::uploads::marker) of uploads, ordered by their IDs. The time for this does not depend on
+    /// Lists the [markers](crate::catalog::uploads::marker) of uploads, ordered by their IDs. The time for this does not depend on
     /// the number of parts, which stay as long as the finished objects. Answered by `Listed`.
     ListUploads {
         /// Only IDs after this one.
@@ -355,10 +359,6 @@ pub enum CatalogRequest {
         limit: usize,
     },
 }
-
-/// Maximum number of keys that one transaction removes while a bucket is being deleted. Other writers have to wait for
-/// that transaction.
-pub const KEYS_CLEARED_AT_A_TIME: usize = 1000;
 
 /// A write that is already durable on the data servers and is now to become the current version of its key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -371,4 +371,66 @@ pub struct Commit {
     pub holders: Vec<ServerAddress>,
     /// Conditions on the version that is current before this commit.
     pub conditions: Conditions,
+}
+
+/// A request of the upkeep.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum UpkeepRequest {
+    /// Carries out these steps in their order, for the run `by` of an API server. Answered by `Repairs`.
+    Repairs { by: Incarnation, steps: Vec<(BlobId, RepairStep)> },
+    /// Carried out by [`records::leases`](crate::catalog::records::leases).
+    Lease(LeaseRequest),
+    /// Reads all settings of redundancy. Answered by `Redundancy`.
+    Redundancy,
+}
+
+/// A request about a lease. Leases only save work: nothing is lost if two API servers believe that they have the same.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LeaseRequest {
+    /// Takes or renews the lease on a task, unless another run has it. Answered by `Lease`.
+    Take {
+        task: String,
+        by: Incarnation,
+        /// Zero only finds out whether another run has a lease of up to a minute.
+        lasting: Duration,
+        /// A hash of what the run knows about the data servers.
+        view: u64,
+        /// The result of another run with the same view will do, if its pass began less than this long ago.
+        max_age: Duration,
+    },
+    /// Gives a lease back, and leaves a result for other runs. Does nothing unless `by` has it. Answered by `Done`.
+    Release { task: String, by: Incarnation, result: Option<PassResult> },
+    /// Reads the state of rebalancing. With `progress`, it also takes or renews the lease on it, unless another run has that.
+    /// Without, it gives the lease back. Answered by `Rebalancing`.
+    Rebalance { by: Incarnation, lasting: Duration, progress: Option<MoveProgress> },
+    /// Pauses rebalancing, or resumes it. Answered by `Done`.
+    PauseRebalancing(bool),
+    /// Carries a request that the released enums cannot name. It need not be about a lease: this is the only released request
+    /// enum that may gain a variant. A catalog that wraps another one passes it on, and any other catalog hands it to
+    /// [`records::leases`](crate::catalog::records::leases) like the variants above.
+    #[doc(hidden)]
+    Internal(Box<Request>),
+}
+
+/// A request about the change log. Like [`CatalogRequest`], it is matched in full, so that no catalog misses a new kind.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ChangeRequest {
+    /// Lists subjects in the order of their texts. Answered by `Changes`.
+    List {
+        /// Whether to leave out those that are logged.
+        only_marked: bool,
+        after: Option<Subject>,
+        limit: usize,
+    },
+    /// Clears the marks of the subjects that still have these revisions. Answered by `Done`.
+    Logged(Vec<Change>),
+    /// Forgets the subjects that still have these revisions. Answered by `Done`.
+    Forget(Vec<Change>),
+    /// Gives these subjects at least these revisions, and marks the [settings](Subject::is_setting) among them. None may occur
+    /// twice. Answered by `Done`.
+    Adopt(Vec<Change>),
+    /// Carries out a request, and marks nothing. A recovery writes in this way: if it is interrupted, what it has done in part
+    /// must not count as later than the log.
+    Unmarked(Box<CatalogRequest>),
 }

@@ -1,0 +1,20 @@
+//! Requests about the marks by which the catalog remembers what the [change log](crate::catalog::changes) must record.
+
+use alloc::vec::Vec;
+
+use crate::catalog::changes::{Change, Subject};
+
+/// Each of these is answered by `Done`, except for the listing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ChangeLogRequest {
+    /// Lists up to `limit` subjects in the order of their texts. With `only_marked`, it leaves out those that are logged. Answered
+    /// by `ChangeLog`.
+    List { only_marked: bool, after: Option<Subject>, limit: usize },
+    /// Clears the marks of the subjects that still have these revisions.
+    Logged(Vec<Change>),
+    /// Forgets the subjects that still have these revisions.
+    Forget(Vec<Change>),
+    /// Raises subjects to at least these revisions, and marks the [settings](Subject::is_setting) among them. No subject may
+    /// occur twice.
+    Adopt(Vec<Change>),
+}
