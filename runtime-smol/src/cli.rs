@@ -21,6 +21,7 @@ mod health;
 mod import;
 mod key;
 mod keys_in_use;
+mod lenient_json;
 mod list;
 mod local_server;
 mod locate;

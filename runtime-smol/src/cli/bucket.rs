@@ -1,4 +1,4 @@
-//! `lode bucket`: which buckets there are, how many old versions of objects are kept, how much buckets may hold, and who may read them.
+//! `lode bucket`: creates, deletes and lists buckets, and changes their settings.
 
 mod website;
 
@@ -10,8 +10,8 @@ use lode_core::object::{Bucket, NOTES, Retention};
 use lode_core::routes::s3_passage::PREFIX;
 use lode_core::s3_service::UNDO_HEADER;
 use lode_smol::http::client::Request;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::admin::windows::Windows;
 use super::api_servers::ApiServers;
@@ -20,9 +20,9 @@ use super::cluster::small_body;
 use super::table::{Cell, Table};
 use crate::startup::args::{BucketAction, BucketArgs, ClusterArgs, OneBucketArgs, Public, Quota, WebsiteArgs};
 use crate::startup::failure::Failure;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
 
-/// The answer to `GET /buckets`.
+/// The response to `GET /buckets`.
 #[derive(Debug, Deserialize)]
 struct Buckets {
     buckets: Vec<Row>,
@@ -33,38 +33,65 @@ struct Row {
     name: String,
     /// A number, or the word `unlimited`.
     old_versions: Value,
-    /// Missing in the answer of earlier releases.
+    /// Servers of earlier releases omit this field and the next.
     #[serde(default)]
     public: bool,
     #[serde(default)]
     website: bool,
 }
 
-/// Carries out the command.
+/// The settings that `lode bucket set` was given. The others stay as they are.
+struct Settings<'a> {
+    website: &'a WebsiteArgs,
+    undo: Option<Duration>,
+    old_versions: Option<Retention>,
+    quota: Option<Quota>,
+    public: Option<Public>,
+}
+
+/// What `--json` prints after a change. It omits the fields that the command did not touch.
+#[derive(Default, Serialize)]
+struct Report<'a> {
+    name: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    created: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deleted: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    website: Option<bool>,
+    /// The undo window as the server sent it, or null if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undo: Option<Value>,
+    /// A number, or the word `unlimited`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old_versions: Option<Value>,
+    /// A number of bytes, or null if the quota was removed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    quota: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    public: Option<bool>,
+}
+
+impl<'a> Report<'a> {
+    fn new(bucket: &'a Bucket) -> Self {
+        Self { name: bucket.as_str(), ..Self::default() }
+    }
+}
+
+/// Runs the command.
 pub(super) async fn run(args: &BucketArgs, output: Output) -> Result<(), Failure> {
     match &args.action {
         BucketAction::Create { bucket, undo } => create(bucket, *undo, output).await,
         BucketAction::Delete(args) => delete(args, output).await,
         BucketAction::List { cluster, .. } => list(cluster, output).await,
-        BucketAction::Set {
-            deleted: true,
-            name,
-            undo: Some(length),
-            old_versions: None,
-            quota: None,
-            public: None,
-            website,
-            cluster,
-            ..
-        } if !website.is_given() => {
-            let (message, window) = Windows::extend_deleted(cluster, name, *length).await?;
-            output.done(&message, &json!({ "name": name.as_str(), "undo": window }))
-        }
-        BucketAction::Set { deleted: true, .. } => Err(Failure::Usage(
-            "a deleted bucket has only one setting that can change: use --deleted with --undo alone".to_owned(),
-        )),
-        BucketAction::Set { name, old_versions, undo, quota, public, website, cluster, .. } => {
-            set(name, (*old_versions, *quota, *public), *undo, website, cluster, output).await
+        BucketAction::Set { name, deleted, old_versions, undo, quota, public, website, cluster, .. } => {
+            let settings =
+                Settings { website, undo: *undo, old_versions: *old_versions, quota: *quota, public: *public };
+            if *deleted {
+                set_for_deleted_bucket(name, &settings, cluster, output).await
+            } else {
+                set(name, &settings, cluster, output).await
+            }
         }
     }
 }
@@ -74,111 +101,132 @@ async fn create(
     undo: Option<Duration>,
     output: Output,
 ) -> Result<(), Failure> {
-    let (servers, target) = (ApiServers::new(cluster), format!("{PREFIX}{name}"));
-    // The answer to the PUT is the same whether the bucket is new or not.
+    let servers = ApiServers::new(cluster);
+    let target = format!("{PREFIX}{name}");
+    // The response to the PUT is the same whether the bucket is new or not.
     let existed = servers.send(&Request::new(Method::Head, &target)).await?.status() == 200;
-    let (mut request, seconds) = (Request::new(Method::Put, &target), undo.map(|length| length.as_secs().to_string()));
-    if let Some(seconds) = &seconds {
+    let undo_seconds = undo.map(|length| length.as_secs().to_string());
+    let mut request = Request::new(Method::Put, &target);
+    if let Some(seconds) = &undo_seconds {
         request = request.header(UNDO_HEADER, seconds);
     }
-    small_body(servers.send(&request).await?).await.map_err(without_catalog)?;
-    let mut said =
+    small_body(servers.send(&request).await?).await.map_err(explain_missing_catalog)?;
+    let mut message =
         if existed { format!("the bucket {name} already exists\n") } else { format!("created the bucket {name}\n") };
-    let mut json = json!({ "name": name.as_str(), "created": !existed });
+    let mut report = Report { created: Some(!existed), ..Report::new(name) };
     if let Some(length) = undo {
-        let (told, window) = Windows::set(cluster, name, length).await?;
-        (said, json["undo"]) = (said + &told, window);
+        let change = Windows::set(cluster, name, length).await?;
+        message += &change.message;
+        report.undo = Some(change.json);
     }
-    output.done(&said, &json)
+    output.done(&message, &to_json(&report))
 }
 
 async fn delete(OneBucketArgs { name, cluster, .. }: &OneBucketArgs, output: Output) -> Result<(), Failure> {
     let target = format!("{PREFIX}{name}");
     small_body(ApiServers::new(cluster).send(&Request::new(Method::Delete, &target)).await?).await?;
-    output.done(&format!("deleted the bucket {name}\n"), &json!({ "name": name.as_str(), "deleted": true }))
+    let report = Report { deleted: Some(true), ..Report::new(name) };
+    output.done(&format!("deleted the bucket {name}\n"), &to_json(&report))
 }
 
 async fn list(cluster: &ClusterArgs, output: Output) -> Result<(), Failure> {
     let response = ApiServers::new(cluster).read(&Request::new(Method::Get, "/buckets")).await?;
-    let body = small_body(response).await.map_err(without_catalog)?;
+    let body = small_body(response).await.map_err(explain_missing_catalog)?;
     let invalid_response = |error: serde_json::Error| Failure::InvalidResponse(error.to_string());
     let buckets: Buckets = serde_json::from_slice(&body).map_err(invalid_response)?;
     let sizes = Sizes::read(&ApiServers::new(cluster)).await?;
+    // `--json` adds to the server's response, so that it keeps the fields that this release does not know.
     let mut json = serde_json::from_slice(&body).map_err(invalid_response)?;
     sizes.add_to(&mut json);
     let windows = Windows::read(cluster).await;
     for row in json["buckets"].as_array_mut().into_iter().flatten() {
-        if let Some(window) = row["name"].as_str().and_then(|name| windows.of(name)) {
+        if let Some(window) = row["name"].as_str().and_then(|name| windows.json_for(name)) {
             row["undo"] = window.clone();
         }
     }
     output.answer(&table(&buckets, &sizes, &windows), &json)
 }
 
-async fn set(
+async fn set_for_deleted_bucket(
     bucket: &Bucket,
-    (retention, quota, public): (Option<Retention>, Option<Quota>, Option<Public>),
-    undo: Option<Duration>,
-    site: &WebsiteArgs,
+    settings: &Settings<'_>,
     cluster: &ClusterArgs,
     output: Output,
 ) -> Result<(), Failure> {
+    let Settings { website, undo, old_versions, quota, public } = settings;
+    let has_other_settings = website.is_given() || old_versions.is_some() || quota.is_some() || public.is_some();
+    match undo {
+        Some(length) if !has_other_settings => {
+            let change = Windows::extend_deleted(cluster, bucket, *length).await?;
+            output.done(&change.message, &to_json(&Report { undo: Some(change.json), ..Report::new(bucket) }))
+        }
+        Some(_) | None => Err(Failure::Usage(
+            "a deleted bucket has only one setting that can change: use --deleted with --undo alone".to_owned(),
+        )),
+    }
+}
+
+/// Sends a separate request for each setting. If one fails, the earlier changes remain.
+async fn set(bucket: &Bucket, settings: &Settings<'_>, cluster: &ClusterArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(cluster);
-    let (mut said, mut json) = (String::new(), json!({ "name": bucket.as_str() }));
-    // First, so that a mistake in these options changes nothing.
-    if site.is_given() {
-        let site = website::set(&servers, bucket, site).await?;
-        said += &format!("{bucket} {}\n", website::told(site.as_ref()));
-        json["website"] = json!(site.is_some());
+    let mut message = String::new();
+    let mut report = Report::new(bucket);
+    // The website comes first, so that a mistake in its options changes nothing.
+    if settings.website.is_given() {
+        let site = website::set(&servers, bucket, settings.website).await?;
+        message += &format!("{bucket} {}\n", website::describe(site.as_ref()));
+        report.website = Some(site.is_some());
     }
-    if let Some(length) = undo {
-        let (told, window) = Windows::set(cluster, bucket, length).await?;
-        (said, json["undo"]) = (said + &told, window);
+    if let Some(length) = settings.undo {
+        let change = Windows::set(cluster, bucket, length).await?;
+        message += &change.message;
+        report.undo = Some(change.json);
     }
-    if let Some(retention) = retention {
-        change(&servers, &format!("/buckets/{bucket}?old_versions={retention}")).await?;
-        said += &format!("{bucket} keeps {}\n", told(retention));
-        json["old_versions"] = match retention {
-            Retention::Old(old) => json!(old),
-            Retention::Unlimited => json!("unlimited"),
-        };
+    if let Some(retention) = settings.old_versions {
+        put_setting(&servers, &format!("/buckets/{bucket}?old_versions={retention}")).await?;
+        message += &format!("{bucket} keeps {}\n", describe_retention(retention));
+        report.old_versions = Some(match retention {
+            Retention::Old(count) => Value::from(count),
+            Retention::Unlimited => Value::from("unlimited"),
+        });
     }
-    if let Some(Quota(quota)) = quota {
+    if let Some(Quota(quota)) = settings.quota {
         let value = quota.map_or_else(|| "none".to_owned(), |bytes| bytes.to_string());
-        change(&servers, &format!("/buckets/{bucket}?quota={value}")).await?;
-        let meaning =
-            quota.map_or_else(|| "has no quota".to_owned(), |bytes| format!("has a quota of {}", ByteSize(bytes)));
-        said += &format!("{bucket} {meaning}\n");
-        json["quota"] = json!(quota);
+        put_setting(&servers, &format!("/buckets/{bucket}?quota={value}")).await?;
+        message += &match quota {
+            Some(bytes) => format!("{bucket} has a quota of {}\n", ByteSize(bytes)),
+            None => format!("{bucket} has no quota\n"),
+        };
+        report.quota = Some(Value::from(quota));
     }
-    if let Some(public) = public {
+    if let Some(public) = settings.public {
         let (value, meaning) = match public {
             Public::Read => ("read", "can be read by anyone without an access key, unless its policy denies it"),
             Public::None => ("none", "can only be used with an access key"),
         };
-        change(&servers, &format!("/buckets/{bucket}?public={value}")).await?;
-        said += &format!("{bucket} {meaning}; this takes effect within ten seconds\n");
-        json["public"] = json!(public == Public::Read);
+        put_setting(&servers, &format!("/buckets/{bucket}?public={value}")).await?;
+        message += &format!("{bucket} {meaning}; this takes effect within ten seconds\n");
+        report.public = Some(public == Public::Read);
     }
-    output.done(&said, &json)
+    output.done(&message, &to_json(&report))
 }
 
-async fn change(servers: &ApiServers, target: &str) -> Result<(), Failure> {
+async fn put_setting(servers: &ApiServers, target: &str) -> Result<(), Failure> {
     let response = servers.send(&Request::new(Method::Put, target)).await?;
-    small_body(response).await.map(drop).map_err(without_catalog)
+    small_body(response).await.map(drop).map_err(explain_missing_catalog)
 }
 
-/// Explains the answer of an API server without a catalog, which only says that it does not know the path.
-fn without_catalog(failure: Failure) -> Failure {
-    let is_unknown = matches!(&failure, Failure::Refused { status: 404, code, .. } if code == "no_such_path");
-    if !is_unknown {
+/// An API server without a catalog only says that it does not know the path. This gives the reason instead.
+fn explain_missing_catalog(failure: Failure) -> Failure {
+    let is_unknown_path = matches!(&failure, Failure::Refused { status: 404, code, .. } if code == "no_such_path");
+    if !is_unknown_path {
         return failure;
     }
     let message = "this API server has no catalog, so it has no buckets and no versions: see `lode api --help`";
     Failure::Refused { status: 404, code: "no_such_path".to_owned(), message: message.to_owned() }
 }
 
-fn told(retention: Retention) -> String {
+fn describe_retention(retention: Retention) -> String {
     match retention {
         Retention::Old(0) => "only the current version of each object".to_owned(),
         Retention::Old(1) => "1 old version of each object".to_owned(),
@@ -192,15 +240,16 @@ fn table(buckets: &Buckets, sizes: &Sizes, windows: &Windows) -> String {
     for Row { name, old_versions, public, website } in &buckets.buckets {
         let kept = old_versions.as_str().map_or_else(|| old_versions.to_string(), str::to_owned);
         let [objects, bytes, quota] = sizes.cells(name).map(Cell::right);
-        let remark = match (public, website) {
-            (true, true) => "public, website",
-            (true, false) => "public",
-            (false, true) => "website, not public",
-            (false, false) => internal_use(name).unwrap_or_default(),
-        };
-        let remarks = (!remark.is_empty()).then(|| remark.to_owned()).into_iter().chain(windows.remark(name));
-        let remark = remarks.collect::<Vec<_>>().join(", ");
-        table.row(vec![Cell::left(name), objects, bytes, quota, Cell::right(kept), Cell::left(remark)]);
+        let mut notes = Vec::new();
+        match (public, website) {
+            (true, true) => notes.push("public, website"),
+            (true, false) => notes.push("public"),
+            (false, true) => notes.push("website, not public"),
+            (false, false) => notes.extend(internal_use(name)),
+        }
+        let undo_note = windows.note_for(name);
+        notes.extend(undo_note.as_deref());
+        table.row(vec![Cell::left(name), objects, bytes, quota, Cell::right(kept), Cell::left(notes.join(", "))]);
     }
     table.render(false)
 }
@@ -232,15 +281,15 @@ mod tests {
     #[test]
     fn buckets_of_lode_itself_are_explained() {
         let body = r#"{"buckets":[{"name":"lode.buckets","old_versions":0},{"name":"lode.uploads","old_versions":0}]}"#;
-        let told = table(&serde_json::from_str(body).unwrap(), &Sizes::default(), &Windows::default());
+        let text = table(&serde_json::from_str(body).unwrap(), &Sizes::default(), &Windows::default());
         let ends = ["", "internal: the change log", "internal: parts of S3 uploads"];
-        assert!(told.lines().zip(ends).all(|(line, end)| line.ends_with(end)), "{told}");
+        assert!(text.lines().zip(ends).all(|(line, end)| line.ends_with(end)), "{text}");
     }
 
     #[test]
     fn what_is_kept_is_said_in_words() {
-        assert!(told(Retention::Old(0)).contains("only"));
-        assert!(told(Retention::Old(2)).contains("2 old versions"));
-        assert!(told(Retention::Unlimited).contains("all versions"));
+        assert!(describe_retention(Retention::Old(0)).contains("only"));
+        assert!(describe_retention(Retention::Old(2)).contains("2 old versions"));
+        assert!(describe_retention(Retention::Unlimited).contains("all versions"));
     }
 }

@@ -1,4 +1,4 @@
-//! How much each bucket holds and may hold, for `lode bucket list`.
+//! Fetches the object count, size and quota of each bucket, for `lode bucket list`.
 
 use std::collections::BTreeMap;
 
@@ -12,9 +12,10 @@ use super::api_servers::ApiServers;
 use super::cluster::small_body;
 use crate::startup::failure::Failure;
 
-/// The answer to `GET /buckets?sizes`. An API server of an earlier release ignores the query and tells no sizes.
+/// The response to `GET /buckets?sizes`. An API server of an earlier release ignores the query and sends no sizes.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Sizes {
+    /// Whether the server is still counting, so that sizes are not known yet.
     #[serde(default)]
     counting: bool,
     buckets: Vec<Row>,
@@ -29,10 +30,10 @@ struct Row {
 }
 
 impl Sizes {
-    /// Asks an API server.
+    /// Fetches the sizes from an API server.
     ///
     /// # Errors
-    /// If none answers, or if the answer cannot be read.
+    /// If no server responds, or if the response cannot be read.
     pub(super) async fn read(servers: &ApiServers) -> Result<Self, Failure> {
         let response = servers.read(&Request::new(Method::Get, "/buckets?sizes")).await?;
         serde_json::from_slice(&small_body(response).await?)
@@ -42,31 +43,30 @@ impl Sizes {
     /// The number of objects and bytes in this bucket, and its quota, as cells of a table.
     pub(super) fn cells(&self, bucket: &str) -> [String; 3] {
         let row = self.buckets.iter().find(|row| row.name == bucket);
-        match row.map(|row| (row.objects, row.bytes, row.quota)) {
-            Some((Some(objects), Some(bytes), quota)) => {
+        match row {
+            Some(Row { objects: Some(objects), bytes: Some(bytes), quota, .. }) => {
                 let quota = quota.map_or_else(|| "none".to_owned(), |bytes| ByteSize(bytes).to_string());
-                [objects.to_string(), ByteSize(bytes).to_string(), quota]
+                [objects.to_string(), ByteSize(*bytes).to_string(), quota]
             }
             _ if self.counting => ["counting", "counting", "-"].map(str::to_owned),
             _ => ["-"; 3].map(str::to_owned),
         }
     }
 
-    /// Adds the numbers to the list of buckets in this answer.
-    pub(super) fn add_to(&self, answer: &mut Value) {
-        let known: BTreeMap<&str, &Row> = self.buckets.iter().map(|row| (row.name.as_str(), row)).collect();
-        for bucket in answer["buckets"].as_array_mut().into_iter().flatten() {
-            let row = bucket["name"].as_str().and_then(|name| known.get(name));
-            if let Some((Some(objects), Some(bytes))) = row.map(|row| (row.objects, row.bytes)) {
-                bucket["objects"] = objects.into();
-                bucket["bytes"] = bytes.into();
-                if let Some(quota) = row.and_then(|row| row.quota) {
-                    bucket["quota"] = quota.into();
-                }
+    /// Adds the sizes to the buckets in a response to `GET /buckets`, and leaves its other fields as they are.
+    pub(super) fn add_to(&self, response: &mut Value) {
+        let rows_by_name: BTreeMap<&str, &Row> = self.buckets.iter().map(|row| (row.name.as_str(), row)).collect();
+        for bucket in response["buckets"].as_array_mut().into_iter().flatten() {
+            let row = bucket["name"].as_str().and_then(|name| rows_by_name.get(name).copied());
+            let Some(&Row { objects: Some(objects), bytes: Some(bytes), quota, .. }) = row else { continue };
+            bucket["objects"] = objects.into();
+            bucket["bytes"] = bytes.into();
+            if let Some(quota) = quota {
+                bucket["quota"] = quota.into();
             }
         }
         if self.counting {
-            answer["counting"] = true.into();
+            response["counting"] = true.into();
         }
     }
 }

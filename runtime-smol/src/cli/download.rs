@@ -1,4 +1,8 @@
-//! Reads an object completely, over connections that may break, and verifies it.
+//! Downloads an object for `lode get`, resumes after broken connections, and verifies the result.
+//!
+//! The object may be overwritten between two attempts, and bytes of different versions must never be joined. Within one run of the
+//! command, each request therefore names the ETag that it wants. A partial file from an earlier run has no known ETag. Only the
+//! checksum at the end shows whether it belonged to the same version; if not, the download starts over.
 
 use std::time::Duration;
 
@@ -11,18 +15,18 @@ use lode_smol::http::client::{Request, Response};
 use super::api_servers::ApiServers;
 use super::cluster::{header, refusal};
 use super::sink::Sink;
-use super::sums::{Sums, Verdict};
+use super::sums::{Sums, Verification};
 use crate::startup::failure::Failure;
 use crate::startup::progress::Progress;
 
-/// Bytes received and written at a time.
+/// How many bytes are received and written at a time.
 const CHUNK_BYTES: usize = 256 * 1024;
 
-/// Pause before a broken transfer is resumed. It doubles after each attempt that brings nothing.
+/// The pause before a broken transfer is resumed. It doubles after each attempt that receives nothing.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
-/// How often a transfer starts again because the object was overwritten.
+/// How often a download may start over because the object was overwritten.
 const MAX_RESTARTS: u32 = 10;
 
 #[derive(Debug)]
@@ -34,16 +38,13 @@ pub(super) struct Downloaded {
 }
 
 /// A download in progress.
-///
-/// The part that an earlier run has left may belong to another version. The checksum of the whole shows that at the
-/// end, and then everything is read again. Within one run, each request names the version that it wants.
 pub(super) struct Download<'a> {
     servers: &'a ApiServers,
     target: &'a str,
     sink: &'a mut Sink,
     progress: &'a Progress,
     sums: Sums,
-    /// Number of bytes in the sink and in the sums.
+    /// The number of bytes in the sink and in the sums.
     position: u64,
     version: Version,
     restarts: u32,
@@ -55,9 +56,14 @@ enum Version {
     /// Nothing has been received yet.
     Unknown,
     /// Only bytes from an earlier run are there. This run has received nothing yet.
-    LeftBehind,
-    /// The entity tag, if it is strong. `mixed` means that the first bytes are from an earlier run.
-    Told { etag: Option<String>, mixed: bool },
+    FromEarlierRun,
+    /// The server has begun to send the object in this run.
+    Receiving {
+        /// The ETag, if the server has sent a strong one.
+        etag: Option<String>,
+        /// Whether the first bytes are from an earlier run, and so may belong to another version.
+        has_old_bytes: bool,
+    },
 }
 
 /// Why an attempt has ended early.
@@ -70,11 +76,17 @@ enum Stop {
     Outdated,
 }
 
+/// The header values that ask for the rest of the object.
+struct Resume {
+    range: String,
+    etag: Option<String>,
+}
+
 impl<'a> Download<'a> {
-    /// A download that continues after the bytes in the sink. `sums` are empty, and of the kind that the object has.
+    /// Prepares to continue after the bytes that are already in the sink. `sums` must be empty, and suit the object's ETag.
     ///
     /// # Errors
-    /// If these cannot be read.
+    /// If the bytes in the sink cannot be read.
     pub(super) fn new(
         servers: &'a ApiServers,
         target: &'a str,
@@ -82,34 +94,35 @@ impl<'a> Download<'a> {
         progress: &'a Progress,
         mut sums: Sums,
     ) -> Result<Self, Failure> {
-        let position = sink.hash_left_behind(&mut sums)?;
-        let version = if position == 0 { Version::Unknown } else { Version::LeftBehind };
+        let position = sink.hash_existing_bytes(&mut sums)?;
+        let version = if position == 0 { Version::Unknown } else { Version::FromEarlierRun };
         progress.jump_to(position);
         Ok(Self { servers, target, sink, progress, sums, position, version, restarts: 0 })
     }
 
-    /// Reads the whole object. A broken transfer is resumed, up to `retries` times in a row that bring no byte. A
+    /// Reads the whole object. A broken transfer is resumed, until `retries` attempts in a row receive nothing. A
     /// transfer that does not even begin is not tried again.
     ///
     /// # Errors
     /// The failure of the last attempt.
     pub(super) async fn run(mut self, retries: u32) -> Result<Downloaded, Failure> {
-        let mut begun = false;
-        let mut fruitless = 0;
+        let mut has_begun = false;
+        let mut attempts_without_progress = 0;
         loop {
-            let before = self.position;
+            let position_before = self.position;
             let outcome = self.attempt().await;
-            begun |= matches!(self.version, Version::Told { .. });
-            match outcome.and_then(|()| self.check()) {
+            has_begun |= matches!(self.version, Version::Receiving { .. });
+            match outcome.and_then(|()| self.verify()) {
                 Ok(downloaded) => return Ok(downloaded),
                 Err(Stop::Failed(failure)) => return Err(failure),
                 Err(Stop::Outdated) => self.restart()?,
                 Err(Stop::Broken(failure)) => {
-                    fruitless = if self.position > before { 0 } else { fruitless + 1 };
-                    if !begun || fruitless >= retries || !self.can_go_on() {
+                    attempts_without_progress =
+                        if self.position > position_before { 0 } else { attempts_without_progress + 1 };
+                    if !has_begun || attempts_without_progress >= retries || !self.can_retry() {
                         return Err(failure);
                     }
-                    let pause = FIRST_PAUSE.saturating_mul(1 << fruitless.min(10)).min(LONGEST_PAUSE);
+                    let pause = FIRST_PAUSE.saturating_mul(1 << attempts_without_progress.min(10)).min(LONGEST_PAUSE);
                     self.progress.remark(&format!("{failure}; resuming"));
                     Timer::after(pause).await;
                 }
@@ -118,20 +131,14 @@ impl<'a> Download<'a> {
     }
 
     async fn attempt(&mut self) -> Result<(), Stop> {
-        let (from, condition) = match &self.version {
-            _ if self.position == 0 => (0, None),
-            Version::Told { etag: Some(etag), .. } => (self.position, Some(etag.clone())),
-            // The range starts one byte early, so that it is not empty if everything is there.
-            Version::LeftBehind => (self.position - 1, None),
-            Version::Told { etag: None, .. } | Version::Unknown => return Err(Stop::Outdated),
-        };
-        let range = format!("bytes={from}-");
+        let resume = self.resume_point()?;
         let mut request = Request::new(Method::Get, self.target);
-        if self.position > 0 {
-            request = request.header("range", &range);
-        }
-        if let Some(etag) = &condition {
-            request = request.header("if-range", etag);
+        if let Some(Resume { range, etag }) = &resume {
+            request = request.header("range", range);
+            // If the object has changed, `If-Range` makes the server send all of it instead of the range.
+            if let Some(etag) = etag {
+                request = request.header("if-range", etag);
+            }
         }
         let response = self.servers.read(&request).await.map_err(Stop::Broken)?;
         match response.status() {
@@ -143,28 +150,47 @@ impl<'a> Download<'a> {
         }
     }
 
+    /// Returns `None` if the sink is empty.
+    fn resume_point(&self) -> Result<Option<Resume>, Stop> {
+        if self.position == 0 {
+            return Ok(None);
+        }
+        let resume = match &self.version {
+            Version::Receiving { etag: Some(etag), .. } => {
+                Resume { range: format!("bytes={}-", self.position), etag: Some(etag.clone()) }
+            }
+            // The range starts one byte early, so that it is not empty if the earlier run has received everything.
+            Version::FromEarlierRun => Resume { range: format!("bytes={}-", self.position - 1), etag: None },
+            // Without an ETag, nothing would show that the rest belongs to the same version.
+            Version::Receiving { etag: None, .. } | Version::Unknown => return Err(Stop::Outdated),
+        };
+        Ok(Some(resume))
+    }
+
+    /// Handles a response with the whole object. If it is the version in the sink, the bytes that are already there are skipped.
     async fn receive_whole(&mut self, response: Response) -> Result<(), Stop> {
         let etag = strong_etag(&response);
-        let is_the_same = match &self.version {
-            Version::Told { etag: told, .. } => told.is_some() && *told == etag,
-            Version::LeftBehind | Version::Unknown => false,
+        let is_same_version = match &self.version {
+            Version::Receiving { etag: known, .. } => known.is_some() && *known == etag,
+            Version::FromEarlierRun | Version::Unknown => false,
         };
-        if self.position > 0 && !is_the_same {
+        if self.position > 0 && !is_same_version {
             self.restart().map_err(Stop::Failed)?;
         }
-        let mixed = matches!(self.version, Version::Told { mixed: true, .. });
-        self.version = Version::Told { etag, mixed };
+        let has_old_bytes = matches!(self.version, Version::Receiving { has_old_bytes: true, .. });
+        self.version = Version::Receiving { etag, has_old_bytes };
         self.progress.set_total(response.content_length());
         self.receive(response, self.position).await
     }
 
+    /// Handles a response with the requested range.
     async fn receive_rest(&mut self, response: Response) -> Result<(), Stop> {
         let etag = strong_etag(&response);
-        let mixed = match &self.version {
-            // Only the checksum can tell whether they belong together.
-            Version::LeftBehind if self.sums.can_confirm(etag.as_deref()) => true,
-            Version::Told { etag: told, mixed } if told.is_some() && *told == etag => *mixed,
-            Version::LeftBehind | Version::Told { .. } | Version::Unknown => return Err(Stop::Outdated),
+        let has_old_bytes = match &self.version {
+            // Only the checksum can tell whether the old and the new bytes belong together.
+            Version::FromEarlierRun if self.sums.can_confirm(etag.as_deref()) => true,
+            Version::Receiving { etag: known, has_old_bytes } if known.is_some() && *known == etag => *has_old_bytes,
+            Version::FromEarlierRun | Version::Receiving { .. } | Version::Unknown => return Err(Stop::Outdated),
         };
         let range = header(&response, "content-range").and_then(|range| range.parse().ok());
         let Some(ContentRange::Part { first, size_bytes, .. }) = range else {
@@ -173,7 +199,7 @@ impl<'a> Download<'a> {
         let Some(skip_bytes) = self.position.checked_sub(first) else {
             return Err(invalid_response("it sent a different part than requested"));
         };
-        self.version = Version::Told { etag, mixed };
+        self.version = Version::Receiving { etag, has_old_bytes };
         self.progress.set_total(size_bytes);
         self.receive(response, skip_bytes).await
     }
@@ -188,11 +214,11 @@ impl<'a> Download<'a> {
             }
             let skipped = usize::try_from(skip_bytes).unwrap_or(usize::MAX).min(count);
             skip_bytes -= skipped as u64;
-            self.take(chunk.get(skipped..count).unwrap_or_default()).map_err(Stop::Failed)?;
+            self.append(chunk.get(skipped..count).unwrap_or_default()).map_err(Stop::Failed)?;
         }
     }
 
-    fn take(&mut self, bytes: &[u8]) -> Result<(), Failure> {
+    fn append(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         self.sink.write(bytes)?;
         self.sums.update(bytes);
         self.position += bytes.len() as u64;
@@ -200,17 +226,18 @@ impl<'a> Download<'a> {
         Ok(())
     }
 
-    fn check(&self) -> Result<Downloaded, Stop> {
-        let (etag, mixed) = match &self.version {
-            Version::Told { etag, mixed } => (etag.as_deref(), *mixed),
-            Version::LeftBehind | Version::Unknown => (None, false),
+    fn verify(&self) -> Result<Downloaded, Stop> {
+        let (etag, has_old_bytes) = match &self.version {
+            Version::Receiving { etag, has_old_bytes } => (etag.as_deref(), *has_old_bytes),
+            Version::FromEarlierRun | Version::Unknown => (None, false),
         };
         let downloaded = |verified| Downloaded { size_bytes: self.position, checksum: self.sums.checksum(), verified };
-        match self.sums.judge(etag) {
-            Verdict::Right => Ok(downloaded(true)),
-            Verdict::Unknown | Verdict::Wrong { .. } if mixed => Err(Stop::Outdated),
-            Verdict::Unknown => Ok(downloaded(false)),
-            Verdict::Wrong { tagged, computed } => {
+        match self.sums.verify(etag) {
+            Verification::Match => Ok(downloaded(true)),
+            // The bytes from the earlier run are not confirmed, so they may belong to another version.
+            Verification::Unknown | Verification::Mismatch { .. } if has_old_bytes => Err(Stop::Outdated),
+            Verification::Unknown => Ok(downloaded(false)),
+            Verification::Mismatch { tagged, computed } => {
                 let what = "the received bytes do not match the object".to_owned();
                 Err(Stop::Failed(Failure::Corrupt { what, expected: tagged, found: computed }))
             }
@@ -218,11 +245,12 @@ impl<'a> Download<'a> {
     }
 
     /// Whether another attempt can succeed.
-    fn can_go_on(&self) -> bool {
-        let can_resume = self.position == 0 || !matches!(self.version, Version::Told { etag: None, .. });
+    fn can_retry(&self) -> bool {
+        let can_resume = self.position == 0 || !matches!(self.version, Version::Receiving { etag: None, .. });
         can_resume || self.sink.can_restart()
     }
 
+    /// Discards the received bytes. This fails if they have already been written to a stream.
     fn restart(&mut self) -> Result<(), Failure> {
         self.restarts += 1;
         let is_stuck = self.position > 0 && !self.sink.can_restart();
@@ -238,7 +266,7 @@ impl<'a> Download<'a> {
     }
 }
 
-/// The entity tag, unless it is weak: a weak one does not identify bytes.
+/// Returns the ETag, unless it is weak. A weak ETag does not promise identical bytes.
 fn strong_etag(response: &Response) -> Option<String> {
     header(response, "etag").filter(|etag| etag.starts_with('"')).map(str::to_owned)
 }

@@ -1,4 +1,4 @@
-//! The access key for another store.
+//! Finds the access key for another S3 store: the source of an import, or the target of a replication.
 
 mod formats;
 
@@ -25,13 +25,10 @@ pub(super) fn find(file: Option<&Path>, profile: Option<&str>) -> Result<Option<
 
 /// Looks in the same files as the AWS CLI.
 fn read_aws_profile(profile: &str) -> Result<Credentials, Failure> {
-    let file_in = |variable: &str, name: &str| {
-        let usual = || env::home_dir().unwrap_or_else(|| "/".into()).join(".aws").join(name);
-        env::var_os(variable).map_or_else(usual, PathBuf::from)
-    };
-    let credentials = file_in("AWS_SHARED_CREDENTIALS_FILE", "credentials");
-    let config = file_in("AWS_CONFIG_FILE", "config");
-    // The AWS CLI merges both files, so a role in one overrules the access key in the other.
+    let credentials = aws_file("credentials", "AWS_SHARED_CREDENTIALS_FILE");
+    let config = aws_file("config", "AWS_CONFIG_FILE");
+    // The AWS CLI merges both files, so a role in one overrules the access key in the other. Reading that
+    // file gives the error that explains what to do.
     if secret_file::read(&config).is_ok_and(|text| formats::has_role(&text, profile)) {
         return read(&config, Some(profile));
     }
@@ -39,14 +36,23 @@ fn read_aws_profile(profile: &str) -> Result<Credentials, Failure> {
         .or_else(|first| read(&config, Some(profile)).map_err(|second| Failure::Usage(format!("{first}; {second}"))))
 }
 
+/// Returns the path in the environment variable, or else the file with this name in `~/.aws`.
+fn aws_file(name: &str, variable: &str) -> PathBuf {
+    match env::var_os(variable) {
+        Some(path) => PathBuf::from(path),
+        None => env::home_dir().unwrap_or_else(|| "/".into()).join(".aws").join(name),
+    }
+}
+
+/// Reads a file in one of the [`formats`] of other tools, or else as lines of `NAME=VALUE`.
 fn read(file: &Path, profile: Option<&str>) -> Result<Credentials, Failure> {
     let unreadable = |error| Failure::Local { action: "read the access key in", path: file.to_owned(), error };
     let text = secret_file::read(file).map_err(unreadable)?;
-    let place = file.display().to_string();
+    let file_name = file.display().to_string();
     let credentials = match formats::parse(&text, profile) {
-        Some(parsed) => parsed.map_err(|reason| Failure::Usage(format!("{place} {reason}")))?,
+        Some(parsed) => parsed.map_err(|reason| Failure::Usage(format!("{file_name} {reason}")))?,
         None => {
-            let (key, token) = root_key::of_foreign_text(&text, &place)?;
+            let (key, token) = root_key::of_foreign_text(&text, &file_name)?;
             Credentials { id: key.access_key().to_owned(), secret: key.secret().clone(), token }
         }
     };

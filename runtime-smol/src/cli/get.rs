@@ -7,21 +7,31 @@ use http_types::Method;
 use lode_core::http::content_range::ContentRange;
 use lode_core::s3::origin::CONTENT_ETAG;
 use lode_smol::http::client::Request;
-use serde_json::json;
+use serde::Serialize;
 
 use super::api_servers::ApiServers;
 use super::cluster::header;
 use super::download::Download;
 use super::object::{Object, Place};
 use super::sink::Sink;
-use super::sums::Sums;
+use super::sums::{ETagAlias, Sums};
 use crate::startup::args::GetArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::{Output, remark};
+use crate::startup::output::{Output, remark, to_json};
 use crate::startup::progress::Progress;
 use crate::startup::s3_url::is_s3_url;
 
-/// Carries out the command.
+/// What `--json` prints.
+#[derive(Serialize)]
+struct Report<'a> {
+    name: &'a str,
+    file: &'a str,
+    size_bytes: u64,
+    checksum: String,
+    verified: bool,
+}
+
+/// Runs the command.
 pub(super) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
     if args.file.as_ref().is_some_and(|file| is_s3_url(file.as_os_str())) {
         return Err(Failure::Usage(
@@ -29,57 +39,67 @@ pub(super) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
         ));
     }
     let servers = ApiServers::new(&args.cluster);
-    let name = Object::named(&args.name, &servers)?;
-    let target = name.target(args.version.as_ref())?;
-    let file = args.file.as_deref().filter(|file| *file != Path::new("-")).map(|file| file_for(&name, file));
+    let object = Object::parse(&args.name, &servers)?;
+    let target = object.target(args.version.as_ref())?;
+    let file = args.file.as_deref().filter(|file| *file != Path::new("-")).map(|file| destination_file(&object, file));
     let file = file.as_deref();
     if file.is_none() && output.is_json() {
-        let sentence = "--json needs a FILE to write, because standard output cannot carry both the object and the \
+        let message = "--json needs a FILE to write, because standard output cannot carry both the object and the \
                         result";
-        return Err(Failure::Usage(sentence.to_owned()));
+        return Err(Failure::Usage(message.to_owned()));
     }
-    let sums = if name.is_of_s3() { sums_for(&servers, &target).await? } else { Sums::default() };
+    let sums = if object.uses_s3_api() { s3_sums(&servers, &target).await? } else { Sums::default() };
     let mut sink = Sink::open(file)?;
     // A progress bar must not mix with the object on the terminal.
-    let progress = Progress::new(output, file.is_some() || !io::stdout().is_terminal(), "get");
-    let downloaded = match Download::new(&servers, &target, &mut sink, &progress, sums) {
+    let writes_to_terminal = file.is_none() && io::stdout().is_terminal();
+    let progress = Progress::new(output, !writes_to_terminal, "get");
+    let result = match Download::new(&servers, &target, &mut sink, &progress, sums) {
         Ok(download) => download.run(args.retries).await,
         Err(failure) => Err(failure),
     };
-    let downloaded = match downloaded {
+    let downloaded = match result {
         Ok(downloaded) => downloaded,
-        Err(mut failure) => {
-            sink.abandon(matches!(failure, Failure::Corrupt { .. }));
-            if let Failure::Refused { code, message, .. } = &mut failure
-                && code == "not_found"
-                && !name.is_of_s3()
-            {
-                *message = format!("{}: {message}", name.with_bucket());
+        Err(failure) => {
+            if matches!(failure, Failure::Corrupt { .. }) {
+                sink.discard();
+            } else {
+                sink.keep_for_resuming();
             }
-            return Err(failure);
+            return Err(name_missing_object(failure, &object));
         }
     };
     sink.finish()?;
     let summary = progress.summary(downloaded.size_bytes);
-    let doubt = if downloaded.verified { "" } else { "; not verified, because the server sent no checksum" };
+    let caveat = if downloaded.verified { "" } else { "; not verified, because the server sent no checksum" };
     let Some(file) = file else {
-        if output.shows_progress() && !io::stdout().is_terminal() {
-            remark(&format!("got {}: {summary}{doubt}", name.for_people()));
+        if output.shows_progress() && !writes_to_terminal {
+            remark(&format!("got {}: {summary}{caveat}", object.for_people()));
         }
         return Ok(());
     };
-    let json = json!({
-        "name": name.told(),
-        "file": file.to_string_lossy(),
-        "size_bytes": downloaded.size_bytes,
-        "checksum": downloaded.checksum.to_string(),
-        "verified": downloaded.verified,
-    });
-    output.done(&format!("wrote {}: {summary}{doubt}\n", file.display()), &json)
+    let report = Report {
+        name: object.given_name(),
+        file: &file.to_string_lossy(),
+        size_bytes: downloaded.size_bytes,
+        checksum: downloaded.checksum.to_string(),
+        verified: downloaded.verified,
+    };
+    output.done(&format!("wrote {}: {summary}{caveat}\n", file.display()), &to_json(&report))
 }
 
-/// In a folder, an object of S3 gets the last part of its key as its name, as with other clients.
-fn file_for(object: &Object, given: &Path) -> PathBuf {
+/// Shows in which bucket a name without `s3://` was looked up, because the user may have meant another one.
+fn name_missing_object(mut failure: Failure, object: &Object) -> Failure {
+    if let Failure::Refused { code, message, .. } = &mut failure
+        && code == "not_found"
+        && !object.uses_s3_api()
+    {
+        *message = format!("{}: {message}", object.with_bucket());
+    }
+    failure
+}
+
+/// If the user names a directory, an S3 object is saved there under the last part of its key, as with other S3 clients.
+fn destination_file(object: &Object, given: &Path) -> PathBuf {
     let Place::S3(path) = &object.place else { return given.to_owned() };
     match Path::new(path.key.as_str()).file_name() {
         Some(name) if given.is_dir() => given.join(name),
@@ -87,20 +107,22 @@ fn file_for(object: &Object, given: &Path) -> PathBuf {
     }
 }
 
-/// The checksums for an object of S3. Its entity tag depends on the length of its parts, and may be that of another store.
+/// Finds out how to verify an S3 object, with a HEAD request for its first part.
 ///
-/// A refusal has no text here, so it is left to the request for the content.
-async fn sums_for(servers: &ApiServers, target: &str) -> Result<Sums, Failure> {
+/// The ETag of a multipart upload depends on the length of the parts, and an imported object may show the ETag of another store.
+async fn s3_sums(servers: &ApiServers, target: &str) -> Result<Sums, Failure> {
     let target = format!("{target}{}partNumber=1", if target.contains('?') { '&' } else { '?' });
     let response = match servers.read(&Request::new(Method::Head, &target)).await {
+        // The response to a HEAD has no error text, so the GET that follows reports the refusal.
         Err(Failure::Refused { .. }) => return Ok(Sums::for_s3(None)),
-        answered => answered?,
+        outcome => outcome?,
     };
     let has_parts = header(&response, "x-amz-mp-parts-count").is_some();
     let part_bytes = match header(&response, "content-range").and_then(|range| range.parse().ok()) {
         Some(ContentRange::Part { last, .. }) if has_parts => last.checked_add(1),
         Some(ContentRange::Part { .. } | ContentRange::Unsatisfied { .. }) | None => None,
     };
-    let [shown, computed] = ["etag", CONTENT_ETAG].map(|name| header(&response, name)?.parse().ok());
-    Ok(Sums::for_s3(part_bytes).with_alias(shown.zip(computed)))
+    let parse_etag = |name| header(&response, name)?.parse().ok();
+    let alias = parse_etag("etag").zip(parse_etag(CONTENT_ETAG)).map(|(shown, content)| ETagAlias { shown, content });
+    Ok(Sums::for_s3(part_bytes).with_alias(alias))
 }

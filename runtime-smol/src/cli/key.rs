@@ -1,39 +1,40 @@
-//! `lode key`: the access keys of clients.
+//! `lode key`: manages the access keys of clients, and whether the HTTP API requires one.
+//!
+//! There are two kinds of access keys. A standalone key has simple permissions of its own, and is managed through the HTTP API's
+//! `/keys`. A [service account](super::admin::keys) belongs to a user, and is managed through the admin API. The command handles
+//! both, so that the user need not know the kind.
 
 use http_types::Method;
-use lode_core::auth::access_key::{Access, Rights};
+use lode_core::auth::access_key::{Access, KeyId, Rights};
 use lode_smol::catalog::root_key::RootKey;
 use lode_smol::http::client::Request;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::admin::Admin;
+use super::admin::keys::{KeyChange, ServiceAccount};
 use super::api_servers::ApiServers;
 use super::cluster::{refusal, small_body};
+use super::lenient_json;
 use super::table::{Cell, Table};
 use crate::startup::args::{ClusterArgs, CreateKeyArgs, KeyAction, KeyArgs, OneKeyArgs, RequireKeyArgs, Switch};
 use crate::startup::failure::Failure;
 use crate::startup::name::{escape_for_query, for_people};
-use crate::startup::output::{Output, remark};
+use crate::startup::output::{Output, remark, to_json};
 use crate::startup::root_key;
 use crate::startup::root_key::AWS_LINES;
 use crate::startup::secret_file::shell::quote;
 
-/// The longest list of keys, in bytes. This is enough for tens of thousands.
-const LIST_BYTES_MAX: usize = 16 << 20;
+/// The size limit for the list of access keys. This is enough for tens of thousands.
+const MAX_LIST_BYTES: usize = 16 << 20;
 
-/// The answer to `GET /keys`.
+/// The response to `GET /keys`.
 #[derive(Debug, Deserialize)]
 struct Keys {
     keys: Vec<Row>,
 }
 
-/// The answer to `GET /access`.
-#[derive(Debug, Deserialize)]
-struct PlainAccess {
-    key: String,
-}
-
+/// A standalone access key.
 #[derive(Debug, Deserialize)]
 struct Row {
     id: String,
@@ -42,18 +43,55 @@ struct Row {
     rights: String,
     buckets: Vec<String>,
     prefixes: Vec<String>,
-    /// Servers of earlier releases send none.
+    /// This is `only` for a key that can read nothing but metrics. Servers of earlier releases omit it.
     metrics: Option<String>,
 }
 
-/// Carries out the command.
+/// The response to `GET /access`.
+#[derive(Debug, Deserialize)]
+struct PlainAccess {
+    /// This is `none` if the HTTP API requires no access key.
+    key: String,
+}
+
+/// The part of the response to `GET /cluster` that shows whether there is a cluster key.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ClusterStatus {
+    /// A report on the servers that lack the cluster key. Only an API server that has a cluster key sends it.
+    strangers: Value,
+}
+
+/// What `lode key create --json` prints.
+#[derive(Serialize)]
+struct NewKey<'a> {
+    id: &'a str,
+    secret: &'a str,
+    name: &'a str,
+    rights: &'a str,
+    buckets: Vec<String>,
+    prefixes: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct ChangedKey<'a> {
+    id: &'a str,
+    state: &'a str,
+}
+
+#[derive(Serialize)]
+struct Requirement {
+    key_required: bool,
+}
+
+/// Runs the command.
 pub(super) async fn run(args: &KeyArgs, output: Output) -> Result<(), Failure> {
     match &args.action {
         KeyAction::Create(args) => create(args, output).await,
         KeyAction::List { cluster, .. } => list(cluster, output).await,
-        KeyAction::Disable(args) => change(args, Method::Put, "?enabled=false", "disabled", output).await,
-        KeyAction::Enable(args) => change(args, Method::Put, "?enabled=true", "enabled", output).await,
-        KeyAction::Delete(args) => change(args, Method::Delete, "", "deleted", output).await,
+        KeyAction::Disable(args) => change_key(args, KeyChange::Disable, output).await,
+        KeyAction::Enable(args) => change_key(args, KeyChange::Enable, output).await,
+        KeyAction::Delete(args) => change_key(args, KeyChange::Delete, output).await,
         KeyAction::Require(args) => require(args, output).await,
     }
 }
@@ -63,192 +101,230 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
         Some(file) => root_key::of_file(file, AWS_LINES)?,
         None => RootKey::random().map_err(|error| Failure::Start(format!("cannot generate an access key: {error}")))?,
     };
-    // A file may also have a root key, whose id is free of these rules.
-    key.access_key()
-        .parse::<lode_core::auth::access_key::KeyId>()
-        .map_err(|error| Failure::Usage(error.to_string()))?;
-    let (admin, access) = (Admin::new(&args.cluster), access_of(args));
-    if args.backup || args.user.is_some() || args.policy.is_some() || args.expires.is_some() || admin.is_member().await
-    {
+    // The file may hold a root key, whose ID does not have to follow the rules for other access keys.
+    key.access_key().parse::<KeyId>().map_err(|error| Failure::Usage(error.to_string()))?;
+
+    let admin = Admin::new(&args.cluster);
+    let has_account_options = args.backup || args.user.is_some() || args.policy.is_some() || args.expires.is_some();
+    if has_account_options || admin.caller_uses_policies().await {
         admin.add_account(&key, args).await?;
-        return print_new(&key, args, if args.backup { "backup" } else { "same as user" }, output);
+        let rights = if args.backup { "backup" } else { "same as user" };
+        return print_new_key(&key, args, rights, output);
     }
+    create_standalone_key(&key, args, output).await
+}
+
+async fn create_standalone_key(key: &RootKey, args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
+    let access = requested_access(args);
     let permissions = if args.metrics { "rights=metrics".to_owned() } else { access.to_string() };
     let id = escape_for_query(key.access_key().as_ref());
     let target = format!("/keys/{id}?name={}&{permissions}", escape_for_query(args.name.as_ref()));
     let secret = key.secret().expose();
+    let escaped_secret = escape_for_query(secret.as_ref());
+    let request = Request::new(Method::Put, &target);
     // Servers of earlier releases know only the first of these headers.
-    let escaped = escape_for_query(secret.as_ref());
-    let (header, value) =
-        if secret.is_ascii() { ("x-lode-secret", secret) } else { ("x-lode-secret-escaped", &*escaped) };
-    let request = Request::new(Method::Put, &target).header(header, value);
+    let request = if secret.is_ascii() {
+        request.header("x-lode-secret", secret)
+    } else {
+        request.header("x-lode-secret-escaped", &escaped_secret)
+    };
     let servers = ApiServers::new(&args.cluster);
-    // To add the same key twice is to add it once. So if one server fails, another can be asked.
-    small_body(servers.read(&request).await?).await.map_err(without_keys)?;
-    print_new(&key, args, &access.rights.to_string(), output)?;
+    // Adding a key is idempotent, so this can use `read`, which tries the next server if one fails.
+    small_body(servers.read(&request).await?).await.map_err(explain_missing_support)?;
+    print_new_key(key, args, &access.rights.to_string(), output)?;
     if !output.is_json() {
-        if matches!(is_required(&servers).await, Ok(false)) {
-            remark(
-                "The HTTP API does not require an access key yet: anyone who can reach an API server has full \
-                 access to that API. To require one, run `lode key require on`.",
-            );
-        }
-        if matches!(has_cluster_key(&servers).await, Ok(false)) {
-            remark(
-                "The servers have no cluster key: anyone who can reach a data server or the broker can access the \
-                 objects. See `lode cluster-key --help`.",
-            );
-        }
+        warn_about_open_access(&servers).await;
     }
     Ok(())
 }
 
-fn print_new(key: &RootKey, args: &CreateKeyArgs, rights: &str, output: Output) -> Result<(), Failure> {
-    let ([id_line, secret_line], id, secret) = (AWS_LINES, key.access_key(), key.secret().expose());
-    output.answer(
-        &format!("{id_line}={}\n{secret_line}={}\n", quote(id), quote(secret)),
-        &json!({
-            "id": id,
-            "secret": secret,
-            "name": args.name,
-            "rights": if args.metrics { "metrics" } else { rights },
-            "buckets": args.buckets.iter().map(ToString::to_string).collect::<Vec<_>>(),
-            "prefixes": args.prefixes.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        }),
-    )?;
+/// Warns if the objects can be reached without any access key. A check that fails is skipped, because the key already exists.
+async fn warn_about_open_access(servers: &ApiServers) {
+    if matches!(is_key_required(servers).await, Ok(false)) {
+        remark(
+            "The HTTP API does not require an access key yet: anyone who can reach an API server has full \
+             access to that API. To require one, run `lode key require on`.",
+        );
+    }
+    if matches!(has_cluster_key(servers).await, Ok(false)) {
+        remark(
+            "The servers have no cluster key: anyone who can reach a data server or the broker can access the \
+             objects. See `lode cluster-key --help`.",
+        );
+    }
+}
+
+fn print_new_key(key: &RootKey, args: &CreateKeyArgs, rights: &str, output: Output) -> Result<(), Failure> {
+    let new_key = NewKey {
+        id: key.access_key(),
+        secret: key.secret().expose(),
+        name: &args.name,
+        rights: if args.metrics { "metrics" } else { rights },
+        buckets: args.buckets.iter().map(ToString::to_string).collect(),
+        prefixes: args.prefixes.iter().map(ToString::to_string).collect(),
+    };
+    let [id_variable, secret_variable] = AWS_LINES;
+    let text = format!("{id_variable}={}\n{secret_variable}={}\n", quote(new_key.id), quote(new_key.secret));
+    output.answer(&text, &to_json(&new_key))?;
     if !output.is_json() {
         remark("The secret is not shown again.");
     }
     Ok(())
 }
 
-fn access_of(args: &CreateKeyArgs) -> Access {
-    let rights = match (args.read_only, args.write_only) {
-        (true, _) => Rights::ReadOnly,
-        (false, true) => Rights::WriteOnly,
-        (false, false) => Rights::ReadWrite,
+fn requested_access(args: &CreateKeyArgs) -> Access {
+    let rights = if args.read_only {
+        Rights::ReadOnly
+    } else if args.write_only {
+        Rights::WriteOnly
+    } else {
+        Rights::ReadWrite
     };
-    let (buckets, prefixes) = (args.buckets.iter().cloned().collect(), args.prefixes.iter().cloned().collect());
-    Access { rights, buckets, prefixes }
+    Access {
+        rights,
+        buckets: args.buckets.iter().cloned().collect(),
+        prefixes: args.prefixes.iter().cloned().collect(),
+    }
 }
 
 async fn list(cluster: &ClusterArgs, output: Output) -> Result<(), Failure> {
     let response = ApiServers::new(cluster).read(&Request::new(Method::Get, "/keys")).await?;
     let admin = Admin::new(cluster);
     let body = match response.status() {
-        200..=299 => response.read_whole(LIST_BYTES_MAX).await.map_err(Failure::Broken)?,
-        // A user sees only their own.
-        403 if admin.is_member().await => br#"{"keys": []}"#.into(),
-        _ => return Err(without_keys(refusal(response).await)),
+        200..=299 => response.read_whole(MAX_LIST_BYTES).await.map_err(Failure::Broken)?,
+        // A user who may not list the standalone keys can still list their own service accounts.
+        403 if admin.caller_uses_policies().await => br#"{"keys": []}"#.into(),
+        _ => return Err(explain_missing_support(refusal(response).await)),
     };
     let invalid_response = |error: serde_json::Error| Failure::InvalidResponse(error.to_string());
     let keys: Keys = serde_json::from_slice(&body).map_err(invalid_response)?;
-    let (mut told, mut json) = (table(&keys), serde_json::from_slice::<Value>(&body).map_err(invalid_response)?);
-    let accounts = match admin.accounts().await {
-        // A server of an earlier release has none, and a client without a key sees none.
-        Err(Failure::Refused { status: ..500, .. } | Failure::Usage(_)) => Vec::new(),
+    // `--json` passes on the server's response, including fields that this release does not know.
+    let mut json: Value = serde_json::from_slice(&body).map_err(invalid_response)?;
+    let accounts = match admin.list_accounts().await {
+        // A server of an earlier release has no service accounts, and a client without an access key may not see them.
+        Err(failure) if is_client_error(&failure) => Vec::new(),
         outcome => outcome?,
     };
-    if !accounts.is_empty() {
-        told = if keys.keys.is_empty() { String::new() } else { told + "\n" } + &table_of_accounts(&accounts);
-        json["service_accounts"] = accounts.into();
+    if accounts.is_empty() {
+        return output.answer(&key_table(&keys), &json);
     }
-    output.answer(&told, &json)
+    let mut text = if keys.keys.is_empty() { String::new() } else { key_table(&keys) + "\n" };
+    text += &account_table(&accounts);
+    json["service_accounts"] = to_json(&accounts);
+    output.answer(&text, &json)
 }
 
-async fn change(
-    args: &OneKeyArgs,
-    method: Method,
-    query: &str,
-    done: &'static str,
-    output: Output,
-) -> Result<(), Failure> {
-    let target = format!("/keys/{}{query}", escape_for_query(args.id.as_str().as_ref()));
+/// An ID does not show which kind of access key it names, so this tries a standalone key first, and then a service account.
+async fn change_key(args: &OneKeyArgs, change: KeyChange, output: Output) -> Result<(), Failure> {
+    let id = &args.id;
+    let path = format!("/keys/{}", escape_for_query(id.as_str().as_ref()));
+    let (method, target) = match change {
+        KeyChange::Enable => (Method::Put, path + "?enabled=true"),
+        KeyChange::Disable => (Method::Put, path + "?enabled=false"),
+        KeyChange::Delete => (Method::Delete, path),
+    };
     let response = ApiServers::new(&args.cluster).send(&Request::new(method, &target)).await?;
-    match small_body(response).await.map_err(without_keys) {
-        Err(first @ Failure::Refused { status: 403 | 404, .. }) => {
-            let as_account = Admin::new(&args.cluster).change_account(&args.id, done).await;
-            as_account.map_err(|other| {
-                if matches!(other, Failure::Refused { status: ..500, .. } | Failure::Usage(_)) { first } else { other }
-            })?;
+    match small_body(response).await.map_err(explain_missing_support) {
+        Ok(_) => {}
+        Err(first_failure @ Failure::Refused { status: 403 | 404, .. }) => {
+            match Admin::new(&args.cluster).change_account(id, change).await {
+                Err(failure) if is_client_error(&failure) => return Err(first_failure),
+                outcome => outcome?,
+            }
         }
-        outcome => drop(outcome?),
+        Err(failure) => return Err(failure),
     }
-    let told = format!("{} is {done}; this takes effect within ten seconds\n", args.id);
-    output.done(&told, &json!({ "id": args.id.as_str(), "state": done }))
+    let state = match change {
+        KeyChange::Enable => "enabled",
+        KeyChange::Disable => "disabled",
+        KeyChange::Delete => "deleted",
+    };
+    let message = format!("{id} is {state}; this takes effect within ten seconds\n");
+    output.done(&message, &to_json(&ChangedKey { id: id.as_str(), state }))
 }
 
+/// Whether the request itself was at fault, rather than the server or the network.
+fn is_client_error(failure: &Failure) -> bool {
+    matches!(failure, Failure::Refused { status: ..500, .. } | Failure::Usage(_))
+}
+
+/// Shows or sets whether the HTTP API requires an access key.
 async fn require(args: &RequireKeyArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
     let Some(switch) = args.switch else {
-        let is_required = is_required(&servers).await.map_err(without_keys)?;
-        let told = if is_required {
+        let key_required = is_key_required(&servers).await.map_err(explain_missing_support)?;
+        let message = if key_required {
             "on: the HTTP API requires an access key\n"
         } else {
             "off: anyone can use the HTTP API without an access key\n"
         };
-        return output.answer(told, &json!({ "key_required": is_required }));
+        return output.answer(message, &to_json(&Requirement { key_required }));
     };
-    let (target, told) = match switch {
+    let (target, meaning) = match switch {
         Switch::On => ("/access?key=required", "the HTTP API requires an access key"),
         Switch::Off => ("/access?key=none", "anyone can use the HTTP API without an access key"),
     };
-    small_body(servers.send(&Request::new(Method::Put, target)).await?).await.map_err(without_keys)?;
-    let told = format!("{told}; this takes effect within ten seconds\n");
-    output.done(&told, &json!({ "key_required": switch == Switch::On }))
+    small_body(servers.send(&Request::new(Method::Put, target)).await?).await.map_err(explain_missing_support)?;
+    let message = format!("{meaning}; this takes effect within ten seconds\n");
+    output.done(&message, &to_json(&Requirement { key_required: switch == Switch::On }))
 }
 
-/// Whether the plain interface requires a key.
-async fn is_required(servers: &ApiServers) -> Result<bool, Failure> {
+/// Whether the HTTP API requires an access key.
+async fn is_key_required(servers: &ApiServers) -> Result<bool, Failure> {
     let body = small_body(servers.read(&Request::new(Method::Get, "/access")).await?).await?;
     let access: PlainAccess =
         serde_json::from_slice(&body).map_err(|error| Failure::InvalidResponse(error.to_string()))?;
     Ok(access.key != "none")
 }
 
-/// Only an API server with a cluster key knows of strangers.
 async fn has_cluster_key(servers: &ApiServers) -> Result<bool, Failure> {
     let body = small_body(servers.read(&Request::new(Method::Get, "/cluster")).await?).await?;
-    let cluster: serde_json::Value =
-        serde_json::from_slice(&body).map_err(|error| Failure::InvalidResponse(error.to_string()))?;
-    Ok(cluster.get("strangers").is_some_and(serde_json::Value::is_object))
+    let json: Value = serde_json::from_slice(&body).map_err(|error| Failure::InvalidResponse(error.to_string()))?;
+    let status: ClusterStatus = lenient_json::read(&json);
+    Ok(status.strangers.is_object())
 }
 
-/// Explains the answer of an API server that only says that it does not know the path.
-fn without_keys(failure: Failure) -> Failure {
-    let is_unknown = matches!(&failure, Failure::Refused { status: 404, code, .. } if code == "no_such_path");
-    if !is_unknown {
+/// An API server that does not support access keys only says that it does not know the path. This gives the reason instead.
+fn explain_missing_support(failure: Failure) -> Failure {
+    let is_unknown_path = matches!(&failure, Failure::Refused { status: 404, code, .. } if code == "no_such_path");
+    if !is_unknown_path {
         return failure;
     }
     let message = "this API server does not support access keys: it has no catalog, or runs an earlier release";
     Failure::Refused { status: 404, code: "no_such_path".to_owned(), message: message.to_owned() }
 }
 
-fn table_of_accounts(accounts: &[Value]) -> String {
+fn account_table(accounts: &[ServiceAccount]) -> String {
     let mut table = Table::new(&["ID", "NAME", "RIGHTS", "USER", "EXPIRES", ""]);
     for account in accounts {
-        let cells = ["id", "name", "rights", "user", "expires"].map(|name| account[name].as_str().unwrap_or_default());
-        let state = if account["enabled"] == true { "" } else { "disabled" };
-        table.row(cells.into_iter().chain([state]).map(|text| Cell::left(for_people(text))).collect());
+        table.row(printable_row([
+            account.id.as_str().unwrap_or_default(),
+            account.name.as_str().unwrap_or_default(),
+            account.rights,
+            account.user.as_str().unwrap_or_default(),
+            account.expires.as_deref().unwrap_or_default(),
+            if account.enabled { "" } else { "disabled" },
+        ]));
     }
     table.render(false)
 }
 
-fn table(keys: &Keys) -> String {
+fn key_table(keys: &Keys) -> String {
     let mut table = Table::new(&["ID", "NAME", "RIGHTS", "BUCKETS", "PREFIXES", ""]);
-    let all_or = |texts: &[String]| if texts.is_empty() { "all".to_owned() } else { texts.join(" ") };
+    let join_or_all = |texts: &[String]| if texts.is_empty() { "all".to_owned() } else { texts.join(" ") };
     for Row { id, name, enabled, rights, buckets, prefixes, metrics } in &keys.keys {
         let state = if *enabled { "" } else { "disabled" };
-        let buckets = all_or(buckets);
-        let prefixes = all_or(prefixes);
-        let cells: [&str; 6] = if metrics.as_deref() == Some("only") {
-            [id, name, "metrics", "", "", state]
+        if metrics.as_deref() == Some("only") {
+            table.row(printable_row([id, name, "metrics", "", "", state]));
         } else {
-            [id, name, rights, &buckets, &prefixes, state]
-        };
-        table.row(cells.into_iter().map(|text| Cell::left(for_people(text))).collect());
+            table.row(printable_row([id, name, rights, &join_or_all(buckets), &join_or_all(prefixes), state]));
+        }
     }
     table.render(false)
+}
+
+fn printable_row(texts: [&str; 6]) -> Vec<Cell> {
+    texts.into_iter().map(|text| Cell::left(for_people(text))).collect()
 }
 
 #[cfg(test)]
@@ -265,6 +341,6 @@ ID     NAME   RIGHTS      BUCKETS       PREFIXES
 LODEA  web\\n  read-only   films photos  a/
 LODEB         read-write  all           all       disabled
 ";
-        assert_eq!(table(&serde_json::from_str(body).unwrap()), expected);
+        assert_eq!(key_table(&serde_json::from_str(body).unwrap()), expected);
     }
 }

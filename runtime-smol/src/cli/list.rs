@@ -1,52 +1,55 @@
-//! `lode ls` and `lode versions`: listings of objects and of the versions of one.
+//! `lode ls` and `lode versions`: list objects, and the versions of one object.
+//!
+//! This file prints the listings, and fetches them from the HTTP API. [`s3`] fetches them from the S3 API.
 
 mod s3;
 
 use http_types::Method;
 use lode_smol::http::client::{Request, Response};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::api_servers::ApiServers;
 use super::cluster::{header, refusal};
-use super::object::{Object, Place, is_plain};
+use super::object::{Object, Place, uses_http_api};
 use crate::startup::args::{ListArgs, VersionsArgs};
 use crate::startup::failure::Failure;
 use crate::startup::name::{UrlName, escape_for_query, for_people};
-use crate::startup::output::{Output, print, remark};
+use crate::startup::output::{Output, print, remark, to_json};
 use crate::startup::progress::size;
 use crate::startup::s3_url::{S3Url, is_s3_url};
 
-/// Objects in a page.
-const PAGE: usize = 1000;
+/// How many objects one request asks for.
+const PAGE_SIZE: usize = 1000;
 
-/// Longest page, in bytes: that of 1,000 names of 1,024 bytes, each of which JSON may write as six characters.
-const PAGE_BYTES: usize = 16 << 20;
+/// The size limit for a response. A page has up to 1,000 names of 1,024 bytes, and JSON may write a byte as six characters.
+const MAX_PAGE_BYTES: usize = 16 << 20;
 
-/// The answer to `GET /objects/`.
+/// The response to `GET /objects/`. A page from the S3 API is converted to the same form.
 #[derive(Debug, Deserialize)]
 struct Page {
-    objects: Vec<Listed>,
+    objects: Vec<ListedObject>,
     #[serde(default)]
     prefixes: Vec<String>,
+    /// Where the next page begins: an object name in the HTTP API, and a continuation token in S3.
     next: Option<String>,
 }
 
 #[derive(Debug, Deserialize, Serialize)]
-struct Listed {
+struct ListedObject {
     name: String,
     size: u64,
-    /// S3 does not list it.
+    /// S3's listing does not include the version.
     #[serde(skip_serializing_if = "Option::is_none")]
     version: Option<u64>,
     etag: String,
     modified: String,
 }
 
-/// A line of the answer to `GET /versions/<key>`.
+/// A line of the response to `GET /versions/<key>`.
 #[derive(Debug, Deserialize, Serialize)]
 struct Version {
-    /// A number, or the word `null` of S3.
+    /// A number, or a string for any other S3 version ID, such as `null`.
     version: Value,
     deleted: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -58,71 +61,96 @@ struct Version {
     modified: String,
 }
 
-/// Carries out `lode ls`. Pages are printed as they come, so that a listing takes no memory.
+/// A common prefix in the output of `lode ls --json`.
+#[derive(Serialize)]
+struct ListedPrefix<'a> {
+    prefix: &'a str,
+}
+
+/// What `lode versions --json` prints.
+#[derive(Serialize)]
+struct VersionList<'a> {
+    name: &'a str,
+    versions: Vec<Version>,
+}
+
+/// Writes the document `{"listing":[…]}` piece by piece. Its entries are objects and common prefixes.
+#[derive(Default)]
+struct JsonListing {
+    has_begun: bool,
+    has_entries: bool,
+}
+
+/// Runs `lode ls`. Each page is printed as it arrives, so that a long listing does not fill the memory.
 pub(super) async fn objects(args: &ListArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
     let typed = args.prefix.clone().unwrap_or_default();
     let names_bucket = is_s3_url(&typed);
-    let (bucket, prefix) = match S3Url::parse(&typed, false)? {
+    // Without an S3 bucket, the listing comes from the HTTP API.
+    let (s3_bucket, prefix) = match S3Url::parse(&typed, false)? {
         None => (None, typed),
         Some(S3Url { bucket: None, .. }) => return s3::buckets(&servers, output).await,
-        Some(S3Url { bucket: Some(bucket), key }) => {
-            (Some(bucket).filter(|bucket| !is_plain(bucket, &servers)), key.into())
-        }
+        Some(S3Url { bucket: Some(bucket), key }) if uses_http_api(&bucket, &servers) => (None, key.into()),
+        Some(S3Url { bucket, key }) => (bucket, key.into()),
     };
     let query = format!("prefix={}{}", escape_for_query(&prefix), if args.recursive { "" } else { "&delimiter=/" });
-    let (mut next, mut has_entries) = (None, false);
+    let mut json = JsonListing::default();
+    let mut has_entries = false;
+    let mut next = None::<String>;
     loop {
-        let page = match &bucket {
+        let page = match &s3_bucket {
             Some(bucket) => s3::page(&servers, bucket, &query, next.as_deref()).await?,
-            None => plain_page(&servers, &query, next.as_deref()).await?,
+            None => http_page(&servers, &query, next.as_deref()).await?,
         };
         if output.is_json() {
-            print(&page.to_json(next.is_none(), has_entries))?;
+            print(&json.add_page(&page))?;
         } else {
             print(&page.to_text())?;
         }
-        has_entries |= !(page.objects.is_empty() && page.prefixes.is_empty());
+        has_entries |= !page.objects.is_empty() || !page.prefixes.is_empty();
         next = page.next;
         if next.is_none() {
-            if !has_entries && !names_bucket && output.shows_progress() {
-                remark("nothing was found in the bucket `objects`. To list another bucket, run `lode ls s3://BUCKET`");
-            }
-            return if output.is_json() { print("]}\n") } else { Ok(()) };
+            break;
         }
     }
+    if !has_entries && !names_bucket && output.shows_progress() {
+        remark("nothing was found in the bucket `objects`. To list another bucket, run `lode ls s3://BUCKET`");
+    }
+    if output.is_json() { print(JsonListing::END) } else { Ok(()) }
 }
 
-async fn plain_page(servers: &ApiServers, query: &str, after: Option<&str>) -> Result<Page, Failure> {
+async fn http_page(servers: &ApiServers, query: &str, after: Option<&str>) -> Result<Page, Failure> {
     let after = after.map(|name| format!("&after={}", escape_for_query(name.as_ref()))).unwrap_or_default();
-    read_json(servers.read(&Request::new(Method::Get, &format!("/objects/?limit={PAGE}&{query}{after}"))).await?).await
+    let target = format!("/objects/?limit={PAGE_SIZE}&{query}{after}");
+    let response = servers.read(&Request::new(Method::Get, &target)).await?;
+    serde_json::from_slice(&read_listing_body(response).await?).map_err(invalid_response)
 }
 
-/// Carries out `lode versions`.
+/// Runs `lode versions`.
 pub(super) async fn versions(args: &VersionsArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
-    let name = Object::named(&args.name, &servers)?;
-    let versions = match &name.place {
-        Place::Plain(name) => plain_versions(&servers, name).await?,
+    let object = Object::parse(&args.name, &servers)?;
+    let versions = match &object.place {
+        Place::Http(name) => http_versions(&servers, name).await?,
         Place::S3(path) => s3::versions(&servers, path).await?,
     };
     let text: String = versions.iter().map(Version::to_text).collect();
-    output.answer(&text, &json!({ "name": name.told(), "versions": versions }))
+    output.answer(&text, &to_json(&VersionList { name: object.given_name(), versions }))
 }
 
-async fn plain_versions(servers: &ApiServers, name: &UrlName) -> Result<Vec<Version>, Failure> {
+async fn http_versions(servers: &ApiServers, name: &UrlName) -> Result<Vec<Version>, Failure> {
     let mut versions = Vec::new();
-    let mut page = String::new();
+    let mut query = String::new();
     loop {
-        let response = servers.read(&Request::new(Method::Get, &format!("/versions/{name}{page}"))).await?;
+        let response = servers.read(&Request::new(Method::Get, &format!("/versions/{name}{query}"))).await?;
         let next = header(&response, "link").and_then(next_page).map(str::to_owned);
-        let body = whole_body(response).await?;
+        let body = read_listing_body(response).await?;
         let lines = body.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
         for line in lines {
-            versions.push(serde_json::from_slice::<Version>(line).map_err(not_understood)?);
+            versions.push(serde_json::from_slice::<Version>(line).map_err(invalid_response)?);
         }
         match next {
-            Some(next) => page = next,
+            Some(next) => query = next,
             None => return Ok(versions),
         }
     }
@@ -131,20 +159,32 @@ async fn plain_versions(servers: &ApiServers, name: &UrlName) -> Result<Vec<Vers
 impl Page {
     fn to_text(&self) -> String {
         let folder = |prefix: &String| format!("{:>10}  {:24}  {}\n", "", "", for_people(prefix));
-        let object = |Listed { name, size: bytes, modified, .. }: &Listed| {
+        let object = |ListedObject { name, size: bytes, modified, .. }: &ListedObject| {
             format!("{:>10}  {modified:24}  {}\n", size(*bytes), for_people(name))
         };
         self.prefixes.iter().map(folder).chain(self.objects.iter().map(object)).collect()
     }
+}
 
-    /// A part of `{"listing":[…]}`, whose entries are objects and folders.
-    fn to_json(&self, is_first: bool, follows_entries: bool) -> String {
-        let folders = self.prefixes.iter().map(|prefix| json!({ "prefix": prefix }).to_string());
-        let objects = self.objects.iter().map(|object| json!(object).to_string());
-        let entries: Vec<String> = folders.chain(objects).collect();
-        let begins = if is_first { "{\"listing\":[" } else { "" };
-        let follows = if follows_entries && !entries.is_empty() { "," } else { "" };
-        format!("{begins}{follows}{}", entries.join(","))
+impl JsonListing {
+    const END: &str = "]}\n";
+
+    /// Returns the next piece of the document.
+    fn add_page(&mut self, page: &Page) -> String {
+        let mut text = String::new();
+        if !self.has_begun {
+            text += "{\"listing\":[";
+            self.has_begun = true;
+        }
+        let prefixes = page.prefixes.iter().map(|prefix| to_json(&ListedPrefix { prefix }));
+        for entry in prefixes.chain(page.objects.iter().map(to_json)) {
+            if self.has_entries {
+                text.push(',');
+            }
+            text += &entry.to_string();
+            self.has_entries = true;
+        }
+        text
     }
 }
 
@@ -156,24 +196,20 @@ impl Version {
     }
 }
 
-/// The query of the next page, with its question mark: `<?before=7&limit=1000>; rel="next"`.
+/// Takes the query for the next page, including its question mark, from a header like `<?before=7&limit=1000>; rel="next"`.
 fn next_page(link: &str) -> Option<&str> {
     link.strip_prefix('<')?.strip_suffix(">; rel=\"next\"").filter(|target| target.starts_with('?'))
 }
 
-async fn read_json<T: for<'a> Deserialize<'a>>(response: Response) -> Result<T, Failure> {
-    serde_json::from_slice(&whole_body(response).await?).map_err(not_understood)
-}
-
-async fn whole_body(response: Response) -> Result<Vec<u8>, Failure> {
+async fn read_listing_body(response: Response) -> Result<Vec<u8>, Failure> {
     if response.status() != 200 {
-        return Err(without_catalog(refusal(response).await));
+        return Err(explain_missing_catalog(refusal(response).await));
     }
-    response.read_whole(PAGE_BYTES).await.map_err(Failure::Broken)
+    response.read_whole(MAX_PAGE_BYTES).await.map_err(Failure::Broken)
 }
 
 /// An API server without a catalog takes `/objects/` for an object without a name, and does not know `/versions/`.
-fn without_catalog(failure: Failure) -> Failure {
+fn explain_missing_catalog(failure: Failure) -> Failure {
     let is_unknown =
         matches!(&failure, Failure::Refused { code, .. } if matches!(code.as_str(), "no_such_path" | "bad_name"));
     if is_unknown {
@@ -182,7 +218,7 @@ fn without_catalog(failure: Failure) -> Failure {
     failure
 }
 
-fn not_understood(error: serde_json::Error) -> Failure {
+fn invalid_response(error: serde_json::Error) -> Failure {
     Failure::InvalidResponse(error.to_string())
 }
 
@@ -191,7 +227,7 @@ mod tests {
     use super::*;
 
     fn page(objects: &[&str], prefixes: &[&str]) -> Page {
-        let listed = |name: &&str| Listed {
+        let listed = |name: &&str| ListedObject {
             name: (*name).to_owned(),
             size: 4096,
             version: Some(1),
@@ -206,10 +242,11 @@ mod tests {
     fn pages_become_one_json_object() {
         for pages in [vec![page(&[], &[])], vec![page(&["a"], &["b/"]), page(&[], &[]), page(&["c", "d\"\n"], &[])]] {
             let mut text = String::new();
-            for (number, page) in pages.iter().enumerate() {
-                text += &page.to_json(number == 0, number > 0);
+            let mut json = JsonListing::default();
+            for page in &pages {
+                text += &json.add_page(page);
             }
-            let listing: serde_json::Value = serde_json::from_str(&(text + "]}")).unwrap();
+            let listing: serde_json::Value = serde_json::from_str(&(text + JsonListing::END)).unwrap();
             let entries = pages.iter().map(|page| page.objects.len() + page.prefixes.len()).sum();
             assert_eq!(listing["listing"].as_array().map(Vec::len), Some(entries));
         }

@@ -3,8 +3,8 @@
 use http_types::Method;
 use lode_core::routes::s3_passage::LOCATE;
 use lode_smol::http::client::Request;
-use serde::Deserialize;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::api_servers::ApiServers;
 use super::cluster::{header, small_body};
@@ -12,10 +12,10 @@ use super::object::{Object, Place, s3_target};
 use super::table::{Cell, Table};
 use crate::startup::args::LocateArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::{Output, remark};
+use crate::startup::output::{Output, remark, to_json};
 use crate::startup::progress::size;
 
-/// A data server in the answer to `GET /locate/<name>?all=1`.
+/// A data server in the response to `GET /locate/<name>?all=1`.
 #[derive(Debug, Deserialize)]
 struct Holder {
     address: String,
@@ -24,11 +24,13 @@ struct Holder {
     shard: Option<String>,
 }
 
-/// Where the parts of an object are.
+/// Where the parts of a large object are. The object's own blob is then only the list of these parts.
 #[derive(Debug, Deserialize)]
 struct Parts {
     parts: u64,
+    /// How many of the parts the server has looked for.
     searched: u64,
+    /// The erasure coding settings of the parts. This is empty if they are stored as copies.
     #[serde(default)]
     codes: Vec<String>,
     holders: Vec<HolderOfParts>,
@@ -40,45 +42,69 @@ struct HolderOfParts {
     parts: u64,
 }
 
-/// Carries out the command.
+/// What `--json` prints without `--all`.
+#[derive(Serialize)]
+struct FirstHolder<'a> {
+    name: &'a str,
+    holder: &'a str,
+}
+
+/// What `--json` prints with `--all`. The JSON values are passed on from the server.
+#[derive(Serialize)]
+struct AllHolders<'a> {
+    name: &'a str,
+    /// The data servers that did not answer.
+    unanswered: Vec<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    holders: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    parts: Option<Value>,
+}
+
+/// Runs the command.
 pub(super) async fn run(args: &LocateArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
-    let name = Object::named(&args.name, &servers)?;
-    let target = match &name.place {
-        Place::Plain(name) => format!("/locate/{name}{}", if args.all { "?all=1" } else { "" }),
+    let object = Object::parse(&args.name, &servers)?;
+    let target = match &object.place {
+        Place::Http(name) => format!("/locate/{name}{}", if args.all { "?all=1" } else { "" }),
         Place::S3(path) => format!("{}?{LOCATE}={}", s3_target(path), if args.all { "all" } else { "first" }),
     };
     let response = servers.read(&Request::new(Method::Get, &target)).await?;
-    let silent = header(&response, "lode-unanswered").map(str::to_owned);
+    let unanswered = header(&response, "lode-unanswered").map(str::to_owned);
     let body = small_body(response).await?;
     let invalid_response = |error: serde_json::Error| Failure::InvalidResponse(error.to_string());
     if !args.all {
         let holder: String = serde_json::from_slice(&body).map_err(invalid_response)?;
-        return output.answer(&format!("{holder}\n"), &json!({ "name": name.told(), "holder": holder }));
+        return output
+            .answer(&format!("{holder}\n"), &to_json(&FirstHolder { name: object.given_name(), holder: &holder }));
     }
     let holders: Vec<Holder> = serde_json::from_slice(&body).map_err(invalid_response)?;
-    if let Some(silent) = silent.as_deref().filter(|_| !output.is_json()) {
-        remark(&format!("these data servers did not answer and may also hold it: {silent}"));
+    if let Some(unanswered) = &unanswered
+        && !output.is_json()
+    {
+        remark(&format!("these data servers did not answer and may also hold it: {unanswered}"));
     }
-    let mut json = json!({ "name": name.told(), "unanswered": listed(silent.as_deref()) });
-    if let (Some(fields), Ok(all)) = (json.as_object_mut(), serde_json::from_slice(&body)) {
-        fields.insert("holders".to_owned(), all);
-    }
+    let mut report = AllHolders {
+        name: object.given_name(),
+        unanswered: split_addresses(unanswered.as_deref()),
+        holders: serde_json::from_slice(&body).ok(),
+        parts: None,
+    };
     let mut text = table(&holders);
-    if let Place::S3(path) = &name.place
+    if let Place::S3(path) = &object.place
         && holders.iter().all(|holder| holder.shard.is_none())
-        && let Some(told) = holders_of_parts(&servers, &s3_target(path)).await
-        && let Ok(parts) = Parts::deserialize(&told)
+        && let Some(parts_json) = locate_parts(&servers, &s3_target(path)).await
+        && let Ok(parts) = Parts::deserialize(&parts_json)
         && (parts.parts > 1 || !parts.codes.is_empty())
     {
         text += &parts.table();
-        json["parts"] = told;
+        report.parts = Some(parts_json);
     }
-    output.answer(&text, &json)
+    output.answer(&text, &to_json(&report))
 }
 
-/// `None` if the server cannot tell.
-async fn holders_of_parts(servers: &ApiServers, object: &str) -> Option<serde_json::Value> {
+/// Returns `None` if the request fails, because the rest of the output is still useful.
+async fn locate_parts(servers: &ApiServers, object: &str) -> Option<Value> {
     let response = servers.read(&Request::new(Method::Get, &format!("{object}?{LOCATE}=parts"))).await.ok()?;
     serde_json::from_slice(&small_body(response).await.ok()?).ok()
 }
@@ -91,7 +117,8 @@ impl Parts {
         }
         let form =
             if self.codes.is_empty() { "copies".to_owned() } else { format!("shards ({})", self.codes.join(", ")) };
-        let (searched, parts, table) = (self.searched, self.parts, table.render(false));
+        let Self { searched, parts, .. } = self;
+        let table = table.render(false);
         format!(
             "\nThe data servers above hold the object's list of parts. The {form} of {searched} of {parts} parts \
              are here:\n\n{table}"
@@ -99,8 +126,8 @@ impl Parts {
     }
 }
 
-fn listed(silent: Option<&str>) -> Vec<&str> {
-    silent.map(|silent| silent.split(',').map(str::trim).collect()).unwrap_or_default()
+fn split_addresses(unanswered: Option<&str>) -> Vec<&str> {
+    unanswered.map(|unanswered| unanswered.split(',').map(str::trim).collect()).unwrap_or_default()
 }
 
 fn table(holders: &[Holder]) -> String {
@@ -109,7 +136,9 @@ fn table(holders: &[Holder]) -> String {
         Table::new(if has_shards { &["HOLDER", "SHARD", "SIZE", "CHECKSUM"] } else { &["HOLDER", "SIZE", "CHECKSUM"] });
     for holder in holders {
         let mut row = vec![Cell::left(&holder.address)];
-        row.extend(has_shards.then(|| Cell::left(holder.shard.as_deref().unwrap_or("copy"))));
+        if has_shards {
+            row.push(Cell::left(holder.shard.as_deref().unwrap_or("copy")));
+        }
         row.push(Cell::right(holder.size_bytes.map_or_else(|| "?".to_owned(), size)));
         row.push(Cell::left(holder.checksum.as_deref().unwrap_or("?")));
         table.row(row);
@@ -133,7 +162,7 @@ mod tests {
         let body = br#"[{"address":"a:1","size_bytes":4096,"checksum":"ab"},{"address":"seed:2","size_bytes":null,"checksum":null}]"#;
         let holders: Vec<Holder> = serde_json::from_slice(body).unwrap();
         assert_eq!(table(&holders), "HOLDER     SIZE  CHECKSUM\na:1     4.0 KiB  ab\nseed:2        ?  ?\n");
-        assert_eq!(listed(Some("a:1, b:2")), ["a:1", "b:2"]);
-        assert!(listed(None).is_empty());
+        assert_eq!(split_addresses(Some("a:1, b:2")), ["a:1", "b:2"]);
+        assert!(split_addresses(None).is_empty());
     }
 }

@@ -1,4 +1,4 @@
-//! Access keys in the profiles that `aws configure` writes.
+//! Reads the access key for `--profile` from the files that `aws configure` writes.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -8,22 +8,16 @@ use lode_smol::catalog::root_key::RootKey;
 use crate::startup::failure::Failure;
 use crate::startup::secret_file;
 
-const KEY: &str = "aws_access_key_id";
-const SECRET: &str = "aws_secret_access_key";
+const ID_SETTING: &str = "aws_access_key_id";
+const SECRET_SETTING: &str = "aws_secret_access_key";
 
-/// The files in `~/.aws`, in the order in which aws-cli reads them, and the variables that name others in their place.
-const FILES: [(&str, &str); 2] = [("credentials", "AWS_SHARED_CREDENTIALS_FILE"), ("config", "AWS_CONFIG_FILE")];
-
-/// Returns the key of a profile, and the file that has it.
+/// Returns the access key of a profile, and the file in which it was found.
 ///
 /// # Errors
 /// If a file cannot be read, or the profile has no valid key.
 pub(super) fn key_of(profile: &str) -> Result<(RootKey, PathBuf), Failure> {
-    let home = std::env::home_dir().unwrap_or_else(|| "~".into());
-    let files = FILES.map(|(name, variable)| match std::env::var_os(variable).filter(|path| !path.is_empty()) {
-        Some(path) => Path::new(&path).strip_prefix("~").map_or_else(|_| PathBuf::from(&path), |rest| home.join(rest)),
-        None => home.join(".aws").join(name),
-    });
+    // The AWS CLI reads the files in this order.
+    let files = [aws_file("credentials", "AWS_SHARED_CREDENTIALS_FILE"), aws_file("config", "AWS_CONFIG_FILE")];
     for file in &files {
         let text = match secret_file::read(file) {
             Ok(text) => text,
@@ -33,44 +27,71 @@ pub(super) fn key_of(profile: &str) -> Result<(RootKey, PathBuf), Failure> {
         if text.contains('\0') {
             return Err(Failure::Usage(format!("{} seems to be UTF-16: save it as UTF-8", file.display())));
         }
-        let wrong = |what: String| Failure::Usage(format!("the profile {profile} in {} has {what}", file.display()));
-        let Some(id) = setting(&text, profile, KEY).map_err(wrong)? else { continue };
-        let secret = setting(&text, profile, SECRET).map_err(wrong)?.ok_or_else(|| wrong(format!("no {SECRET}")))?;
-        let key = RootKey::new(id.to_owned(), secret.to_owned());
-        return Ok((key.map_err(|error| wrong(format!("an invalid access key: {error}")))?, file.clone()));
+        let invalid_profile =
+            |what: String| Failure::Usage(format!("the profile {profile} in {} has {what}", file.display()));
+        let Some(id) = setting(&text, profile, ID_SETTING).map_err(invalid_profile)? else { continue };
+        let Some(secret) = setting(&text, profile, SECRET_SETTING).map_err(invalid_profile)? else {
+            return Err(invalid_profile(format!("no {SECRET_SETTING}")));
+        };
+        let key = RootKey::new(id.to_owned(), secret.to_owned())
+            .map_err(|error| invalid_profile(format!("an invalid access key: {error}")))?;
+        return Ok((key, file.clone()));
     }
     let [credentials, config] = files.each_ref().map(|file| file.display());
     Err(Failure::Usage(format!(
-        "neither {credentials} nor {config} has a profile {profile} with an {KEY}: `aws configure --profile NAME` writes one"
+        "neither {credentials} nor {config} has a profile {profile} with an {ID_SETTING}: `aws configure --profile NAME` writes one"
     )))
 }
 
-/// The value of a setting in the section `[NAME]` or `[profile NAME]`.
+/// Returns the path in the environment variable, or else the file with this name in `~/.aws`.
+fn aws_file(name: &str, variable: &str) -> PathBuf {
+    let home = std::env::home_dir().unwrap_or_else(|| "~".into());
+    let Some(path) = std::env::var_os(variable).filter(|path| !path.is_empty()) else {
+        return home.join(".aws").join(name);
+    };
+    match Path::new(&path).strip_prefix("~") {
+        Ok(rest) => home.join(rest),
+        Err(_) => PathBuf::from(&path),
+    }
+}
+
+/// A line that sets the wanted setting.
+struct Assignment<'a> {
+    line_number: usize,
+    value: &'a str,
+}
+
+/// Finds the value of a setting in the section `[NAME]` or `[profile NAME]`.
 ///
 /// # Errors
-/// If it has two different values, or quotes or a comment, which aws-cli would take for a part of it.
+/// If the setting has two different values. Also if it has quotes or a comment, which the AWS CLI would take as part of the value.
 fn setting<'a>(text: &'a str, profile: &str, name: &str) -> Result<Option<&'a str>, String> {
-    let (mut is_inside, mut first) = (false, None);
-    for (line, number) in text.lines().map(str::trim).zip(1_usize..) {
+    let mut is_in_profile = false;
+    let mut first = None;
+    for (line, line_number) in text.lines().map(str::trim).zip(1_usize..) {
         if let Some(rest) = line.strip_prefix('[') {
             let section = rest.split(']').next().unwrap_or_default().trim();
-            is_inside = section.strip_prefix("profile ").unwrap_or(section).trim().trim_matches(['"', '\'']) == profile;
-        } else if is_inside
+            let section_profile = section.strip_prefix("profile ").unwrap_or(section).trim().trim_matches(['"', '\'']);
+            is_in_profile = section_profile == profile;
+        } else if is_in_profile
             && let Some((found, value)) = line.split_once(['=', ':'])
             && found.trim().eq_ignore_ascii_case(name)
         {
             let value = value.trim();
             let is_quoted = ['"', '\''].into_iter().any(|quote| value.starts_with(quote) && value.ends_with(quote));
             if is_quoted || value.contains(char::is_whitespace) {
-                return Err(format!("quotes or a comment in line {number}: write only the value after {name} ="));
+                return Err(format!("quotes or a comment in line {line_number}: write only the value after {name} ="));
             }
-            let (earlier, known) = *first.get_or_insert((number, value));
-            if known != value {
-                return Err(format!("two values for {name}, in the lines {earlier} and {number}: remove one"));
+            let earlier = first.get_or_insert(Assignment { line_number, value });
+            if earlier.value != value {
+                return Err(format!(
+                    "two values for {name}, in the lines {} and {line_number}: remove one",
+                    earlier.line_number
+                ));
             }
         }
     }
-    Ok(first.map(|(_, value)| value))
+    Ok(first.map(|assignment| assignment.value))
 }
 
 #[cfg(test)]

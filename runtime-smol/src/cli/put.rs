@@ -1,4 +1,4 @@
-//! `lode put`: stores a file or the standard input.
+//! `lode put`: stores a file or standard input as an object, and verifies it against the server's ETag.
 
 mod arguments;
 mod source;
@@ -9,50 +9,67 @@ use std::path::Path;
 use http_types::Method;
 use lode_core::base::checksum::Checksum;
 use lode_smol::http::client::{Request, Upload, UploadState};
-use serde_json::json;
+use serde::Serialize;
 
+use self::arguments::Operands;
 use self::source::Source;
 use super::api_servers::{ApiServer, ApiServers, Attempts};
 use super::cluster::{header, small_body};
 use super::object::Object;
-use super::sums::Sums;
+use super::sums::{Sums, Verification};
 use crate::startup::args::PutArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
 use crate::startup::progress::Progress;
 
-/// Bytes read and sent at a time.
+/// How many bytes are read and sent at a time.
 const CHUNK_BYTES: usize = 256 * 1024;
 
-/// Carries out the command.
-pub(super) async fn run(args: &PutArgs, output: Output) -> Result<(), Failure> {
-    let (typed, file) = arguments::name_and_file(&args.name.name, args.file.as_deref(), args.name.raw_name)?;
-    let servers = ApiServers::new(&args.cluster);
-    let name = Object::of(&typed, args.name.raw_name, &servers)?;
-    let mut source = Source::open(file)?;
-    let progress = Progress::new(output, true, "put");
-    let target = name.target(None)?;
-    let content_type = content_type(args, &typed, file);
-    let request = Request::new(Method::Put, &target);
-    let request = content_type.iter().fold(request, |request, media| request.header("content-type", media));
-    let sums = if name.is_of_s3() { Sums::for_s3(None) } else { Sums::default() };
-    let stored = store(&servers, &request, &mut source, &progress, &sums).await?;
-    let summary = progress.summary(stored.bytes);
-    let remark = if stored.verified { "" } else { "; not verified, because the server sent no checksum" };
-    let origin = if file.is_none() { " from standard input" } else { "" };
-    let human = format!("stored {}{origin}: {summary}{remark}\n", name.with_bucket());
-    let Stored { bytes, checksum, verified } = stored;
-    let checksum = checksum.to_string();
-    output
-        .done(&human, &json!({ "name": name.told(), "size_bytes": bytes, "checksum": checksum, "verified": verified }))
+/// What `--json` prints.
+#[derive(Serialize)]
+struct Report<'a> {
+    name: &'a str,
+    size_bytes: u64,
+    checksum: String,
+    verified: bool,
 }
 
-/// The type that was given, or that the ending of the file's name says, or that of the object's name for the standard
-/// input.
+/// Runs the command.
+pub(super) async fn run(args: &PutArgs, output: Output) -> Result<(), Failure> {
+    let Operands { name, file } = Operands::parse(&args.name, args.file.as_deref())?;
+    let servers = ApiServers::new(&args.cluster);
+    let object = Object::parse(&name, &servers)?;
+    let mut source = Source::open(file)?;
+    let progress = Progress::new(output, true, "put");
+    let target = object.target(None)?;
+    let content_type = content_type(args, &name.name, file);
+    let mut request = Request::new(Method::Put, &target);
+    if let Some(content_type) = &content_type {
+        request = request.header("content-type", content_type);
+    }
+    let sums = if object.uses_s3_api() { Sums::for_s3(None) } else { Sums::default() };
+    let stored = store(&servers, &request, &mut source, &progress, &sums).await?;
+    let summary = progress.summary(stored.bytes);
+    let caveat = if stored.verified { "" } else { "; not verified, because the server sent no checksum" };
+    let origin = if file.is_none() { " from standard input" } else { "" };
+    let message = format!("stored {}{origin}: {summary}{caveat}\n", object.with_bucket());
+    let report = Report {
+        name: object.given_name(),
+        size_bytes: stored.bytes,
+        checksum: stored.checksum.to_string(),
+        verified: stored.verified,
+    };
+    output.done(&message, &to_json(&report))
+}
+
+/// Returns the content type that the user gave. Otherwise it guesses from the file's extension, or for standard input from the
+/// extension of the object's name.
 fn content_type(args: &PutArgs, name: &OsStr, file: Option<&Path>) -> Option<String> {
-    let named = file.filter(|file| *file != Path::new("-")).unwrap_or_else(|| Path::new(name));
-    let guessed = || mime_guess::from_path(named).first_raw().map(str::to_owned);
-    args.content_type.as_ref().map(ToString::to_string).or_else(guessed)
+    if let Some(content_type) = &args.content_type {
+        return Some(content_type.to_string());
+    }
+    let path = file.filter(|file| *file != Path::new("-")).unwrap_or_else(|| Path::new(name));
+    mime_guess::from_path(path).first_raw().map(str::to_owned)
 }
 
 struct Stored {
@@ -63,7 +80,7 @@ struct Stored {
 }
 
 /// Sends the object to one server after the other until one has stored it. This ends early if the source cannot be read
-/// again. `sums` are of the kind that the server answers with.
+/// again. `sums` only says which kinds of checksums to compute: each attempt starts with empty ones.
 async fn store(
     servers: &ApiServers,
     request: &Request<'_>,
@@ -73,7 +90,7 @@ async fn store(
 ) -> Result<Stored, Failure> {
     let mut attempts = Attempts::default();
     for server in servers.in_turn() {
-        if !source.begin()? {
+        if !source.rewind()? {
             break;
         }
         progress.jump_to(0);
@@ -94,15 +111,24 @@ async fn store_on(
 ) -> Result<Stored, Failure> {
     let upload = server.upload(request, source.length_bytes()).await?;
     progress.set_total(source.length_bytes());
-    let upload = send(upload, source, progress, &mut sums).await?;
-    let response = upload.finish().await.map_err(|error| source.blame(error))?;
+    let upload = send_body(upload, source, progress, &mut sums).await?;
+    let response = upload.finish().await.map_err(|error| source.explain_upload_error(error))?;
     let response = server.check_s3(request, response)?;
-    let verdict = sums.judge(header(&response, "etag"));
+    let verification = sums.verify(header(&response, "etag"));
     small_body(response).await?;
-    Ok(Stored { bytes: sums.bytes(), checksum: sums.checksum(), verified: verdict.of_sent()? })
+    let verified = match verification {
+        Verification::Match => true,
+        Verification::Unknown => false,
+        Verification::Mismatch { tagged, computed } => {
+            let what = "the data that the server stored differs from the data that was sent".to_owned();
+            return Err(Failure::Corrupt { what, expected: computed, found: tagged });
+        }
+    };
+    Ok(Stored { bytes: sums.bytes(), checksum: sums.checksum(), verified })
 }
 
-async fn send(
+/// Sends the body, until the source ends or the server responds early.
+async fn send_body(
     mut upload: Upload,
     source: &mut Source,
     progress: &Progress,
@@ -116,7 +142,7 @@ async fn send(
             break;
         }
         sums.update(chunk);
-        match upload.write(chunk).await.map_err(|error| source.blame(error))? {
+        match upload.write(chunk).await.map_err(|error| source.explain_upload_error(error))? {
             UploadState::Open => progress.advance(count),
             UploadState::Answered => break,
         }

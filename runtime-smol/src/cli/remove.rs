@@ -1,48 +1,72 @@
-//! `lode rm`: deletes an object.
+//! `lode rm`: deletes an object, or one version of it.
 
 use http_types::Method;
 use lode_smol::http::client::{Request, Response};
-use serde_json::json;
+use serde::Serialize;
 
 use super::api_servers::ApiServers;
 use super::cluster::{header, refusal, small_body};
 use super::object::Object;
 use crate::startup::args::{RemoveArgs, VersionArg};
 use crate::startup::failure::Failure;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
 
-/// Carries out the command.
+/// What `--json` prints.
+#[derive(Serialize)]
+struct Report<'a> {
+    name: &'a str,
+    removed: bool,
+}
+
+/// What the DELETE has removed. Removing a delete marker can bring the object back, so the message must tell these apart.
+enum Removed<'a> {
+    Object,
+    Version(&'a VersionArg),
+    DeleteMarker(&'a VersionArg),
+}
+
+/// Runs the command.
 pub(super) async fn run(args: &RemoveArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
-    let name = Object::named(&args.name, &servers)?;
-    let target = name.target(args.version.as_ref())?;
-    if name.is_of_s3() {
-        require(&servers, &target).await?;
+    let object = Object::parse(&args.name, &servers)?;
+    let target = object.target(args.version.as_ref())?;
+    if object.uses_s3_api() {
+        require_existing(&servers, &target).await?;
     }
     let response = servers.send(&Request::new(Method::Delete, &target)).await?;
-    let is_marker = header(&response, "x-amz-delete-marker") == Some("true");
+    let removed = Removed::new(args.version.as_ref(), header(&response, "x-amz-delete-marker"));
     small_body(response).await?;
-    let message = message(&name.for_people(), args.version.as_ref(), is_marker);
-    output.done(&message, &json!({ "name": name.told(), "removed": true }))
+    output.done(&removed.describe(&object.for_people()), &to_json(&Report { name: object.given_name(), removed: true }))
 }
 
-/// Removing a delete marker can bring the object back, so that must not read like a deletion of the object.
-fn message(name: &str, version: Option<&VersionArg>, is_marker: bool) -> String {
-    match version {
-        Some(version) if is_marker => format!("removed delete marker {version} of {name}\n"),
-        Some(version) => format!("removed version {version} of {name}\n"),
-        None => format!("removed {name}\n"),
+impl<'a> Removed<'a> {
+    fn new(version: Option<&'a VersionArg>, delete_marker_header: Option<&str>) -> Self {
+        match version {
+            Some(version) if delete_marker_header == Some("true") => Self::DeleteMarker(version),
+            Some(version) => Self::Version(version),
+            None => Self::Object,
+        }
+    }
+
+    fn describe(&self, name: &str) -> String {
+        match self {
+            Self::Object => format!("removed {name}\n"),
+            Self::Version(version) => format!("removed version {version} of {name}\n"),
+            Self::DeleteMarker(version) => format!("removed delete marker {version} of {name}\n"),
+        }
     }
 }
 
-/// Fails if S3 says that there is nothing to delete. Its answer to a DELETE does not tell, so a slip in the name would look
-/// like a success, and might leave a delete marker. A key that may not read learns nothing here, and can still delete.
-async fn require(servers: &ApiServers, target: &str) -> Result<(), Failure> {
+/// Fails if S3 says that there is nothing to delete.
+///
+/// An S3 DELETE succeeds even if the object does not exist, so a mistyped name would look like a success, and might leave a delete
+/// marker. Only a 404 fails this check, so an access key that may delete but not read still works.
+async fn require_existing(servers: &ApiServers, target: &str) -> Result<(), Failure> {
     let is_missing = |response: &Response| response.status() == 404;
     if !is_missing(&servers.send(&Request::new(Method::Head, target)).await?) {
         return Ok(());
     }
-    // Only the answer to a GET says whether the bucket, the object or the version is missing.
+    // Only the response to a GET says whether the bucket, the object or the version is missing.
     let response = servers.send(&Request::new(Method::Get, target)).await?;
     if is_missing(&response) { Err(refusal(response).await) } else { Ok(()) }
 }
@@ -54,9 +78,10 @@ mod tests {
     #[test]
     fn the_message_names_what_was_removed() {
         let version = VersionArg::Number(2);
-        assert_eq!(message("s3://b/k", Some(&version), true), "removed delete marker 2 of s3://b/k\n");
-        assert_eq!(message("s3://b/k", Some(&version), false), "removed version 2 of s3://b/k\n");
+        let message = |version, header| Removed::new(version, header).describe("s3://b/k");
+        assert_eq!(message(Some(&version), Some("true")), "removed delete marker 2 of s3://b/k\n");
+        assert_eq!(message(Some(&version), None), "removed version 2 of s3://b/k\n");
         // Without a version, the request has created the marker.
-        assert_eq!(message("s3://b/k", None, true), "removed s3://b/k\n");
+        assert_eq!(message(None, Some("true")), "removed s3://b/k\n");
     }
 }

@@ -1,55 +1,30 @@
-//! Destination of an object's bytes: a stream, or a file that appears only when it is complete.
+//! Where `lode get` writes an object: to a stream, or to a file that appears only when it is complete.
 
-use std::ffi::OsString;
-use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Read as _, Seek as _, Write};
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
+mod part_file;
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::OFlags;
-
+use self::part_file::PartFile;
 use super::sums::Sums;
 use crate::startup::failure::Failure;
 use crate::startup::output::stdout_failed;
 
-/// Mode of the unfinished file, which may contain secrets. The mode of the file that it replaces is only applied at the
-/// end, when the content is complete.
-const PRIVATE: u32 = 0o600;
-
-/// Bytes read from a file at a time.
-const CHUNK_BYTES: usize = 256 * 1024;
-
 /// The destination of an object's bytes.
 pub(super) enum Sink {
-    /// A stream. Written bytes cannot be taken back.
+    /// Standard output, a pipe or a device. Written bytes cannot be taken back.
     Stream {
-        /// The writer.
         writer: Box<dyn Write>,
         /// The path, unless it is the standard output.
         path: Option<PathBuf>,
     },
-    /// An unfinished file next to the wanted one.
+    /// An unfinished file next to the destination.
     Part(PartFile),
 }
 
-/// Ending of the name of an unfinished file. No other program uses it, so a file with such a name can be continued or
-/// deleted.
-const UNFINISHED: &str = ".lode-part";
-
-/// Longest name of a file on nearly all file systems, in bytes.
-const LONGEST_NAME: usize = 255;
-
-/// `FILE.lode-part`, which becomes `FILE`.
-pub(super) struct PartFile {
-    file: File,
-    path: PathBuf,
-    wanted: PathBuf,
-    length_bytes: u64,
-}
-
 impl Sink {
-    /// Opens the file, with the part that an earlier run has left. No path and `-` are the standard output.
+    /// Opens the file, with the part that an earlier run has left. A missing path or `-` means standard output.
     ///
     /// # Errors
     /// If the file cannot be written, or another process is writing it.
@@ -74,7 +49,7 @@ impl Sink {
     ///
     /// # Errors
     /// If it cannot be read.
-    pub(super) fn hash_left_behind(&mut self, sums: &mut Sums) -> Result<u64, Failure> {
+    pub(super) fn hash_existing_bytes(&mut self, sums: &mut Sums) -> Result<u64, Failure> {
         match self {
             Self::Stream { .. } => Ok(0),
             Self::Part(part) => part.hash(sums),
@@ -117,120 +92,25 @@ impl Sink {
     pub(super) fn finish(self) -> Result<(), Failure> {
         match self {
             Self::Stream { mut writer, path } => writer.flush().map_err(|error| stream_failed(path.as_deref(), error)),
-            Self::Part(part) => {
-                part.take_the_place();
-                fs::rename(&part.path, &part.wanted).map_err(|error| part.failed("write", error))
-            }
+            Self::Part(part) => part.finish(),
         }
     }
 
-    /// Ends after a failure. The bytes are kept for another run, unless they are useless.
-    pub(super) fn abandon(self, worthless: bool) {
-        match self {
-            Self::Stream { .. } => {}
-            Self::Part(part) => {
-                if worthless || part.length_bytes == 0 {
-                    // The failure that led here is reported, not this one.
-                    let _removed = fs::remove_file(&part.path);
-                }
-            }
-        }
-    }
-}
-
-impl PartFile {
-    fn open(wanted: &Path) -> Result<Self, Failure> {
-        let path = unfinished(wanted);
-        let failed = |error| Failure::Local { action: "write", path: path.clone(), error };
-        let replaces = wanted.exists();
-        let mut options = OpenOptions::new();
-        options.read(true).write(true).create(true).truncate(false);
-        // A symbolic link with this name could point to an unrelated file.
-        options.custom_flags(OFlags::NOFOLLOW.bits().cast_signed());
-        if replaces {
-            options.mode(PRIVATE);
-        }
-        loop {
-            let file = options.open(&path).map_err(failed)?;
-            match file.try_lock() {
-                Ok(()) => {}
-                Err(TryLockError::WouldBlock) => return Err(failed(io::Error::other("another process is writing it"))),
-                Err(TryLockError::Error(error)) => return Err(failed(error)),
-            }
-            // Another process may have renamed the file before it was locked here: then it must not be truncated.
-            let ours = file.metadata().map_err(failed)?;
-            let is_still_there =
-                fs::metadata(&path).is_ok_and(|there| (there.dev(), there.ino()) == (ours.dev(), ours.ino()));
-            if is_still_there {
-                if replaces {
-                    give_mode(&file, PRIVATE);
-                }
-                return Ok(Self { file, path: path.clone(), wanted: wanted.to_owned(), length_bytes: ours.len() });
-            }
+    /// Closes the sink after a failure, and keeps any bytes in the file so that a later run can resume.
+    pub(super) fn keep_for_resuming(self) {
+        if let Self::Part(part) = self
+            && part.is_empty()
+        {
+            part.remove();
         }
     }
 
-    /// Copies owner and mode of the replaced file, as far as this user is allowed to.
-    fn take_the_place(&self) {
-        let (Ok(old), Ok(new)) = (fs::metadata(&self.wanted), self.file.metadata()) else { return };
-        let mut mode = old.mode() & 0o777;
-        if old.uid() != new.uid() {
-            // Only root can change the owner.
-            let _given = fchown(&self.file, Some(old.uid()), None);
-        }
-        if old.gid() != new.gid() && fchown(&self.file, None, Some(old.gid())).is_err() {
-            // If the group could not be kept, the new group only gets the rights of everybody.
-            mode = mode & !0o070 | (mode & 0o007) << 3;
-        }
-        give_mode(&self.file, mode);
-    }
-
-    fn hash(&mut self, sums: &mut Sums) -> Result<u64, Failure> {
-        let mut chunk = vec![0; CHUNK_BYTES];
-        self.length_bytes = 0;
-        loop {
-            let count = self.file.read(&mut chunk).map_err(|error| self.failed("read", error))?;
-            if count == 0 {
-                return Ok(self.length_bytes);
-            }
-            sums.update(chunk.get(..count).unwrap_or_default());
-            self.length_bytes += count as u64;
+    /// Closes the sink after a failure, and deletes the unfinished file.
+    pub(super) fn discard(self) {
+        if let Self::Part(part) = self {
+            part.remove();
         }
     }
-
-    fn write(&mut self, bytes: &[u8]) -> Result<(), Failure> {
-        self.file.write_all(bytes).map_err(|error| self.failed("write", error))?;
-        self.length_bytes += bytes.len() as u64;
-        Ok(())
-    }
-
-    fn restart(&mut self) -> Result<(), Failure> {
-        self.file.set_len(0).and_then(|()| self.file.rewind()).map_err(|error| self.failed("write", error))?;
-        self.length_bytes = 0;
-        Ok(())
-    }
-
-    fn failed(&self, action: &'static str, error: io::Error) -> Failure {
-        Failure::Local { action, path: self.path.clone(), error }
-    }
-}
-
-/// `FILE.lode-part`; if that is longer than file systems take, the beginning of the name and its hash.
-fn unfinished(wanted: &Path) -> PathBuf {
-    let name = wanted.file_name().unwrap_or_default();
-    let mut shorter = name.to_owned();
-    if name.len() + UNFINISHED.len() > LONGEST_NAME {
-        let beginning = name.as_bytes().get(..LONGEST_NAME / 2).unwrap_or_default();
-        shorter = OsString::from(String::from_utf8_lossy(beginning).replace(char::REPLACEMENT_CHARACTER, ""));
-        shorter.push(format!("-{}", &blake3::hash(name.as_bytes()).to_hex()[..16]));
-    }
-    shorter.push(UNFINISHED);
-    wanted.with_file_name(shorter)
-}
-
-/// Sets the mode. File systems without modes refuse that, which is no error.
-fn give_mode(file: &File, mode: u32) {
-    let _given = file.set_permissions(fs::Permissions::from_mode(mode));
 }
 
 /// Whether the path stands for an open file of a process, as `/dev/stdout` does. Nothing can be renamed to such a path.
@@ -247,6 +127,9 @@ fn stream_failed(path: Option<&Path>, error: io::Error) -> Failure {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+
+    use super::part_file::part_path;
     use super::*;
 
     #[test]
@@ -273,7 +156,7 @@ mod tests {
             assert_eq!(fs::read(&path).unwrap(), b"new", "{name}");
         }
         assert_eq!(fs::read_dir(&folder).unwrap().count(), 3);
-        assert_ne!(unfinished(Path::new(&"c".repeat(254))), unfinished(Path::new(&"c".repeat(255))));
+        assert_ne!(part_path(Path::new(&"c".repeat(254))), part_path(Path::new(&"c".repeat(255))));
     }
 
     #[test]
@@ -282,7 +165,7 @@ mod tests {
         let (path, unrelated) = (folder.path().join("object"), folder.path().join("object.part"));
         fs::write(&unrelated, "of somebody else").unwrap();
         let mut sink = Sink::open(Some(&path)).unwrap();
-        assert_eq!(sink.hash_left_behind(&mut Sums::default()).unwrap(), 0);
+        assert_eq!(sink.hash_existing_bytes(&mut Sums::default()).unwrap(), 0);
         sink.write(b"new").unwrap();
         sink.finish().unwrap();
         assert_eq!(fs::read(&unrelated).unwrap(), b"of somebody else");
@@ -314,10 +197,10 @@ mod tests {
         let path = folder.path().join("object");
         let mut sink = Sink::open(Some(&path)).unwrap();
         sink.write(b"first ").unwrap();
-        sink.abandon(false);
+        sink.keep_for_resuming();
         let mut sink = Sink::open(Some(&path)).unwrap();
         let mut sums = Sums::default();
-        assert_eq!(sink.hash_left_behind(&mut sums).unwrap(), 6);
+        assert_eq!(sink.hash_existing_bytes(&mut sums).unwrap(), 6);
         assert_eq!(sums.checksum().to_string(), blake3::hash(b"first ").to_string());
         sink.write(b"second").unwrap();
         sink.finish().unwrap();
@@ -328,10 +211,10 @@ mod tests {
     fn nothing_worthless_is_left_behind() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("object");
-        Sink::open(Some(&path)).unwrap().abandon(false);
+        Sink::open(Some(&path)).unwrap().keep_for_resuming();
         let mut sink = Sink::open(Some(&path)).unwrap();
         sink.write(b"rotten").unwrap();
-        sink.abandon(true);
+        sink.discard();
         assert_eq!(fs::read_dir(&folder).unwrap().count(), 0);
     }
 

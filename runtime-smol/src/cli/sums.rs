@@ -1,51 +1,71 @@
-//! The checksums of the bytes that a command sends or receives, to compare them with the entity tag of the object.
+//! Hashes the bytes that `lode put` sends or `lode get` receives, and compares them with the object's ETag.
+//!
+//! An ETag of the HTTP API is a BLAKE3 hash. An S3 ETag is an MD5 hash, or for a multipart upload the MD5 hash of the parts' hashes.
+//! Through S3, an object that was stored through the HTTP API shows its BLAKE3 hash.
 
 use lode_core::base::checksum::Checksum;
 use lode_core::object::etag::ETag;
 use lode_core::object::etag::s3::S3ETag;
 use md5::{Digest as _, Md5};
 
-use crate::startup::failure::Failure;
-
-/// The checksums of the bytes so far.
+/// The checksums of the bytes so far. The default is for the HTTP API.
 #[derive(Debug, Default)]
 pub(super) struct Sums {
     blake3: blake3::Hasher,
-    /// Only for S3, because it is slow.
+    /// MD5 is slow, so it is computed only for the S3 API.
     md5: Option<Md5OfParts>,
-    /// An entity tag from another store, and the one that the same bytes have got here.
-    alias: Option<(S3ETag, S3ETag)>,
+    alias: Option<ETagAlias>,
+}
+
+/// An imported object keeps the ETag that it had in the other store, which may not be a hash that we can compute.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ETagAlias {
+    /// The ETag that the server shows.
+    pub(super) shown: S3ETag,
+    /// The ETag that Lode has computed for the same bytes.
+    pub(super) content: S3ETag,
+}
+
+/// An object's ETag, and the ETag of the same kind that the hashed bytes have.
+struct ETagPair {
+    tagged: S3ETag,
+    computed: S3ETag,
 }
 
 #[derive(Debug, Default)]
 struct Md5OfParts {
     /// The length of all parts but the last. `None` if the object was stored in one request.
     part_bytes: Option<u64>,
+    /// The hashes of the completed parts.
     finished: Vec<[u8; 16]>,
     current: Md5,
     current_bytes: u64,
 }
 
-/// What an entity tag says about the bytes.
+/// The result of comparing the bytes with an ETag.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
-    Right,
+pub(super) enum Verification {
+    Match,
+    /// There is no ETag, or it cannot be computed from the bytes.
     Unknown,
-    Wrong { tagged: String, computed: String },
+    Mismatch {
+        tagged: String,
+        computed: String,
+    },
 }
 
 impl Sums {
-    /// For an object of S3. `part_bytes` is the length of its first part, if it was uploaded in parts.
+    /// Creates checksums for the S3 API. `part_bytes` is the length of the object's first part, if it was uploaded in parts.
     pub(super) fn for_s3(part_bytes: Option<u64>) -> Self {
         let part_bytes = part_bytes.filter(|bytes| *bytes > 0);
         Self { md5: Some(Md5OfParts { part_bytes, ..Md5OfParts::default() }), ..Self::default() }
     }
 
-    pub(super) fn with_alias(self, alias: Option<(S3ETag, S3ETag)>) -> Self {
+    pub(super) fn with_alias(self, alias: Option<ETagAlias>) -> Self {
         Self { alias, ..self }
     }
 
-    /// The same kinds of checksums, of no bytes.
+    /// Returns empty checksums of the same kinds, to start over.
     pub(super) fn emptied(&self) -> Self {
         self.md5.as_ref().map_or_else(Self::default, |md5| Self::for_s3(md5.part_bytes).with_alias(self.alias))
     }
@@ -65,34 +85,50 @@ impl Sums {
         Checksum::new(*self.blake3.finalize().as_bytes())
     }
 
-    /// Whether these checksums can show that bytes belong to this entity tag.
+    /// Whether these checksums can show that bytes belong to this ETag.
     pub(super) fn can_confirm(&self, etag: Option<&str>) -> bool {
-        self.pair(etag).is_some()
+        self.comparable_etags(etag).is_some()
     }
 
-    /// Compares the bytes with an entity tag.
-    pub(super) fn judge(&self, etag: Option<&str>) -> Verdict {
-        match self.pair(etag) {
-            Some((tagged, computed)) if tagged == computed => Verdict::Right,
-            // The parts may have had different lengths.
-            None | Some((S3ETag::Parts { .. }, _)) => Verdict::Unknown,
-            Some((tagged, computed)) => {
-                Verdict::Wrong { tagged: tagged.bare().to_string(), computed: computed.bare().to_string() }
-            }
+    /// Compares the bytes with an ETag.
+    pub(super) fn verify(&self, etag: Option<&str>) -> Verification {
+        let Some(ETagPair { tagged, computed }) = self.comparable_etags(etag) else { return Verification::Unknown };
+        if tagged == computed {
+            Verification::Match
+        } else if matches!(tagged, S3ETag::Parts { .. }) {
+            // We assume that all parts are as long as the first. If they were not, intact bytes have another ETag, too.
+            Verification::Unknown
+        } else {
+            Verification::Mismatch { tagged: tagged.bare().to_string(), computed: computed.bare().to_string() }
         }
     }
 
-    /// The entity tag, and that of its kind which the bytes have.
-    fn pair(&self, etag: Option<&str>) -> Option<(S3ETag, S3ETag)> {
-        let plain = |checksum| Some((S3ETag::Plain(checksum), S3ETag::Plain(self.checksum())));
-        let Some(md5) = &self.md5 else { return plain(etag?.parse::<ETag>().ok()?.checksum()) };
-        let current = md5.current.clone().finalize().into();
-        let tag = etag?.parse().ok()?;
-        match self.alias.filter(|(shown, _)| *shown == tag).map_or(tag, |(_, computed)| computed) {
-            S3ETag::Checksum(checksum) | S3ETag::Plain(checksum) => plain(checksum),
-            tag @ S3ETag::Content(_) => md5.part_bytes.is_none().then_some((tag, S3ETag::Content(current))),
-            tag @ S3ETag::Parts { count, .. } => (md5.part_bytes.is_some() || count == 1)
-                .then(|| (tag, S3ETag::of_parts(md5.finished.iter().copied().chain([current])))),
+    /// Returns `None` if these checksums cannot produce an ETag of this kind.
+    fn comparable_etags(&self, etag: Option<&str>) -> Option<ETagPair> {
+        let etag = etag?;
+        let blake3_pair =
+            |checksum| ETagPair { tagged: S3ETag::Plain(checksum), computed: S3ETag::Plain(self.checksum()) };
+        let Some(md5) = &self.md5 else {
+            let http_etag: ETag = etag.parse().ok()?;
+            return Some(blake3_pair(http_etag.checksum()));
+        };
+        let shown: S3ETag = etag.parse().ok()?;
+        let tagged = match self.alias {
+            Some(alias) if alias.shown == shown => alias.content,
+            Some(_) | None => shown,
+        };
+        let is_split_into_parts = md5.part_bytes.is_some();
+        let last_part_hash: [u8; 16] = md5.current.clone().finalize().into();
+        match tagged {
+            S3ETag::Checksum(checksum) | S3ETag::Plain(checksum) => Some(blake3_pair(checksum)),
+            S3ETag::Content(_) if !is_split_into_parts => {
+                Some(ETagPair { tagged, computed: S3ETag::Content(last_part_hash) })
+            }
+            S3ETag::Parts { count, .. } if is_split_into_parts || count == 1 => {
+                let part_hashes = md5.finished.iter().copied().chain([last_part_hash]);
+                Some(ETagPair { tagged, computed: S3ETag::of_parts(part_hashes) })
+            }
+            S3ETag::Content(_) | S3ETag::Parts { .. } => None,
         }
     }
 }
@@ -101,6 +137,7 @@ impl Md5OfParts {
     fn update(&mut self, mut bytes: &[u8]) {
         let part_bytes = self.part_bytes.unwrap_or(u64::MAX);
         while !bytes.is_empty() {
+            // A full part is finished only when more bytes follow, so that there is never an empty last part.
             if self.current_bytes == part_bytes {
                 self.finished.push(self.current.finalize_reset().into());
                 self.current_bytes = 0;
@@ -114,25 +151,13 @@ impl Md5OfParts {
     }
 }
 
-impl Verdict {
-    /// Whether bytes that were sent are confirmed.
-    ///
-    /// # Errors
-    /// If the server has stored others.
-    pub(super) fn of_sent(self) -> Result<bool, Failure> {
-        let Self::Wrong { tagged, computed } = self else { return Ok(self == Self::Right) };
-        let what = "the data that the server stored differs from the data that was sent".to_owned();
-        Err(Failure::Corrupt { what, expected: computed, found: tagged })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn judged(mut sums: Sums, chunks: &[&str], etag: S3ETag) -> Verdict {
+    fn verify_chunks(mut sums: Sums, chunks: &[&str], etag: S3ETag) -> Verification {
         chunks.iter().for_each(|chunk| sums.update(chunk.as_bytes()));
-        sums.judge(Some(&etag.to_string()))
+        sums.verify(Some(&etag.to_string()))
     }
 
     fn md5(text: &str) -> [u8; 16] {
@@ -142,20 +167,20 @@ mod tests {
     #[test]
     fn an_md5_confirms_or_refutes() {
         let etag = S3ETag::Content(md5("hello"));
-        assert_eq!(judged(Sums::for_s3(None), &["he", "llo"], etag), Verdict::Right);
-        assert!(matches!(judged(Sums::for_s3(None), &["hullo"], etag), Verdict::Wrong { .. }));
-        assert_eq!(judged(Sums::default(), &["hullo"], etag), Verdict::Unknown);
+        assert_eq!(verify_chunks(Sums::for_s3(None), &["he", "llo"], etag), Verification::Match);
+        assert!(matches!(verify_chunks(Sums::for_s3(None), &["hullo"], etag), Verification::Mismatch { .. }));
+        assert_eq!(verify_chunks(Sums::default(), &["hullo"], etag), Verification::Unknown);
         let of_plain = S3ETag::Checksum(Checksum::new(*blake3::hash(b"hello").as_bytes()));
-        assert_eq!(judged(Sums::for_s3(None), &["hello"], of_plain), Verdict::Right);
+        assert_eq!(verify_chunks(Sums::for_s3(None), &["hello"], of_plain), Verification::Match);
     }
 
     #[test]
     fn parts_of_one_length_are_confirmed_and_others_are_not_refuted() {
         let of = |parts: &[&str]| S3ETag::of_parts(parts.iter().map(|part| md5(part)));
         let sums = || Sums::for_s3(Some(3));
-        assert_eq!(judged(sums(), &["a", "bcdefg"], of(&["abc", "def", "g"])), Verdict::Right);
-        assert_eq!(judged(sums(), &["abc", "def"], of(&["abc", "def"])), Verdict::Right);
-        assert_eq!(judged(sums(), &["abcdefg"], of(&["abc", "defg"])), Verdict::Unknown);
-        assert_eq!(judged(Sums::for_s3(None), &["abc"], of(&["abc"])), Verdict::Right);
+        assert_eq!(verify_chunks(sums(), &["a", "bcdefg"], of(&["abc", "def", "g"])), Verification::Match);
+        assert_eq!(verify_chunks(sums(), &["abc", "def"], of(&["abc", "def"])), Verification::Match);
+        assert_eq!(verify_chunks(sums(), &["abcdefg"], of(&["abc", "defg"])), Verification::Unknown);
+        assert_eq!(verify_chunks(Sums::for_s3(None), &["abc"], of(&["abc"])), Verification::Match);
     }
 }

@@ -1,8 +1,8 @@
-//! Tables with aligned columns and colours.
+//! Formats text tables with aligned columns and optional colours.
 
 use clap::builder::styling::{AnsiColor, Color, Style};
 
-/// How good the content of a cell is, shown as its colour.
+/// Whether a text is good or bad news, which decides its colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Tone {
     Plain,
@@ -12,6 +12,7 @@ pub(super) enum Tone {
 }
 
 impl Tone {
+    /// Wraps the text in the escape codes for this colour, unless `colours` is off.
     pub(super) fn paint(self, text: &str, colours: bool) -> String {
         let colour = match self {
             Self::Good if colours => AnsiColor::Green,
@@ -27,18 +28,18 @@ impl Tone {
 #[derive(Debug, Clone)]
 pub(super) struct Cell {
     text: String,
-    to_the_right: bool,
+    is_right_aligned: bool,
     tone: Tone,
 }
 
 impl Cell {
     pub(super) fn left(text: impl Into<String>) -> Self {
-        Self { text: text.into(), to_the_right: false, tone: Tone::Plain }
+        Self { text: text.into(), is_right_aligned: false, tone: Tone::Plain }
     }
 
-    /// A number, aligned to the right.
+    /// Creates a right-aligned cell, as for a number.
     pub(super) fn right(text: impl Into<String>) -> Self {
-        Self { text: text.into(), to_the_right: true, tone: Tone::Plain }
+        Self { text: text.into(), is_right_aligned: true, tone: Tone::Plain }
     }
 
     pub(super) const fn tone(mut self, tone: Tone) -> Self {
@@ -49,13 +50,13 @@ impl Cell {
 
 #[derive(Debug)]
 pub(super) struct Table {
-    head: Vec<&'static str>,
+    headings: Vec<&'static str>,
     rows: Vec<Vec<Cell>>,
 }
 
 impl Table {
-    pub(super) fn new(head: &[&'static str]) -> Self {
-        Self { head: head.to_vec(), rows: Vec::new() }
+    pub(super) fn new(headings: &[&'static str]) -> Self {
+        Self { headings: headings.to_vec(), rows: Vec::new() }
     }
 
     /// Adds a row, which must have a cell for each column.
@@ -63,21 +64,21 @@ impl Table {
         self.rows.push(row);
     }
 
-    /// The table as text; each line ends with a line feed. A heading is aligned like the cells below it.
+    /// Formats the table, with a line feed after each line. A heading is aligned like the cells below it.
     pub(super) fn render(&self, colours: bool) -> String {
-        let head = self.head.iter().enumerate().map(|(column, title)| self.heading(column, title)).collect();
-        let lines: Vec<Vec<Cell>> = std::iter::once(head).chain(self.rows.iter().cloned()).collect();
-        let widths: Vec<usize> = (0..self.head.len()).map(|column| width(&lines, column)).collect();
+        let heading_row = self.headings.iter().enumerate().map(|(column, title)| self.heading(column, title)).collect();
+        let lines: Vec<Vec<Cell>> = std::iter::once(heading_row).chain(self.rows.iter().cloned()).collect();
+        let widths: Vec<usize> = (0..self.headings.len()).map(|column| column_width(&lines, column)).collect();
         lines.iter().map(|line| render_line(line, &widths, colours)).collect()
     }
 
     fn heading(&self, column: usize, title: &str) -> Cell {
-        let to_the_right = self.rows.iter().filter_map(|row| row.get(column)).any(|cell| cell.to_the_right);
-        Cell { text: title.to_owned(), to_the_right, tone: Tone::Plain }
+        let is_right_aligned = self.rows.iter().filter_map(|row| row.get(column)).any(|cell| cell.is_right_aligned);
+        Cell { text: title.to_owned(), is_right_aligned, tone: Tone::Plain }
     }
 }
 
-fn width(lines: &[Vec<Cell>], column: usize) -> usize {
+fn column_width(lines: &[Vec<Cell>], column: usize) -> usize {
     let cells = lines.iter().filter_map(|line| line.get(column));
     cells.map(|cell| cell.text.chars().count()).max().unwrap_or_default()
 }
@@ -85,13 +86,14 @@ fn width(lines: &[Vec<Cell>], column: usize) -> usize {
 fn render_line(line: &[Cell], widths: &[usize], colours: bool) -> String {
     let mut text = String::new();
     for (cell, &width) in line.iter().zip(widths) {
-        let gap = " ".repeat(width.saturating_sub(cell.text.chars().count()));
+        // The padding is measured before painting, because the escape codes take no room on the screen.
+        let padding = " ".repeat(width.saturating_sub(cell.text.chars().count()));
         let painted = cell.tone.paint(&cell.text, colours);
-        let cell = if cell.to_the_right { gap + &painted } else { painted + &gap };
+        let padded = if cell.is_right_aligned { padding + &painted } else { painted + &padding };
         if !text.is_empty() {
             text.push_str("  ");
         }
-        text.push_str(&cell);
+        text.push_str(&padded);
     }
     text.truncate(text.trim_end().len());
     text.push('\n');

@@ -1,14 +1,14 @@
-//! Unpacks MinIO's export of its users. It has secrets, so it stays in memory.
+//! Unpacks the zip file in which MinIO exports its users. It contains secret keys, so it is never written to disk.
 
 use std::collections::BTreeMap;
 
 use miniz_oxide::inflate::decompress_to_vec_with_limit;
 use rawzip::{CompressionMethod, ZipArchive};
 
-/// The most bytes of all files together.
+/// The size limit for all files together, so that a small zip file cannot fill the memory.
 const MAX_BYTES: usize = 32 << 20;
 
-/// The content of each path.
+/// Returns the content of each file, by its path.
 ///
 /// # Errors
 /// If the zip is damaged or too large.
@@ -17,13 +17,19 @@ pub(super) fn files(zip: &[u8]) -> Result<BTreeMap<String, Vec<u8>>, String> {
 }
 
 fn unpack(zip: &[u8]) -> Option<BTreeMap<String, Vec<u8>>> {
-    let (archive, mut files, mut room) = (ZipArchive::from_slice(zip).ok()?, BTreeMap::new(), MAX_BYTES);
+    let archive = ZipArchive::from_slice(zip).ok()?;
+    let mut files = BTreeMap::new();
+    let mut remaining_bytes = MAX_BYTES;
     for header in archive.entries() {
         let header = header.ok()?;
         let packed = archive.get_entry(header.wayfinder()).ok()?.data();
-        let is_stored = header.compression_method() == CompressionMethod::STORE;
-        let content = if is_stored { packed.to_vec() } else { decompress_to_vec_with_limit(packed, room).ok()? };
-        room = room.checked_sub(content.len().max(packed.len()))?;
+        let is_uncompressed = header.compression_method() == CompressionMethod::STORE;
+        let content = if is_uncompressed {
+            packed.to_vec()
+        } else {
+            decompress_to_vec_with_limit(packed, remaining_bytes).ok()?
+        };
+        remaining_bytes = remaining_bytes.checked_sub(content.len().max(packed.len()))?;
         if rawzip::crc32(&content) != header.crc32() {
             return None;
         }

@@ -71,6 +71,12 @@ impl Output {
     }
 }
 
+/// Converts a struct to a JSON value, which prints its fields sorted by name.
+pub(crate) fn to_json(value: &impl serde::Serialize) -> Value {
+    let Ok(json) = serde_json::to_value(value) else { unreachable!("all of our maps have strings as keys") };
+    json
+}
+
 /// Prints text on the standard output.
 ///
 /// # Errors

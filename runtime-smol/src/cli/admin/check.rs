@@ -1,26 +1,44 @@
-//! `lode access check`.
+//! `lode access check`: asks the server whether a user or access key may do something, and why.
+
+use serde::Deserialize;
 
 use super::Admin;
+use crate::cli::lenient_json::{self, Printable, or_default};
 use crate::startup::args::AccessAction;
 use crate::startup::failure::Failure;
-use crate::startup::name::for_people;
 use crate::startup::output::Output;
 
-/// Carries out the command.
-pub(in crate::cli) async fn run(
-    AccessAction::Check { who, action, place, http_api, common }: &AccessAction,
-    output: Output,
-) -> Result<(), Failure> {
-    let mut query = vec![("who", &**who), ("action", action)];
-    query.extend(http_api.then_some(("http", "true")));
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Decision {
+    #[serde(deserialize_with = "or_default")]
+    allowed: bool,
+    reason: Printable,
+}
+
+/// Runs the command. It fails if access is denied, so that scripts can test the exit status.
+pub(in crate::cli) async fn run(command: &AccessAction, output: Output) -> Result<(), Failure> {
+    let AccessAction::Check { who, action, place, http_api, common } = command;
+    let mut query = vec![("who", who.as_str()), ("action", action.as_str())];
+    if *http_api {
+        query.push(("http", "true"));
+    }
     if let Some(place) = place {
         let path = place.strip_prefix("s3://").unwrap_or(place);
         let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
-        query.extend([("bucket", bucket), ("key", key)].into_iter().filter(|(_, value)| !value.is_empty()));
+        if !bucket.is_empty() {
+            query.push(("bucket", bucket));
+        }
+        if !key.is_empty() {
+            query.push(("key", key));
+        }
     }
-    let answer = Admin::new(&common.cluster).get("check-access", &query).await?;
-    let (is_allowed, reason) = (answer["allowed"] == true, answer["reason"].as_str().unwrap_or_default());
+    let response = Admin::new(&common.cluster).get("check-access", &query).await?;
+    let decision: Decision = lenient_json::read(&response);
+    let result = if decision.allowed { "allowed" } else { "denied" };
+    // The line already begins with "allowed".
+    let reason = decision.reason.as_str();
     let reason = reason.strip_prefix("It is allowed ").unwrap_or(reason);
-    output.answer(&format!("{}: {}\n", if is_allowed { "allowed" } else { "denied" }, for_people(reason)), &answer)?;
-    if is_allowed { Ok(()) } else { Err(Failure::Denied) }
+    output.answer(&format!("{result}: {reason}\n"), &response)?;
+    if decision.allowed { Ok(()) } else { Err(Failure::Denied) }
 }

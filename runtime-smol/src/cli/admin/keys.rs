@@ -1,13 +1,17 @@
-//! The part of `lode key` that is about service accounts: keys that have an owner, a policy or an end, or are for backups.
+//! The admin calls for service accounts, which `lode key` uses.
+//!
+//! A service account is an access key that belongs to a user. It can have its own policy and an expiry time, or be a backup key.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use http_types::Method;
 use lode_core::auth::access_key::KeyId;
 use lode_smol::catalog::root_key::RootKey;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::Admin;
+use super::{Admin, json_body, show_warnings};
+use crate::cli::lenient_json::{self, or_default};
 use crate::startup::args::CreateKeyArgs;
 use crate::startup::declared_file::text_of;
 use crate::startup::failure::Failure;
@@ -16,76 +20,180 @@ use crate::startup::failure::Failure;
 const METRICS_POLICY: &str =
     r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["admin:Prometheus"]}]}"#;
 
+/// `--expires` must be less than a thousand years. This keeps the year within the four digits of RFC 3339.
+const LIFETIME_LIMIT: Duration = Duration::from_secs(1000 * 365 * 86_400);
+
+/// What `lode key` can do to an existing access key.
+#[derive(Clone, Copy)]
+pub(in crate::cli) enum KeyChange {
+    Enable,
+    Disable,
+    Delete,
+}
+
+/// A service account as `lode key list` shows it. The JSON values are passed on from the server.
+#[derive(Serialize)]
+pub(in crate::cli) struct ServiceAccount {
+    pub(in crate::cli) id: Value,
+    pub(in crate::cli) name: Value,
+    pub(in crate::cli) user: Value,
+    pub(in crate::cli) enabled: bool,
+    pub(in crate::cli) rights: &'static str,
+    pub(in crate::cli) expires: Option<String>,
+}
+
+/// The response to `whoami`.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Caller {
+    #[serde(deserialize_with = "or_default")]
+    kind: Option<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct AddAccount<'a> {
+    access_key: &'a str,
+    secret_key: &'a str,
+    name: &'a str,
+    target_user: Option<&'a str>,
+    policy: Option<&'a str>,
+    expiration: Option<String>,
+    backup: Option<BackupScope>,
+}
+
+/// The objects that a backup key is limited to.
+#[derive(Serialize)]
+struct BackupScope {
+    buckets: Vec<String>,
+    prefixes: Vec<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct UpdateAccount {
+    new_status: &'static str,
+}
+
+/// One user's entry in the response to `list-access-keys-bulk`.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct UserKeys {
+    /// Each of these is an [`AccountInfo`].
+    #[serde(deserialize_with = "or_default")]
+    service_accounts: Vec<Value>,
+}
+
+/// A service account as the server describes it.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct AccountInfo {
+    access_key: Value,
+    name: Value,
+    parent_user: Value,
+    #[serde(deserialize_with = "or_default")]
+    account_status: String,
+    #[serde(deserialize_with = "or_default")]
+    backup: bool,
+    /// Whether it has no policy of its own, and therefore all permissions of its user.
+    #[serde(deserialize_with = "or_default")]
+    implied_policy: bool,
+    #[serde(deserialize_with = "or_default")]
+    expiration: Option<String>,
+}
+
 impl Admin {
-    /// Whether the client's rights come from policies. A server of an earlier release knows no such clients.
-    pub(in crate::cli) async fn is_member(&self) -> bool {
-        self.get("whoami", &[])
-            .await
-            .is_ok_and(|client| !matches!(client["kind"].as_str(), Some("root" | "access key") | None))
+    /// Whether the caller's permissions come from policies, as those of users and service accounts do. This is false if the call
+    /// fails, because a server of an earlier release has neither the call nor such callers.
+    pub(in crate::cli) async fn caller_uses_policies(&self) -> bool {
+        let Ok(response) = self.get("whoami", &[]).await else { return false };
+        let Caller { kind } = lenient_json::read(&response);
+        kind.is_some_and(|kind| kind != "root" && kind != "access key")
     }
 
     pub(in crate::cli) async fn add_account(&self, key: &RootKey, args: &CreateKeyArgs) -> Result<(), Failure> {
-        let buckets: Vec<_> = args.buckets.iter().map(ToString::to_string).collect();
-        let prefixes: Vec<_> = args.prefixes.iter().map(ToString::to_string).collect();
-        if !args.backup && (args.read_only || args.write_only || !buckets.is_empty() || !prefixes.is_empty()) {
-            let told = "to restrict an access key created with --user or --expires, use --policy FILE or --backup, not \
+        let is_restricted = args.read_only || args.write_only || !args.buckets.is_empty() || !args.prefixes.is_empty();
+        if is_restricted && !args.backup {
+            let message = "to restrict an access key created with --user or --expires, use --policy FILE or --backup, not \
                  --bucket, --prefix, --read-only or --write-only";
-            return Err(Failure::Usage(told.to_owned()));
+            return Err(Failure::Usage(message.to_owned()));
         }
-        let end = |after: humantime::Duration| {
-            let end = SystemTime::now().checked_add(*after).filter(|_| after.as_secs() < 1000 * 365 * 86_400);
-            end.map(|end| humantime::format_rfc3339_seconds(end).to_string())
-                .ok_or_else(|| Failure::Usage("--expires is too far in the future".to_owned()))
-        };
         let policy = args.policy.as_deref().map(text_of).transpose()?;
-        // The server would take an empty one for none, and give the key all rights of its owner.
+        // The server treats an empty policy as none, and would give the access key all permissions of its owner.
         if policy.as_ref().is_some_and(|text| text.is_empty()) {
             return Err(Failure::Usage("the --policy file is empty".to_owned()));
         }
-        let body = json!({
-            "accessKey": key.access_key(),
-            "secretKey": key.secret().expose(),
-            "name": args.name,
-            "targetUser": args.user.as_ref().map(KeyId::as_str),
-            "policy": if args.metrics { Some(METRICS_POLICY) } else { policy.as_deref() },
-            "expiration": args.expires.map(end).transpose()?,
-            "backup": args.backup.then(|| json!({ "buckets": buckets, "prefixes": prefixes })),
+        let body = json_body(&AddAccount {
+            access_key: key.access_key(),
+            secret_key: key.secret().expose(),
+            name: &args.name,
+            target_user: args.user.as_ref().map(KeyId::as_str),
+            policy: if args.metrics { Some(METRICS_POLICY) } else { policy.as_deref() },
+            expiration: args.expires.map(|lifetime| expiry_time(*lifetime)).transpose()?,
+            backup: args.backup.then(|| BackupScope {
+                buckets: args.buckets.iter().map(ToString::to_string).collect(),
+                prefixes: args.prefixes.iter().map(ToString::to_string).collect(),
+            }),
         });
-        let answer = self.call(Method::Put, "add-service-account", &[], &body.to_string()).await?;
-        super::show_warnings(&answer);
+        let response = self.call(Method::Put, "add-service-account", &[], &body).await?;
+        show_warnings(&response);
         Ok(())
     }
 
-    /// All service accounts, or the client's own if it may not see the others.
-    pub(in crate::cli) async fn accounts(&self) -> Result<Vec<Value>, Failure> {
-        let lists = match self.get("list-access-keys-bulk", &[("all", "true")]).await {
+    /// Lists all service accounts, or only the caller's own if the caller may not see the others.
+    pub(in crate::cli) async fn list_accounts(&self) -> Result<Vec<ServiceAccount>, Failure> {
+        let keys_by_user = match self.get("list-access-keys-bulk", &[("all", "true")]).await {
             Err(Failure::Refused { status: 403, .. }) => self.get("list-access-keys-bulk", &[]).await?,
             outcome => outcome?,
         };
-        let all = lists
-            .as_object()
-            .into_iter()
-            .flat_map(|lists| lists.values())
-            .filter_map(|list| list["serviceAccounts"].as_array());
-        let row = |key: &Value| {
-            let rights = match (key["backup"] == true, key["impliedPolicy"] == true) {
-                (true, _) => "backup",
-                (false, true) => "same as user",
-                (false, false) => "own policy",
-            };
-            let expires = key["expiration"].as_str().filter(|end| !end.starts_with("1970"));
-            json!({ "id": key["accessKey"], "name": key["name"], "user": key["parentUser"], "enabled": key["accountStatus"] == "on", "rights": rights, "expires": expires })
-        };
-        Ok(all.flatten().map(row).collect())
+        let mut accounts = Vec::new();
+        for keys in keys_by_user.as_object().into_iter().flat_map(|users| users.values()) {
+            let UserKeys { service_accounts } = lenient_json::read(keys);
+            accounts.extend(service_accounts.iter().map(ServiceAccount::from_info));
+        }
+        Ok(accounts)
     }
 
-    /// `state` is `enabled`, `disabled` or `deleted`.
-    pub(in crate::cli) async fn change_account(&self, id: &KeyId, state: &str) -> Result<(), Failure> {
-        let (query, body) =
-            ([("accessKey", id.as_str())], json!({ "newStatus": if state == "enabled" { "on" } else { "off" } }));
-        match state {
-            "deleted" => self.call(Method::Delete, "delete-service-account", &query, "").await.map(drop),
-            _ => self.call(Method::Post, "update-service-account", &query, &body.to_string()).await.map(drop),
+    pub(in crate::cli) async fn change_account(&self, id: &KeyId, change: KeyChange) -> Result<(), Failure> {
+        let query = [("accessKey", id.as_str())];
+        let new_status = match change {
+            KeyChange::Enable => "on",
+            KeyChange::Disable => "off",
+            KeyChange::Delete => {
+                self.call(Method::Delete, "delete-service-account", &query, "").await?;
+                return Ok(());
+            }
+        };
+        self.call(Method::Post, "update-service-account", &query, &json_body(&UpdateAccount { new_status })).await?;
+        Ok(())
+    }
+}
+
+impl ServiceAccount {
+    fn from_info(info: &Value) -> Self {
+        let info: AccountInfo = lenient_json::read(info);
+        let rights = if info.backup {
+            "backup"
+        } else if info.implied_policy {
+            "same as user"
+        } else {
+            "own policy"
+        };
+        Self {
+            id: info.access_key,
+            name: info.name,
+            user: info.parent_user,
+            enabled: info.account_status == "on",
+            rights,
+            // MinIO's API uses the Unix epoch for an access key that never expires.
+            expires: info.expiration.filter(|time| !time.starts_with("1970")),
         }
+    }
+}
+
+fn expiry_time(lifetime: Duration) -> Result<String, Failure> {
+    match SystemTime::now().checked_add(lifetime) {
+        Some(time) if lifetime < LIFETIME_LIMIT => Ok(humantime::format_rfc3339_seconds(time).to_string()),
+        Some(_) | None => Err(Failure::Usage("--expires is too far in the future".to_owned())),
     }
 }

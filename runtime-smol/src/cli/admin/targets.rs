@@ -1,109 +1,175 @@
-//! `lode target`.
+//! `lode target`: manages the webhooks and message brokers that receive bucket events.
+
+use std::num::NonZeroU64;
 
 use http_types::Method;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use super::Admin;
+use super::{Admin, FailureCounts, Query, json_body};
+use crate::cli::lenient_json::{self, Printable, nested, or_default};
 use crate::cli::table::{Cell, Table};
 use crate::startup::args::{NewTarget, TargetAction, TargetFailures};
 use crate::startup::declared_file::secret_in;
 use crate::startup::failure::Failure;
 use crate::startup::name::for_people;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
 
-/// Carries out the command.
-pub(in crate::cli) async fn run(action: &TargetAction, output: Output) -> Result<(), Failure> {
-    let admin = Admin::new(&action.common().cluster);
-    let (name, method, call, state) = match action {
-        TargetAction::Add(NewTarget {
-            target,
-            url,
-            token_file,
-            exchange,
-            exchange_type,
-            routing_key,
-            skip_full_queues,
-            queue_limit,
-        }) => {
-            let body = json!({
-                "url": if url == "-" { secret_in(url.as_ref())? } else { url.clone() },
-                "auth_token": token_file.as_deref().map(secret_in).transpose()?,
-                "exchange": exchange, "exchange_type": exchange_type, "routing_key": routing_key, "queue_limit": queue_limit,
-                "skip_full_queues": skip_full_queues,
-            });
-            let added = admin.call(Method::Put, "add-target", &[("name", &target.name)], &body.to_string()).await?;
-            return output.answer(&(text(&added["arn"]) + "\n"), &added);
-        }
-        TargetAction::List(_) => {
-            let all = admin.get("targets", &[]).await?;
-            return output.answer(&table(all["targets"].as_array().map_or(&[], Vec::as_slice)), &all);
-        }
-        TargetAction::Failures(failures) => return list_failures(&admin, failures, output).await,
-        TargetAction::Retry(failures) => {
-            let reply = admin.call(Method::Post, "retry-target-failures", &parameters(failures), "").await?;
-            return output.done(&format!("events to be retried now: {}\n", reply["retried"]), &reply);
-        }
-        TargetAction::Drop { failures, all } => {
-            let mut query = parameters(failures);
-            query.extend(all.then_some(("all", "true")));
-            let reply = admin.call(Method::Post, "drop-target-failures", &query, "").await?;
-            return output.done(&format!("events dropped: {}\n", reply["dropped"]), &reply);
-        }
-        TargetAction::Test(target) => (&target.name, Method::Post, "test-target", "accepted the test event"),
-        TargetAction::ClearGap(target) => {
-            (&target.name, Method::Post, "clear-target-gap", "no longer has a warning about missed events")
-        }
-        TargetAction::Remove(target) => (&target.name, Method::Delete, "remove-target", "is removed"),
-    };
-    admin.call(method, call, &[("name", name)], "").await?;
-    output.done(&format!("the target {name} {state}\n"), &json!({ "name": name }))
+#[derive(Serialize)]
+struct AddTarget<'a> {
+    url: String,
+    auth_token: Option<String>,
+    exchange: Option<&'a str>,
+    exchange_type: Option<&'a str>,
+    routing_key: Option<&'a str>,
+    queue_limit: Option<NonZeroU64>,
+    skip_full_queues: bool,
 }
 
-fn parameters(failures: &TargetFailures) -> Vec<(&str, &str)> {
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct TargetList {
+    /// Each of these is a [`Target`].
+    #[serde(deserialize_with = "or_default")]
+    targets: Vec<Value>,
+}
+
+/// A target as the server describes it.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Target {
+    arn: Printable,
+    #[serde(deserialize_with = "or_default")]
+    address: Option<String>,
+    /// The number of events that wait for delivery.
+    backlog: Value,
+    #[serde(deserialize_with = "nested")]
+    gap: Gap,
+    error: Printable,
+}
+
+/// The warning that a target has missed events.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Gap {
+    since: Printable,
+}
+
+/// An event that the target has refused, or that waits behind a refused one.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct FailedEvent {
+    bucket: Printable,
+    key: Printable,
+    event: Printable,
+    time: Printable,
+    attempts: Value,
+    #[serde(deserialize_with = "or_default")]
+    error: Option<String>,
+}
+
+/// Runs the command.
+pub(in crate::cli) async fn run(action: &TargetAction, output: Output) -> Result<(), Failure> {
+    let admin = Admin::new(&action.common().cluster);
+    match action {
+        TargetAction::Add(new) => add(&admin, new, output).await,
+        TargetAction::List(_) => {
+            let response = admin.get("targets", &[]).await?;
+            let TargetList { targets } = lenient_json::read(&response);
+            output.answer(&table(&targets), &response)
+        }
+        TargetAction::Failures(failures) => list_failures(&admin, failures, output).await,
+        TargetAction::Retry(failures) => {
+            let response = admin.call(Method::Post, "retry-target-failures", &select_failures(failures), "").await?;
+            let FailureCounts { retried, .. } = lenient_json::read(&response);
+            output.done(&format!("events to be retried now: {retried}\n"), &response)
+        }
+        TargetAction::Drop { failures, all } => {
+            let mut query = select_failures(failures);
+            if *all {
+                query.push(("all", "true"));
+            }
+            let response = admin.call(Method::Post, "drop-target-failures", &query, "").await?;
+            let FailureCounts { dropped, .. } = lenient_json::read(&response);
+            output.done(&format!("events dropped: {dropped}\n"), &response)
+        }
+        TargetAction::Test(target) => {
+            admin.call(Method::Post, "test-target", &[("name", &target.name)], "").await?;
+            print_result(&target.name, "accepted the test event", output)
+        }
+        TargetAction::ClearGap(target) => {
+            admin.call(Method::Post, "clear-target-gap", &[("name", &target.name)], "").await?;
+            print_result(&target.name, "no longer has a warning about missed events", output)
+        }
+        TargetAction::Remove(target) => {
+            admin.call(Method::Delete, "remove-target", &[("name", &target.name)], "").await?;
+            print_result(&target.name, "is removed", output)
+        }
+    }
+}
+
+async fn add(admin: &Admin, new: &NewTarget, output: Output) -> Result<(), Failure> {
+    let request = AddTarget {
+        // `-` reads the URL from standard input.
+        url: if new.url == "-" { secret_in(new.url.as_ref())? } else { new.url.clone() },
+        auth_token: new.token_file.as_deref().map(secret_in).transpose()?,
+        exchange: new.exchange.as_deref(),
+        exchange_type: new.exchange_type.as_deref(),
+        routing_key: new.routing_key.as_deref(),
+        queue_limit: new.queue_limit,
+        skip_full_queues: new.skip_full_queues,
+    };
+    let response = admin.call(Method::Put, "add-target", &[("name", &new.target.name)], &json_body(&request)).await?;
+    let Target { arn, .. } = lenient_json::read(&response);
+    output.answer(&format!("{arn}\n"), &response)
+}
+
+fn print_result(name: &str, result: &str, output: Output) -> Result<(), Failure> {
+    #[derive(Serialize)]
+    struct TargetName<'a> {
+        name: &'a str,
+    }
+
+    output.done(&format!("the target {name} {result}\n"), &to_json(&TargetName { name }))
+}
+
+fn select_failures(failures: &TargetFailures) -> Query<'_> {
     let mut query = vec![("name", failures.target.name.as_str())];
-    query.extend(failures.object.as_deref().map(|object| ("key", object)));
+    if let Some(object) = &failures.object {
+        query.push(("key", object));
+    }
     query
 }
 
 async fn list_failures(admin: &Admin, wanted: &TargetFailures, output: Output) -> Result<(), Failure> {
-    let mut failures = Vec::new();
-    let mut next = Some("0".to_owned());
-    while let Some(from) = next {
-        let mut query = parameters(wanted);
-        query.push(("from", &from));
-        let page = admin.get("target-failures", &query).await?;
-        failures.extend(page["failures"].as_array().into_iter().flatten().cloned());
-        next = page["next"].as_str().map(String::from);
-    }
+    let list = admin.all_failures("target-failures", &select_failures(wanted)).await?;
     let mut table = Table::new(&["OBJECT", "EVENT", "TIME", "ATTEMPTS", "LAST ERROR"]);
-    for failure in &failures {
+    for entry in &list.failures {
+        let failure: FailedEvent = lenient_json::read(entry);
         table.row(vec![
-            Cell::left(format!("{}/{}", text(&failure["bucket"]), text(&failure["key"]))),
-            Cell::left(text(&failure["event"])),
-            Cell::left(text(&failure["time"])),
-            Cell::right(failure["attempts"].to_string()),
-            Cell::left(for_people(failure["error"].as_str().unwrap_or("waits for an earlier event"))),
+            Cell::left(format!("{}/{}", failure.bucket, failure.key)),
+            Cell::left(failure.event.as_str()),
+            Cell::left(failure.time.as_str()),
+            Cell::right(failure.attempts.to_string()),
+            Cell::left(for_people(failure.error.as_deref().unwrap_or("waits for an earlier event"))),
         ]);
     }
-    let message = if failures.is_empty() { "no refused events\n".to_owned() } else { table.render(false) };
-    output.answer(&message, &json!({ "failures": failures }))
+    let message = if list.failures.is_empty() { "no refused events\n".to_owned() } else { table.render(false) };
+    output.answer(&message, &to_json(&list))
 }
 
-/// The targets as a server lists them, for people.
+/// Formats the server's list of targets. `lode status` shows the same table.
 pub(in crate::cli) fn table(targets: &[Value]) -> String {
     let mut table = Table::new(&["TARGET", "ADDRESS", "WAITING", "GAP SINCE", "LAST ERROR"]);
-    for target in targets {
+    for entry in targets {
+        let target: Target = lenient_json::read(entry);
         table.row(vec![
-            Cell::left(text(&target["arn"])),
-            Cell::left(for_people(target["address"].as_str().unwrap_or("unknown"))),
-            Cell::right(target["backlog"].to_string()),
-            Cell::left(text(&target["gap"]["since"])),
-            Cell::left(text(&target["error"])),
+            Cell::left(target.arn.as_str()),
+            Cell::left(for_people(target.address.as_deref().unwrap_or("unknown"))),
+            Cell::right(target.backlog.to_string()),
+            Cell::left(target.gap.since.as_str()),
+            Cell::left(target.error.as_str()),
         ]);
     }
     table.render(false)
-}
-
-fn text(value: &Value) -> String {
-    for_people(value.as_str().unwrap_or_default())
 }

@@ -1,20 +1,21 @@
-//! `lode unreadable`.
+//! `lode unreadable`: lists the object versions whose data is lost, or is on disks that are unavailable.
 
 use std::collections::BTreeSet;
 
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::Admin;
+use crate::cli::lenient_json::{self, Printable};
 use crate::startup::args::UnreadableArgs;
 use crate::startup::failure::Failure;
-use crate::startup::name::for_people;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
 use crate::startup::progress::Counting;
 
-/// One answer of the server.
+/// One response of the server.
 #[derive(Deserialize)]
 struct Page {
+    /// Each of these is an [`UnreadableVersion`]. `--json` prints them as the server sent them.
     objects: Vec<Value>,
     checked: u64,
     missing_blobs: u64,
@@ -22,7 +23,16 @@ struct Page {
     next: Option<String>,
 }
 
-#[derive(Default)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct UnreadableVersion {
+    bucket: Printable,
+    key: Printable,
+    version_id: Value,
+}
+
+/// The totals of all pages, which `--json` prints as its last line.
+#[derive(Default, Serialize)]
 struct Summary {
     checked: u64,
     unreadable: usize,
@@ -30,10 +40,10 @@ struct Summary {
     unavailable_disks: BTreeSet<String>,
 }
 
-/// Carries out the command.
+/// Runs the command. It fails if any object version is unreadable.
 pub(in crate::cli) async fn run(args: &UnreadableArgs, output: Output) -> Result<(), Failure> {
-    let Summary { checked, unreadable, missing_blobs, unavailable_disks } =
-        list(&Admin::new(&args.cluster), output).await?;
+    let summary = list_unreadable(&Admin::new(&args.cluster), output).await?;
+    let Summary { checked, unreadable, missing_blobs, .. } = summary;
     let mut text = format!("object versions checked: {checked}, unreadable: {unreadable}\n");
     // `lode status` counts these, too, and would seem to contradict the empty list.
     if unreadable == 0 && missing_blobs > 0 {
@@ -42,32 +52,27 @@ pub(in crate::cli) async fn run(args: &UnreadableArgs, output: Output) -> Result
              overwritten objects, or to Lode's own records.\n"
         );
     }
-    let summary = json!({
-        "checked": checked,
-        "unreadable": unreadable,
-        "missing_blobs": missing_blobs,
-        "unavailable_disks": unavailable_disks,
-    });
-    output.done(&text, &summary)?;
+    output.done(&text, &to_json(&summary))?;
     if unreadable == 0 {
         Ok(())
-    } else if unavailable_disks.is_empty() {
+    } else if summary.unavailable_disks.is_empty() {
         Err(Failure::ObjectsLost)
     } else {
-        Err(Failure::ObjectsUnavailable { disks: unavailable_disks.into_iter().collect() })
+        Err(Failure::ObjectsUnavailable { disks: summary.unavailable_disks.into_iter().collect() })
     }
 }
 
 /// Prints the objects as they are found.
-async fn list(admin: &Admin, output: Output) -> Result<Summary, Failure> {
+async fn list_unreadable(admin: &Admin, output: Output) -> Result<Summary, Failure> {
     let bar = Counting::without_end(output, "checking", "versions");
     let mut summary = Summary::default();
     let mut after = String::new();
     loop {
-        let answer = admin.get("unreadable", &[("after", &after)]).await?;
-        let page: Page = serde_json::from_value(answer).map_err(|error| Failure::InvalidResponse(error.to_string()))?;
+        let response = admin.get("unreadable", &[("after", &after)]).await?;
+        let page: Page =
+            serde_json::from_value(response).map_err(|error| Failure::InvalidResponse(error.to_string()))?;
         for object in &page.objects {
-            bar.above(|| output.answer(&line(object), object))?;
+            bar.above(|| output.answer(&format_line(object), object))?;
         }
         summary.checked += page.checked;
         summary.unreadable += page.objects.len();
@@ -79,12 +84,11 @@ async fn list(admin: &Admin, output: Output) -> Result<Summary, Failure> {
     }
 }
 
-fn line(object: &Value) -> String {
-    let field = |name: &str| for_people(object[name].as_str().unwrap_or_default());
-    let url = format!("s3://{}/{}", field("bucket"), field("key"));
-    if object["version_id"].is_null() {
-        format!("{url}\n")
+fn format_line(object: &Value) -> String {
+    let UnreadableVersion { bucket, key, version_id } = lenient_json::read(object);
+    if version_id.is_null() {
+        format!("s3://{bucket}/{key}\n")
     } else {
-        format!("{url}\tversion {}\n", field("version_id"))
+        format!("s3://{bucket}/{key}\tversion {}\n", Printable::new(&version_id))
     }
 }

@@ -206,7 +206,7 @@ fn a_server_that_is_gone_is_asked_again_and_given_up_on() {
     let failure = script.download(&mut sink, 2).unwrap_err();
     assert!(matches!(failure, Failure::Unreachable(_)), "{failure:?}");
     assert_eq!(failure.exit(), Exit::Unavailable);
-    sink.abandon(false);
+    sink.keep_for_resuming();
     assert!(fs::read(folder.path().join("object.lode-part")).unwrap() == object[..1000], "what had come is not kept");
 }
 

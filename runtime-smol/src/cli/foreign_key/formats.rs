@@ -1,4 +1,4 @@
-//! The credential files of other tools: AWS profiles, the CSV file from Amazon's console, and the JSON files of MinIO and `mc`.
+//! Parses the credential files of other tools: AWS profiles, the CSV file from Amazon's console, and the JSON files of MinIO and `mc`.
 //!
 //! Errors continue a sentence that begins with the file's name, and never quote the file.
 
@@ -6,13 +6,28 @@ use std::collections::BTreeMap;
 
 use lode_core::auth::access_key::SecretKey;
 use lode_core::s3::client::Credentials;
+use serde::Deserialize;
 use serde_json::Value;
+
+use crate::cli::lenient_json::{self, or_default};
 
 const PROFILE_ID: &str = "aws_access_key_id";
 const ROLE: &str = "role_arn";
 const CSV_ID: &str = "access key id";
 
-/// `None` if the text has none of these formats.
+/// The JSON file that MinIO's console offers for a new access key, and also one alias in the configuration of `mc`.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct MinioKey {
+    #[serde(deserialize_with = "or_default")]
+    access_key: Option<String>,
+    #[serde(deserialize_with = "or_default")]
+    secret_key: Option<String>,
+    #[serde(deserialize_with = "or_default")]
+    session_token: Option<String>,
+}
+
+/// Recognizes the format and parses the text. Returns `None` if it has none of these formats.
 pub(super) fn parse(text: &str, profile: Option<&str>) -> Option<Result<Credentials, String>> {
     let text = text.trim();
     let has_line = |start: &str| text.lines().any(|line| line.trim_start().starts_with(start));
@@ -36,21 +51,26 @@ fn from_json(text: &str, alias: Option<&str>) -> Result<Credentials, String> {
         (None, Some(alias)) => return Err(format!("has no alias {alias}")),
         (None, None) => &document,
     };
-    credentials(entry["accessKey"].as_str(), entry["secretKey"].as_str(), entry["sessionToken"].as_str())
+    let key: MinioKey = lenient_json::read(entry);
+    credentials(key.access_key.as_deref(), key.secret_key.as_deref(), key.session_token.as_deref())
         .ok_or_else(|| "has no valid accessKey and secretKey".to_owned())
 }
 
 fn from_profiles(text: &str, wanted: Option<&str>) -> Result<Credentials, String> {
     let profiles = profiles_in(text);
-    let only = profiles.keys().next().copied().filter(|_| profiles.len() == 1);
-    let name = wanted.or(only).unwrap_or("default");
+    let only_profile = if profiles.len() == 1 { profiles.keys().next().copied() } else { None };
+    let name = wanted.or(only_profile).unwrap_or("default");
     let Some(profile) = profiles.get(name) else {
         return Err(if wanted.is_some() { format!("has no profile {name}") } else { choose_one("profiles") });
     };
     let value = |name: &str| profile.get(name).copied();
-    let found = credentials(value(PROFILE_ID), value("aws_secret_access_key"), value("aws_session_token"));
-    // The access key beside a role has other permissions than the profile.
-    found.filter(|_| value(ROLE).is_none()).ok_or_else(|| {
+    // In a profile with a role, the access key has other permissions than the profile, so it must not be used.
+    let found = if profile.contains_key(ROLE) {
+        None
+    } else {
+        credentials(value(PROFILE_ID), value("aws_secret_access_key"), value("aws_session_token"))
+    };
+    found.ok_or_else(|| {
         format!(
             "has no usable access key in the profile {name}: for a role or single sign-on, use a file with the output of \
              `aws configure export-credentials --format env`"
@@ -63,7 +83,7 @@ pub(super) fn has_role(text: &str, profile: &str) -> bool {
     profiles_in(text).get(profile).is_some_and(|settings| settings.contains_key(ROLE))
 }
 
-/// The settings of each section. `~/.aws/config` writes `[profile NAME]` where `~/.aws/credentials` writes `[NAME]`.
+/// Returns the settings of each section. `~/.aws/config` writes `[profile NAME]` where `~/.aws/credentials` writes `[NAME]`.
 fn profiles_in(text: &str) -> BTreeMap<&str, BTreeMap<String, &str>> {
     let mut profiles = BTreeMap::<_, BTreeMap<_, _>>::new();
     let mut section = None;
@@ -87,6 +107,8 @@ fn from_csv(text: &str) -> Result<Credentials, String> {
         .ok_or_else(|| "has no valid access key ID and secret access key".to_owned())
 }
 
+/// Splits a line of the CSV file.
+///
 /// A user name or a console password may have commas within quotes. Amazon's access keys never contain quotes.
 /// In many countries, a spreadsheet saves the file with semicolons.
 fn csv_fields(line: &str) -> impl Iterator<Item = &str> {

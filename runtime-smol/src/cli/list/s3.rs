@@ -1,39 +1,55 @@
-//! Listings of buckets, objects and versions, as S3 gives them.
+//! Fetches listings of buckets, objects and versions from the S3 API.
 
 use http_types::Method;
 use lode_core::object::{Bucket, ObjectPath};
 use lode_core::routes::s3_passage::PREFIX;
 use lode_smol::http::client::Request;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
-use super::{Listed, Page, Version, whole_body};
+use super::{ListedObject, Page, Version, read_listing_body};
 use crate::cli::api_servers::ApiServers;
 use crate::cli::s3_answer::{self, Element};
 use crate::startup::failure::Failure;
 use crate::startup::name::escape_for_query;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
 
-/// Prints the buckets that the key may see.
+/// What `lode ls s3:// --json` prints.
+#[derive(Serialize)]
+struct BucketList {
+    listing: Vec<ListedBucket>,
+}
+
+#[derive(Serialize)]
+struct ListedBucket {
+    bucket: String,
+    created: String,
+}
+
+/// Prints the buckets that the access key may see.
 pub(super) async fn buckets(servers: &ApiServers, output: Output) -> Result<(), Failure> {
-    let (mut text, mut listing, mut query) = (String::new(), Vec::new(), String::new());
+    let mut text = String::new();
+    let mut listing = Vec::new();
+    let mut query = String::new();
     loop {
         let target = format!("{PREFIX}{query}");
-        let next = ask(servers, &target, |answer| {
-            for bucket in answer.all(&["Buckets"]).flat_map(|buckets| buckets.all(&["Bucket"])) {
-                let (name, created): (Bucket, String) = (bucket.value("Name")?, bucket.value("CreationDate")?);
+        let next = get_xml(servers, &target, |document| {
+            for bucket in document.children(&["Buckets"]).flat_map(|buckets| buckets.children(&["Bucket"])) {
+                let name: Bucket = bucket.parse("Name")?;
+                let created = bucket.parse("CreationDate")?;
                 text += &format!("s3://{name}/\n");
-                listing.push(json!({ "bucket": name.as_str(), "created": created }));
+                listing.push(ListedBucket { bucket: name.as_str().to_owned(), created });
             }
-            Ok(answer.optional("ContinuationToken").map(escaped))
+            Ok(document.optional_text("ContinuationToken").map(escaped))
         });
         match next.await? {
             Some(token) => query = format!("?continuation-token={token}"),
-            None => return output.answer(&text, &json!({ "listing": listing })),
+            None => return output.answer(&text, &to_json(&BucketList { listing })),
         }
     }
 }
 
-/// A page of the objects of a bucket. `query` has the prefix and the delimiter; `next` is that of the page before.
+/// Fetches a page of a bucket's objects. `query` has the prefix and the delimiter, and `next` is the previous page's token.
 pub(super) async fn page(
     servers: &ApiServers,
     bucket: &Bucket,
@@ -41,40 +57,45 @@ pub(super) async fn page(
     next: Option<&str>,
 ) -> Result<Page, Failure> {
     let token = next.map(|token| format!("&continuation-token={}", escaped(token))).unwrap_or_default();
-    ask(servers, &format!("{PREFIX}{bucket}?list-type=2&encoding-type=url&{query}{token}"), |answer| {
+    get_xml(servers, &format!("{PREFIX}{bucket}?list-type=2&encoding-type=url&{query}{token}"), |document| {
         let listed = |object: Element<'_>| {
-            Ok(Listed {
-                name: object.name("Key")?,
-                size: object.value("Size")?,
+            Ok(ListedObject {
+                name: object.decoded_text("Key")?,
+                size: object.parse("Size")?,
                 version: None,
-                etag: object.value("ETag")?,
-                modified: object.value("LastModified")?,
+                etag: object.parse("ETag")?,
+                modified: object.parse("LastModified")?,
             })
         };
         Ok(Page {
-            objects: answer.all(&["Contents"]).map(listed).collect::<Result<_, Failure>>()?,
-            prefixes: answer.all(&["CommonPrefixes"]).map(|folder| folder.name("Prefix")).collect::<Result<_, _>>()?,
-            next: answer.optional("NextContinuationToken").map(str::to_owned),
+            objects: document.children(&["Contents"]).map(listed).collect::<Result<_, Failure>>()?,
+            prefixes: document
+                .children(&["CommonPrefixes"])
+                .map(|folder| folder.decoded_text("Prefix"))
+                .collect::<Result<_, _>>()?,
+            next: document.optional_text("NextContinuationToken").map(str::to_owned),
         })
     })
     .await
 }
 
-/// All versions of an object, latest first.
+/// Fetches all versions of an object, latest first.
 pub(super) async fn versions(servers: &ApiServers, path: &ObjectPath) -> Result<Vec<Version>, Failure> {
-    let (bucket, key) = (&path.bucket, escaped(path.key.as_str()));
-    let (mut versions, mut marker) = (Vec::new(), String::new());
+    let bucket = &path.bucket;
+    let key = escaped(path.key.as_str());
+    let mut versions = Vec::new();
+    let mut marker = String::new();
     loop {
         let target = format!("{PREFIX}{bucket}?versions&encoding-type=url&prefix={key}{marker}");
-        let next = ask(servers, &target, |answer| {
-            for version in answer.all(&["Version", "DeleteMarker"]) {
-                // S3 lists by prefix. Longer keys come after the one that is wanted.
-                if version.name("Key")? != path.key.as_str() {
+        let next = get_xml(servers, &target, |document| {
+            for version in document.children(&["Version", "DeleteMarker"]) {
+                // S3 lists by prefix. Longer keys sort after the wanted one, so the first of them ends the listing.
+                if version.decoded_text("Key")? != path.key.as_str() {
                     return Ok(None);
                 }
-                versions.push(version_of(version)?);
+                versions.push(parse_version(version)?);
             }
-            Ok(answer.optional("NextVersionIdMarker").map(escaped))
+            Ok(document.optional_text("NextVersionIdMarker").map(escaped))
         });
         match next.await? {
             Some(version) => marker = format!("&key-marker={key}&version-id-marker={version}"),
@@ -84,25 +105,28 @@ pub(super) async fn versions(servers: &ApiServers, path: &ObjectPath) -> Result<
     }
 }
 
-fn version_of(listed: Element<'_>) -> Result<Version, Failure> {
-    let (id, size) = (listed.value::<String>("VersionId")?, listed.value("Size").ok());
+fn parse_version(listed: Element<'_>) -> Result<Version, Failure> {
+    let id: String = listed.parse("VersionId")?;
+    // Only a delete marker has no size.
+    let size = listed.parse("Size").ok();
     Ok(Version {
         version: id.parse::<u64>().map_or(Value::String(id), Value::from),
         deleted: size.is_none(),
         size,
         hash: None,
-        etag: listed.optional("ETag").map(str::to_owned),
-        modified: listed.value("LastModified")?,
+        etag: listed.optional_text("ETag").map(str::to_owned),
+        modified: listed.parse("LastModified")?,
     })
 }
 
-async fn ask<T>(
+/// Fetches a document, and calls `take` with its root element.
+async fn get_xml<T>(
     servers: &ApiServers,
     target: &str,
     take: impl FnOnce(Element<'_>) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let response = servers.read(&Request::new(Method::Get, target)).await?;
-    s3_answer::read(&whole_body(response).await?, take)
+    s3_answer::read(&read_listing_body(response).await?, take)
 }
 
 fn escaped(text: &str) -> String {

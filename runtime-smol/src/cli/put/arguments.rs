@@ -1,43 +1,67 @@
-//! What the two arguments of `lode put` mean, if one of them begins with `s3://`.
+//! Decides which argument of `lode put` is the object and which is the file.
+//!
+//! The object normally comes first. If the second argument begins with `s3://`, they are in the order of `aws s3 cp` instead.
 
-use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
+use crate::startup::args::NameArgs;
 use crate::startup::failure::Failure;
 use crate::startup::name::escape_for_query;
 use crate::startup::s3_url::{S3Url, is_s3_url};
 
-/// Returns the name of the object and the file. They may come in the order of `aws s3 cp`. After a bucket or a folder, the
-/// object gets the name of the file. With `is_escaped`, names of objects are percent-encoded.
-///
-/// # Errors
-/// If there is no file where one is needed.
-pub(super) fn name_and_file<'a>(
-    first: &'a OsStr,
-    second: Option<&'a Path>,
-    is_escaped: bool,
-) -> Result<(OsString, Option<&'a Path>), Failure> {
-    let (name, file) = match second.filter(|second| is_s3_url(second.as_os_str())) {
-        None => (first, second),
-        Some(_) if is_s3_url(first) => {
-            return Err(Failure::Usage(
-                "this command stores a file; to copy an object, run `lode get FROM | lode put TO`".to_owned(),
-            ));
-        }
-        Some(name) => (name.as_os_str(), Some(Path::new(first))),
-    };
-    let mut whole = name.to_owned();
-    let has_slash = name.as_bytes().ends_with(b"/");
-    if S3Url::parse(name, is_escaped)?.is_some_and(|url| url.bucket.is_some() && (has_slash || url.key.is_empty())) {
-        let own = file.filter(|file| *file != Path::new("-")).and_then(Path::file_name).ok_or_else(|| {
-            let folder = name.to_string_lossy();
-            Failure::Usage(format!("the object needs a name: write {}/NAME", folder.trim_end_matches('/')))
-        })?;
-        whole.push(if has_slash { "" } else { "/" });
-        whole.push(if is_escaped { escape_for_query(own).into() } else { own.to_owned() });
+/// What to store, and under which name.
+pub(super) struct Operands<'a> {
+    pub(super) name: NameArgs,
+    pub(super) file: Option<&'a Path>,
+}
+
+impl<'a> Operands<'a> {
+    /// If the object's URL is only a bucket or ends in a slash, this appends the file's name to it.
+    ///
+    /// # Errors
+    /// If both arguments are S3 URLs, or if the object needs the file's name and there is no file.
+    pub(super) fn parse(first: &'a NameArgs, second: Option<&'a Path>) -> Result<Self, Failure> {
+        let mut operands = match second {
+            Some(url) if is_s3_url(url.as_os_str()) => {
+                if is_s3_url(&first.name) {
+                    return Err(Failure::Usage(
+                        "this command stores a file; to copy an object, run `lode get FROM | lode put TO`".to_owned(),
+                    ));
+                }
+                let name = NameArgs { name: url.as_os_str().to_owned(), raw_name: first.raw_name };
+                Self { name, file: Some(Path::new(&first.name)) }
+            }
+            file => Self { name: NameArgs { name: first.name.clone(), raw_name: first.raw_name }, file },
+        };
+        operands.complete_name()?;
+        Ok(operands)
     }
-    Ok((whole, file))
+
+    fn complete_name(&mut self) -> Result<(), Failure> {
+        let is_escaped = self.name.raw_name;
+        let name = &mut self.name.name;
+        let ends_with_slash = name.as_bytes().ends_with(b"/");
+        let url = S3Url::parse(name, is_escaped)?;
+        let needs_file_name = url.is_some_and(|url| url.bucket.is_some() && (ends_with_slash || url.key.is_empty()));
+        if !needs_file_name {
+            return Ok(());
+        }
+        let Some(file_name) = self.file.filter(|file| *file != Path::new("-")).and_then(Path::file_name) else {
+            let typed = name.to_string_lossy();
+            return Err(Failure::Usage(format!("the object needs a name: write {}/NAME", typed.trim_end_matches('/'))));
+        };
+        if !ends_with_slash {
+            name.push("/");
+        }
+        // With `--raw-name` the whole name is percent-encoded, so the appended part must be, too.
+        if is_escaped {
+            name.push(escape_for_query(file_name));
+        } else {
+            name.push(file_name);
+        }
+        Ok(())
+    }
 }
 
 #[cfg(test)]
@@ -46,8 +70,11 @@ mod tests {
 
     fn parsed(line: &str) -> String {
         let mut words = line.split(' ');
-        match name_and_file(words.next().unwrap().as_ref(), words.next().map(Path::new), false) {
-            Ok((name, file)) => format!("{} {}", name.display(), file.unwrap_or(Path::new("-")).display()),
+        let first = NameArgs { name: words.next().unwrap().into(), raw_name: false };
+        match Operands::parse(&first, words.next().map(Path::new)) {
+            Ok(Operands { name, file }) => {
+                format!("{} {}", name.name.display(), file.unwrap_or(Path::new("-")).display())
+            }
             Err(failure) => failure.to_string(),
         }
     }

@@ -77,7 +77,7 @@ fn a_file_that_is_cut_while_it_is_sent_is_blamed_itself() {
     let file = tempfile::NamedTempFile::new().unwrap();
     file.as_file().set_len(2 * CHUNK_BYTES as u64).unwrap();
     let mut source = Source::open(Some(file.path())).unwrap();
-    assert!(source.begin().unwrap());
+    assert!(source.rewind().unwrap());
     file.as_file().set_len(5).unwrap();
     let servers = ApiServers::new(&arguments(&[server("200 OK", String::new())], file.path()).cluster);
     let progress = Progress::new(Output::new(&QUIET), false, "put");
