@@ -1,6 +1,7 @@
-//! Chooses the command, and has all commands that run no server.
+//! Runs the command that the command line names, and implements all commands that do not start a server.
 //!
-//! This floor uses `startup` and `server`.
+//! The arguments are declared in `startup::args`. Most commands have a submodule of their own, whose `run` function takes the
+//! arguments and an [`Output`] to print the result with. This layer uses `startup` and `server`.
 
 mod admin;
 mod api_servers;
@@ -58,7 +59,7 @@ use crate::startup::{args, cluster_key, encryption_key};
 pub(crate) fn run() -> ExitCode {
     let command = args::parse().command;
     let output = Output::new(&output_args(&command));
-    let exit = match carry_out(command, output) {
+    let exit = match dispatch(command, output) {
         Ok(()) => Exit::Done,
         Err(failure) => {
             output.failure(&failure);
@@ -68,7 +69,7 @@ pub(crate) fn run() -> ExitCode {
     exit.into()
 }
 
-fn carry_out(command: Command, output: Output) -> Result<(), Failure> {
+fn dispatch(command: Command, output: Output) -> Result<(), Failure> {
     match command {
         Command::Server(args) => all_in_one::run(&args),
         Command::Dev(args) => dev::run(&args),
@@ -107,10 +108,11 @@ fn carry_out(command: Command, output: Output) -> Result<(), Failure> {
         Command::Catalog(args) => catalog::run(&args, output),
         Command::RebuildCatalog(args) => rebuild::run(&args, output),
         Command::Bench(args) => bench::run(&args, output),
-        Command::Completions { shell } => completions(shell),
+        Command::Completions { shell } => print_completions(shell),
     }
 }
 
+/// Returns the command's `--json` and `--quiet` flags. They also decide how its failure is printed.
 fn output_args(command: &Command) -> OutputArgs {
     match command {
         Command::Put(args) => args.output,
@@ -154,7 +156,7 @@ fn output_args(command: &Command) -> OutputArgs {
     }
 }
 
-fn completions(shell: Shell) -> Result<(), Failure> {
+fn print_completions(shell: Shell) -> Result<(), Failure> {
     // Generate into memory first: the generator panics if it cannot write.
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "lode", &mut script);

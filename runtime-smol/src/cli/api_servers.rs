@@ -1,7 +1,7 @@
-//! The API servers that a command was given. They are tried in turn, and each is first checked to be an API server.
+//! Sends a command's requests to its API servers, and fails over from one to the next.
 //!
-//! Data servers take objects under the same paths. An object that a client stores there directly is in no catalog, so
-//! no API server would ever find it.
+//! Before the first request to a server, a probe checks that it really is an API server. Data servers accept objects under the
+//! same paths, but an object that is stored there directly is in no catalog, so no API server would ever find it.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -14,49 +14,46 @@ use lode_smol::tls::Trust;
 use serde_json::Value;
 
 use super::client_key::{ClientKey, with_lines};
-use super::cluster::{Cluster, header, is_of_s3_interface, refusal};
-use super::local_server::{self, Chosen, Way};
+use super::cluster::{SMALL_BODY_BYTES, ServerClient, asks_for_cluster_key, header, is_from_s3_api, refusal};
+use super::local_server::{self, AddressSource, ChosenServer};
 use crate::startup::args::ClusterArgs;
 use crate::startup::failure::Failure;
 
-/// The maximum size of the answer to the check for the kind of server, in bytes.
-const SMALL_BODY_BYTES: usize = 64 * 1024;
-
-/// The API servers of a cluster.
+/// The API servers of a cluster, in the order in which they are tried.
 #[derive(Debug)]
 pub(super) struct ApiServers(Vec<ApiServer>);
 
-/// One API server.
 #[derive(Debug)]
 pub(super) struct ApiServer {
     address: ServerAddress,
-    way: Way,
-    /// A client for this server alone, or why there is none.
-    server: Result<Cluster, String>,
+    source: AddressSource,
+    /// The client, or why it could not be created. That error is reported only when this server is used.
+    client: Result<ServerClient, String>,
+    /// The access key that signs the requests.
     key: Rc<ClientKey>,
-    /// Whether we know that it is not a data server.
-    is_known: Cell<bool>,
+    /// Whether the probe has shown that this is an API server.
+    is_verified: Cell<bool>,
 }
 
-/// The failures of the servers that were tried.
+/// Collects the failures of the servers that were tried, to report the most useful one in the end.
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
     unreachable: Vec<ClientError>,
     /// The failure of the first server that was reached.
-    unable: Option<Failure>,
+    first_failure: Option<Failure>,
 }
 
 impl ApiServers {
     pub(super) fn new(args: &ClusterArgs) -> Self {
         let key = Rc::new(ClientKey::new(args));
-        let one = |Chosen { address, way }| ApiServer {
-            server: Cluster::of_api_server(address.clone(), way, args).map_err(|error| error.to_string()),
+        let api_server = |ChosenServer { address, source }| ApiServer {
+            client: ServerClient::for_api_server(address.clone(), source, args).map_err(|error| error.to_string()),
             address,
-            way,
+            source,
             key: Rc::clone(&key),
-            is_known: Cell::new(false),
+            is_verified: Cell::new(false),
         };
-        Self(local_server::choose(args).into_iter().map(one).collect())
+        Self(local_server::choose(args).into_iter().map(api_server).collect())
     }
 
     /// Whether the user has given an access key.
@@ -74,10 +71,11 @@ impl ApiServers {
     /// # Errors
     /// If none can serve it, the failure of the first server that was reached.
     pub(super) async fn read(&self, request: &Request<'_>) -> Result<Response, Failure> {
-        Ok(self.read_at(request).await?.1)
+        let (_, response) = self.read_at(request).await?;
+        Ok(response)
     }
 
-    /// Like [`read`](Self::read), and tells which server has answered.
+    /// Like [`read`](Self::read), but also returns the server that has answered.
     pub(super) async fn read_at(&self, request: &Request<'_>) -> Result<(&ApiServer, Response), Failure> {
         let mut attempts = Attempts::default();
         for server in self.in_turn() {
@@ -89,11 +87,11 @@ impl ApiServers {
         Err(attempts.failure())
     }
 
-    /// Sends a request that changes something to the first server that can be reached, and to no other: if the answer
+    /// Sends a request that changes something to the first server that can be reached, and to no other: if the response
     /// is lost, the change may have been made.
     ///
     /// # Errors
-    /// If no server can be reached, or the connection breaks before the answer.
+    /// If no server can be reached, or the connection breaks before the response.
     pub(super) async fn send(&self, request: &Request<'_>) -> Result<Response, Failure> {
         let mut attempts = Attempts::default();
         for server in self.in_turn() {
@@ -106,19 +104,19 @@ impl ApiServers {
         Err(attempts.failure())
     }
 
-    /// Whom to trust to be these servers, if they speak TLS. Known after [`look`](Self::look).
+    /// The certificates that are trusted for these servers, if they use TLS. This is known after [`probe`](Self::probe).
     pub(super) fn trust(&self) -> Option<Trust> {
-        self.0.first().and_then(|first| first.server.as_ref().ok()?.trust(&first.address))
+        self.0.first().and_then(ApiServer::trust)
     }
 
     /// Checks that no server that can be reached is a data server.
     ///
     /// # Errors
     /// If one is a data server.
-    pub(super) async fn look(&self) -> Result<(), Failure> {
+    pub(super) async fn probe(&self) -> Result<(), Failure> {
         for server in self.in_turn() {
             // The request that follows reports any other failure.
-            if let Err(failure @ Failure::IsDataServer { .. }) = server.look().await {
+            if let Err(failure @ Failure::IsDataServer { .. }) = server.probe().await {
                 return Err(failure);
             }
         }
@@ -127,9 +125,13 @@ impl ApiServers {
 }
 
 impl ApiServer {
-    /// Its address, and whom to trust if it speaks TLS. That is known after a request.
+    /// Returns the server's address, and the trusted certificates if it uses TLS. The latter is known only after a request.
     pub(super) fn place(&self) -> (String, Option<Trust>) {
-        (self.address.to_string(), self.server.as_ref().ok().and_then(|server| server.trust(&self.address)))
+        (self.address.to_string(), self.trust())
+    }
+
+    fn trust(&self) -> Option<Trust> {
+        self.client.as_ref().ok()?.trust()
     }
 
     /// Starts an upload. `bytes` is the length of the body, if it is known.
@@ -137,29 +139,33 @@ impl ApiServer {
     /// # Errors
     /// If the server cannot be reached, or is a data server.
     pub(super) async fn upload(&self, request: &Request<'_>, bytes: Option<u64>) -> Result<Upload, Failure> {
-        self.look().await?;
+        self.probe().await?;
         let lines = self.sign(request)?;
         self.client()?.upload(&with_lines(request, &lines), bytes).await
     }
 
+    /// Like [`send`](Self::send), but fails if the server is unavailable, so that the caller tries the next one.
     async fn read(&self, request: &Request<'_>) -> Result<Response, Failure> {
         let response = self.send(request).await?;
-        if is_unable(response.status()) { Err(refusal(response).await) } else { Ok(response) }
+        if is_unavailable(response.status()) { Err(refusal(response).await) } else { Ok(response) }
     }
 
     async fn send(&self, request: &Request<'_>) -> Result<Response, Failure> {
-        self.look().await?;
+        self.probe().await?;
         let lines = self.sign(request)?;
         let response = self.client()?.send(&with_lines(request, &lines)).await?;
         self.check_s3(request, response)
     }
 
-    /// Passes an answer on, unless it shows that this server does not serve S3 requests.
+    /// Passes a response on, unless it shows that this server does not serve S3 requests on its HTTP API.
     ///
     /// # Errors
-    /// If the request is one of S3, and the server does not know its path.
+    /// If this is an S3 request, and the server does not know its path.
     pub(super) fn check_s3(&self, request: &Request<'_>, response: Response) -> Result<Response, Failure> {
-        if request.target().starts_with(PREFIX) && response.status() == 404 && header(&response, MARK.0).is_none() {
+        let (marker_header, _) = MARK;
+        // A 404 for a missing bucket or object has the marker, and one for an unknown path does not.
+        let is_unknown_path = response.status() == 404 && header(&response, marker_header).is_none();
+        if request.target().starts_with(PREFIX) && is_unknown_path {
             let server = &self.address;
             return Err(Failure::Usage(format!(
                 "{server} does not serve buckets to this command: it has no catalog, or it runs an earlier release \
@@ -169,34 +175,35 @@ impl ApiServer {
         Ok(response)
     }
 
-    fn client(&self) -> Result<&Cluster, Failure> {
-        self.server.as_ref().map_err(|reason| Failure::Usage(reason.clone()))
+    fn client(&self) -> Result<&ServerClient, Failure> {
+        self.client.as_ref().map_err(|reason| Failure::Usage(reason.clone()))
     }
 
+    /// Returns the header lines that sign the request.
     fn sign(&self, request: &Request<'_>) -> Result<String, Failure> {
         self.key.sign(request.method().as_ref(), request.target(), &self.address)
     }
 
-    /// Checks that this is the plain interface of an API server. Only data servers answer `/scrub`, or ask for the cluster key.
-    async fn look(&self) -> Result<(), Failure> {
-        if self.is_known.get() {
+    /// Checks that this is the HTTP API of an API server, by requesting `/scrub`, which only data servers serve.
+    async fn probe(&self) -> Result<(), Failure> {
+        if self.is_verified.get() {
             return Ok(());
         }
         let response = self.client()?.send(&Request::new(Method::Get, "/scrub")).await?;
-        if is_of_s3_interface(&response) {
+        if is_from_s3_api(&response) {
             return Err(refusal(response).await);
         }
-        if is_unable(response.status()) {
-            // Only an API server has a catalog. Without one that works, it still tells its status.
+        if is_unavailable(response.status()) {
+            // Only an API server complains about its catalog. It can still report its status, so the request goes ahead.
             let failure = refusal(response).await;
             let is_api_server = matches!(&failure, Failure::Refused { code, .. } if code.contains("catalog"));
             return if is_api_server { Ok(()) } else { Err(failure) };
         }
-        if response.headers().get("www-authenticate") == Some("Lode-Cluster-Key") {
+        if asks_for_cluster_key(&response) {
             return Err(Failure::IsDataServer { server: self.address.clone() });
         }
-        // `lode server` always asks for a key.
-        if self.way == Way::Guessed && response.status() != 401 {
+        // `lode server` always asks for an access key.
+        if self.source == AddressSource::Guessed && response.status() != 401 {
             let server = &self.address;
             return Err(Failure::Usage(format!(
                 "the program that listens at {server} is not `lode server`: give your server's address with \
@@ -206,25 +213,26 @@ impl ApiServer {
         let is_served = response.status() == 200;
         // Read the whole body, so that the connection can be reused.
         let body = response.read_whole(SMALL_BODY_BYTES).await.unwrap_or_default();
-        let told: Value = serde_json::from_slice(&body).unwrap_or_default();
-        if is_served && told.get("folders").is_some() {
+        let json: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let is_scrub_report = is_served && json.get("folders").is_some();
+        if is_scrub_report {
             return Err(Failure::IsDataServer { server: self.address.clone() });
         }
-        self.is_known.set(true);
+        self.is_verified.set(true);
         Ok(())
     }
 }
 
 impl Attempts {
-    /// Notes the failure of a server.
+    /// Records the failure of a server.
     ///
     /// # Errors
     /// Returns the failure if the next server would fail as well.
     pub(super) fn note(&mut self, failure: Failure) -> Result<(), Failure> {
         if let Failure::Unreachable(errors) = failure {
             self.unreachable.extend(errors);
-        } else if is_of_the_server(&failure) {
-            self.unable.get_or_insert(failure);
+        } else if another_server_may_succeed(&failure) {
+            self.first_failure.get_or_insert(failure);
         } else {
             return Err(failure);
         }
@@ -233,26 +241,25 @@ impl Attempts {
 
     /// The failure to report when all servers have failed.
     pub(super) fn failure(self) -> Failure {
-        self.unable.unwrap_or(Failure::Unreachable(self.unreachable))
+        self.first_failure.unwrap_or(Failure::Unreachable(self.unreachable))
     }
 }
 
-/// Whether another server may succeed.
-fn is_of_the_server(failure: &Failure) -> bool {
-    let is_refused = matches!(failure, Failure::Refused { status, .. } if is_unable(*status));
-    is_refused || matches!(failure, Failure::Broken(_))
+fn another_server_may_succeed(failure: &Failure) -> bool {
+    let is_server_unavailable = matches!(failure, Failure::Refused { status, .. } if is_unavailable(*status));
+    is_server_unavailable || matches!(failure, Failure::Broken(_))
 }
 
-const fn is_unable(status: u16) -> bool {
+const fn is_unavailable(status: u16) -> bool {
     matches!(status, 502..=504)
 }
 
-/// Lets test servers answer the check for the kind of server.
+/// Lets test servers answer the probe.
 #[cfg(test)]
 pub(super) mod script {
     use std::io::{Read, Write};
 
-    /// Reads the head of the next request. Answers the check for the kind of server with a 404, as an API server does,
+    /// Reads the head of the next request. Answers the probe with a 404, as an API server does,
     /// and skips it.
     pub(in super::super) fn next_head(stream: &mut (impl Read + Write)) -> String {
         loop {
@@ -283,7 +290,7 @@ mod tests {
 
     /// Starts one server per answer. Each answers every request with it and then closes the connection.
     fn servers(answers: &[&'static str]) -> ApiServers {
-        let one = |answer: &&'static str| {
+        let start_server = |answer: &&'static str| {
             let listener = TcpListener::bind("127.0.0.1:0").unwrap();
             let address = listener.local_addr().unwrap().to_string().parse().unwrap();
             let answer = *answer;
@@ -295,7 +302,7 @@ mod tests {
             });
             address
         };
-        let servers = answers.iter().map(one).collect();
+        let servers = answers.iter().map(start_server).collect();
         ApiServers::new(&ClusterArgs {
             servers,
             timeout: Duration::from_secs(5).into(),

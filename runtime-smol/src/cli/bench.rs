@@ -1,6 +1,9 @@
 //! `lode bench`: measures the speed of a store.
+//!
+//! A run has up to four [phases](phase): it uploads the test objects, measures the workload, reads back what the workload has
+//! written, and deletes the objects. Only the second phase is measured. The clients do not use the HTTP client of the other
+//! commands, but a [`reactor`] of their own that costs less per request.
 
-mod answer;
 mod client;
 mod content;
 mod error;
@@ -11,6 +14,7 @@ mod phase;
 mod plot;
 mod reactor;
 mod report;
+mod response;
 mod s3;
 mod socket;
 mod store;
@@ -29,7 +33,7 @@ use self::phase::Phase;
 use self::report::Report;
 use self::store::Store;
 use self::tally::{Clock, Tally};
-use self::work::{End, Kind, Operation, Work};
+use self::work::{Limits, Operation, Plan, Work};
 use super::api_servers::ApiServers;
 use crate::startup::args::{BenchArgs, Workload};
 use crate::startup::failure::Failure;
@@ -38,15 +42,19 @@ use crate::startup::progress::Counting;
 use crate::startup::{open_files, signals};
 
 /// The total size of all objects in bytes, if the user gives no number of objects.
-const ALL_BYTES: u64 = 1 << 30;
-const MOST_KEYS: u64 = 1000;
+const DEFAULT_TOTAL_BYTES: u64 = 1 << 30;
 
-/// With `delete`, this many times more objects, because each can be deleted only once.
-const MORE_TO_DELETE: u64 = 20;
+/// The maximum number of objects, if the user gives none.
+const DEFAULT_MAX_OBJECTS: u64 = 1000;
 
-/// The number of time slots for rates, or the length of a slot if the duration is not known in advance.
+/// The `delete` workload gets this many times as many objects, because each can be deleted only once.
+const DELETE_FACTOR: u64 = 20;
+
+/// A measurement of known duration is divided into this many time slots, for the chart of the throughput.
 const SLOTS: u32 = 50;
-const SLOT: Duration = Duration::from_millis(100);
+
+/// The length of a time slot if the duration is not known in advance.
+const DEFAULT_SLOT: Duration = Duration::from_millis(100);
 
 struct Bench<'a> {
     args: &'a BenchArgs,
@@ -56,36 +64,35 @@ struct Bench<'a> {
     shutdown: Shutdown,
 }
 
-/// Runs the command.
 pub(super) fn run(args: &BenchArgs, output: Output) -> Result<(), Failure> {
     open_files::raise_limit();
     let mut store = Store::new(args)?;
     if store.is_lode() {
         let servers = ApiServers::new(&args.cluster);
-        smol::block_on(servers.look())?;
-        store = store.trusting(servers.trust());
+        smol::block_on(servers.probe())?;
+        store = store.with_trust(servers.trust());
     }
     let shutdown = signals::watch().map_err(|error| Failure::NotMeasured(error.to_string()))?;
-    let bench = Bench { args, output, store, objects: objects(args), shutdown };
+    let bench = Bench { args, output, store, objects: test_objects(args), shutdown };
     let measured = bench.prepare().and_then(|()| bench.measure());
+    // The objects are deleted even after a failure, and a failure to delete them does not hide the results.
     let cleaned = if args.keep { Ok(()) } else { bench.clean_up() };
     let report = measured?;
     report.print(output)?;
     cleaned?;
-    report.verdict()
+    report.check_all_succeeded()
 }
 
-/// The objects of this run. With `--stored`, they exist from an earlier run.
-fn objects(args: &BenchArgs) -> Objects {
+/// Describes the objects of this run. With `--stored`, they exist from an earlier run.
+fn test_objects(args: &BenchArgs) -> Objects {
     let sizes: Vec<u64> = args.size.iter().map(bytesize::ByteSize::as_u64).collect();
     let largest = sizes.iter().copied().max().unwrap_or_default().max(1);
-    let count = args.keys.map_or_else(
-        || {
-            let more = if args.workload == Workload::Delete { MORE_TO_DELETE } else { 1 };
-            u32::try_from((ALL_BYTES / largest).clamp(1, MOST_KEYS) * more).unwrap_or(u32::MAX)
-        },
-        std::num::NonZeroU32::get,
-    );
+    let factor = if args.workload == Workload::Delete { DELETE_FACTOR } else { 1 };
+    let default_count = (DEFAULT_TOTAL_BYTES / largest).clamp(1, DEFAULT_MAX_OBJECTS) * factor;
+    let count = match args.keys {
+        Some(count) => count.get(),
+        None => u32::try_from(default_count).unwrap_or(u32::MAX),
+    };
     let prefix = args.prefix.clone().unwrap_or_else(|| format!("bench-{:08x}-", fastrand::u32(..)));
     let presence = if args.stored { Presence::Stored } else { Presence::Absent };
     Objects::new(prefix, sizes, count, presence)
@@ -97,54 +104,58 @@ impl Bench<'_> {
         if self.args.stored || self.args.workload == Workload::Put {
             return Ok(());
         }
-        let end = End { shutdown: Some(&self.shutdown), ..End::default() };
-        let stored = self.each("storing", Operation::Put, |_| true, end)?;
+        let stored = self.for_each_object("storing", Operation::Put, |_| true, self.until_interrupted())?;
         if self.shutdown.is_requested() {
             return Err(Failure::NotMeasured("interrupted before the measurement began".to_owned()));
         }
-        stored.failures().next().map_or(Ok(()), |(error, count)| {
-            let sentence = format!("cannot upload the test objects: {error}: {}", count.first);
-            Err(Failure::NotMeasured(sentence))
-        })
+        if let Some((kind, count)) = stored.failures().next() {
+            return Err(Failure::NotMeasured(format!("cannot upload the test objects: {kind}: {}", count.first)));
+        }
+        Ok(())
     }
 
+    /// Runs the workload, and then verifies what it has written.
     fn measure(&self) -> Result<Report<'_>, Failure> {
-        let BenchArgs { choose, reads, .. } = *self.args;
-        let kind = match self.args.workload {
-            Workload::Put => Kind::Only(Operation::Put, choose),
-            Workload::Get => Kind::Only(Operation::Get, choose),
-            Workload::List => Kind::Only(Operation::List, choose),
-            Workload::Mixed => Kind::Mixed(reads, choose),
-            Workload::Delete => Kind::Each(Operation::Delete, |presence| presence != Presence::Absent),
-        };
-        let began = Instant::now();
-        let count = self.args.count.map(std::num::NonZeroU64::get);
-        let (at, clock) = match count {
-            Some(_) => (None, Clock { began, slot: SLOT, slots: None }),
-            None => {
-                let duration = *self.args.duration;
-                let slot = (duration / SLOTS).max(Duration::from_nanos(1));
-                (Some(began + duration), Clock { began, slot, slots: Some(SLOTS as usize) })
-            }
-        };
-        let phase = Phase { clock, ..self.phase(kind, End { at, count, shutdown: Some(&self.shutdown) }) };
-        let progress = Counting::new(self.output, "measuring", count.unwrap_or(1), "requests, {rate}");
-        let tally = phase.run(|done| {
-            if count.is_none() {
-                progress.expect(estimate(done, began.elapsed(), *self.args.duration));
-            }
-            progress.done(done);
-        });
-        drop(progress);
-        let tally = tally.map_err(no_thread)?;
-        let writes = matches!(self.args.workload, Workload::Put | Workload::Mixed) && !self.args.no_verify;
-        let read_back = if writes {
-            let end = End { shutdown: Some(&self.shutdown), ..End::default() };
-            Some(self.each("reading back", Operation::Get, |presence| presence == Presence::Stored, end)?)
+        let tally = self.run_workload()?;
+        let has_written = matches!(self.args.workload, Workload::Put | Workload::Mixed);
+        let read_back = if has_written && !self.args.no_verify {
+            let is_stored = |presence| presence == Presence::Stored;
+            Some(self.for_each_object("reading back", Operation::Get, is_stored, self.until_interrupted())?)
         } else {
             None
         };
         Ok(Report { args: self.args, store: &self.store, objects: &self.objects, tally, read_back })
+    }
+
+    fn run_workload(&self) -> Result<Tally, Failure> {
+        let BenchArgs { choose, reads, .. } = *self.args;
+        let plan = match self.args.workload {
+            Workload::Put => Plan::Repeat { operation: Operation::Put, choose },
+            Workload::Get => Plan::Repeat { operation: Operation::Get, choose },
+            Workload::List => Plan::Repeat { operation: Operation::List, choose },
+            Workload::Mixed => Plan::Mixed { read_percent: reads, choose },
+            Workload::Delete => Plan::EachObject { operation: Operation::Delete, filter: Presence::may_exist },
+        };
+        let began = Instant::now();
+        let duration = *self.args.duration;
+        let max_requests = self.args.count.map(std::num::NonZeroU64::get);
+        let mut limits = Limits { max_requests, ..self.until_interrupted() };
+        let mut clock = Clock { began, slot: DEFAULT_SLOT, slots: None };
+        // The duration applies only without `--count`.
+        if max_requests.is_none() {
+            limits.deadline = Some(began + duration);
+            clock.slot = (duration / SLOTS).max(Duration::from_nanos(1));
+            clock.slots = Some(SLOTS as usize);
+        }
+        let phase = Phase { clock, ..self.phase(plan, limits) };
+        let progress = Counting::new(self.output, "measuring", max_requests.unwrap_or(1), "requests, {rate}");
+        let tally = phase.run(|done| {
+            if max_requests.is_none() {
+                progress.expect(estimate_total(done, began.elapsed(), duration));
+            }
+            progress.done(done);
+        });
+        tally.map_err(thread_failure)
     }
 
     /// Deletes the objects that this run has stored and that still exist.
@@ -152,49 +163,55 @@ impl Bench<'_> {
         if self.args.stored && self.args.workload != Workload::Delete {
             return Ok(());
         }
-        let is_there = |presence| presence != Presence::Absent;
-        let removed = self.each("removing", Operation::Delete, is_there, End::default())?;
-        removed.failures().next().map_or(Ok(()), |(error, count)| {
-            let (prefix, first) = (self.objects.prefix(), &count.first);
-            Err(Failure::NotMeasured(format!("the objects {prefix}… cannot be deleted: {error}: {first}")))
-        })
+        // This phase has no limits, so that it also runs after the user has interrupted the command.
+        let removed = self.for_each_object("removing", Operation::Delete, Presence::may_exist, Limits::default())?;
+        if let Some((kind, count)) = removed.failures().next() {
+            let prefix = self.objects.prefix();
+            let message = format!("the objects {prefix}… cannot be deleted: {kind}: {}", count.first);
+            return Err(Failure::NotMeasured(message));
+        }
+        Ok(())
     }
 
-    /// Runs one operation on each object whose presence matches `which`. This is not part of the measurement.
-    fn each(
+    /// Runs one operation on each object that `filter` accepts. This is not part of the measurement.
+    fn for_each_object(
         &self,
         label: &str,
         operation: Operation,
-        which: fn(Presence) -> bool,
-        end: End<'_>,
+        filter: fn(Presence) -> bool,
+        limits: Limits<'_>,
     ) -> Result<Tally, Failure> {
         let progress = Counting::new(self.output, label, u64::from(self.objects.count()), "objects");
-        let phase = Phase { gives_up: true, ..self.phase(Kind::Each(operation, which), end) };
-        phase.run(|done| progress.done(done)).map_err(no_thread)
+        let phase = Phase { stops_at_failure: true, ..self.phase(Plan::EachObject { operation, filter }, limits) };
+        phase.run(|done| progress.done(done)).map_err(thread_failure)
     }
 
-    fn phase<'a>(&'a self, kind: Kind, end: End<'a>) -> Phase<'a> {
+    fn until_interrupted(&self) -> Limits<'_> {
+        Limits { shutdown: Some(&self.shutdown), ..Limits::default() }
+    }
+
+    fn phase<'a>(&'a self, plan: Plan, limits: Limits<'a>) -> Phase<'a> {
         Phase {
             store: &self.store,
-            work: Work::new(&self.objects, kind, end),
+            work: Work::new(&self.objects, plan, limits),
             clients: self.args.clients,
             threads: self.args.threads,
             timeout: *self.args.cluster.timeout,
             verify: !self.args.no_verify,
-            gives_up: false,
-            clock: Clock { began: Instant::now(), slot: SLOT, slots: None },
+            stops_at_failure: false,
+            clock: Clock { began: Instant::now(), slot: DEFAULT_SLOT, slots: None },
             done: AtomicU64::new(0),
         }
     }
 }
 
 /// Estimates the total number of requests at the end of the measurement.
-fn estimate(done: u64, elapsed: Duration, duration: Duration) -> u64 {
+fn estimate_total(done: u64, elapsed: Duration, duration: Duration) -> u64 {
     let all = u128::from(done) * duration.as_millis() / elapsed.as_millis().max(1);
     u64::try_from(all).unwrap_or(u64::MAX).max(done)
 }
 
-fn no_thread(error: io::Error) -> Failure {
+fn thread_failure(error: io::Error) -> Failure {
     Failure::NotMeasured(format!("cannot start the client threads: {error}"))
 }
 

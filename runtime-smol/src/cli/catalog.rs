@@ -1,27 +1,39 @@
-//! `lode catalog`: backs up a catalog or its settings, recovers one, and moves one to PostgreSQL.
+//! `lode catalog`: the commands that open the catalog's database directly, and so need no API server.
+//!
+//! This file chooses the subcommand, implements `backup`, and has the checks that several subcommands share.
 
 mod accept;
+mod change_log;
 pub(super) mod job;
 mod moving;
 mod purge;
 mod recover;
 mod redundancy;
 pub(super) mod servers;
+mod stale;
 mod start_afresh;
 
+use std::fmt::Display;
+use std::path::Path;
 use std::sync::Arc;
 
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::catalog::{Catalog, CatalogUrl};
-use serde_json::json;
+use serde::Serialize;
 
 use super::{keys_in_use, settings_file};
 use crate::startup::args::{CatalogAction, CatalogArgs, SaveArgs};
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
 
-/// Carries out the command.
+#[derive(Serialize)]
+struct BackupJson<'a> {
+    file: &'a Path,
+    catalog: String,
+    bytes: u64,
+}
+
 pub(super) fn run(args: &CatalogArgs, output: Output) -> Result<(), Failure> {
     match &args.action {
         CatalogAction::Backup(args) => backup(args, output),
@@ -46,25 +58,40 @@ fn backup(args: &SaveArgs, output: Output) -> Result<(), Failure> {
                       --format=custom --file=FILE URL";
         return Err(Failure::Usage(advice.to_owned()));
     };
+    check_catalog_exists(path)?;
+    check_target_file(args)?;
+    let bytes = SqliteCatalog::backup(path, &args.file).map_err(|error| Failure::Start(error.to_string()))?;
+    let size = bytesize::ByteSize(bytes);
+    let message = format!("backed up {} to {}, {size}\n", path.display(), args.file.display());
+    output.done(&message, &to_json(&BackupJson { file: &args.file, catalog: args.place.catalog.to_string(), bytes }))
+}
+
+/// Refuses to overwrite the file of a backup or export without `--replace`.
+pub(super) fn check_target_file(args: &SaveArgs) -> Result<(), Failure> {
+    if args.file.exists() && !args.replace {
+        let file = args.file.display();
+        return Err(Failure::Usage(format!("{file} already exists: choose another name, or use --replace")));
+    }
+    Ok(())
+}
+
+/// The failure of a command that is safe to repeat after an error of the catalog.
+pub(super) fn retry_failure(error: impl Display) -> Failure {
+    Failure::Start(format!("{error}; run the command again"))
+}
+
+fn check_catalog_exists(path: &Path) -> Result<(), Failure> {
     if !path.is_file() {
         return Err(Failure::Usage(format!("the catalog {} does not exist", path.display())));
     }
-    if args.file.exists() && !args.replace {
-        let there = args.file.display();
-        return Err(Failure::Usage(format!("{there} already exists: choose another name, or use --replace")));
-    }
-    let size_bytes = SqliteCatalog::backup(path, &args.file).map_err(|error| Failure::Start(error.to_string()))?;
-    let size = bytesize::ByteSize(size_bytes);
-    let told = format!("backed up {} to {}, {size}\n", path.display(), args.file.display());
-    output.done(&told, &json!({ "file": args.file, "catalog": args.place.catalog.to_string(), "bytes": size_bytes }))
+    Ok(())
 }
 
 /// Opens a catalog that must exist.
 pub(super) fn open(url: &CatalogUrl) -> Result<Arc<dyn Catalog>, Failure> {
-    if let CatalogUrl::Sqlite(path) = url
-        && !path.is_file()
-    {
-        return Err(Failure::Usage(format!("the catalog {} does not exist", path.display())));
+    // Opening a missing SQLite file would create an empty catalog.
+    if let CatalogUrl::Sqlite(path) = url {
+        check_catalog_exists(path)?;
     }
     open_catalog::open(url)?
         .ok_or_else(|| Failure::Usage("--catalog is missing: give the URL of the catalog".to_owned()))

@@ -1,198 +1,108 @@
-//! Requests of commands to the servers that they were given.
+//! The HTTP client with which a command talks to one server of the cluster.
+
+mod response;
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use http_types::Method;
 use lode_core::base::address::ServerAddress;
-use lode_core::routes::s3_passage::MARK;
 use lode_smol::http::client::{ClientError, ClientLimits, HttpClient, Request, Response, Upload};
 use lode_smol::http::cluster_key::Credentials;
 use lode_smol::tls::{Trust, TrustError};
-use serde::de::DeserializeOwned;
-use serde_json::Value;
 
-use super::client_key::{self, KEY_REQUIRED};
-use super::local_server::Way;
-use super::s3_answer;
+pub(super) use self::response::{
+    SMALL_BODY_BYTES, asks_for_cluster_key, header, is_from_s3_api, parse_json, read_json, refusal, small_body,
+};
+use super::local_server::AddressSource;
 use crate::startup::args::{ClusterArgs, CommandTlsArgs};
 use crate::startup::failure::Failure;
 use crate::startup::tls::with_tls;
 
-/// Longest time to look up and connect to one server, before the next one is tried.
-const CONNECT_LIMIT: Duration = Duration::from_secs(3);
+/// The longest time to look up and connect to a server. It is short, so that the caller can soon try the next server.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Longest body of an error or a short answer, in bytes.
-const SMALL_BODY_BYTES: usize = 64 * 1024;
-
+/// Sends requests to one server.
 #[derive(Debug)]
-pub(super) struct Cluster {
-    client: HttpClient,
-    servers: Vec<ServerAddress>,
+pub(super) struct ServerClient {
+    http: HttpClient,
+    server: ServerAddress,
 }
 
-impl Cluster {
-    pub(super) fn new(servers: Vec<ServerAddress>, timeout: humantime::Duration, tls: &CommandTlsArgs) -> Self {
-        Self { client: with_tls(client(*timeout), tls), servers }
+impl ServerClient {
+    /// Creates a client for a data server. `credentials` is the cluster key, if the command has one.
+    pub(super) fn for_data_server(
+        server: ServerAddress,
+        timeout: Duration,
+        tls: &CommandTlsArgs,
+        credentials: Option<Credentials>,
+    ) -> Self {
+        let http = with_tls(http_client(timeout), tls);
+        Self { http: with_cluster_key(http, credentials), server }
     }
 
-    /// A client for one API server.
-    ///
     /// # Errors
-    /// If the server must speak HTTPS, and nobody can be trusted.
-    pub(super) fn of_api_server(server: ServerAddress, way: Way, args: &ClusterArgs) -> Result<Self, TrustError> {
-        let client = client(*args.timeout);
+    /// If the trusted certificates cannot be loaded.
+    pub(super) fn for_api_server(
+        server: ServerAddress,
+        source: AddressSource,
+        args: &ClusterArgs,
+    ) -> Result<Self, TrustError> {
+        let http = http_client(*args.timeout);
         let is_loopback = server.as_str().parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
-        let client = match (way, &args.tls.ca) {
-            (Way::Https, None) => client.tls(Trust::of_system()?),
-            (Way::Guessed, None) if is_loopback => client.tls_if_needed_with(Trust::of_loopback()?),
-            (Way::Named | Way::Https | Way::Guessed, _) => with_tls(client, &args.tls),
+        let http = match (source, &args.tls.ca) {
+            (AddressSource::Https, None) => http.tls(Trust::of_system()?),
+            // The certificate of a local server is for its public name, so it cannot be verified on the loopback address.
+            (AddressSource::Guessed, None) if is_loopback => http.tls_if_needed_with(Trust::of_loopback()?),
+            (AddressSource::Named | AddressSource::Https | AddressSource::Guessed, _) => with_tls(http, &args.tls),
         };
-        Ok(Self { client, servers: vec![server] })
+        Ok(Self { http, server })
     }
 
-    /// Proves to the servers that this command knows the cluster key, if there is one.
-    pub(super) fn proving(mut self, credentials: Option<Credentials>) -> Self {
-        self.client = proving(self.client, credentials);
-        self
+    /// The underlying client, for requests to other servers.
+    pub(super) const fn http(&self) -> &HttpClient {
+        &self.http
     }
 
-    /// The client, for requests to other servers.
-    pub(super) const fn client(&self) -> &HttpClient {
-        &self.client
+    /// The certificates that are trusted for this server, if it uses TLS.
+    pub(super) fn trust(&self) -> Option<Trust> {
+        self.http.trust(&self.server)
     }
 
-    /// Whom to trust to be this server, if it speaks TLS.
-    pub(super) fn trust(&self, server: &ServerAddress) -> Option<Trust> {
-        self.client.trust(server)
-    }
-
-    /// Sends a request without a body to the first server that can be reached.
+    /// Sends a request that is not an upload.
     ///
     /// # Errors
-    /// [`Failure::Unreachable`] if none can be reached; [`Failure::Broken`] if the connection breaks before the answer.
+    /// [`Failure::Unreachable`] if the server cannot be reached; [`Failure::Broken`] if the connection breaks before the response.
     pub(super) async fn send(&self, request: &Request<'_>) -> Result<Response, Failure> {
-        let mut unreachable = Vec::new();
-        for server in &self.servers {
-            match self.client.send(server, request).await {
-                Ok(response) => return Ok(response),
-                Err(error) => set_aside(error, &mut unreachable)?,
-            }
-        }
-        Err(Failure::Unreachable(unreachable))
+        self.http.send(&self.server, request).await.map_err(connection_failure)
     }
 
-    /// Starts an upload to the first server that can be reached. `bytes` is the length of the body, if it is known.
+    /// Starts an upload. `bytes` is the length of the body, if it is known.
     ///
     /// # Errors
-    /// [`Failure::Unreachable`] if none can be reached.
+    /// The same as for [`send`](Self::send).
     pub(super) async fn upload(&self, request: &Request<'_>, bytes: Option<u64>) -> Result<Upload, Failure> {
-        let mut unreachable = Vec::new();
-        for server in &self.servers {
-            match self.client.upload(server, request, bytes).await {
-                Ok(upload) => return Ok(upload),
-                Err(error) => set_aside(error, &mut unreachable)?,
-            }
-        }
-        Err(Failure::Unreachable(unreachable))
+        self.http.upload(&self.server, request, bytes).await.map_err(connection_failure)
     }
 }
 
-fn client(timeout: Duration) -> HttpClient {
-    let connect = CONNECT_LIMIT.min(timeout);
+fn http_client(timeout: Duration) -> HttpClient {
+    let connect = CONNECT_TIMEOUT.min(timeout);
     HttpClient::new(ClientLimits { connect, head: timeout, stall: timeout, ..ClientLimits::default() })
 }
 
-/// A client that proves that it knows the cluster key, if there is one.
-pub(super) fn proving(client: HttpClient, credentials: Option<Credentials>) -> HttpClient {
+/// Makes the client prove that it knows the cluster key, if there is one.
+pub(super) fn with_cluster_key(client: HttpClient, credentials: Option<Credentials>) -> HttpClient {
     match credentials {
         Some(credentials) => client.proving(credentials),
         None => client,
     }
 }
 
-/// Sends a request to a data server, and reads its JSON answer.
-///
-/// # Errors
-/// If the server cannot be reached, refuses, or gives an answer that cannot be understood.
-pub(super) async fn ask_data_server<T: DeserializeOwned>(
-    server: &Cluster,
-    method: Method,
-    target: &str,
-) -> Result<T, Failure> {
-    let response = match server.send(&Request::new(method, target)).await {
-        Err(Failure::Unreachable(errors)) => return Err(Failure::DataServerUnreachable(errors)),
-        answered => answered?,
-    };
-    let body = small_body(response).await?;
-    serde_json::from_slice(&body).map_err(|error| Failure::InvalidResponse(error.to_string()))
-}
-
-/// Keeps an error after which the next server can be tried, because this one has received nothing.
-fn set_aside(error: ClientError, unreachable: &mut Vec<ClientError>) -> Result<(), Failure> {
+/// An unreachable server has received nothing, so even a request that changes something can safely go to another server.
+fn connection_failure(error: ClientError) -> Failure {
     if matches!(error, ClientError::Resolve { .. } | ClientError::Connect { .. }) {
-        unreachable.push(error);
-        return Ok(());
+        Failure::Unreachable(vec![error])
+    } else {
+        Failure::Broken(error)
     }
-    Err(Failure::Broken(error))
-}
-
-/// Reads the body of a successful answer.
-///
-/// # Errors
-/// If the server has refused, or the body breaks off.
-pub(super) async fn small_body(response: Response) -> Result<Vec<u8>, Failure> {
-    match response.status() {
-        200..=299 => response.read_whole(SMALL_BODY_BYTES).await.map_err(Failure::Broken),
-        _ => Err(refusal(response).await),
-    }
-}
-
-/// The refusal of a server, with its own code and message if it gives them.
-pub(super) async fn refusal(response: Response) -> Failure {
-    let status = response.status();
-    if is_of_s3_interface(&response) {
-        return at_s3_interface(status);
-    }
-    // Without a readable body, the status has to explain it.
-    let body = response.read_whole(SMALL_BODY_BYTES).await.unwrap_or_default();
-    if let Some(refusal) = s3_answer::refusal(status, &body) {
-        return refusal;
-    }
-    let told: Value = serde_json::from_slice(&body).unwrap_or_default();
-    if let Some((code, message)) = told["Code"].as_str().zip(told["Message"].as_str()) {
-        return Failure::Refused { status, code: code.to_owned(), message: message.to_owned() };
-    }
-    let word = |key: &str| told.pointer(&format!("/error/{key}")).and_then(Value::as_str).map(str::to_owned);
-    if word("code").as_deref() == Some(KEY_REQUIRED) {
-        return Failure::Refused { status, code: KEY_REQUIRED.to_owned(), message: client_key::missing() };
-    }
-    let meaning = match status {
-        404 => ("not_found", "there is no object with this name".to_owned()),
-        503 => ("unavailable", "the cluster is temporarily unavailable (status 503)".to_owned()),
-        _ => ("refused", format!("the server answered with status {status}")),
-    };
-    Failure::Refused {
-        status,
-        code: word("code").unwrap_or_else(|| meaning.0.to_owned()),
-        message: word("message").unwrap_or(meaning.1),
-    }
-}
-
-/// Whether the answer comes from the address for S3 clients.
-pub(super) fn is_of_s3_interface(response: &Response) -> bool {
-    header(response, "x-amz-request-id").is_some() && header(response, MARK.0).is_none()
-}
-
-fn at_s3_interface(status: u16) -> Failure {
-    let message = "this is the address of the S3 API, but this command needs the HTTP API: use the --console-address of \
-         `lode server`, usually with port 9001, or the --listen of `lode api`, usually with port 7401";
-    // Status 404 would end the command as if an object were missing.
-    let status = if status == 404 { 400 } else { status };
-    Failure::Refused { status, code: "is_s3_interface".to_owned(), message: message.to_owned() }
-}
-
-/// The value of a header, if it is there.
-pub(super) fn header<'r>(response: &'r Response, name: &str) -> Option<&'r str> {
-    response.headers().get(name)
 }

@@ -1,43 +1,65 @@
-//! `lode catalog encryption-keys`: tells which keys of the operator are still needed.
+//! `lode catalog encryption-keys`: shows which of the operator's encryption keys are still needed.
+//!
+//! The key file can hold several keys, numbered from 1. The first encrypts new objects, and the others only decrypt older ones.
+//! This command reads the whole catalog, and counts the versions and unfinished uploads that each key has encrypted.
 
 use std::collections::BTreeMap;
 
 use lode_core::catalog::query::{self, Query};
 use lode_core::catalog::{HeldBlob, State, UploadQuery};
-use lode_core::object::{Bucket, ObjectPath, Properties, Version};
+use lode_core::object::{Bucket, ObjectPath, Version};
 use lode_core::s3::encryption::kept::encryption_of_upload;
 use lode_core::s3::encryption::{Encryption, Keeper, OperatorKeys};
 use lode_smol::catalog::Catalog;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
+use super::catalog::retry_failure;
 use crate::startup::args::{EncryptionKeyArgs, EncryptionKeysArgs};
 use crate::startup::encryption_key;
 use crate::startup::environment::Environment;
 use crate::startup::failure::Failure;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
+use crate::startup::progress::counted;
 
-/// How many blobs to read from the catalog at a time.
-const PAGE: usize = 1000;
+/// How many blobs or uploads to read from the catalog at a time.
+const PAGE_SIZE: usize = 1000;
 
-/// How many versions the text names for each old key.
-const NAMED: usize = 20;
+/// How many versions the text lists for each old key.
+const MAX_EXAMPLES_IN_TEXT: usize = 20;
 
-/// How many versions JSON names for each old key, so that the list fits into memory.
-const MOST_NAMED: usize = 100_000;
+/// How many versions the JSON lists for each old key, so that the list fits into memory.
+const MAX_EXAMPLES: usize = 100_000;
 
-/// What one key is needed for.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct Use {
-    versions: usize,
-    unfinished_uploads: usize,
-    /// The first of these versions. None for the first key of the file, with which new versions are encrypted.
-    some: Vec<(ObjectPath, Version)>,
+/// Identifies an encryption key. The order is that of the JSON output.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum KeyId {
+    /// This stands for all keys that the file does not have.
+    NotInFile,
+    /// The key's number in the file.
+    InFile(usize),
 }
 
-/// What each key is needed for, by its number in the file. `None` stands for keys that the file does not have.
-type Uses = BTreeMap<Option<usize>, Use>;
+/// The key with which new objects are encrypted.
+const CURRENT_KEY: KeyId = KeyId::InFile(1);
 
-/// Carries out the command.
+/// What one key is needed for.
+#[derive(Debug, Default)]
+struct Usage {
+    versions: u64,
+    unfinished_uploads: u64,
+    /// The first of the versions. This stays empty for the current key.
+    examples: Vec<Example>,
+}
+
+#[derive(Debug)]
+struct Example {
+    path: ObjectPath,
+    version: Version,
+}
+
+type UsageByKey = BTreeMap<KeyId, Usage>;
+
 pub(super) fn run(args: &EncryptionKeysArgs, output: Output) -> Result<(), Failure> {
     let keys = encryption_key::of_server(&EncryptionKeyArgs { file: args.file.clone() })?;
     let keys = encryption_key::with_key_of_minio(keys, &Environment::of_process().with_files(&mut Vec::new())?)?;
@@ -45,108 +67,141 @@ pub(super) fn run(args: &EncryptionKeysArgs, output: Output) -> Result<(), Failu
         Failure::Usage("--encryption-key is missing: give the file with the encryption keys".to_owned())
     })?;
     let catalog = super::catalog::open(&args.place.catalog)?;
-    let uses = smol::block_on(read(&*catalog, &keys))?;
-    output.answer(&text(&uses), &as_json(&uses))
+    let usage = smol::block_on(read_usage(&*catalog, &keys))?;
+    output.answer(&render(&usage), &as_json(&usage))
 }
 
-async fn read(catalog: &dyn Catalog, keys: &OperatorKeys) -> Result<Uses, Failure> {
-    let mut uses: Uses = keys.numbers().map(|number| (Some(number), Use::default())).collect();
-    note_uploads(catalog, keys, &mut uses).await?;
+async fn read_usage(catalog: &dyn Catalog, keys: &OperatorKeys) -> Result<UsageByKey, Failure> {
+    let mut usage: UsageByKey = keys.numbers().map(|number| (KeyId::InFile(number), Usage::default())).collect();
+    count_uploads(catalog, keys, &mut usage).await?;
     let mut after = None;
     loop {
-        let blobs = ask(catalog, query::blobs(None, after, PAGE)).await?;
-        let Some(last) = blobs.last() else { return Ok(uses) };
+        let blobs = run_query(catalog, query::blobs(None, after, PAGE_SIZE)).await?;
+        let Some(last) = blobs.last() else { return Ok(usage) };
         after = Some(last.record.blob);
-        blobs.iter().for_each(|held| note(held, keys, &mut uses));
+        for held in &blobs {
+            count_blob(held, keys, &mut usage);
+        }
     }
 }
 
-async fn ask<T>(catalog: &dyn Catalog, query: Query<T>) -> Result<T, Failure> {
-    catalog.query(query).await.map_err(|error| Failure::Start(format!("{error}; run the command again")))
+async fn run_query<T>(catalog: &dyn Catalog, query: Query<T>) -> Result<T, Failure> {
+    catalog.query(query).await.map_err(retry_failure)
 }
 
-/// Adds the open uploads to what their keys are needed for.
-async fn note_uploads(catalog: &dyn Catalog, keys: &OperatorKeys, uses: &mut Uses) -> Result<(), Failure> {
-    let buckets = ask(catalog, query::buckets()).await?;
-    let mut queries: Vec<_> = buckets.into_iter().map(|(bucket, _)| UploadQuery::new(bucket, "", PAGE)).collect();
-    while let Some(query) = queries.pop() {
-        let uploads = ask(catalog, query::uploads(query.clone())).await?;
-        for number in uploads.iter().filter_map(|upload| key_of(upload.metadata.properties(), true, keys)) {
-            uses.entry(number).or_default().unfinished_uploads += 1;
+/// Counts the unfinished multipart uploads of all buckets.
+async fn count_uploads(catalog: &dyn Catalog, keys: &OperatorKeys, usage: &mut UsageByKey) -> Result<(), Failure> {
+    let buckets = run_query(catalog, query::buckets()).await?;
+    let mut pages: Vec<_> = buckets.into_iter().map(|(bucket, _)| UploadQuery::new(bucket, "", PAGE_SIZE)).collect();
+    while let Some(page) = pages.pop() {
+        let uploads = run_query(catalog, query::uploads(page.clone())).await?;
+        for upload in uploads.iter() {
+            if let Some(key) = needed_key(encryption_of_upload(upload.metadata.properties()), keys) {
+                usage.entry(key).or_default().unfinished_uploads += 1;
+            }
         }
-        queries.extend(query.next(&uploads));
+        if let Some(next_page) = page.next(&uploads) {
+            pages.push(next_page);
+        }
     }
     Ok(())
 }
 
-/// Adds the version of this blob to what its key is needed for.
-fn note(held: &HeldBlob, keys: &OperatorKeys, uses: &mut Uses) {
+/// Counts the version that this blob belongs to.
+fn count_blob(held: &HeldBlob, keys: &OperatorKeys, usage: &mut UsageByKey) {
     let State::Object(stored) = &held.record.state else { return };
     let properties = stored.metadata.properties();
-    // The marker of an upload that an earlier release has begun.
-    let is_upload = held.path.bucket == Bucket::uploads();
-    let Some(number) = key_of(properties, is_upload, keys) else { return };
-    let one = uses.entry(number).or_default();
-    if is_upload {
-        one.unfinished_uploads += 1;
+    // Earlier releases recorded each unfinished upload as an object in an internal bucket.
+    if held.path.bucket == Bucket::uploads() {
+        if let Some(key) = needed_key(encryption_of_upload(properties), keys) {
+            usage.entry(key).or_default().unfinished_uploads += 1;
+        }
         return;
     }
-    one.versions += 1;
-    if number != Some(1) && one.some.len() < MOST_NAMED {
-        one.some.push((held.path.clone(), held.record.version));
+    let Some(key) = needed_key(Encryption::of(properties), keys) else { return };
+    let usage = usage.entry(key).or_default();
+    usage.versions += 1;
+    if key != CURRENT_KEY && usage.examples.len() < MAX_EXAMPLES {
+        usage.examples.push(Example { path: held.path.clone(), version: held.record.version });
     }
 }
 
-/// The key of an object or upload with these properties, if it needs one of the operator.
-fn key_of(properties: &Properties, is_upload: bool, keys: &OperatorKeys) -> Option<Option<usize>> {
-    let encryption = if is_upload { encryption_of_upload(properties) } else { Encryption::of(properties) };
+/// Returns the operator's key that decrypts an object or upload. It needs none if it is unencrypted, or if the client has its key.
+fn needed_key<E>(encryption: Result<Option<Encryption>, E>, keys: &OperatorKeys) -> Option<KeyId> {
     match encryption {
         Ok(None | Some(Encryption { keeper: Keeper::Client, .. })) => None,
-        Ok(Some(encryption)) => Some(keys.number_of(&encryption)),
-        // A later release has encrypted it, with whatever key.
-        Err(_) => Some(None),
+        Ok(Some(encryption)) => Some(keys.number_of(&encryption).map_or(KeyId::NotInFile, KeyId::InFile)),
+        // A later release has encrypted it in a way that this one does not know, so its key is unknown.
+        Err(_) => Some(KeyId::NotInFile),
     }
 }
 
-fn text(uses: &Uses) -> String {
-    let mut text = String::new();
-    // The key that is missing comes last.
-    for (number, one) in uses.iter().filter(|(number, _)| number.is_some()).chain(uses.get_key_value(&None)) {
-        let Use { versions, unfinished_uploads, some } = one;
-        let key = match number {
-            Some(1) => "key 1, for new objects".to_owned(),
-            Some(number) => format!("key {number}"),
-            None => "keys that are not in the file".to_owned(),
-        };
-        text += &match (versions, unfinished_uploads) {
-            (0, 0) => format!("{key}: not used by any stored object\n"),
-            (versions, uploads) => {
-                format!(
-                    "{key}: needed for {} and {}\n",
-                    count(*versions, "version"),
-                    count(*uploads, "unfinished upload")
-                )
-            }
-        };
-        some.iter().take(NAMED).for_each(|(path, version)| text += &format!("  {path} version {version}\n"));
-        if some.len() > NAMED {
-            text += "  … (--json lists more)\n";
-        }
+fn render(usage: &UsageByKey) -> String {
+    let keys_in_file = usage.iter().filter(|(key, _)| **key != KeyId::NotInFile);
+    let missing_keys = usage.get_key_value(&KeyId::NotInFile);
+    keys_in_file.chain(missing_keys).map(|(key, usage)| render_key(*key, usage)).collect()
+}
+
+fn render_key(key: KeyId, usage: &Usage) -> String {
+    let name = match key {
+        CURRENT_KEY => "key 1, for new objects".to_owned(),
+        KeyId::InFile(number) => format!("key {number}"),
+        KeyId::NotInFile => "keys that are not in the file".to_owned(),
+    };
+    if usage.versions == 0 && usage.unfinished_uploads == 0 {
+        return format!("{name}: not used by any stored object\n");
+    }
+    let versions = counted(usage.versions, "version", "versions");
+    let uploads = counted(usage.unfinished_uploads, "unfinished upload", "unfinished uploads");
+    let mut text = format!("{name}: needed for {versions} and {uploads}\n");
+    for Example { path, version } in usage.examples.iter().take(MAX_EXAMPLES_IN_TEXT) {
+        text += &format!("  {path} version {version}\n");
+    }
+    if usage.examples.len() > MAX_EXAMPLES_IN_TEXT {
+        text += "  … (--json lists more)\n";
     }
     text
 }
 
-fn count(count: usize, what: &str) -> String {
-    if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
+#[derive(Serialize)]
+struct KeysJson<'a> {
+    keys: Vec<KeyJson<'a>>,
 }
 
-fn as_json(uses: &Uses) -> Value {
-    let name = |(path, version): &(ObjectPath, Version)| json!({ "bucket": path.bucket.as_str(), "key": path.key.as_str(), "version": version.number() });
-    let rows = uses.iter().map(|(number, Use { versions, unfinished_uploads, some })| {
-        let named: Vec<_> = some.iter().map(name).collect();
-        json!({ "key": number, "versions": versions, "unfinished_uploads": unfinished_uploads, "some": named })
+#[derive(Serialize)]
+struct KeyJson<'a> {
+    /// The key's number in the file, or null for the keys that the file does not have.
+    key: Option<usize>,
+    versions: u64,
+    unfinished_uploads: u64,
+    #[serde(rename = "some")]
+    examples: Vec<ExampleJson<'a>>,
+}
+
+#[derive(Serialize)]
+struct ExampleJson<'a> {
+    bucket: &'a str,
+    key: &'a str,
+    version: u64,
+}
+
+fn as_json(usage: &UsageByKey) -> Value {
+    let keys = usage.iter().map(|(key, usage)| KeyJson {
+        key: match key {
+            KeyId::InFile(number) => Some(*number),
+            KeyId::NotInFile => None,
+        },
+        versions: usage.versions,
+        unfinished_uploads: usage.unfinished_uploads,
+        examples: usage.examples.iter().map(Example::as_json).collect(),
     });
-    json!({ "keys": rows.collect::<Vec<_>>() })
+    to_json(&KeysJson { keys: keys.collect() })
+}
+
+impl Example {
+    fn as_json(&self) -> ExampleJson<'_> {
+        ExampleJson { bucket: self.path.bucket.as_str(), key: self.path.key.as_str(), version: self.version.number() }
+    }
 }
 
 #[cfg(test)]
@@ -171,7 +226,8 @@ mod tests {
 
     #[test]
     fn old_keys_are_needed_until_nothing_has_them() {
-        let (catalog, mut ids) = (MemoryCatalog::new(), OperationIds::new(Incarnation::new(7)));
+        let catalog = MemoryCatalog::new();
+        let mut ids = OperationIds::new(Incarnation::new(7));
         smol::block_on(catalog.execute(Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }))).unwrap();
         let encryption = |key: u8| NewKey::Operator(&keys(&[key])).lock([9; 16]).0;
         let object = |key: u8| with_encryption(Metadata::default(), &encryption(key)).unwrap();
@@ -194,8 +250,8 @@ mod tests {
             };
             smol::block_on(catalog.execute(Request::Version(VersionRequest::Commit(commit)))).unwrap();
         }
-        let uses = smol::block_on(read(&catalog, &keys(&[1, 2, 3, 4]))).unwrap();
-        let text = text(&uses);
+        let usage = smol::block_on(read_usage(&catalog, &keys(&[1, 2, 3, 4]))).unwrap();
+        let text = render(&usage);
         let (lines, names): (Vec<_>, Vec<_>) = text.lines().partition(|line| !line.starts_with(' '));
         assert_eq!(
             lines,
@@ -211,6 +267,6 @@ mod tests {
             names[0].starts_with("  objects/old version ") && names[1].starts_with("  objects/lost version "),
             "{names:?}"
         );
-        assert_eq!(as_json(&uses)["keys"][2]["some"][0]["key"], "old");
+        assert_eq!(as_json(&usage)["keys"][2]["some"][0]["key"], "old");
     }
 }

@@ -1,4 +1,4 @@
-//! Finds the API server on this machine, for commands that are given none.
+//! Chooses the API servers for a command: those that the user has given, or else the one that runs on this machine.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs as _};
 use std::time::Duration;
@@ -9,69 +9,78 @@ use crate::startup::args::{ApiAddress, ClusterArgs};
 use crate::startup::container::RunningServer;
 
 /// Where `lode api` and `lode dev` listen by default.
-const API: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7401);
+const DEFAULT_API: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7401);
 
 /// Where `lode server` listens for operators by default.
-const CONSOLE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9001);
+const DEFAULT_CONSOLE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9001);
 
-/// The variables that move it. The first one that is set counts.
+/// The environment variables that change the console address. The first one that is set counts.
 const CONSOLE_VARIABLES: [&str; 2] = ["LODE_CONSOLE_ADDRESS", "MINIO_CONSOLE_ADDRESS"];
 
-/// Longest time to connect to this machine.
-const TIMEOUT: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A server that a command uses.
+/// An API server that a command uses.
 #[derive(Debug)]
-pub(super) struct Chosen {
+pub(super) struct ChosenServer {
     pub(super) address: ServerAddress,
-    pub(super) way: Way,
+    pub(super) source: AddressSource,
 }
 
-/// How a command has come to a server.
+/// Where the address of a server comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Way {
-    /// By `HOST:PORT`, or because `lode api` listens there by default.
+pub(super) enum AddressSource {
+    /// The user gave `HOST:PORT`, or it is the default address of `lode api`.
     Named,
-    /// By `https://HOST:PORT`.
+    /// The user gave `https://HOST:PORT`.
     Https,
     /// `lode server` would listen there, but so may another program.
     Guessed,
 }
 
-/// The servers that were given, or else the one on this machine.
-pub(super) fn choose(args: &ClusterArgs) -> Vec<Chosen> {
+/// Returns the servers that the user has given, or else the one on this machine.
+pub(super) fn choose(args: &ClusterArgs) -> Vec<ChosenServer> {
     if !args.servers.is_empty() {
-        let given = |server: &ApiAddress| Chosen {
+        let given = |server: &ApiAddress| ChosenServer {
             address: server.address.clone(),
-            way: if server.is_https { Way::Https } else { Way::Named },
+            source: if server.is_https { AddressSource::Https } else { AddressSource::Named },
         };
         return args.servers.iter().map(given).collect();
     }
-    let set = CONSOLE_VARIABLES.iter().find_map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()));
-    let set = RunningServer::of_container().map(|server| server.console.to_string()).or(set);
-    let places = [(API.to_string(), Way::Named), (console(set.as_deref()), Way::Guessed)];
-    let mut places: Vec<_> =
-        places.into_iter().filter_map(|(address, way)| Some(Chosen { address: address.parse().ok()?, way })).collect();
+    let mut candidates = Vec::new();
+    if let Ok(address) = DEFAULT_API.to_string().parse() {
+        candidates.push(ChosenServer { address, source: AddressSource::Named });
+    }
+    if let Ok(address) = console_address(configured_console().as_deref()).parse() {
+        candidates.push(ChosenServer { address, source: AddressSource::Guessed });
+    }
     // These are different stores, so one must not stand in when the other fails. If none listens, the error names both.
-    match places.iter().position(|place| listens(&place.address)) {
-        Some(found) => vec![places.swap_remove(found)],
-        None => places,
+    match candidates.iter().position(|candidate| is_listening(&candidate.address)) {
+        Some(found) => vec![candidates.swap_remove(found)],
+        None => candidates,
     }
 }
 
-/// The address at which this machine reaches a server that listens at `set`.
-fn console(set: Option<&str>) -> String {
-    match set.map(str::trim).and_then(|set| set.rsplit_once(':')) {
+/// The console address of the server that runs in this container, or else the one in the environment.
+fn configured_console() -> Option<String> {
+    if let Some(server) = RunningServer::of_container() {
+        return Some(server.console.to_string());
+    }
+    CONSOLE_VARIABLES.iter().find_map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
+}
+
+/// The address at which this machine reaches a server that listens at `configured`.
+fn console_address(configured: Option<&str>) -> String {
+    match configured.and_then(|address| address.trim().rsplit_once(':')) {
         Some(("" | "0.0.0.0", port)) => format!("{}:{port}", Ipv4Addr::LOCALHOST),
         Some(("[::]", port)) => format!("[{}]:{port}", Ipv6Addr::LOCALHOST),
         Some((host, port)) => format!("{host}:{port}"),
-        None => CONSOLE.to_string(),
+        None => DEFAULT_CONSOLE.to_string(),
     }
 }
 
-fn listens(server: &ServerAddress) -> bool {
-    let mut found = server.as_str().to_socket_addrs().into_iter().flatten();
-    found.any(|address| TcpStream::connect_timeout(&address, TIMEOUT).is_ok())
+fn is_listening(server: &ServerAddress) -> bool {
+    let mut resolved = server.as_str().to_socket_addrs().into_iter().flatten();
+    resolved.any(|address| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok())
 }
 
 #[cfg(test)]
@@ -80,14 +89,14 @@ mod tests {
 
     #[test]
     fn a_server_that_listens_everywhere_is_reached_over_loopback() {
-        for (set, reached) in [
+        for (configured, reached) in [
             (None, "127.0.0.1:9001"),
             (Some(":9090"), "127.0.0.1:9090"),
             (Some("0.0.0.0:9090"), "127.0.0.1:9090"),
             (Some("[::]:9090"), "[::1]:9090"),
             (Some("10.0.0.1:9090"), "10.0.0.1:9090"),
         ] {
-            assert_eq!(console(set), reached);
+            assert_eq!(console_address(configured), reached);
         }
     }
 }

@@ -1,22 +1,29 @@
-//! `lode rebalance`: pausing and resuming the moves from full disks to empty ones.
+//! `lode rebalance`: pauses or resumes the background task that moves data from fuller disks to emptier ones.
 
 use http_types::Method;
 use lode_core::routes::maintenance::REBALANCING_PAUSE_TARGET;
 use lode_smol::http::client::Request;
-use serde_json::json;
+use serde::Serialize;
 
 use super::api_servers::ApiServers;
 use super::cluster::small_body;
 use crate::startup::args::{RebalanceAction, RebalanceArgs};
 use crate::startup::failure::Failure;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
 
-/// Carries out the command.
+#[derive(Serialize)]
+struct RebalanceJson {
+    paused: bool,
+}
+
 pub(super) async fn run(args: &RebalanceArgs, output: Output) -> Result<(), Failure> {
-    let (method, text) = match args.action {
-        RebalanceAction::Pause => (Method::Post, "rebalancing is paused: it stops starting new moves within 5 s\n"),
-        RebalanceAction::Resume => (Method::Delete, "rebalancing has resumed: `lode status` shows its progress\n"),
+    let paused = matches!(args.action, RebalanceAction::Pause);
+    let method = if paused { Method::Post } else { Method::Delete };
+    let response = ApiServers::new(&args.cluster).send(&Request::new(method, REBALANCING_PAUSE_TARGET)).await?;
+    small_body(response).await?;
+    let message = match args.action {
+        RebalanceAction::Pause => "rebalancing is paused: it stops starting new moves within 5 s\n",
+        RebalanceAction::Resume => "rebalancing has resumed: `lode status` shows its progress\n",
     };
-    small_body(ApiServers::new(&args.cluster).send(&Request::new(method, REBALANCING_PAUSE_TARGET)).await?).await?;
-    output.done(text, &json!({ "paused": method == Method::Post }))
+    output.done(message, &to_json(&RebalanceJson { paused }))
 }

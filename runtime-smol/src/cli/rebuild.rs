@@ -1,70 +1,98 @@
-//! `lode rebuild-catalog`: recovers a lost catalog into a new place. It is older than `lode catalog recover`, and must be told
-//! all data servers.
+//! `lode rebuild-catalog`: rebuilds a lost catalog from the data servers, into a new or empty database.
+//!
+//! This command is older than `lode catalog recover`, and must be given all data servers.
 
 mod new_catalog;
 
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::stale::CatalogId;
-use lode_smol::catalog::MemoryCatalog;
-use lode_smol::recovery;
-use serde_json::{Value, json};
+use lode_smol::catalog::{Catalog, MemoryCatalog};
+use serde::Serialize;
+use serde_json::Value;
 
 use self::new_catalog::NewCatalog;
-use super::catalog::job::{self, Job, Mending, Outcome};
-use super::catalog::servers::Servers;
+use super::catalog::job::{self, Job, Outcome, RepairOptions};
+use super::catalog::servers::{Servers, remembered_servers};
 use crate::startup::args::RebuildArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::{Output, remark};
+use crate::startup::output::{Output, remark, to_json};
 use crate::startup::settings_copy::{Copied, SettingsReader};
 
-/// Result of the command.
-struct Told<'a> {
+/// What the command prints in the end.
+struct Summary<'a> {
     args: &'a RebuildArgs,
     servers: &'a Servers,
     outcome: Outcome,
 }
 
-/// Carries out the command.
+#[derive(Serialize)]
+struct RebuildJson {
+    catalog: String,
+    dry_run: bool,
+    data_servers: Vec<String>,
+    without: Vec<String>,
+    copies: u64,
+    blobs: usize,
+    objects: usize,
+    versions: usize,
+    tombstones: usize,
+    /// How many version numbers are guesses.
+    assumed: usize,
+    /// The blobs that are not versions.
+    left_out: Vec<String>,
+    settings: Option<Value>,
+}
+
 pub(super) fn run(args: &RebuildArgs, output: Output) -> Result<(), Failure> {
     let reader = SettingsReader::new(&args.settings)?;
     // An existing catalog is refused first, before hours are spent on reading.
-    let new = if args.dry_run { None } else { Some(NewCatalog::open(&args.catalog)?) };
+    let new_catalog = if args.dry_run { None } else { Some(NewCatalog::open(&args.catalog)?) };
     let client = &job::client(*args.timeout, &args.tls, &args.cluster_key)?;
     let servers = &smol::block_on(Servers::named(client, &args.data_servers, &args.without))?;
-    // The catalog number does not matter here. Servers that do not answer are reported later, when they are read.
-    servers
-        .assert_named(&smol::block_on(recovery::memory_of_some(client, &servers.asked, CatalogId::new(0))).0.servers)?;
+    let remembered = smol::block_on(remembered_servers(client, &servers.to_read));
+    servers.check_all_named(&remembered)?;
 
-    let empty = MemoryCatalog::default();
-    let (catalog, folder) = (new.as_ref().map_or(&empty as _, NewCatalog::catalog), job::folder_for(&args.catalog));
-    let (settings, believed_for) = (Some(&reader), Some(*args.believed_for));
+    let dry_run_catalog = MemoryCatalog::default();
+    let catalog: &dyn Catalog = match &new_catalog {
+        Some(new_catalog) => new_catalog.catalog(),
+        None => &dry_run_catalog,
+    };
     let job = Job {
         catalog,
         client,
         servers,
-        folder,
+        temporary_folder: job::temporary_folder(&args.catalog),
         commits: &[],
-        settings,
-        believed_for,
+        settings: Some(&reader),
+        believed_for: Some(*args.believed_for),
         believes_void_blobs: false,
         skips_damaged_log: false,
         output,
     };
-    let (earlier_buckets, least_retention) = (args.earlier_buckets, Some(args.old_versions));
-    let outcome = smol::block_on(job.mend(Mending { earlier_buckets, least_retention, dry_run: args.dry_run }))?;
-    new.map(NewCatalog::finish).transpose()?;
+    let options = RepairOptions {
+        earlier_buckets: args.earlier_buckets,
+        least_retention: Some(args.old_versions),
+        dry_run: args.dry_run,
+    };
+    let outcome = smol::block_on(job.repair(options))?;
+    if let Some(new_catalog) = new_catalog {
+        new_catalog.finish()?;
+    }
 
     servers.warn_of_left_out();
-    outcome.report.warnings().iter().for_each(|warning| remark(warning));
-    let told = Told { args, servers, outcome };
-    output.done(&told.to_text(), &told.to_json())
+    for warning in outcome.report.warnings() {
+        remark(&warning);
+    }
+    let summary = Summary { args, servers, outcome };
+    output.done(&summary.to_text(), &summary.to_json())
 }
 
-impl Told<'_> {
+impl Summary<'_> {
     fn to_text(&self) -> String {
         let Self { args, servers, outcome: Outcome { copies, blobs, settings, report } } = self;
-        let (versions, tombstones, left_out) = (report.restored.count, report.tombstones, report.left_out.count);
-        let servers = servers.asked.len();
+        let versions = report.restored.count;
+        let tombstones = report.tombstones;
+        let left_out = report.left_out.count;
+        let servers = servers.to_read.len();
         let done = if args.dry_run { "would be put" } else { "were put" };
         let mut text = format!(
             "{copies} copies of {blobs} blobs were found on {servers} data servers\n\
@@ -102,19 +130,19 @@ impl Told<'_> {
         let Self { args, servers, outcome: Outcome { copies, blobs, settings, report } } = self;
         let texts = |servers: &[ServerAddress]| -> Vec<String> { servers.iter().map(ToString::to_string).collect() };
         let left_out: Vec<String> = report.left_out.first.iter().map(ToString::to_string).collect();
-        json!({
-            "catalog": args.catalog.to_string(),
-            "dry_run": args.dry_run,
-            "data_servers": texts(&servers.asked),
-            "without": texts(&servers.without),
-            "copies": copies,
-            "blobs": blobs,
-            "objects": report.keys.0,
-            "versions": report.restored.count,
-            "tombstones": report.tombstones,
-            "assumed": report.guessed,
-            "left_out": left_out,
-            "settings": settings.as_ref().map(Copied::to_json),
+        to_json(&RebuildJson {
+            catalog: args.catalog.to_string(),
+            dry_run: args.dry_run,
+            data_servers: texts(&servers.to_read),
+            without: texts(&servers.left_out),
+            copies: *copies,
+            blobs: *blobs,
+            objects: report.keys.0,
+            versions: report.restored.count,
+            tombstones: report.tombstones,
+            assumed: report.guessed,
+            left_out,
+            settings: settings.as_ref().map(Copied::to_json),
         })
     }
 }

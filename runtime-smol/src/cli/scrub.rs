@@ -1,4 +1,4 @@
-//! `lode scrub`: checks all data on data servers.
+//! `lode scrub`: has data servers verify all of their data, waits until they are done, and reports the damage that they found.
 
 use std::time::Duration;
 
@@ -7,22 +7,23 @@ use http_types::Method;
 use lode_core::base::address::ServerAddress;
 use lode_core::routes::maintenance::Maintenance;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
-use super::data_server::{DataServer, Route};
+use super::data_server::Route;
 use crate::startup::args::ScrubArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
 use crate::startup::progress::{Counting, counted, size};
 
 /// How often the data servers are asked for their progress.
-const ASK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The answer of `/scrub`.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]
+/// The response of a data server to `/scrub`.
+#[derive(Debug, Deserialize)]
 struct Report {
     running: bool,
+    /// The number of the directory that is being checked.
     folder: u64,
+    /// How many directories there are to check.
     folders: u64,
     files: u64,
     bytes: u64,
@@ -32,60 +33,79 @@ struct Report {
     found: Vec<String>,
 }
 
-struct Scrubbed {
+/// The scrub of one data server, with its latest report.
+struct Scrub {
     server: ServerAddress,
     report: Report,
 }
 
-/// Carries out the command.
-pub(super) async fn run(args: &ScrubArgs, output: Output) -> Result<(), Failure> {
-    let route = Route::new(&args.route, &args.data_servers)?;
-    let mut scrubbed = Vec::new();
-    let servers: Vec<_> = args.data_servers.iter().map(|address| route.to(address)).collect();
-    for server in &servers {
-        scrubbed.push(Scrubbed { server: server.address().clone(), report: ask(server, Method::Post).await? });
-    }
-    let total = scrubbed.iter().map(|scrubbed| scrubbed.report.folders).sum();
-    let progress = Counting::new(output, "scrubbing", total, "folders");
-    while scrubbed.iter().any(|scrubbed| scrubbed.report.running) {
-        Timer::after(ASK_EVERY).await;
-        for (one, server) in scrubbed.iter_mut().zip(&servers).filter(|(one, _)| one.report.running) {
-            one.report = ask(server, Method::Get).await?;
-        }
-        progress.done(scrubbed.iter().map(|scrubbed| scrubbed.report.done()).sum());
-    }
-    drop(progress);
-    conclude(&scrubbed, output)
+#[derive(Serialize)]
+struct ScrubJson<'a> {
+    damaged: u64,
+    unreadable: u64,
+    servers: Vec<ServerJson<'a>>,
 }
 
-fn conclude(scrubbed: &[Scrubbed], output: Output) -> Result<(), Failure> {
-    let sum = |of: fn(&Report) -> u64| scrubbed.iter().map(|scrubbed| of(&scrubbed.report)).sum::<u64>();
-    let (damaged, unreadable) = (sum(|report| report.damaged), sum(|report| report.unreadable));
-    let servers: Vec<Value> = scrubbed.iter().map(Scrubbed::to_json).collect();
-    let told: String = scrubbed.iter().map(Scrubbed::told).collect();
-    let json = json!({ "damaged": damaged, "unreadable": unreadable, "servers": servers });
-    if damaged == 0 && unreadable == 0 {
-        return output.done(&told, &json);
+#[derive(Serialize)]
+struct ServerJson<'a> {
+    server: &'a str,
+    files: u64,
+    bytes: u64,
+    damaged: u64,
+    unreadable: u64,
+    found: &'a [String],
+}
+
+pub(super) async fn run(args: &ScrubArgs, output: Output) -> Result<(), Failure> {
+    let route = Route::new(&args.route, &args.data_servers)?;
+    let servers: Vec<_> = args.data_servers.iter().map(|address| route.data_server(address)).collect();
+    let mut scrubs = Vec::new();
+    for server in &servers {
+        let report = server.request(Method::Post, Maintenance::Scrub).await?;
+        scrubs.push(Scrub { server: server.address().clone(), report });
     }
-    output.answer(&told, &json)?;
+    let total_folders = scrubs.iter().map(|scrub| scrub.report.folders).sum();
+    let progress = Counting::new(output, "scrubbing", total_folders, "folders");
+    while scrubs.iter().any(|scrub| scrub.report.running) {
+        Timer::after(POLL_INTERVAL).await;
+        for (scrub, server) in scrubs.iter_mut().zip(&servers) {
+            if scrub.report.running {
+                scrub.report = server.request(Method::Get, Maintenance::Scrub).await?;
+            }
+        }
+        progress.done(scrubs.iter().map(|scrub| scrub.report.checked_folders()).sum());
+    }
+    drop(progress);
+    print_results(&scrubs, output)
+}
+
+fn print_results(scrubs: &[Scrub], output: Output) -> Result<(), Failure> {
+    let damaged: u64 = scrubs.iter().map(|scrub| scrub.report.damaged).sum();
+    let unreadable: u64 = scrubs.iter().map(|scrub| scrub.report.unreadable).sum();
+    let text: String = scrubs.iter().map(Scrub::render).collect();
+    let json = to_json(&ScrubJson { damaged, unreadable, servers: scrubs.iter().map(Scrub::as_json).collect() });
+    if damaged == 0 && unreadable == 0 {
+        return output.done(&text, &json);
+    }
+    // Damage is reported even with `--quiet`.
+    output.answer(&text, &json)?;
     Err(Failure::DamageFound { damaged, unreadable })
 }
 
 impl Report {
-    /// Number of folders that are checked.
-    const fn done(&self) -> u64 {
+    const fn checked_folders(&self) -> u64 {
         if self.running { self.folder } else { self.folders }
     }
 }
 
-impl Scrubbed {
-    fn told(&self) -> String {
+impl Scrub {
+    fn render(&self) -> String {
         let Report { files, bytes, damaged, unreadable, found, .. } = &self.report;
-        let (server, read) = (&self.server, size(*bytes));
         let files = counted(*files, "file", "files");
-        let mut text = format!("{server}: {files}, {read}: {damaged} damaged, {unreadable} unreadable\n");
-        for what in found {
-            text += &format!("  {what}\n");
+        let mut text =
+            format!("{}: {files}, {}: {damaged} damaged, {unreadable} unreadable\n", self.server, size(*bytes));
+        for description in found {
+            text += &format!("  {description}\n");
         }
         let more = (damaged + unreadable).saturating_sub(found.len() as u64);
         if more > 0 {
@@ -94,24 +114,17 @@ impl Scrubbed {
         text
     }
 
-    fn to_json(&self) -> Value {
-        let Report { files, bytes, damaged, unreadable, found, .. } = &self.report;
-        json!({
-            "server": self.server.as_str(), "files": files, "bytes": bytes,
-            "damaged": damaged, "unreadable": unreadable, "found": found,
-        })
+    fn as_json(&self) -> ServerJson<'_> {
+        let Report { files, bytes, damaged, unreadable, .. } = self.report;
+        ServerJson { server: self.server.as_str(), files, bytes, damaged, unreadable, found: &self.report.found }
     }
-}
-
-async fn ask(server: &DataServer<'_>, method: Method) -> Result<Report, Failure> {
-    server.ask(method, Maintenance::Scrub).await
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn scrubbed(found: &[&str], damaged: u64) -> Scrubbed {
+    fn scrubbed(found: &[&str], damaged: u64) -> Scrub {
         let report = Report {
             running: false,
             folder: 3,
@@ -123,19 +136,19 @@ mod tests {
             found: found.iter().map(|what| (*what).to_owned()).collect(),
         };
         let server = "127.0.0.1:7501".parse().unwrap();
-        Scrubbed { server, report }
+        Scrub { server, report }
     }
 
     #[test]
-    fn what_was_found_is_told_as_far_as_it_is_known() {
-        assert_eq!(scrubbed(&[], 0).told(), "127.0.0.1:7501: 7 files, 3.0 MiB: 0 damaged, 0 unreadable\n");
-        let told = scrubbed(&["the blob x is damaged"], 3).told();
-        assert!(told.ends_with("  the blob x is damaged\n  and 2 more\n"), "{told}");
+    fn damage_without_a_description_is_counted() {
+        assert_eq!(scrubbed(&[], 0).render(), "127.0.0.1:7501: 7 files, 3.0 MiB: 0 damaged, 0 unreadable\n");
+        let text = scrubbed(&["the blob x is damaged"], 3).render();
+        assert!(text.ends_with("  the blob x is damaged\n  and 2 more\n"), "{text}");
     }
 
     #[test]
-    fn one_that_is_over_is_done_with_whichever_folder_was_the_last() {
+    fn a_finished_scrub_has_checked_all_folders() {
         let over = scrubbed(&[], 0).report;
-        assert_eq!((over.done(), Report { running: true, ..over }.done()), (512, 3));
+        assert_eq!((over.checked_folders(), Report { running: true, ..over }.checked_folders()), (512, 3));
     }
 }

@@ -1,4 +1,4 @@
-//! `lode catalog export-settings` and `import-settings`: copies access keys and the settings of buckets to a file and back.
+//! `lode catalog export-settings` and `import-settings`: copy access keys and bucket settings to a file, and back into a catalog.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
@@ -9,34 +9,62 @@ use lode_core::catalog::query;
 use lode_core::s3::declared::sections_of;
 use lode_smol::catalog::settings;
 use lode_smol::catalog::settings::{Imported, Settings, SettingsError, Surplus};
-use serde_json::{Map, Value, json};
+use serde::Serialize;
+use serde_json::{Map, Value};
 
+use super::catalog::{check_target_file, retry_failure};
 use crate::startup::args::{ImportArgs, SaveArgs};
 use crate::startup::failure::Failure;
-use crate::startup::output::{Output, remark};
+use crate::startup::output::{Output, remark, to_json};
 use crate::startup::progress::counted;
 use crate::startup::text_file;
 
-/// Writes the file.
+/// The export also writes these sections, but only `lode apply` reads them.
+const SECTIONS_FOR_APPLY: [&str; 4] = ["users", "groups", "policies", "service_accounts"];
+
+#[derive(Serialize)]
+struct ExportJson<'a> {
+    file: &'a Path,
+    keys: usize,
+    users: usize,
+    buckets: usize,
+}
+
+#[derive(Serialize)]
+struct ImportJson {
+    keys: usize,
+    keys_that_differ: Vec<String>,
+    buckets: usize,
+    buckets_that_keep_more: Vec<String>,
+    buckets_that_keep_fewer: Vec<String>,
+    buckets_without_lock: Vec<String>,
+}
+
+/// Runs `lode catalog export-settings`.
 pub(super) fn export(args: &SaveArgs, output: Output) -> Result<(), Failure> {
-    if args.file.exists() && !args.replace {
-        let there = args.file.display();
-        return Err(Failure::Usage(format!("{there} already exists: choose another name, or use --replace")));
-    }
+    check_target_file(args)?;
     let catalog = super::catalog::open(&args.place.catalog)?;
     let settings = smol::block_on(Settings::read(&*catalog))?;
-    let failed = |error| Failure::Local { action: "write", path: args.file.clone(), error };
     let identities = smol::block_on(catalog.query(query::identities(None))).map_err(SettingsError::from)?;
-    let (sections, mut text) = (sections_of(&identities), settings.to_text());
+    let sections = sections_of(&identities);
     let users = sections.get("users").map_or(0, Vec::len);
+    let mut text = settings.to_text();
     if !sections.is_empty() {
-        let mut file: Map<_, _> = serde_json::from_str(&text).unwrap_or_default();
-        file.extend(sections.into_iter().map(|(name, items)| (name.to_owned(), items.into())));
-        text = format!("{:#}\n", Value::from(file));
+        let mut document: Map<String, Value> = serde_json::from_str(&text).unwrap_or_default();
+        for (name, items) in sections {
+            document.insert(name.to_owned(), items.into());
+        }
+        text = format!("{:#}\n", Value::from(document));
     }
-    save(&args.file, &text).map_err(failed)?;
-    let (keys, buckets) = (settings.keys.len(), settings.buckets.len());
-    let told = format!(
+    write_private_file(&args.file, &text).map_err(|error| Failure::Local {
+        action: "write",
+        path: args.file.clone(),
+        error,
+    })?;
+
+    let keys = settings.keys.len();
+    let buckets = settings.buckets.len();
+    let message = format!(
         "exported {}{} and the settings of {} to {}\n\
          The file contains secret keys: keep it private.\n",
         counted(keys as u64, "access key", "access keys"),
@@ -44,49 +72,65 @@ pub(super) fn export(args: &SaveArgs, output: Output) -> Result<(), Failure> {
         counted(buckets as u64, "bucket", "buckets"),
         args.file.display()
     );
-    output.done(&told, &json!({ "file": args.file, "keys": keys, "users": users, "buckets": buckets }))
+    output.done(&message, &to_json(&ExportJson { file: &args.file, keys, users, buckets }))
 }
 
-/// Adds what is in the file to a catalog.
+/// Runs `lode catalog import-settings`, which adds the file's access keys and bucket settings to a catalog.
 pub(super) fn import(args: &ImportArgs, output: Output) -> Result<(), Failure> {
-    let failed = |error| Failure::Local { action: "read", path: args.file.clone(), error };
-    let text = text_file::decode_exactly(&fs::read(&args.file).map_err(failed)?);
-    let text = text.map_err(|line| format!("line {line} is not UTF-8: save the file as UTF-8"));
-    let refused = |reason| Failure::Usage(format!("{} cannot be imported: {reason}", args.file.display()));
-    let file: Value = text.as_deref().ok().and_then(|text| text.parse().ok()).unwrap_or_default();
-    let settings = text.and_then(|text| Settings::of_text(&text)).map_err(refused)?;
+    let unreadable = |error| Failure::Local { action: "read", path: args.file.clone(), error };
+    let invalid = |reason: String| Failure::Usage(format!("{} cannot be imported: {reason}", args.file.display()));
+    let bytes = fs::read(&args.file).map_err(unreadable)?;
+    let text = text_file::decode_exactly(&bytes)
+        .map_err(|line| invalid(format!("line {line} is not UTF-8: save the file as UTF-8")))?;
+    let settings = Settings::of_text(&text).map_err(invalid)?;
+
     let catalog = super::catalog::open(&args.place.catalog)?;
     let surplus = if args.lower_old_versions { Surplus::Goes } else { Surplus::Stays };
-    let Imported { keys, other_keys, buckets, keep_more, lowered, unlocked } =
-        smol::block_on(settings::import(&*catalog, &settings, surplus))?;
+    let imported = smol::block_on(settings::import(&*catalog, &settings, surplus))?;
     catalog.close();
-    for key in &other_keys {
+
+    for key in &imported.other_keys {
         remark(&format!(
             "warning: the access key {key} already exists with a different secret key or permissions, and was not \
              changed"
         ));
     }
-    if ["users", "groups", "policies", "service_accounts"].iter().any(|section| file.get(section).is_some()) {
+    let document: Value = text.parse().unwrap_or_default();
+    if SECTIONS_FOR_APPLY.iter().any(|section| document.get(section).is_some()) {
         remark("warning: the file also has users or policies: add them with `lode apply FILE` when the store runs");
     }
-    let stays = match surplus {
+    let message = describe_import(&imported, surplus);
+    let json = ImportJson {
+        keys: imported.keys,
+        keys_that_differ: imported.other_keys,
+        buckets: imported.buckets,
+        buckets_that_keep_more: imported.keep_more,
+        buckets_that_keep_fewer: imported.lowered,
+        buckets_without_lock: imported.unlocked,
+    };
+    output.done(&message, &to_json(&json))
+}
+
+fn describe_import(imported: &Imported, surplus: Surplus) -> String {
+    let Imported { keys, buckets, keep_more, lowered, unlocked, .. } = imported;
+    let existing_entries = match surplus {
         Surplus::Stays => "existing entries were not changed",
         Surplus::Goes => "existing entries were not changed, except for limits on old versions",
     };
-    let mut told = format!(
-        "added {} and the settings of {}; {stays}\n",
-        counted(keys as u64, "access key", "access keys"),
-        counted(buckets as u64, "bucket", "buckets")
+    let mut text = format!(
+        "added {} and the settings of {}; {existing_entries}\n",
+        counted(*keys as u64, "access key", "access keys"),
+        counted(*buckets as u64, "bucket", "buckets")
     );
     if !lowered.is_empty() {
-        told += &format!(
+        text += &format!(
             "these buckets keep fewer old versions than before, and the others are deleted: {}\n",
             lowered.join(", ")
         );
     }
     if !keep_more.is_empty() {
-        told += &format!("these buckets keep more old versions than the file says: {}\n", keep_more.join(", "));
-        told += match surplus {
+        text += &format!("these buckets keep more old versions than the file says: {}\n", keep_more.join(", "));
+        text += match surplus {
             Surplus::Stays => {
                 "To let them keep as many as the file says, run this command again with --lower-old-versions\n"
             }
@@ -94,37 +138,30 @@ pub(super) fn import(args: &ImportArgs, output: Output) -> Result<(), Failure> {
         };
     }
     if !unlocked.is_empty() {
-        told += &format!(
+        text += &format!(
             "Object Lock was not enabled for these buckets, because their versioning is suspended: {}\n",
             unlocked.join(", ")
         );
     }
-    let json = json!({
-        "keys": keys,
-        "keys_that_differ": other_keys,
-        "buckets": buckets,
-        "buckets_that_keep_more": keep_more,
-        "buckets_that_keep_fewer": lowered,
-        "buckets_without_lock": unlocked,
-    });
-    output.done(&told, &json)
+    text
 }
 
 impl From<SettingsError> for Failure {
     fn from(error: SettingsError) -> Self {
-        Self::Start(format!("{error}; run the command again"))
+        retry_failure(error)
     }
 }
 
-/// Only the owner can read the file. It is complete, or not there.
-fn save(file: &Path, text: &str) -> io::Result<()> {
-    let mut new = file.as_os_str().to_owned();
-    new.push(".new");
-    let _left_by_another_attempt = fs::remove_file(&new);
-    let mut into = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
-    into.write_all(text.as_bytes())?;
-    into.sync_all()?;
-    fs::rename(&new, file)
+/// Writes a file that only its owner can read. The text goes to a temporary file first, so that a crash leaves no partial export.
+fn write_private_file(path: &Path, text: &str) -> io::Result<()> {
+    let mut temporary_path = path.as_os_str().to_owned();
+    temporary_path.push(".new");
+    // An earlier attempt may have left this file behind. It is not reused, because the mode applies only to a new file.
+    let _removed = fs::remove_file(&temporary_path);
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary_path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    fs::rename(&temporary_path, path)
 }
 
 #[cfg(test)]
@@ -138,7 +175,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("settings");
         fs::write(&file, "older").unwrap();
-        save(&file, "new").unwrap();
+        write_private_file(&file, "new").unwrap();
         assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
     }
 }

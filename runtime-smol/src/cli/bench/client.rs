@@ -1,4 +1,4 @@
-//! One client of the benchmark: sends a request, reads the whole answer, and sends the next request.
+//! One client of the benchmark: sends a request, reads the whole response, and sends the next request.
 
 mod parts;
 
@@ -10,41 +10,42 @@ use std::time::{Duration, Instant};
 use fastrand::Rng;
 use lode_smol::tls::explain;
 
-use super::answer::{Answer, Answered, Body};
 use super::content::Content;
-use super::error::{Failed, FailureKind, broken};
+use super::error::{Failed, FailureKind, connection_failure};
 use super::objects::Presence;
 use super::page;
 use super::phase::Phase;
-use super::reactor::Seat;
+use super::reactor::ClientHandle;
+use super::response::{BodyHandling, Response, ResponseParser};
 use super::socket::{Sent, Socket};
 use super::tally::Tally;
 use super::work::{Operation, Step};
 
 /// The pause after a failure, so that the client does not fail in a busy loop.
-const PAUSE: Duration = Duration::from_millis(10);
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(10);
 
 /// Sends requests until there are no more.
-pub(super) async fn run(phase: &Phase<'_>, seat: Seat, tally: &RefCell<Tally>) {
-    let mut client = Client { phase, seat, socket: None, head: Vec::with_capacity(512) };
+pub(super) async fn run(phase: &Phase<'_>, handle: ClientHandle, tally: &RefCell<Tally>) {
+    let mut client = Client { phase, handle, socket: None, head: Vec::with_capacity(512) };
     // The time for the first connection does not count as part of a request. If connecting fails here, the first
     // request tries again and reports the error.
     client.socket = client.connect().await.ok();
-    let (mut random, mut now) = (Rng::new(), Instant::now());
+    let mut random = Rng::new();
+    let mut now = Instant::now();
     while let Some(step) = phase.work.next(now, &mut random) {
         let began = now;
         let outcome = client.request(step).await;
         now = Instant::now();
-        client.note(step, &outcome);
+        client.update_presence(step, &outcome);
         phase.done.fetch_add(1, Ordering::Relaxed);
         match outcome {
-            Ok(bytes) => tally.borrow_mut().done(step.operation, began, now, bytes),
+            Ok(bytes) => tally.borrow_mut().record_success(step.operation, began, now, bytes),
             Err(failed) => {
-                tally.borrow_mut().failed(step.operation, now, failed);
-                if phase.gives_up {
+                tally.borrow_mut().record_failure(step.operation, now, failed);
+                if phase.stops_at_failure {
                     return;
                 }
-                client.seat.pause(PAUSE).await;
+                client.handle.pause(PAUSE_AFTER_FAILURE).await;
                 now = Instant::now();
             }
         }
@@ -53,114 +54,123 @@ pub(super) async fn run(phase: &Phase<'_>, seat: Seat, tally: &RefCell<Tally>) {
 
 struct Client<'a> {
     phase: &'a Phase<'a>,
-    seat: Seat,
+    handle: ClientHandle,
     /// An open connection without a request in progress.
     socket: Option<Socket>,
+    /// The head of the current request. All requests reuse this buffer.
     head: Vec<u8>,
 }
 
 impl Client<'_> {
     async fn connect(&self) -> Result<Socket, Failed> {
-        let Some((server, address)) = self.phase.store.server_of(self.seat.number) else {
+        let Some(server) = self.phase.store.server_for(self.handle.number) else {
             return Err(FailureKind::NoConnection.because("there is no server"));
         };
         let failed = |error: io::Error| FailureKind::NoConnection.because(explain(&error));
-        let socket = Socket::connect(&self.seat, *address).await.map_err(failed)?;
-        match self.phase.store.session(server).map_err(failed)? {
-            Some(session) => socket.encrypted(session).await.map_err(failed),
+        let socket = Socket::connect(&self.handle, server.socket_address).await.map_err(failed)?;
+        match self.phase.store.session(&server.name).map_err(failed)? {
+            Some(session) => socket.start_tls(session).await.map_err(failed),
             None => Ok(socket),
         }
     }
 
-    /// Sends one request and reads its answer. Returns the size of the transferred body in bytes.
+    /// Sends one request and reads its response. Returns the size of the transferred body in bytes.
     async fn request(&mut self, step: Step) -> Result<u64, Failed> {
         let Phase { store, work, verify, .. } = self.phase;
         let content = work.objects.content(step.number);
-        if let (Operation::Put, Some((s3, part_bytes))) = (step.operation, store.in_parts()) {
-            let path = s3.path_of(work.objects, step.number);
+        if step.operation == Operation::Put
+            && let Some(s3) = store.s3()
+            && let Some(part_bytes) = s3.part_bytes
+        {
+            let path = s3.object_path(work.objects, step.number);
             return Box::pin(self.put_in_parts(s3, &path, content, part_bytes)).await;
         }
-        if let Some((server, _)) = store.server_of(self.seat.number) {
-            store.write_head(&mut self.head, step, work.objects, server);
+        if let Some(server) = store.server_for(self.handle.number) {
+            store.write_head(&mut self.head, step, work.objects, &server.name);
         }
-        let (sent, wanted) = match step.operation {
-            Operation::Put => (Some(content), Body::Ignore),
-            Operation::Get if *verify => (None, Body::Compare(content)),
-            Operation::Get => (None, Body::Measure(content)),
-            Operation::List if *verify && store.tells_names() => (None, Body::Keep),
-            Operation::List | Operation::Delete => (None, Body::Ignore),
+        let upload = if step.operation == Operation::Put { Some(content) } else { None };
+        let handling = match step.operation {
+            Operation::Get if *verify => BodyHandling::Compare(content),
+            Operation::Get => BodyHandling::CheckLength(content),
+            Operation::List if *verify && store.has_known_listing() => BodyHandling::Keep,
+            Operation::Put | Operation::List | Operation::Delete => BodyHandling::Ignore,
         };
-        let answered = self.exchange(sent, wanted).await?;
-        self.judge(step, &answered)?;
-        Ok(sent.map_or(answered.body_bytes, |content| content.size_bytes()))
+        let response = self.exchange(upload, handling).await?;
+        self.check_response(step, &response)?;
+        Ok(upload.map_or(response.body_bytes, |content| content.size_bytes()))
     }
 
-    /// Sends the head with this body, and reads the answer.
-    async fn exchange(&mut self, sent: Option<Content<'_>>, wanted: Body<'_>) -> Result<Answered, Failed> {
+    /// Sends the head with this body, and reads the response.
+    async fn exchange(&mut self, body: Option<Content<'_>>, handling: BodyHandling<'_>) -> Result<Response, Failed> {
         let socket = match self.socket.take() {
             Some(socket) => socket,
             None => self.connect().await?,
         };
-        let whole = send(&socket, &self.head, sent).await.map_err(|error| broken(&error))? == Sent::Whole;
-        let answered = receive(&socket, Answer::new(wanted)).await?;
-        if whole && answered.keep_alive {
+        let sent = send(&socket, &self.head, body).await.map_err(|error| connection_failure(&error))?;
+        let response = receive(&socket, ResponseParser::new(handling)).await?;
+        // After an interrupted upload, the server would take the next request for the rest of the body.
+        if sent == Sent::Whole && response.keep_alive {
             self.socket = Some(socket);
         }
-        Ok(answered)
+        Ok(response)
     }
 
-    /// Checks that the answer reports success.
-    fn judge(&self, step: Step, answered: &Answered) -> Result<(), Failed> {
+    /// Checks that the response reports success.
+    fn check_response(&self, step: Step, response: &Response) -> Result<(), Failed> {
         // If we do not know whether the object exists, a 404 to a DELETE is a success too.
         let may_be_gone = self.phase.work.objects.presence(step.number) == Presence::Unknown;
-        let is_gone = may_be_gone && answered.status == 404 && step.operation == Operation::Delete;
-        if !is_gone && !(200..300).contains(&answered.status) {
-            return Err(refused(answered));
+        let is_gone = may_be_gone && response.status == 404 && step.operation == Operation::Delete;
+        if !is_gone && !(200..300).contains(&response.status) {
+            return Err(refused(response));
         }
-        let is_page = step.operation == Operation::List && !answered.kept.is_empty();
-        let check = if self.phase.store.is_lode() { page::check } else { page::check_s3 };
-        if is_page { check(&answered.kept, self.phase.work.objects, step.number) } else { Ok(()) }
+        let is_page = step.operation == Operation::List && !response.kept.is_empty();
+        if !is_page {
+            return Ok(());
+        }
+        let check_page = if self.phase.store.is_lode() { page::check } else { page::check_s3 };
+        check_page(&response.kept, self.phase.work.objects, step.number)
     }
 
-    fn note(&self, step: Step, outcome: &Result<u64, Failed>) {
-        let now = match (step.operation, outcome) {
+    fn update_presence(&self, step: Step, outcome: &Result<u64, Failed>) {
+        let presence = match (step.operation, outcome) {
             (Operation::Get | Operation::List, _) => return,
             (Operation::Put, Ok(_)) => Presence::Stored,
             (Operation::Delete, Ok(_)) => Presence::Absent,
             (Operation::Put | Operation::Delete, Err(_)) => Presence::Unknown,
         };
-        self.phase.work.objects.note(step.number, now);
+        self.phase.work.objects.set_presence(step.number, presence);
     }
 }
 
-/// The failure for an answer with a status that is not a success.
-fn refused(answered: &Answered) -> Failed {
-    FailureKind::Refused(answered.status).because(String::from_utf8_lossy(&answered.kept).trim())
+/// The failure for a response with a status that is not a success.
+fn refused(response: &Response) -> Failed {
+    FailureKind::Refused(response.status).because(String::from_utf8_lossy(&response.kept).trim())
 }
 
-async fn send(socket: &Socket, head: &[u8], body: Option<Content<'_>>) -> io::Result<Sent> {
+/// Sends a request. The head goes out together with the first bytes of the body, which saves a system call.
+async fn send(socket: &Socket, mut head: &[u8], body: Option<Content<'_>>) -> io::Result<Sent> {
     let Some(body) = body else { return socket.send(&mut [IoSlice::new(head)]).await };
-    let (mut head, mut at) = (head, 0);
+    let mut offset = 0;
     loop {
-        let first = body.chunk(at);
-        let second = body.chunk(at + first.len() as u64);
+        let first = body.chunk(offset);
+        let second = body.chunk(offset + first.len() as u64);
         let sent = socket.send(&mut [IoSlice::new(head), IoSlice::new(first), IoSlice::new(second)]).await?;
-        at += (first.len() + second.len()) as u64;
-        if sent == Sent::Interrupted || at >= body.size_bytes() {
+        offset += (first.len() + second.len()) as u64;
+        if sent == Sent::Interrupted || offset >= body.size_bytes() {
             return Ok(sent);
         }
         head = &[];
     }
 }
 
-async fn receive(socket: &Socket, mut answer: Answer<'_>) -> Result<Answered, Failed> {
+async fn receive(socket: &Socket, mut parser: ResponseParser<'_>) -> Result<Response, Failed> {
     loop {
-        let taken = match answer.ignored_bytes() {
-            bytes if bytes == 0 || !socket.can_discard() => socket.receive(|bytes| answer.take(bytes)).await,
-            bytes => socket.discard(bytes).await.map(|count| answer.skip(count)),
+        let taken = match parser.discardable_bytes() {
+            bytes if bytes == 0 || !socket.can_discard() => socket.receive(|bytes| parser.take(bytes)).await,
+            bytes => socket.discard(bytes).await.map(|count| parser.skip(count)),
         };
-        if let Some(answered) = taken.map_err(|error| broken(&error))?? {
-            return Ok(answered);
+        if let Some(response) = taken.map_err(|error| connection_failure(&error))?? {
+            return Ok(response);
         }
     }
 }

@@ -1,5 +1,7 @@
-//! The content of objects. It follows from the object's name, so that everything that is read can be checked as fast as
-//! memory allows.
+//! Generates the content of the test objects.
+//!
+//! Each object is a window into one repeating random pattern, and its name determines where the window begins. So no content has
+//! to be stored or hashed, and everything that is read can be verified as fast as memory allows.
 
 /// The content repeats after this many bytes. The number is prime, so that swapped blocks are noticed, whatever their
 /// size.
@@ -7,14 +9,14 @@ const PERIOD: usize = 131_071;
 
 const SEED: u64 = 0x6c6f_6465;
 
-/// The random bytes from which the contents of all objects with one prefix are taken. Small enough for a processor's
-/// cache.
+/// The random bytes from which the contents of all objects with one prefix are taken. They are few enough to fit
+/// into the CPU cache.
 #[derive(Debug)]
 pub(super) struct Pattern {
-    /// The period twice, so that a whole period can start at any position.
+    /// The pattern is stored twice in a row, so that a whole period can be read from any position without wrapping around.
     bytes: Vec<u8>,
     /// Where the content of object 0 starts.
-    first: u64,
+    start: u64,
 }
 
 impl Pattern {
@@ -24,12 +26,12 @@ impl Pattern {
         bytes.extend_from_within(..);
         let mut hash = [0; 4];
         blake3::Hasher::new().update(prefix.as_bytes()).finalize_xof().fill(&mut hash);
-        Self { bytes, first: u64::from(u32::from_le_bytes(hash)) }
+        Self { bytes, start: u64::from(u32::from_le_bytes(hash)) }
     }
 
     /// The content of the object with this number. Successive objects have different contents.
     pub(super) fn content(&self, number: u32, size_bytes: u64) -> Content<'_> {
-        Content { pattern: &self.bytes, first: (self.first + u64::from(number)) % PERIOD as u64, size_bytes }
+        Content { pattern: &self.bytes, start: (self.start + u64::from(number)) % PERIOD as u64, size_bytes }
     }
 }
 
@@ -37,7 +39,8 @@ impl Pattern {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Content<'p> {
     pattern: &'p [u8],
-    first: u64,
+    /// Where in the pattern the content starts.
+    start: u64,
     size_bytes: u64,
 }
 
@@ -47,28 +50,28 @@ impl<'p> Content<'p> {
         self.size_bytes
     }
 
-    /// The part that begins at `at`, with this many bytes or up to the end.
-    pub(super) fn part(&self, at: u64, size_bytes: u64) -> Self {
-        let size_bytes = self.size_bytes.saturating_sub(at).min(size_bytes);
-        Self { first: (self.first + at) % PERIOD as u64, size_bytes, ..*self }
+    /// Returns the part that begins at `offset`, with this many bytes or up to the end.
+    pub(super) fn part(&self, offset: u64, size_bytes: u64) -> Self {
+        let size_bytes = self.size_bytes.saturating_sub(offset).min(size_bytes);
+        Self { start: (self.start + offset) % PERIOD as u64, size_bytes, ..*self }
     }
 
-    /// The bytes starting at `at`, as many as are contiguous in memory. Empty at the end of the content.
-    pub(super) fn chunk(&self, at: u64) -> &'p [u8] {
-        let left = usize::try_from(self.size_bytes.saturating_sub(at)).unwrap_or(usize::MAX);
-        let begin = usize::try_from((self.first + at) % PERIOD as u64).unwrap_or_default();
+    /// The bytes starting at `offset`, as many as are contiguous in memory. Empty at the end of the content.
+    pub(super) fn chunk(&self, offset: u64) -> &'p [u8] {
+        let left = usize::try_from(self.size_bytes.saturating_sub(offset)).unwrap_or(usize::MAX);
+        let begin = usize::try_from((self.start + offset) % PERIOD as u64).unwrap_or_default();
         self.pattern.get(begin..begin + left.min(PERIOD)).unwrap_or_default()
     }
 
-    /// Whether `bytes` are the content starting at `at`.
-    pub(super) fn is(&self, mut at: u64, mut bytes: &[u8]) -> bool {
+    /// Whether `bytes` are the content starting at `offset`.
+    pub(super) fn matches(&self, mut offset: u64, mut bytes: &[u8]) -> bool {
         while !bytes.is_empty() {
-            let chunk = self.chunk(at);
+            let chunk = self.chunk(offset);
             let count = chunk.len().min(bytes.len());
             if count == 0 || chunk.get(..count) != bytes.get(..count) {
                 return false;
             }
-            at += count as u64;
+            offset += count as u64;
             bytes = bytes.get(count..).unwrap_or_default();
         }
         true
@@ -95,7 +98,7 @@ mod tests {
         let bytes = whole(content);
         assert_eq!([whole(content.part(0, 200_000)), whole(content.part(200_000, 200_000))].concat(), bytes);
         for chunk in [1000, PERIOD, 262_144, 300_001] {
-            assert!(bytes.chunks(chunk).zip(0..).all(|(part, number)| content.is(number * chunk as u64, part)));
+            assert!(bytes.chunks(chunk).zip(0..).all(|(part, number)| content.matches(number * chunk as u64, part)));
         }
     }
 
@@ -104,14 +107,14 @@ mod tests {
         let pattern = Pattern::new("a-");
         let content = pattern.content(7, 300_001);
         let mut bytes = whole(content);
-        for place in [0, 150_000, 300_000] {
-            bytes[place] ^= 1;
-            assert!(!content.is(0, &bytes), "{place}");
-            bytes[place] ^= 1;
+        for position in [0, 150_000, 300_000] {
+            bytes[position] ^= 1;
+            assert!(!content.matches(0, &bytes), "{position}");
+            bytes[position] ^= 1;
         }
         bytes.push(0);
-        assert!(!content.is(0, &bytes));
-        assert!(!content.is(65_536, &bytes[..65_536]));
+        assert!(!content.matches(0, &bytes));
+        assert!(!content.matches(65_536, &bytes[..65_536]));
     }
 
     #[test]

@@ -1,8 +1,6 @@
-//! The kinds of failure of a request.
+//! The ways in which a request of the benchmark can fail. The report counts failures by kind.
 
 use std::io;
-
-use serde_json::{Value, json};
 
 /// A kind of failure. Failures are counted by kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
@@ -13,13 +11,13 @@ pub(super) enum FailureKind {
     /// No byte moved within the time limit.
     #[error("timeout")]
     TimedOut,
-    /// The connection closed before the end of the answer.
+    /// The connection closed before the end of the response.
     #[error("connection lost")]
     Lost,
     /// The store refused the request with this status.
     #[error("status {0}")]
     Refused(u16),
-    /// The answer is not valid HTTP/1.1.
+    /// The response is not valid HTTP/1.1.
     #[error("malformed answer")]
     Malformed,
     /// An object or a page of the listing does not have the expected length.
@@ -54,21 +52,15 @@ impl FailureKind {
 }
 
 /// Classifies an error of an established connection.
-pub(super) fn broken(error: &io::Error) -> Failed {
+pub(super) fn connection_failure(error: &io::Error) -> Failed {
     let kind = if error.kind() == io::ErrorKind::TimedOut { FailureKind::TimedOut } else { FailureKind::Lost };
     kind.because(error.to_string())
 }
 
 /// The number of failures of one kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Count {
+pub(super) struct FailureCount {
     pub(super) times: u64,
     /// The message of the first failure.
     pub(super) first: String,
-}
-
-impl Count {
-    pub(super) fn to_json(&self, kind: FailureKind) -> Value {
-        json!({ "kind": kind.to_string(), "count": self.times, "first": self.first })
-    }
 }

@@ -1,9 +1,9 @@
-//! A histogram of latencies. Its buckets are narrow enough for accurate results, and few enough for a processor's
-//! cache.
+//! A histogram of latencies. Its buckets are narrow enough for accurate results, and few enough to fit into the
+//! CPU cache.
 
 use std::time::Duration;
 
-/// Each power of two is divided into 2^7 buckets, so the error of a latency is at most 1 / 256.
+/// Each power of two is divided into 2^7 buckets, so the relative error of a latency is at most 1 / 256.
 const BITS: u32 = 7;
 
 /// How often each latency has occurred.
@@ -18,7 +18,7 @@ pub(super) struct Latencies {
 impl Latencies {
     pub(super) fn record(&mut self, latency: Duration) {
         let ns = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
-        let bucket = bucket_of(ns);
+        let bucket = bucket_index(ns);
         if self.buckets.len() <= bucket {
             self.buckets.resize(bucket + 1, 0);
         }
@@ -64,24 +64,27 @@ impl Latencies {
         for (bucket, times) in self.buckets.iter().enumerate() {
             seen += u128::from(*times);
             if seen >= rank {
-                return Duration::from_nanos(middle_of(bucket).min(self.longest_ns));
+                return Duration::from_nanos(bucket_middle(bucket).min(self.longest_ns));
             }
         }
         self.longest()
     }
 }
 
-fn bucket_of(ns: u64) -> usize {
+/// Rounds a latency down to its eight highest significant bits, like a floating-point number, and numbers the results
+/// consecutively. Each latency below 256 ns has a bucket of its own.
+fn bucket_index(ns: u64) -> usize {
     let exponent = (ns | 1 << BITS).ilog2() - BITS;
     let bucket = (u64::from(exponent) << BITS) + (ns >> exponent);
     usize::try_from(bucket).unwrap_or(usize::MAX)
 }
 
-fn middle_of(bucket: usize) -> u64 {
+/// Returns the latency in the middle of a bucket, in nanoseconds.
+fn bucket_middle(bucket: usize) -> u64 {
     let bucket = bucket as u64;
     let exponent = (bucket >> BITS).saturating_sub(1);
-    let least = (bucket - (exponent << BITS)) << exponent;
-    least + (1 << exponent) / 2
+    let lowest = (bucket - (exponent << BITS)) << exponent;
+    lowest + (1 << exponent) / 2
 }
 
 #[cfg(test)]
@@ -89,15 +92,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_latency_is_told_nearly_as_it_was() {
+    fn every_latency_is_reported_nearly_as_it_was() {
         let mut before = 0;
         for exponent in 0..42 {
             for ns in [1_u64 << exponent, (1 << exponent) + 1, (1 << exponent) * 3 / 2] {
-                let told = middle_of(bucket_of(ns));
-                assert!(told.abs_diff(ns) * 256 <= ns, "{ns} is told as {told}");
+                let reported = bucket_middle(bucket_index(ns));
+                assert!(reported.abs_diff(ns) * 256 <= ns, "{ns} is reported as {reported}");
             }
-            assert!(bucket_of(1 << exponent) >= before && bucket_of(1 << exponent) < 42 << BITS);
-            before = bucket_of(1 << exponent) + 1;
+            assert!(bucket_index(1 << exponent) >= before && bucket_index(1 << exponent) < 42 << BITS);
+            before = bucket_index(1 << exponent) + 1;
         }
     }
 
@@ -110,8 +113,8 @@ mod tests {
         twice.add(&latencies);
         for all in [&latencies, &twice] {
             for (thousandths, us) in [(50_000, 500), (99_000, 990), (99_900, 999), (100_000, 1000)] {
-                let told = all.percentile(thousandths).as_nanos();
-                assert!(told.abs_diff(us * 1000) * 256 <= us * 1000, "{thousandths}: {told}");
+                let reported = all.percentile(thousandths).as_nanos();
+                assert!(reported.abs_diff(us * 1000) * 256 <= us * 1000, "{thousandths}: {reported}");
             }
             assert_eq!((all.mean().as_nanos(), all.longest().as_micros()), (500_500, 1000));
         }

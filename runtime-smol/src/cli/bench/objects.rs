@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 
 use super::content::{Content, Pattern};
 
+// The values of `Presence` in an atomic, through which all client threads share it.
 const ABSENT: u8 = 0;
 const STORED: u8 = 1;
 const UNKNOWN: u8 = 2;
@@ -49,8 +50,8 @@ impl Objects {
 
     /// The content of an object.
     pub(super) fn content(&self, number: u32) -> Content<'_> {
-        let place = number as usize % self.sizes.len().max(1);
-        self.pattern.content(number, self.sizes.get(place).copied().unwrap_or_default())
+        let size_index = number as usize % self.sizes.len().max(1);
+        self.pattern.content(number, self.sizes.get(size_index).copied().unwrap_or_default())
     }
 
     /// Whether the object exists, as far as we know.
@@ -63,14 +64,18 @@ impl Objects {
     }
 
     /// Records whether the object exists.
-    pub(super) fn note(&self, number: u32, now: Presence) {
+    pub(super) fn set_presence(&self, number: u32, new: Presence) {
         if let Some(presence) = self.presence.get(number as usize) {
-            presence.store(now.encoded(), Ordering::Relaxed);
+            presence.store(new.encoded(), Ordering::Relaxed);
         }
     }
 }
 
 impl Presence {
+    pub(super) fn may_exist(self) -> bool {
+        self != Self::Absent
+    }
+
     const fn encoded(self) -> u8 {
         match self {
             Self::Absent => ABSENT,

@@ -16,7 +16,7 @@ use super::work::Work;
 use super::{client, reactor};
 
 /// How often the progress is reported.
-const TELL_EVERY: Duration = Duration::from_millis(100);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What the clients do in a phase, and how many there are.
 #[derive(Debug)]
@@ -30,32 +30,33 @@ pub(super) struct Phase<'a> {
     /// Whether to compare what is read with what was stored.
     pub(super) verify: bool,
     /// Whether a client stops at its first failure.
-    pub(super) gives_up: bool,
+    pub(super) stops_at_failure: bool,
     pub(super) clock: Clock,
     /// The number of finished requests.
     pub(super) done: AtomicU64,
 }
 
 impl Phase<'_> {
-    /// Runs the phase. Calls `watch` regularly with the number of finished requests.
+    /// Runs the phase. Calls `on_progress` regularly with the number of finished requests.
     ///
     /// # Errors
     /// If a thread or its epoll instance cannot be created.
-    pub(super) fn run(&self, mut watch: impl FnMut(u64)) -> io::Result<Tally> {
-        let mut all = Tally::new(self.clock);
-        let (tell, told) = channel();
+    pub(super) fn run(&self, mut on_progress: impl FnMut(u64)) -> io::Result<Tally> {
+        let mut total = Tally::new(self.clock);
+        let (sender, receiver) = channel();
         thread::scope(|scope| {
             for number in 0..self.threads.get() {
-                let tell = tell.clone();
+                let sender = sender.clone();
                 let name = format!("lode-bench-{number}");
-                thread::Builder::new().name(name).spawn_scoped(scope, move || tell.send(self.run_thread(number)))?;
+                thread::Builder::new().name(name).spawn_scoped(scope, move || sender.send(self.run_thread(number)))?;
             }
-            drop(tell);
+            // Without this sender, the channel disconnects when the last thread has finished.
+            drop(sender);
             loop {
-                match told.recv_timeout(TELL_EVERY) {
-                    Ok(tally) => all.add(tally?),
-                    Err(RecvTimeoutError::Timeout) => watch(self.done.load(Ordering::Relaxed)),
-                    Err(RecvTimeoutError::Disconnected) => return Ok(all),
+                match receiver.recv_timeout(PROGRESS_INTERVAL) {
+                    Ok(tally) => total.add(tally?),
+                    Err(RecvTimeoutError::Timeout) => on_progress(self.done.load(Ordering::Relaxed)),
+                    Err(RecvTimeoutError::Disconnected) => return Ok(total),
                 }
             }
         })
@@ -63,9 +64,10 @@ impl Phase<'_> {
 
     /// Runs one thread with its share of the clients.
     fn run_thread(&self, number: usize) -> io::Result<Tally> {
+        // Adding the thread's number spreads the remainder, so that the shares add up to the number of clients.
         let share = (self.clients.get() + number) / self.threads;
         let tally = RefCell::new(Tally::new(self.clock));
-        reactor::run(share, self.timeout, |seat| client::run(self, seat, &tally))?;
+        reactor::run(share, self.timeout, |handle| client::run(self, handle, &tally))?;
         let mut tally = tally.into_inner();
         let cpu = clock_gettime(ClockId::ThreadCPUTime);
         tally.cpu = Duration::try_from(cpu).unwrap_or_default();

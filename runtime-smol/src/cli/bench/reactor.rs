@@ -25,7 +25,7 @@ const CHUNK_BYTES: usize = 256 * 1024;
 #[derive(Debug)]
 pub(super) struct Reactor {
     pub(super) poller: Poller,
-    /// The time of the last events. Accurate enough for time limits.
+    /// The time at which the last events arrived. That is accurate enough for time limits.
     now: Cell<Instant>,
     /// The longest time without any byte moving.
     timeout: Duration,
@@ -35,15 +35,16 @@ pub(super) struct Reactor {
 
 /// The handle of one client, with which it waits for its socket.
 #[derive(Debug, Clone)]
-pub(super) struct Seat {
+pub(super) struct ClientHandle {
     pub(super) reactor: Rc<Reactor>,
+    /// The client's number within its thread. The poller's events carry it.
     pub(super) number: u64,
-    pub(super) signs: Rc<Signs>,
+    pub(super) readiness: Rc<Readiness>,
 }
 
 /// The readiness of a client's socket.
 #[derive(Debug, Default)]
-pub(super) struct Signs {
+pub(super) struct Readiness {
     /// There may be data to read.
     pub(super) readable: Cell<bool>,
     /// There may be space to write.
@@ -61,7 +62,7 @@ pub(super) struct Signs {
 pub(super) fn run<F: Future<Output = ()>>(
     count: usize,
     timeout: Duration,
-    client: impl Fn(Seat) -> F,
+    client: impl Fn(ClientHandle) -> F,
 ) -> io::Result<()> {
     let reactor = Rc::new(Reactor {
         poller: Poller::new()?,
@@ -69,9 +70,9 @@ pub(super) fn run<F: Future<Output = ()>>(
         timeout,
         received: RefCell::new(vec![0; CHUNK_BYTES]),
     });
-    let seat = |number| Seat { reactor: Rc::clone(&reactor), number, signs: Rc::default() };
-    let mut clients: Vec<Polled<F>> = (0..count as u64).map(|number| Polled::new(seat(number), &client)).collect();
-    clients.iter_mut().for_each(Polled::poll);
+    let handle = |number| ClientHandle { reactor: Rc::clone(&reactor), number, readiness: Rc::default() };
+    let mut clients: Vec<Task<F>> = (0..count as u64).map(|number| Task::new(handle(number), &client)).collect();
+    clients.iter_mut().for_each(Task::poll);
     let mut events = Events::default();
     let mut next_tick = reactor.now.get() + TICK;
     while clients.iter().any(|client| client.future.is_some()) {
@@ -79,27 +80,29 @@ pub(super) fn run<F: Future<Output = ()>>(
         reactor.now.set(Instant::now());
         for event in events.iter() {
             if let Some(client) = clients.get_mut(event.number) {
-                client.signs.note(event);
+                client.readiness.record(event);
                 client.poll();
             }
         }
+        // Timeouts and pauses cause no events, so the clients whose time has come are polled on each tick.
         if reactor.now.get() >= next_tick {
             next_tick = reactor.now.get() + TICK;
-            clients.iter_mut().filter(|client| client.signs.is_due(reactor.now.get())).for_each(Polled::poll);
+            clients.iter_mut().filter(|client| client.readiness.is_due(reactor.now.get())).for_each(Task::poll);
         }
     }
     Ok(())
 }
 
-struct Polled<F> {
-    signs: Rc<Signs>,
+/// A client as the reactor sees it.
+struct Task<F> {
+    readiness: Rc<Readiness>,
     /// `None` once the future has completed.
     future: Option<Pin<Box<F>>>,
 }
 
-impl<F: Future<Output = ()>> Polled<F> {
-    fn new(seat: Seat, client: impl Fn(Seat) -> F) -> Self {
-        Self { signs: Rc::clone(&seat.signs), future: Some(Box::pin(client(seat))) }
+impl<F: Future<Output = ()>> Task<F> {
+    fn new(handle: ClientHandle, client: impl Fn(ClientHandle) -> F) -> Self {
+        Self { readiness: Rc::clone(&handle.readiness), future: Some(Box::pin(client(handle))) }
     }
 
     fn poll(&mut self) {
@@ -110,8 +113,8 @@ impl<F: Future<Output = ()>> Polled<F> {
     }
 }
 
-impl Signs {
-    fn note(&self, event: Event) {
+impl Readiness {
+    fn record(&self, event: Event) {
         let ended = event.ended || event.broken;
         self.ended.set(self.ended.get() || ended);
         self.readable.set(self.readable.get() || ended || event.readable);
@@ -120,8 +123,8 @@ impl Signs {
 
     /// Clears the state for a new socket.
     pub(super) fn reset(&self) {
-        for sign in [&self.readable, &self.writable, &self.ended] {
-            sign.set(false);
+        for flag in [&self.readable, &self.writable, &self.ended] {
+            flag.set(false);
         }
     }
 
@@ -130,17 +133,18 @@ impl Signs {
     }
 }
 
-impl Seat {
+impl ClientHandle {
     /// Waits until the operation is ready. It is retried after each event of the socket.
     ///
     /// # Errors
     /// Any error of the operation; [`io::ErrorKind::TimedOut`] if it takes longer than the timeout.
-    pub(super) async fn until<T>(&self, mut operation: impl FnMut() -> Poll<io::Result<T>>) -> io::Result<T> {
+    pub(super) async fn wait_until<T>(&self, mut operation: impl FnMut() -> Poll<io::Result<T>>) -> io::Result<T> {
         let due = self.reactor.now.get() + self.reactor.timeout;
         poll_fn(|_| {
             let polled = operation();
             let is_late = polled.is_pending() && self.reactor.now.get() >= due;
-            self.signs.due.set(Some(due).filter(|_| polled.is_pending() && !is_late));
+            let keeps_waiting = polled.is_pending() && !is_late;
+            self.readiness.due.set(if keeps_waiting { Some(due) } else { None });
             if is_late { Poll::Ready(Err(io::ErrorKind::TimedOut.into())) } else { polled }
         })
         .await
@@ -149,8 +153,8 @@ impl Seat {
     /// Waits for this time.
     pub(super) async fn pause(&self, duration: Duration) {
         let due = self.reactor.now.get() + duration;
-        self.signs.due.set(Some(due));
+        self.readiness.due.set(Some(due));
         poll_fn(|_| if self.reactor.now.get() >= due { Poll::Ready(()) } else { Poll::Pending }).await;
-        self.signs.due.set(None);
+        self.readiness.due.set(None);
     }
 }

@@ -1,26 +1,26 @@
-//! The results of a run, as text and as JSON.
+//! Calculates the rates of a finished run, and prints its results.
+
+mod json;
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
-use super::error::FailureKind;
+use self::json::ReportJson;
 use super::objects::Objects;
 use super::plot;
 use super::store::Store;
-use super::tally::{Figures, Slot, Tally, float};
-use super::units::{grouped, latency, several, volume};
+use super::tally::{OperationStats, Slot, Tally, float};
+use super::units::{grouped, latency, volume, with_noun};
 use super::work::Operation;
 use crate::cli::table::{Cell, Table, Tone};
 use crate::startup::args::BenchArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::{Output, colours};
+use crate::startup::output::{Output, colours, to_json};
 
 /// If the clients were busy for at least this share of the time, they may have limited the result.
-const BUSY: f64 = 0.9;
+const BOTTLENECK_SHARE: f64 = 0.9;
 
-/// The reported percentiles, in thousandths of a percent.
-const PERCENTILES: [(u64, &str); 4] = [(50_000, "p50"), (90_000, "p90"), (99_000, "p99"), (99_900, "p99_9")];
+/// The percentiles in the table, in thousandths of a percent.
+const PERCENTILES: [u64; 4] = [50_000, 90_000, 99_000, 99_900];
 
 /// A finished run.
 pub(super) struct Report<'a> {
@@ -48,50 +48,48 @@ impl Report<'_> {
             let written = std::fs::write(path, plot::draw(self));
             written.map_err(|error| Failure::Local { action: "write", path: path.clone(), error })?;
         }
-        output.answer(&self.render(colours(&std::io::stdout())), &self.to_json())
+        output.answer(&self.render(colours(&std::io::stdout())), &to_json(&ReportJson::new(self)))
     }
 
     /// Checks that all requests have succeeded.
     ///
     /// # Errors
     /// If any request has failed.
-    pub(super) fn verdict(&self) -> Result<(), Failure> {
+    pub(super) fn check_all_succeeded(&self) -> Result<(), Failure> {
         let all = || std::iter::once(&self.tally).chain(&self.read_back);
         let failed = all().flat_map(Tally::failures).map(|(_, count)| count.times).sum();
-        let corrupt = all().flat_map(Tally::failures).any(|(error, _)| error.is_corruption());
+        let corrupt = all().flat_map(Tally::failures).any(|(kind, _)| kind.is_corruption());
         let requests = all().map(Tally::requests).sum();
         if failed == 0 { Ok(()) } else { Err(Failure::RequestsFailed { failed, requests, corrupt }) }
     }
 
     fn render(&self, colours: bool) -> String {
-        let mut text = format!("{}\n\n{}", self.setting(), self.table().render(colours));
-        for (operation, figures) in self.tally.by_operation() {
-            for (error, count) in &figures.failed {
-                let (name, times) = (operation.name(), grouped(float(count.times)));
-                text += &format!("\n{times} {name} failed: {error}: {}", count.first);
+        let mut text = format!("{}\n\n{}", self.headline(), self.table().render(colours));
+        for (operation, stats) in self.tally.by_operation() {
+            for (kind, count) in &stats.failed {
+                let name = operation.name();
+                let times = grouped(float(count.times));
+                text += &format!("\n{times} {name} failed: {kind}: {}", count.first);
             }
         }
         if let Some(read_back) = &self.read_back {
-            let objects = several(read_back.requests(), "object");
-            let failures: Vec<_> = read_back.failures().collect();
-            match failures.as_slice() {
-                [] => text += &format!("\n{objects} read back: all correct"),
-                [(error, count), ..] => {
-                    text += &format!("\n{objects} read back, some with errors: {error}: {}", count.first);
-                }
-            }
+            let objects = with_noun(read_back.requests(), "object");
+            text += &match read_back.failures().next() {
+                None => format!("\n{objects} read back: all correct"),
+                Some((kind, count)) => format!("\n{objects} read back, some with errors: {kind}: {}", count.first),
+            };
         }
-        text + "\n" + &self.clients() + "\n"
+        text + "\n" + &self.render_client_load() + "\n"
     }
 
     /// One line that describes the measurement.
-    pub(super) fn setting(&self) -> String {
+    pub(super) fn headline(&self) -> String {
         let sizes: Vec<String> = self.args.size.iter().map(|size| volume(float(size.as_u64()))).collect();
         format!(
             "{}: {}, {} of {}, for {:.1} s",
             self.store.name(),
-            several(self.args.clients.get() as u64, "client"),
-            several(u64::from(self.objects.count()), "object"),
+            with_noun(self.args.clients.get() as u64, "client"),
+            with_noun(u64::from(self.objects.count()), "object"),
             sizes.join(", "),
             self.tally.measured().as_secs_f64()
         )
@@ -111,10 +109,10 @@ impl Report<'_> {
             "MAX",
             "FAILED",
         ]);
-        for (operation, figures) in self.tally.by_operation() {
-            let rates = self.rates(figures);
-            let latencies = &figures.latencies;
-            let failed: u64 = figures.failed.values().map(|count| count.times).sum();
+        for (operation, stats) in self.tally.by_operation() {
+            let rates = self.rates(stats);
+            let latencies = &stats.latencies;
+            let failed: u64 = stats.failed.values().map(|count| count.times).sum();
             let mut row = vec![
                 Cell::left(operation.name()),
                 Cell::right(grouped(float(latencies.count()))),
@@ -122,7 +120,7 @@ impl Report<'_> {
                 Cell::right(volume(rates.bytes)),
                 Cell::right(latency(latencies.mean())),
             ];
-            row.extend(PERCENTILES.map(|(percentile, _)| Cell::right(latency(latencies.percentile(percentile)))));
+            row.extend(PERCENTILES.map(|percentile| Cell::right(latency(latencies.percentile(percentile)))));
             row.push(Cell::right(latency(latencies.longest())));
             let tone = if failed == 0 { Tone::Plain } else { Tone::Bad };
             row.push(Cell::right(grouped(float(failed))).tone(tone));
@@ -131,18 +129,19 @@ impl Report<'_> {
         table
     }
 
-    /// How much processor time the clients themselves took.
-    fn clients(&self) -> String {
-        let (share, each) = (self.busy(), Duration::from_secs_f64(self.cpu_us_per_request() / 1e6));
-        let took =
-            format!("the clients were busy for {:.0} % of the time, {} per request", share * 100.0, latency(each));
-        if share < BUSY {
-            return took;
+    /// Says how much CPU time the clients themselves have used.
+    fn render_client_load(&self) -> String {
+        let share = self.busy_share();
+        let per_request = latency(Duration::from_secs_f64(self.cpu_us_per_request() / 1e6));
+        let text = format!("the clients were busy for {:.0} % of the time, {per_request} per request", share * 100.0);
+        if share < BOTTLENECK_SHARE {
+            return text;
         }
-        took + ": they may have been the bottleneck; give them more --threads"
+        text + ": they may have been the bottleneck; give them more --threads"
     }
 
-    fn busy(&self) -> f64 {
+    /// The share of their time that the client threads have spent on the CPU, from 0 to 1.
+    fn busy_share(&self) -> f64 {
         let threads = u32::try_from(self.args.threads.get()).unwrap_or(u32::MAX);
         let available = self.tally.elapsed().as_secs_f64() * f64::from(threads);
         if available > 0.0 { self.tally.cpu.as_secs_f64() / available } else { 0.0 }
@@ -152,54 +151,11 @@ impl Report<'_> {
         self.tally.cpu.as_secs_f64() * 1e6 / float(self.tally.requests().max(1))
     }
 
-    pub(super) fn rates(&self, figures: &Figures) -> Rates {
+    pub(super) fn rates(&self, stats: &OperationStats) -> Rates {
         let seconds = self.tally.measured().as_secs_f64().max(f64::MIN_POSITIVE);
-        let sum = |of: fn(&Slot) -> f64| figures.slots.iter().map(of).sum::<f64>() / seconds;
-        Rates { requests: sum(|slot| slot.requests), bytes: sum(|slot| slot.bytes) }
+        let per_second = |amount: fn(&Slot) -> f64| stats.slots.iter().map(amount).sum::<f64>() / seconds;
+        Rates { requests: per_second(|slot| slot.requests), bytes: per_second(|slot| slot.bytes) }
     }
-
-    fn to_json(&self) -> Value {
-        let operations: Vec<Value> =
-            self.tally.by_operation().iter().map(|(key, value)| self.row(*key, value)).collect();
-        let sizes: Vec<u64> = self.args.size.iter().map(bytesize::ByteSize::as_u64).collect();
-        json!({
-            "store": self.store.name(),
-            "clients": self.args.clients,
-            "size_bytes": sizes,
-            "objects": self.objects.count(),
-            "prefix": self.objects.prefix(),
-            "seconds": self.tally.measured().as_secs_f64(),
-            "operations": operations,
-            "read_back": self.read_back.as_ref().map(|tally| json!({
-                "objects": tally.requests(),
-                "errors": errors(tally.failures()),
-            })),
-            "generator": { "busy": self.busy(), "cpu_us_per_request": self.cpu_us_per_request() },
-        })
-    }
-
-    fn row(&self, operation: Operation, figures: &Figures) -> Value {
-        let rates = self.rates(figures);
-        let us = |latency: Duration| latency.as_secs_f64() * 1e6;
-        let mut latencies = json!({ "mean": us(figures.latencies.mean()), "max": us(figures.latencies.longest()) });
-        if let Some(latencies) = latencies.as_object_mut() {
-            for (percentile, name) in PERCENTILES {
-                latencies.insert(name.to_owned(), us(figures.latencies.percentile(percentile)).into());
-            }
-        }
-        json!({
-            "operation": operation.name(),
-            "requests": figures.latencies.count(),
-            "requests_per_second": rates.requests,
-            "bytes_per_second": rates.bytes,
-            "latency_us": latencies,
-            "errors": errors(figures.failed.iter().map(|(error, count)| (*error, count))),
-        })
-    }
-}
-
-fn errors<'a>(failures: impl Iterator<Item = (FailureKind, &'a super::error::Count)>) -> Vec<Value> {
-    failures.map(|(error, count)| count.to_json(error)).collect()
 }
 
 impl Operation {

@@ -1,4 +1,4 @@
-//! An S3 store: how its requests are written and signed.
+//! Writes and signs the benchmark's requests to a bucket of any S3 store.
 
 use std::io::Write as _;
 use std::time::SystemTime;
@@ -16,15 +16,15 @@ use crate::cli::profile;
 use crate::startup::args::{BenchArgs, ObjectsUrl};
 use crate::startup::failure::Failure;
 
-const KEY: &str = "AWS_ACCESS_KEY_ID";
-const SECRET: &str = "AWS_SECRET_ACCESS_KEY";
+const KEY_VARIABLE: &str = "AWS_ACCESS_KEY_ID";
+const SECRET_VARIABLE: &str = "AWS_SECRET_ACCESS_KEY";
 
-/// A bucket, and the key for it.
+/// A bucket, and the access key for it.
 #[derive(Debug)]
 pub(super) struct S3 {
     bucket: String,
     signer: Signer,
-    /// The size of the parts in which objects are stored, if they are.
+    /// The part size for multipart uploads. With `None`, each object is stored with a single PUT.
     pub(super) part_bytes: Option<u64>,
 }
 
@@ -44,10 +44,12 @@ impl S3 {
         let (key, secret) = if let Some(profile) = &args.cluster.profile {
             let (key, _) = profile::key_of(profile)?;
             (key.access_key().to_owned(), key.secret().clone())
-        } else if let (Some(key), Some(secret)) = (variable(KEY), variable(SECRET)) {
+        } else if let (Some(key), Some(secret)) = (variable(KEY_VARIABLE), variable(SECRET_VARIABLE)) {
             (key, SecretKey::new(secret))
         } else {
-            return Err(Failure::Usage(format!("--s3 needs an access key: set {KEY} and {SECRET}, or use --profile")));
+            return Err(Failure::Usage(format!(
+                "--s3 needs an access key: set {KEY_VARIABLE} and {SECRET_VARIABLE}, or use --profile"
+            )));
         };
         let region = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));
         let region = region.as_deref().unwrap_or(REGION);
@@ -55,18 +57,17 @@ impl S3 {
         if part_bytes == Some(0) {
             return Err(Failure::Usage("--part-size must be at least one byte".to_owned()));
         }
-        let signer = Signer::new(&key, secret, region, time_of_day());
+        let signer = Signer::new(&key, secret, region, wall_time());
         Ok(Self { bucket: bucket.to_owned(), signer, part_bytes })
     }
 
-    /// The path of an object.
-    pub(super) fn path_of(&self, objects: &Objects, number: u32) -> String {
+    pub(super) fn object_path(&self, objects: &Objects, number: u32) -> String {
         format!("/{}/{}{number:08}", self.bucket, objects.prefix())
     }
 
     /// Writes the head of a request for an object or a listing.
     pub(super) fn write_step(&self, head: &mut Vec<u8>, step: Step, objects: &Objects, server: &ServerAddress) {
-        let (prefix, path) = (objects.prefix(), self.path_of(objects, step.number));
+        let path = self.object_path(objects, step.number);
         match step.operation {
             Operation::Get => self.write_head(head, "GET", &path, None, server),
             Operation::Put => {
@@ -74,9 +75,13 @@ impl S3 {
             }
             Operation::Delete => self.write_head(head, "DELETE", &path, None, server),
             Operation::List => {
-                let (bucket, number, most) = (&self.bucket, step.number, page::MOST);
-                let page =
-                    format!("/{bucket}?list-type=2&max-keys={most}&prefix={prefix}&start-after={prefix}{number:08}");
+                let bucket = &self.bucket;
+                let prefix = objects.prefix();
+                let number = step.number;
+                let max_keys = page::MAX_NAMES;
+                let page = format!(
+                    "/{bucket}?list-type=2&max-keys={max_keys}&prefix={prefix}&start-after={prefix}{number:08}"
+                );
                 self.write_head(head, "GET", &page, None, server);
             }
         }
@@ -93,8 +98,8 @@ impl S3 {
     ) {
         head.clear();
         // The targets are escaped correctly, and writing to a vector cannot fail.
-        let signed = self.signer.sign(method, target, server.as_str(), time_of_day()).unwrap_or_default();
-        let _written = write!(head, "{method} {target} HTTP/1.1\r\nhost: {server}\r\n{signed}");
+        let signature = self.signer.sign(method, target, server.as_str(), wall_time()).unwrap_or_default();
+        let _written = write!(head, "{method} {target} HTTP/1.1\r\nhost: {server}\r\n{signature}");
         if let Some(length) = body_bytes {
             let _written = write!(head, "content-length: {length}\r\n");
         }
@@ -102,7 +107,7 @@ impl S3 {
     }
 }
 
-fn time_of_day() -> WallTime {
+fn wall_time() -> WallTime {
     let since_1970 = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     WallTime::EPOCH + since_1970
 }

@@ -1,4 +1,7 @@
-//! The connection of one client. It uses the reactor of its thread.
+//! The non-blocking TCP connection of one client.
+//!
+//! The thread's reactor is edge-triggered: it reports only that a socket has become ready. So each operation runs while the
+//! socket's readiness flag is set, and clears the flag when the socket would block.
 
 mod encrypted;
 
@@ -11,7 +14,7 @@ use rustix::io::Errno;
 use rustix::net::{AddressFamily, RecvFlags, SocketType, connect, recv, socket};
 
 use self::encrypted::Encrypted;
-use super::reactor::Seat;
+use super::reactor::ClientHandle;
 
 /// Only Linux can drop received bytes without copying them.
 const DISCARD: RecvFlags = cfg_select! {
@@ -23,7 +26,7 @@ const DISCARD: RecvFlags = cfg_select! {
 #[derive(Debug)]
 pub(super) struct Socket {
     stream: TcpStream,
-    seat: Seat,
+    handle: ClientHandle,
     /// `None` without TLS.
     encrypted: Option<RefCell<Encrypted>>,
 }
@@ -42,7 +45,7 @@ impl Socket {
     ///
     /// # Errors
     /// Any error of the operating system; [`io::ErrorKind::TimedOut`] if the peer does not answer.
-    pub(super) async fn connect(seat: &Seat, address: SocketAddr) -> io::Result<Self> {
+    pub(super) async fn connect(handle: &ClientHandle, address: SocketAddr) -> io::Result<Self> {
         let family = if address.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
         let socket = socket(family, SocketType::STREAM, None)?;
         rustix::io::ioctl_fionbio(&socket, true)?;
@@ -50,9 +53,9 @@ impl Socket {
             Ok(()) | Err(Errno::INPROGRESS) => {}
             Err(error) => return Err(error.into()),
         }
-        seat.signs.reset();
-        seat.reactor.poller.add(&socket, usize::try_from(seat.number).map_err(io::Error::other)?)?;
-        seat.until(|| if seat.signs.writable.get() { Poll::Ready(Ok(())) } else { Poll::Pending }).await?;
+        handle.readiness.reset();
+        handle.reactor.poller.add(&socket, usize::try_from(handle.number).map_err(io::Error::other)?)?;
+        handle.wait_until(|| if handle.readiness.writable.get() { Poll::Ready(Ok(())) } else { Poll::Pending }).await?;
         let stream = TcpStream::from(socket);
         if let Some(error) = stream.take_error()? {
             return Err(error);
@@ -62,20 +65,20 @@ impl Socket {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }
         stream.set_nodelay(true)?;
-        Ok(Self { stream, seat: seat.clone(), encrypted: None })
+        Ok(Self { stream, handle: handle.clone(), encrypted: None })
     }
 
     /// Sends all of the parts.
     ///
     /// # Errors
     /// Any error of the operating system, except that the peer has closed the connection. That is not an error here,
-    /// because the peer may have sent an answer before, which explains it.
+    /// because the peer may have sent a response before, which explains it.
     pub(super) async fn send(&self, mut parts: &mut [IoSlice<'_>]) -> io::Result<Sent> {
         if let Some(encrypted) = &self.encrypted {
             return self.send_encrypted(encrypted, parts).await;
         }
         while !parts.is_empty() {
-            match self.seat.until(|| self.try_send(parts)).await? {
+            match self.handle.wait_until(|| self.try_send(parts)).await? {
                 Some(count) => IoSlice::advance_slices(&mut parts, count),
                 None => return Ok(Sent::Interrupted),
             }
@@ -86,31 +89,32 @@ impl Socket {
     /// Returns how many bytes were sent, or `None` if the peer has answered or closed the connection.
     fn try_send(&self, parts: &[IoSlice<'_>]) -> Poll<io::Result<Option<usize>>> {
         use io::ErrorKind::{BrokenPipe, ConnectionReset, WouldBlock};
-        if self.seat.signs.writable.get() {
+        if self.handle.readiness.writable.get() {
             match (&self.stream).write_vectored(parts) {
                 Ok(count) => return Poll::Ready(Ok(Some(count))),
-                Err(error) if error.kind() == WouldBlock => self.seat.signs.writable.set(false),
+                Err(error) if error.kind() == WouldBlock => self.handle.readiness.writable.set(false),
                 Err(error) if matches!(error.kind(), BrokenPipe | ConnectionReset) => return Poll::Ready(Ok(None)),
                 Err(error) => return Poll::Ready(Err(error)),
             }
         }
-        if self.seat.signs.readable.get() {
+        // A server that refuses an upload may respond and stop reading, so the socket would never become writable again.
+        if self.handle.readiness.readable.get() {
             match self.stream.peek(&mut [0]) {
-                Err(error) if error.kind() == WouldBlock => self.seat.signs.readable.set(false),
+                Err(error) if error.kind() == WouldBlock => self.handle.readiness.readable.set(false),
                 Ok(_) | Err(_) => return Poll::Ready(Ok(None)),
             }
         }
         Poll::Pending
     }
 
-    /// Waits until there may be room, and writes once.
+    /// Writes once if the socket may have room.
     fn try_write(&self, write: impl FnOnce(&TcpStream) -> io::Result<usize>) -> Poll<io::Result<usize>> {
-        if !self.seat.signs.writable.get() {
+        if !self.handle.readiness.writable.get() {
             return Poll::Pending;
         }
         match write(&self.stream) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                self.seat.signs.writable.set(false);
+                self.handle.readiness.writable.set(false);
                 Poll::Pending
             }
             done => Poll::Ready(done),
@@ -126,9 +130,9 @@ impl Socket {
         if let Some(encrypted) = &self.encrypted {
             return self.receive_encrypted(encrypted, take).await;
         }
-        self.seat
-            .until(|| {
-                let mut buffer = self.seat.reactor.received.borrow_mut();
+        self.handle
+            .wait_until(|| {
+                let mut buffer = self.handle.reactor.received.borrow_mut();
                 let count = ready!(self.try_read(buffer.len(), || (&self.stream).read(&mut buffer)))?;
                 Poll::Ready(Ok(take(buffer.get(..count).unwrap_or_default())))
             })
@@ -146,29 +150,30 @@ impl Socket {
     /// # Errors
     /// Like [`Socket::receive`].
     pub(super) async fn discard(&self, bytes: u64) -> io::Result<usize> {
-        self.seat
-            .until(|| {
-                let mut buffer = self.seat.reactor.received.borrow_mut();
-                let room = usize::try_from(bytes).unwrap_or(usize::MAX).min(buffer.len());
-                let room = buffer.get_mut(..room).unwrap_or_default();
-                self.try_read(room.len(), || Ok(recv(&self.stream, room, DISCARD)?.1))
+        self.handle
+            .wait_until(|| {
+                let mut buffer = self.handle.reactor.received.borrow_mut();
+                let capacity = usize::try_from(bytes).unwrap_or(usize::MAX).min(buffer.len());
+                let buffer = buffer.get_mut(..capacity).unwrap_or_default();
+                self.try_read(buffer.len(), || Ok(recv(&self.stream, buffer, DISCARD)?.1))
             })
             .await
     }
 
-    fn try_read(&self, room: usize, read: impl FnOnce() -> io::Result<usize>) -> Poll<io::Result<usize>> {
-        let signs = &self.seat.signs;
-        if !signs.readable.get() {
+    /// Reads once if the socket may have data. `capacity` is the size of the buffer that `read` fills.
+    fn try_read(&self, capacity: usize, read: impl FnOnce() -> io::Result<usize>) -> Poll<io::Result<usize>> {
+        let readiness = &self.handle.readiness;
+        if !readiness.readable.get() {
             return Poll::Pending;
         }
         match read() {
             Ok(count) => {
                 // A short read means that nothing more has arrived. The next event reports new data.
-                signs.readable.set(count == room || signs.ended.get());
+                readiness.readable.set(count == capacity || readiness.ended.get());
                 Poll::Ready(Ok(count))
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                signs.readable.set(false);
+                readiness.readable.set(false);
                 Poll::Pending
             }
             Err(error) => Poll::Ready(Err(error)),

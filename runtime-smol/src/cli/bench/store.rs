@@ -16,26 +16,34 @@ use crate::cli::local_server;
 use crate::startup::args::BenchArgs;
 use crate::startup::failure::Failure;
 
-const CONNECT_LIMIT: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The address of the store.
 #[derive(Debug)]
 pub(super) struct Store {
-    servers: Vec<(ServerAddress, SocketAddr)>,
-    /// The part of the URL before the object's name. `query` is the part after it.
+    servers: Vec<Server>,
+    /// The part of the URL before the object's name.
     path: String,
+    /// The part of the URL after the object's name.
     query: String,
     interface: Interface,
-    /// Whom to trust to be one of the servers. `None` without TLS.
+    /// The certificates that are trusted for the servers. `None` without TLS.
     trust: Option<Trust>,
+}
+
+#[derive(Debug)]
+pub(super) struct Server {
+    /// The address as it was given, for the `Host` header and for TLS.
+    pub(super) name: ServerAddress,
+    /// The resolved address that has accepted a connection.
+    pub(super) socket_address: SocketAddr,
 }
 
 /// How requests to the store are written.
 #[derive(Debug)]
 enum Interface {
-    /// Lode's plain interface, so that its listing is available.
+    /// Lode's HTTP API, with the access key that signs the requests.
     Lode(Box<ClientKey>),
-    /// The plain interface of another store.
+    /// Another store that takes unsigned PUT, GET and DELETE requests at a URL.
     Plain,
     S3(Box<S3>),
 }
@@ -51,61 +59,60 @@ impl Store {
             (None, Some(_)) => Interface::Plain,
             (None, None) => Interface::Lode(Box::new(ClientKey::new(&args.cluster))),
         };
-        let (servers, path, query) = match args.s3.as_ref().or(args.url.as_ref()) {
-            Some(url) => (vec![url.server.clone()], url.path.clone(), url.query.clone()),
-            None => (
-                local_server::choose(&args.cluster).into_iter().map(|chosen| chosen.address).collect(),
-                "/objects/".to_owned(),
-                String::new(),
-            ),
+        let url = args.s3.as_ref().or(args.url.as_ref());
+        let names = match url {
+            Some(url) => vec![url.server.clone()],
+            None => local_server::choose(&args.cluster).into_iter().map(|chosen| chosen.address).collect(),
         };
-        let found: Result<_, _> = servers.into_iter().map(reach).collect();
-        let has_tls = args.s3.as_ref().or(args.url.as_ref()).is_some_and(|url| url.has_tls);
+        let path = url.map_or_else(|| "/objects/".to_owned(), |url| url.path.clone());
+        let query = url.map(|url| url.query.clone()).unwrap_or_default();
+        let servers: Result<_, _> = names.into_iter().map(resolve_and_connect).collect();
+        let has_tls = url.is_some_and(|url| url.has_tls);
         let no_trust = |error: TrustError| Failure::Usage(error.to_string());
         let trust = match &args.cluster.tls.ca {
             _ if !has_tls => None,
             Some(trust) => Some(trust.clone()),
             None => Some(Trust::of_system().map_err(no_trust)?),
         };
-        Ok(Self { servers: found?, path, query, interface, trust })
+        Ok(Self { servers: servers?, path, query, interface, trust })
     }
 
-    /// Speaks TLS with the servers, if there is somebody to trust.
+    /// Uses TLS with these trusted certificates, or plain HTTP with `None`.
     #[must_use]
-    pub(super) fn trusting(self, trust: Option<Trust>) -> Self {
+    pub(super) fn with_trust(self, trust: Option<Trust>) -> Self {
         Self { trust, ..self }
     }
 
-    /// The client's side of a new connection with TLS to this server. `None` without TLS.
+    /// Creates the TLS session for a new connection to this server. Returns `None` without TLS.
     pub(super) fn session(&self, server: &ServerAddress) -> io::Result<Option<Session>> {
         self.trust.as_ref().map(|trust| trust.session(server.host())).transpose()
     }
 
-    /// Whether this is Lode's plain interface.
+    /// Whether this is Lode's HTTP API.
     pub(super) const fn is_lode(&self) -> bool {
         matches!(self.interface, Interface::Lode(_))
     }
 
     /// Whether the format of the listing is known.
-    pub(super) const fn tells_names(&self) -> bool {
+    pub(super) const fn has_known_listing(&self) -> bool {
         !matches!(self.interface, Interface::Plain)
     }
 
-    /// The S3 store and the size of the parts, if objects are stored in parts.
-    pub(super) fn in_parts(&self) -> Option<(&S3, u64)> {
+    /// Returns `None` unless the store is accessed through the S3 API.
+    pub(super) fn s3(&self) -> Option<&S3> {
         let Interface::S3(s3) = &self.interface else { return None };
-        Some((s3, s3.part_bytes?))
+        Some(s3)
     }
 
-    /// The server for this client. The clients are distributed evenly over the servers.
-    pub(super) fn server_of(&self, client: u64) -> Option<&(ServerAddress, SocketAddr)> {
+    /// The server for the client with this number. The clients of each thread are distributed evenly over the servers.
+    pub(super) fn server_for(&self, client: u64) -> Option<&Server> {
         let count = u64::try_from(self.servers.len()).unwrap_or(u64::MAX).max(1);
         self.servers.get(usize::try_from(client % count).unwrap_or_default())
     }
 
     /// The store as the user typed it.
     pub(super) fn name(&self) -> String {
-        let servers: Vec<&str> = self.servers.iter().map(|(name, _)| name.as_str()).collect();
+        let servers: Vec<&str> = self.servers.iter().map(|server| server.name.as_str()).collect();
         if self.is_lode() {
             servers.join(",")
         } else {
@@ -120,20 +127,21 @@ impl Store {
             return s3.write_step(head, step, objects, server);
         }
         let Self { path, query, .. } = self;
-        let (prefix, number) = (objects.prefix(), step.number);
+        let prefix = objects.prefix();
+        let number = step.number;
         head.clear();
         // Writing to a vector cannot fail.
         let _written = match step.operation {
             Operation::List if self.is_lode() => {
-                write!(head, "GET {path}?prefix={prefix}&after={prefix}{number:08}&limit={}", page::MOST)
+                write!(head, "GET {path}?prefix={prefix}&after={prefix}{number:08}&limit={}", page::MAX_NAMES)
             }
             Operation::List => write!(head, "GET {path}{query}"),
             Operation::Get => write!(head, "GET {path}{prefix}{number:08}{query}"),
             Operation::Put => write!(head, "PUT {path}{prefix}{number:08}{query}"),
             Operation::Delete => write!(head, "DELETE {path}{prefix}{number:08}{query}"),
         };
-        let signed = self.signed(head, server);
-        let _written = write!(head, " HTTP/1.1\r\nhost: {server}\r\n{signed}");
+        let signature = self.signature_headers(head, server);
+        let _written = write!(head, " HTTP/1.1\r\nhost: {server}\r\n{signature}");
         if step.operation == Operation::Put {
             let length = objects.content(number).size_bytes();
             let _written = write!(head, "content-length: {length}\r\n");
@@ -142,21 +150,23 @@ impl Store {
     }
 
     /// The headers that sign a request. `line` has its method and target.
-    fn signed(&self, line: &[u8], server: &ServerAddress) -> String {
-        let (Interface::Lode(key), Ok(line)) = (&self.interface, str::from_utf8(line)) else { return String::new() };
+    fn signature_headers(&self, line: &[u8], server: &ServerAddress) -> String {
+        let Interface::Lode(key) = &self.interface else { return String::new() };
+        let Ok(line) = str::from_utf8(line) else { return String::new() };
         let (method, target) = line.split_once(' ').unwrap_or_default();
         // With an invalid key, the server says why it refuses the request.
         key.sign(method, target, server).unwrap_or_default()
     }
 }
 
-fn reach(server: ServerAddress) -> Result<(ServerAddress, SocketAddr), Failure> {
-    let mut trouble = "the host name does not resolve to an address".to_owned();
+/// Finds the first of the server's addresses that accepts a connection.
+fn resolve_and_connect(server: ServerAddress) -> Result<Server, Failure> {
+    let mut last_error = "the host name does not resolve to an address".to_owned();
     for address in (server.host(), server.port()).to_socket_addrs().into_iter().flatten() {
-        match TcpStream::connect_timeout(&address, CONNECT_LIMIT) {
-            Ok(_) => return Ok((server, address)),
-            Err(error) => trouble = error.to_string(),
+        match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
+            Ok(_) => return Ok(Server { name: server, socket_address: address }),
+            Err(error) => last_error = error.to_string(),
         }
     }
-    Err(Failure::NotMeasured(format!("cannot connect to {server}: {trouble}")))
+    Err(Failure::NotMeasured(format!("cannot connect to {server}: {last_error}")))
 }

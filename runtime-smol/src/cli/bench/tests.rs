@@ -27,14 +27,15 @@ fn measure(serve: fn(TcpStream), options: &str) -> (u64, Vec<(FailureKind, u64)>
     let Command::Bench(args) = Cli::try_parse_from(line.split(' ')).unwrap().command else { panic!("{line}") };
     let (_, shutdown) = Shutdown::new();
     let store = Store::new(&args).unwrap();
-    let bench = Bench { args: &args, output: Output::new(&QUIET), store, objects: objects(&args), shutdown };
+    let bench = Bench { args: &args, output: Output::new(&QUIET), store, objects: test_objects(&args), shutdown };
     let report = bench.measure().unwrap();
-    let failures: Vec<_> = report.tally.failures().map(|(trouble, count)| (trouble, count.times)).collect();
+    let failures: Vec<_> = report.tally.failures().map(|(kind, count)| (kind, count.times)).collect();
     (report.tally.requests() - failures.iter().map(|(_, times)| times).sum::<u64>(), failures)
 }
 
 fn read_head(stream: &mut TcpStream) -> bool {
-    let (mut head, mut byte) = (Vec::new(), [0]);
+    let mut head = Vec::new();
+    let mut byte = [0];
     while !head.ends_with(b"\r\n\r\n") {
         if stream.read(&mut byte).unwrap_or(0) == 0 {
             return false;
@@ -45,13 +46,13 @@ fn read_head(stream: &mut TcpStream) -> bool {
 }
 
 #[test]
-fn one_that_is_silent_is_given_up_on() {
+fn a_silent_server_causes_timeouts() {
     let silent = |mut stream: TcpStream| while read_head(&mut stream) {};
     assert_eq!(measure(silent, "get --count 2"), (0, vec![(FailureKind::TimedOut, 2)]));
 }
 
 #[test]
-fn one_that_closes_without_an_answer_is_counted() {
+fn a_connection_that_closes_without_a_response_counts_as_lost() {
     let closing = |mut stream: TcpStream| {
         read_head(&mut stream);
     };
@@ -59,7 +60,7 @@ fn one_that_closes_without_an_answer_is_counted() {
 }
 
 #[test]
-fn one_that_closes_behind_each_answer_is_connected_to_anew() {
+fn the_client_reconnects_if_the_server_closes_after_each_response() {
     let once = |mut stream: TcpStream| {
         if read_head(&mut stream) {
             stream.write_all(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\nhi").unwrap();

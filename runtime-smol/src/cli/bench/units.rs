@@ -12,18 +12,21 @@ pub(super) fn latency(latency: Duration) -> String {
         999.5..999.5e3 => (us / 1e3, "ms"),
         _ => (us / 1e6, "s"),
     };
-    format!("{} {unit}", three(value))
+    format!("{} {unit}", three_digits(value))
 }
 
 /// Formats a number of bytes.
 pub(super) fn volume(bytes: f64) -> String {
-    let (mut value, mut units) = (bytes, ["KiB", "MiB", "GiB", "TiB"].into_iter());
+    let mut value = bytes;
     let mut unit = "B";
-    while value >= 1023.5 {
-        let Some(next) = units.next() else { break };
-        (value, unit) = (value / 1024.0, next);
+    for larger_unit in ["KiB", "MiB", "GiB", "TiB"] {
+        // From 1023.5 on, the value would be rounded to 1024.
+        if value >= 1023.5 {
+            value /= 1024.0;
+            unit = larger_unit;
+        }
     }
-    format!("{} {unit}", three(value))
+    format!("{} {unit}", three_digits(value))
 }
 
 /// Formats a number with commas between thousands. Numbers below 100 get one decimal if they are not whole.
@@ -33,8 +36,8 @@ pub(super) fn grouped(number: f64) -> String {
     }
     let digits = format!("{number:.0}");
     let mut text = String::new();
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+    for (position, digit) in digits.chars().enumerate() {
+        if position > 0 && (digits.len() - position).is_multiple_of(3) {
             text.push(',');
         }
         text.push(digit);
@@ -43,15 +46,19 @@ pub(super) fn grouped(number: f64) -> String {
 }
 
 /// Formats a count with its noun, in the singular or plural.
-pub(super) fn several(count: u64, what: &str) -> String {
+pub(super) fn with_noun(count: u64, noun: &str) -> String {
     let ending = if count == 1 { "" } else { "s" };
-    format!("{} {what}{ending}", grouped(float(count)))
+    format!("{} {noun}{ending}", grouped(float(count)))
 }
 
 /// Formats three significant digits, without trailing zeros after the decimal point.
-fn three(value: f64) -> String {
-    let digits = if value < 9.995 { 2 } else { usize::from(value < 99.95) };
-    let text = format!("{value:.digits$}");
+fn three_digits(value: f64) -> String {
+    let decimals = match value {
+        ..9.995 => 2,
+        9.995..99.95 => 1,
+        _ => 0,
+    };
+    let text = format!("{value:.decimals$}");
     if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
 }
 
@@ -60,11 +67,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_are_told_as_people_read_them() {
-        let told = [80, 1_234, 45_600, 999_900, 12_000_000].map(|us| latency(Duration::from_micros(us)));
-        assert_eq!(told, ["80 µs", "1.23 ms", "45.6 ms", "1 s", "12 s"]);
+    fn figures_are_formatted_as_people_read_them() {
+        let latencies = [80, 1_234, 45_600, 999_900, 12_000_000].map(|us| latency(Duration::from_micros(us)));
+        assert_eq!(latencies, ["80 µs", "1.23 ms", "45.6 ms", "1 s", "12 s"]);
         assert_eq!([0.0, 3.25, 99.0, 1234.4, 1_234_567.0].map(grouped), ["0", "3.2", "99", "1,234", "1,234,567"]);
-        assert_eq!([1, 1000].map(|count| several(count, "client")), ["1 client", "1,000 clients"]);
+        assert_eq!([1, 1000].map(|count| with_noun(count, "client")), ["1 client", "1,000 clients"]);
         assert_eq!([0.0, 4096.0, 1.5e6, 3e9].map(volume), ["0 B", "4 KiB", "1.43 MiB", "2.79 GiB"]);
     }
 }

@@ -1,4 +1,6 @@
-//! `lode catalog accept`: uses a stale catalog as it is, and tells first what is lost by that.
+//! `lode catalog accept`: puts a stale catalog into use as it is, and discards what was written since its backup.
+//!
+//! The command first previews a recovery to show what is lost. It refuses if that could include objects under Object Lock.
 
 use std::time::Duration;
 
@@ -7,42 +9,53 @@ use lode_core::recovery::Choices;
 use lode_smol::http::client::ClientLimits;
 use lode_smol::recovery;
 use lode_smol::recovery::new_id;
-use serde_json::json;
+use serde::Serialize;
+use serde_json::Value;
 
-use super::job::{self, Job, tell_successor};
+use super::job::{self, Job};
 use super::open;
 use super::servers::Servers;
+use super::stale::record_new_id;
 use crate::startup::args::AcceptArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::{Output, remark};
+use crate::startup::output::{Output, remark, to_json};
 use crate::startup::recovery_report::{Counted, Report, versions};
 
-/// How long `accept` waits for a person who reads what is lost.
-const TO_THINK: Duration = Duration::from_secs(10);
+/// How long the command waits on a terminal, so that the user can read what is lost and cancel.
+const TIME_TO_CANCEL: Duration = Duration::from_secs(10);
 
-/// Carries out the command.
+#[derive(Serialize)]
+struct AcceptJson {
+    catalog: String,
+    dry_run: bool,
+    /// This and `given_up` are null if the loss is unknown.
+    without_copy: Option<Vec<Value>>,
+    given_up: Option<Vec<Value>>,
+    refused: Option<String>,
+}
+
 pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure> {
     let catalog = &*open(&args.place.catalog)?;
     let client = &job::client(ClientLimits::default().head, &args.tls, &args.cluster_key)?;
     let id = recovery::catalog_status(catalog, None, &[]).await?.id;
     let servers = &Servers::named(client, &args.data_servers, &[]).await?;
-    let memory = recovery::memory(client, &servers.asked, id).await?;
+    let memory = recovery::memory(client, &servers.to_read, id).await?;
     let known = &recovery::known_servers(catalog, &memory).await? - &servers.former;
     let is_stale = recovery::catalog_status(catalog, Some(id), &memory.commits).await?.is_stale;
-    let lineage = recovery::lineage(catalog, id, client, &servers.asked).await?;
-    let not_named = known.iter().filter(|known| !servers.asked.contains(known));
+    let lineage = recovery::lineage(catalog, id, client, &servers.to_read).await?;
+    let not_named = known.iter().filter(|known| !servers.to_read.contains(known));
     let not_named: Vec<String> = not_named.map(|known| format!("{known} is not in --data")).collect();
-    let all: Vec<_> = known.into_iter().chain(servers.asked.iter().cloned()).collect();
+    let all: Vec<_> = known.into_iter().chain(servers.to_read.iter().cloned()).collect();
 
-    let mut loss = Loss::of(Report::default());
-    if is_stale || lineage.has_successor || recovery::is_any_unread(catalog, &all).await? {
-        let (commits, folder) =
-            (&[memory.commits, lineage.commits.clone()].concat(), job::folder_for(&args.place.catalog));
+    let mut loss = Loss::from_report(Report::default());
+    let may_lose_data = is_stale || lineage.has_successor || recovery::is_any_unread(catalog, &all).await?;
+    if may_lose_data {
+        let commits = &[memory.commits, lineage.commits.clone()].concat();
         let job = Job {
             catalog,
             client,
             servers,
-            folder,
+            temporary_folder: job::temporary_folder(&args.place.catalog),
             commits,
             settings: None,
             believed_for: None,
@@ -50,49 +63,56 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
             skips_damaged_log: true,
             output,
         };
-        let done = job.run(async |survey, reporter| {
+        let outcome = job.run(async |survey, reporter| {
             survey.preview(Choices::default()).await?;
-            loss = if not_named.is_empty() { Loss::of(reporter.take()) } else { Loss::Unknown(not_named.clone()) };
-            if !args.dry_run && loss.unready_reason().is_none() {
-                warn(&loss, output).await;
+            loss = if not_named.is_empty() {
+                Loss::from_report(reporter.take())
+            } else {
+                Loss::Unknown(not_named.clone())
+            };
+            if !args.dry_run && loss.refusal_reason().is_none() {
+                warn_and_wait(&loss, output).await;
                 survey.accept(new_id()).await?;
             }
             Ok(Report::default())
         });
-        match done.await {
+        match outcome.await {
+            Ok(_) => {}
             Err(Failure::ServersMissed(missed)) => loss = Loss::Unknown([missed, not_named].concat()),
-            done => _ = done?,
+            Err(failure) => return Err(failure),
         }
     } else if !args.dry_run {
         recovery::accept(catalog, &memory.commits).await?;
     }
 
     if args.dry_run {
-        let told = loss.text().unwrap_or_else(|| "nothing would be lost".to_owned());
-        let refused = loss.unready_reason().map(|reason| format!("this would be refused: {reason}\n"));
-        return output.done(&format!("{told}\n{}", refused.unwrap_or_default()), &loss.as_json(args));
+        let mut message = loss.describe().unwrap_or_else(|| "nothing would be lost".to_owned()) + "\n";
+        if let Some(reason) = loss.refusal_reason() {
+            message += &format!("this would be refused: {reason}\n");
+        }
+        return output.done(&message, &loss.as_json(args));
     }
-    if let Some(reason) = loss.unready_reason() {
+    if let Some(reason) = loss.refusal_reason() {
         return Err(Failure::Usage(reason));
     }
-    tell_successor(catalog, &lineage, client, &servers.asked).await;
+    record_new_id(catalog, &lineage, client, &servers.to_read).await;
     catalog.close();
-    let mut told =
+    let mut message =
         format!("{} is used as it is; API servers accept writes again within ten seconds\n", args.place.catalog);
-    if let Some(text) = loss.text() {
-        told += &format!(
+    if let Some(text) = loss.describe() {
+        message += &format!(
             "{text}. While that data is set aside, `lode catalog recover --set-aside` may still bring it back\n"
         );
     }
-    output.done(&told, &loss.as_json(args))
+    output.done(&message, &loss.as_json(args))
 }
 
-async fn warn(loss: &Loss, output: Output) {
-    let Some(text) = loss.text() else { return };
+async fn warn_and_wait(loss: &Loss, output: Output) {
+    let Some(text) = loss.describe() else { return };
     remark(&format!("warning: {text}. `lode catalog recover` is safer, because it loses nothing"));
     if output.shows_progress() {
-        remark(&format!("Nothing is changed yet: press Ctrl-C within {} seconds to stop", TO_THINK.as_secs()));
-        async_io::Timer::after(TO_THINK).await;
+        remark(&format!("Nothing is changed yet: press Ctrl-C within {} seconds to stop", TIME_TO_CANCEL.as_secs()));
+        async_io::Timer::after(TIME_TO_CANCEL).await;
     }
 }
 
@@ -103,22 +123,25 @@ enum Loss {
         unreadable: Counted<(ObjectPath, Version)>,
         /// Versions on the data servers that the catalog lacks.
         given_up: Counted<(ObjectPath, Version)>,
-        /// Whether it lacks a lock that has not ended.
+        /// Whether the catalog lacks an Object Lock that has not expired.
         lacks_locks: bool,
     },
-    /// These data servers could not be read.
+    /// The loss is unknown, because data servers were not read. There is one message for each of them.
     Unknown(Vec<String>),
 }
 
 impl Loss {
-    fn of(Report { restored, mut removed, without_copy, lacks_locks, .. }: Report) -> Self {
+    /// What a recovery would restore is given up, and what it would remove stays in the catalog without any data.
+    fn from_report(report: Report) -> Self {
+        let Report { restored, mut removed, without_copy, lacks_locks, .. } = report;
         removed.count += without_copy.count;
         removed.first.extend(without_copy.first);
         Self::Known { unreadable: removed, given_up: restored, lacks_locks }
     }
 
-    /// Why this loss cannot be accepted. The stale catalog does not know which buckets have locks by now.
-    fn unready_reason(&self) -> Option<String> {
+    /// Says why this loss cannot be accepted. An unknown loss never can, because the stale catalog does not know which buckets
+    /// have Object Lock by now.
+    fn refusal_reason(&self) -> Option<String> {
         match self {
             Self::Known { lacks_locks: false, .. } => None,
             Self::Known { .. } => Some(
@@ -132,34 +155,37 @@ impl Loss {
         }
     }
 
-    /// `None` if nothing is lost.
-    fn text(&self) -> Option<String> {
+    /// Returns `None` if nothing is lost.
+    fn describe(&self) -> Option<String> {
         let (unreadable, given_up) = match self {
             Self::Known { unreadable, given_up, .. } => (unreadable, given_up),
             Self::Unknown(missed) => {
                 return Some(format!("it is unknown how many objects cannot be read any more ({})", missed.join("; ")));
             }
         };
-        let lost = |lost: &Counted<(ObjectPath, Version)>, how: &str| {
-            (lost.count > 0).then(|| format!("{} {how}: {}", versions(lost.count), lost.named()))
+        let mut parts = Vec::new();
+        let mut add_part = |lost: &Counted<(ObjectPath, Version)>, description: &str| {
+            if lost.count > 0 {
+                parts.push(format!("{} {description}: {}", versions(lost.count), lost.named()));
+            }
         };
-        let unreadable = lost(unreadable, "in the catalog without any copy, which cannot be read");
-        let given_up = lost(given_up, "written since the backup and discarded");
-        let parts: Vec<String> = [unreadable, given_up].into_iter().flatten().collect();
-        (!parts.is_empty()).then(|| parts.join("; "))
+        add_part(unreadable, "in the catalog without any copy, which cannot be read");
+        add_part(given_up, "written since the backup and discarded");
+        if parts.is_empty() { None } else { Some(parts.join("; ")) }
     }
 
-    fn as_json(&self, args: &AcceptArgs) -> serde_json::Value {
-        let (unreadable, given_up) = match self {
-            Self::Known { unreadable, given_up, .. } => (Some(unreadable.to_json()), Some(given_up.to_json())),
-            Self::Unknown(_) => (None, None),
+    fn as_json(&self, args: &AcceptArgs) -> Value {
+        let mut json = AcceptJson {
+            catalog: args.place.catalog.to_string(),
+            dry_run: args.dry_run,
+            without_copy: None,
+            given_up: None,
+            refused: self.refusal_reason(),
         };
-        json!({
-            "catalog": args.place.catalog.to_string(),
-            "dry_run": args.dry_run,
-            "without_copy": unreadable,
-            "given_up": given_up,
-            "refused": self.unready_reason(),
-        })
+        if let Self::Known { unreadable, given_up, .. } = self {
+            json.without_copy = Some(unreadable.to_json());
+            json.given_up = Some(given_up.to_json());
+        }
+        to_json(&json)
     }
 }

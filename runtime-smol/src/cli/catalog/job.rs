@@ -1,61 +1,56 @@
-//! Runs a recovery for a command.
+//! Runs the core's recovery for a command, with progress bars and error messages for the operator.
+//!
+//! `lode catalog recover`, `reconcile`, `accept` and `lode rebuild-catalog` share this. All of them read the catalog and the data
+//! servers into a [`Survey`], and differ in what they then do with it.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use lode_core::base::address::ServerAddress;
 use lode_core::object::{BlobId, Retention};
 use lode_core::recovery::{Choices, Event, Options, Recovery, SettingsSource, Survey};
 use lode_smol::catalog::{Catalog, CatalogUrl};
 use lode_smol::http::client::{ClientLimits, HttpClient};
-use lode_smol::recovery;
-use lode_smol::recovery::{Lineage, ReconcileError, Recoverer, new_id};
+use lode_smol::recovery::{Recoverer, new_id};
 
 use super::servers::Servers;
-use crate::cli::cluster::proving;
+use crate::cli::cluster::with_cluster_key;
 use crate::startup::args::{CommandTlsArgs, EarlierBuckets, KeyFileArgs};
 use crate::startup::cluster_key;
 use crate::startup::failure::Failure;
-use crate::startup::output::{Output, remark};
+use crate::startup::output::Output;
 use crate::startup::progress::Counting;
 use crate::startup::recovery_report::{Report, Reporter};
 use crate::startup::settings_copy::{Copied, SettingsReader};
 use crate::startup::tls::with_tls;
 
-/// Age up to which data that was set aside counts as a version. Such data is removed before it gets this old, unless API servers run
-/// with a `--set-aside-for` of more than a year.
-pub(super) const SET_ASIDE_FOR: Duration = Duration::from_secs(366 * 24 * 3600);
-
-/// API servers check every ten seconds whether the catalog is marked as stale. A data server that hangs can delay that
-/// by five seconds.
-const UNTIL_ALL_KNOW: Duration = Duration::from_secs(17);
-
 const READING: &str = "reading the data servers";
 
-/// A recovery as a command wants it.
+/// Everything that a recovery needs to read the catalog and the data servers.
 pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) catalog: &'a dyn Catalog,
     pub(in crate::cli) client: &'a HttpClient,
     pub(in crate::cli) servers: &'a Servers,
-    /// For the temporary file.
-    pub(in crate::cli) folder: PathBuf,
+    /// The directory for the recovery's temporary file.
+    pub(in crate::cli) temporary_folder: PathBuf,
     /// The last commits to the catalog that data servers remember.
     pub(in crate::cli) commits: &'a [BlobId],
-    /// `None` leaves the copies of the settings alone.
+    /// Reads the copies of the settings on the data servers. With `None`, settings come only from the change log.
     pub(in crate::cli) settings: Option<&'a SettingsReader>,
-    /// `None` for the default.
+    /// The age up to which data that was set aside counts as a version. `None` selects the default.
     pub(in crate::cli) believed_for: Option<Duration>,
-    /// Whether data that was set aside comes back, although the log says that it is no version.
+    /// Whether data that was set aside comes back, even if the change log says that it is not a version.
     pub(in crate::cli) believes_void_blobs: bool,
+    /// Whether to go on without parts of the change log that no data server can send.
     pub(in crate::cli) skips_damaged_log: bool,
     pub(in crate::cli) output: Output,
 }
 
-/// What the operator has said about mending the catalog.
+/// The operator's choices for repairing the catalog.
 #[derive(Clone, Copy)]
-pub(in crate::cli) struct Mending {
+pub(in crate::cli) struct RepairOptions {
+    /// What to do with the objects of earlier buckets whose names were used again. `None` fails if there are any.
     pub(in crate::cli) earlier_buckets: Option<EarlierBuckets>,
     pub(in crate::cli) least_retention: Option<Retention>,
     pub(in crate::cli) dry_run: bool,
@@ -63,10 +58,19 @@ pub(in crate::cli) struct Mending {
 
 /// What a recovery has found and done.
 pub(in crate::cli) struct Outcome {
+    /// How many copies were found on the data servers.
     pub(in crate::cli) copies: u64,
+    /// How many different blobs these copies belong to.
     pub(in crate::cli) blobs: usize,
+    /// The copy of the settings that was used, if any.
     pub(in crate::cli) settings: Option<Copied>,
     pub(in crate::cli) report: Report,
+}
+
+/// The progress bar of the recovery's current pass.
+struct PassProgress {
+    label: &'static str,
+    bar: Counting,
 }
 
 impl Job<'_> {
@@ -74,12 +78,12 @@ impl Job<'_> {
     ///
     /// # Errors
     /// If a data server or the catalog fails, or if the operator must choose.
-    pub(in crate::cli) async fn mend(&self, mending: Mending) -> Result<Outcome, Failure> {
+    pub(in crate::cli) async fn repair(&self, options: RepairOptions) -> Result<Outcome, Failure> {
         self.run(async |survey, reporter| {
             let mut choices = Choices::default();
-            choices.least_retention = mending.least_retention;
-            choices.keeps_earlier_buckets = keeps_earlier_buckets(&survey, mending.earlier_buckets)?;
-            if mending.dry_run {
+            choices.least_retention = options.least_retention;
+            choices.keeps_earlier_buckets = keeps_earlier_buckets(&survey, options.earlier_buckets)?;
+            if options.dry_run {
                 survey.preview(choices).await?
             } else {
                 survey.mend(choices, new_id()).await?
@@ -92,26 +96,35 @@ impl Job<'_> {
     /// Reads everything, and lets `finish` decide what becomes of the catalog.
     ///
     /// # Errors
-    /// Those of `finish`, and the same as for [`mend`](Self::mend).
+    /// Those of `finish`, and the same as for [`repair`](Self::repair).
     pub(in crate::cli) async fn run(
         &self,
         finish: impl AsyncFnOnce(Survey<'_>, &Reporter<'_>) -> Result<Report, Failure>,
     ) -> Result<Outcome, Failure> {
-        let (bar, output) = (Mutex::new(None::<(&str, Counting)>), self.output);
-        let show = |label: &'static str, what: &str, done: u64| {
-            let mut bar = bar.lock().unwrap_or_else(PoisonError::into_inner);
-            bar.take_if(|(shown, _)| *shown != label);
-            bar.get_or_insert_with(|| (label, Counting::without_end(output, label, what))).1.done(done);
+        let output = self.output;
+        let current_pass = Mutex::new(None::<PassProgress>);
+        let show = |label: &'static str, unit: &str, done: u64| {
+            let mut current = current_pass.lock().unwrap_or_else(PoisonError::into_inner);
+            // The bar of the previous pass is removed before the next one appears.
+            current.take_if(|pass| pass.label != label);
+            let pass =
+                current.get_or_insert_with(|| PassProgress { label, bar: Counting::without_end(output, label, unit) });
+            pass.bar.done(done);
         };
         let progress = |label, done| show(label, "blobs", done);
         let reporter = Reporter::new(output.is_json(), &progress);
         let note = |event: Event<'_>| reporter.note(event);
-        let mut driver = Recoverer::new(self.catalog, self.client, &self.folder, &note)?;
+        let mut driver = Recoverer::new(self.catalog, self.client, &self.temporary_folder, &note)?;
         if let Some(reader) = self.settings {
             driver = reader.add_keys_to(driver);
         }
 
-        let (recovery, copies) = self.read(&driver, |found| show(READING, "copies", found)).await?;
+        let mut copies = 0;
+        let count_copies = |found| {
+            copies = found;
+            show(READING, "copies", found);
+        };
+        let recovery = self.read(&driver, count_copies).await?;
         let (source, settings) = match self.settings {
             Some(reader) => reader.choose(self.client, &recovery.later_settings()).await?,
             None => (SettingsSource::Log, None),
@@ -121,44 +134,41 @@ impl Job<'_> {
             reader.check_undecryptable(&survey.undecryptable().await?)?;
         }
         let blobs = survey.blobs();
-        Ok(Outcome { copies, blobs, settings, report: finish(survey, &reporter).await? })
+        let report = finish(survey, &reporter).await?;
+        Ok(Outcome { copies, blobs, settings, report })
     }
 
-    /// Tells a catalog that is not stale where blobs were moved or converted to. Returns the number of these.
+    /// Records the new locations of moved or converted blobs in a catalog that is not stale. Returns the number of such blobs.
     ///
     /// # Errors
     /// If a data server or the catalog fails.
     pub(super) async fn add_holders(&self, dry_run: bool) -> Result<usize, Failure> {
-        let driver = Recoverer::new(self.catalog, self.client, &self.folder, &|_| ())?;
+        let driver = Recoverer::new(self.catalog, self.client, &self.temporary_folder, &|_| ())?;
         let bar = Counting::without_end(self.output, READING, "copies");
-        let (recovery, _) = self.read(&driver, |found| bar.done(found)).await?;
+        let recovery = self.read(&driver, |found| bar.done(found)).await?;
         Ok(recovery.add_holders(dry_run).await?)
     }
 
-    /// Reads the catalog and the data servers. `show` gets the number of copies so far, and the last one is returned.
-    async fn read<'d>(&self, driver: &'d Recoverer<'_>, show: impl Fn(u64)) -> Result<(Recovery<'d>, u64), Failure> {
-        let mut options = Options::new(self.servers.asked.iter().cloned().collect());
-        options.lacks_servers = !self.servers.without.is_empty();
+    /// Reads the catalog and the data servers. `progress` is called with the number of copies found so far.
+    async fn read<'d>(&self, driver: &'d Recoverer<'_>, progress: impl FnMut(u64)) -> Result<Recovery<'d>, Failure> {
+        let mut options = Options::new(self.servers.to_read.iter().cloned().collect());
+        options.lacks_servers = !self.servers.left_out.is_empty();
         options.runs = self.commits.iter().map(|blob| blob.uploader()).collect::<BTreeSet<_>>();
         options.skips_damaged_log = self.skips_damaged_log;
         options.believes_void_blobs = self.believes_void_blobs;
         options.believed_for = self.believed_for.unwrap_or(options.believed_for);
-        let (mut recovery, mut copies) = (Recovery::begin(driver, options).await?, 0);
-        let told = |found| {
-            copies = found;
-            show(found);
-        };
-        let failed = driver.read_servers(&mut recovery, &self.servers.asked, told).await?;
+        let mut recovery = Recovery::begin(driver, options).await?;
+        let failed = driver.read_servers(&mut recovery, &self.servers.to_read, progress).await?;
         if !failed.is_empty() {
             return Err(Failure::ServersMissed(
                 failed.iter().map(|(server, error)| format!("{server}: {error}")).collect(),
             ));
         }
-        Ok((recovery, copies))
+        Ok(recovery)
     }
 }
 
-/// The client for the data servers.
+/// Creates the HTTP client for the data servers.
 ///
 /// # Errors
 /// If the cluster key cannot be read.
@@ -168,20 +178,22 @@ pub(in crate::cli) fn client(
     key: &KeyFileArgs,
 ) -> Result<HttpClient, Failure> {
     let limits = ClientLimits { head: timeout, stall: timeout, ..ClientLimits::default() };
-    Ok(proving(with_tls(HttpClient::new(limits), tls), cluster_key::of_command(key)?))
+    let client = with_tls(HttpClient::new(limits), tls);
+    Ok(with_cluster_key(client, cluster_key::of_command(key)?))
 }
 
-/// The folder for the temporary file: that of `TMPDIR`, or else of an SQLite catalog. `/tmp` is often in memory.
-pub(in crate::cli) fn folder_for(catalog: &CatalogUrl) -> PathBuf {
-    let beside = match catalog {
+/// Chooses the directory for the temporary file. `/tmp` is the last resort, because it is often in memory.
+pub(in crate::cli) fn temporary_folder(catalog: &CatalogUrl) -> PathBuf {
+    let catalog_folder = match catalog {
         CatalogUrl::Sqlite(path) => std::path::absolute(path).ok().and_then(|path| Some(path.parent()?.to_owned())),
         CatalogUrl::None | CatalogUrl::Postgres(_) => None,
     };
-    let folders = [std::env::var_os("TMPDIR").map(PathBuf::from), beside, Some("/var/tmp".into())];
-    folders.into_iter().flatten().find(|folder| Path::is_dir(folder)).unwrap_or_else(std::env::temp_dir)
+    let candidates = [std::env::var_os("TMPDIR").map(PathBuf::from), catalog_folder, Some("/var/tmp".into())];
+    candidates.into_iter().flatten().find(|folder| Path::is_dir(folder)).unwrap_or_else(std::env::temp_dir)
 }
 
-/// Decides about the objects of buckets that were created again, if the log does not say that clients had deleted them.
+/// Decides whether to restore the objects of an earlier bucket whose name was used again. If the change log does not say that
+/// clients deleted the earlier bucket, only the operator can know.
 fn keeps_earlier_buckets(survey: &Survey<'_>, decision: Option<EarlierBuckets>) -> Result<bool, Failure> {
     let earlier = survey.earlier_buckets();
     match decision {
@@ -196,65 +208,5 @@ fn keeps_earlier_buckets(survey: &Survey<'_>, decision: Option<EarlierBuckets>) 
                 found.collect::<Vec<_>>().join(", ")
             )))
         }
-    }
-}
-
-/// The last commits to a stale catalog under all of its ids, and its lineage; `None` if it is not stale. If API servers
-/// have not noticed yet that the catalog is stale, this waits until they have, because nobody may write while it is
-/// brought up to date.
-///
-/// A catalog that knows all commits is declared stale with `--set-aside`, if it has a successor, or if it was rebuilt or
-/// reconciled before without one of these data servers, or without one that has been forgotten since.
-pub(super) async fn stale_commits(
-    catalog: &dyn Catalog,
-    client: &HttpClient,
-    servers: &Servers,
-    set_aside: bool,
-    dry_run: bool,
-) -> Result<Option<(Vec<BlobId>, Lineage)>, Failure> {
-    let before = recovery::catalog_status(catalog, None, &[]).await?;
-    let memory = match recovery::memory(client, &servers.asked, before.id).await {
-        Err(ReconcileError::Missed(missed)) => return Err(Failure::ServersMissed(missed)),
-        memory => memory?,
-    };
-    servers.assert_named(&recovery::known_servers(catalog, &memory).await?)?;
-    let lineage = recovery::lineage(catalog, before.id, client, &servers.asked).await?;
-    let is_stale = recovery::catalog_status(catalog, Some(before.id), &memory.commits).await?.is_stale;
-    let commits = [&memory.commits[..], &lineage.commits].concat();
-    if !is_stale {
-        // The recovery that leaves out no server ends what an earlier one has held back.
-        let can_be_completed =
-            servers.without.is_empty() && catalog.may_lack_objects().await.map_err(ReconcileError::from)?;
-        if !set_aside
-            && !lineage.has_successor
-            && !can_be_completed
-            && !recovery::is_any_unread(catalog, &servers.asked).await?
-        {
-            return Ok(None);
-        }
-        if dry_run {
-            return Ok(Some((commits, lineage)));
-        }
-        recovery::declare_stale(catalog, before.id).await?;
-    }
-    if !before.is_stale {
-        remark("the catalog is stale; waiting until all API servers know this");
-        async_io::Timer::after(UNTIL_ALL_KNOW).await;
-    }
-    Ok(Some((commits, lineage)))
-}
-
-/// Lets the data servers record the new id of the catalog. The catalog is in order by now, so a failure is only a warning.
-pub(super) async fn tell_successor(
-    catalog: &dyn Catalog,
-    lineage: &Lineage,
-    client: &HttpClient,
-    servers: &[ServerAddress],
-) {
-    if !matches!(recovery::tell_successor(catalog, lineage, client, servers).await, Ok(true)) {
-        remark(
-            "warning: no data server has recorded the catalog's new ID. Make a new backup now: an earlier one \
-             cannot be reconciled with what is written from now on",
-        );
     }
 }

@@ -1,13 +1,20 @@
-//! `lode catalog move`: takes a catalog from SQLite to PostgreSQL.
+//! `lode catalog move`: copies a catalog from SQLite to PostgreSQL, and verifies the copy.
 
 use lode_smol::catalog::{CatalogUrl, MoveProgress, PostgresCatalog, move_to_postgres};
-use serde_json::json;
+use serde::Serialize;
 
 use crate::startup::args::MoveArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
 use crate::startup::progress::Counting;
 use crate::startup::recovery_report::versions;
+
+#[derive(Serialize)]
+struct MoveJson {
+    from: String,
+    to: String,
+    versions: u64,
+}
 
 pub(super) async fn run(args: &MoveArgs, output: Output) -> Result<(), Failure> {
     let (CatalogUrl::Sqlite(from), CatalogUrl::Postgres(url)) = (&args.place.catalog, &args.to) else {
@@ -20,22 +27,28 @@ pub(super) async fn run(args: &MoveArgs, output: Output) -> Result<(), Failure> 
         return Err(Failure::Usage(format!("the catalog {} is not a file. {advice}", from.display())));
     }
     let to = PostgresCatalog::connect(url).await.map_err(|error| Failure::Start(error.to_string()))?;
-    let (mut copying, mut comparing) = (Some(Counting::without_end(output, "copying", "rows")), None);
+    let mut copying = Some(Counting::without_end(output, "copying", "rows"));
+    let mut comparing = None;
     let moved = move_to_postgres(from, &to, |progress| {
         if let MoveProgress::Copied(rows) = progress {
-            copying.iter().for_each(|bar| bar.done(rows));
+            if let Some(bar) = &copying {
+                bar.done(rows);
+            }
         } else if let MoveProgress::Compared(versions) = progress {
+            // The first progress bar is removed before the second appears.
             copying = None;
             comparing.get_or_insert_with(|| Counting::without_end(output, "comparing", "versions")).done(versions);
         }
     });
     let count = moved.await.map_err(|error| Failure::Start(error.to_string()))?;
-    drop((copying, comparing));
-    let told = format!(
+    drop(copying);
+    drop(comparing);
+    let message = format!(
         "moved the catalog with {} to {url}; the copy was verified\n\
          Start the servers with that catalog now. {} is no longer used\n",
         versions(usize::try_from(count).unwrap_or(usize::MAX)),
         from.display()
     );
-    output.done(&told, &json!({ "from": args.place.catalog.to_string(), "to": url.to_string(), "versions": count }))
+    let json = MoveJson { from: args.place.catalog.to_string(), to: url.to_string(), versions: count };
+    output.done(&message, &to_json(&json))
 }

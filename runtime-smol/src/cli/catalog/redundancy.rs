@@ -1,6 +1,8 @@
-//! `lode catalog set-redundancy`. It does not wait for undo windows, unlike any request from the network.
+//! `lode catalog set-redundancy`: changes the redundancy of the store or of one bucket immediately.
+//!
+//! With `lode redundancy set`, a bucket that has an undo window gets a weaker redundancy only when the window has passed. This
+//! command does not wait, which is why it needs direct access to the catalog: no request from the network can do that.
 
-use lode_core::catalog::CatalogFailure;
 use lode_core::catalog::history::SetRedundancy;
 use lode_core::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request};
 use lode_core::catalog::query::history;
@@ -8,13 +10,22 @@ use lode_core::catalog::redundancy_change::{Change, ChangeRefusal};
 use lode_core::object::Bucket;
 use lode_core::routes::redundancy::INHERIT;
 use lode_smol::catalog::Catalog;
-use serde_json::json;
+use serde::Serialize;
 
-use super::purge::warn_unless_logged;
+use super::change_log::warn_unless_logged;
+use super::retry_failure;
 use crate::cli::confirm::confirm;
 use crate::startup::args::SetRedundancyArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
+
+#[derive(Serialize)]
+struct SetRedundancyJson<'a> {
+    /// Null for the whole store.
+    bucket: Option<&'a str>,
+    /// Null if the setting was removed.
+    setting: Option<String>,
+}
 
 pub(super) fn set(catalog: &dyn Catalog, args: &SetRedundancyArgs, output: Output) -> Result<(), Failure> {
     let change = Change::new(args.bucket.clone(), args.to.0);
@@ -27,18 +38,19 @@ pub(super) fn set(catalog: &dyn Catalog, args: &SetRedundancyArgs, output: Outpu
     if !args.common.yes {
         confirm(&format!("Set the redundancy of {subject} to {to} now, without waiting for undo windows?"))?;
     }
-    let failed = |error: CatalogFailure| Failure::Start(format!("{error}; run the command again"));
-    let answer = smol::block_on(catalog.execute(Request::Bucket(BucketRequest::Redundancy))).map_err(failed)?;
+    let answer = smol::block_on(catalog.execute(Request::Bucket(BucketRequest::Redundancy))).map_err(retry_failure)?;
     let Answer::Bucket(BucketAnswer::Redundancy(settings)) = answer else {
         unreachable!("the answer of the catalog fits the request")
     };
     let query = history::set_redundancy(SetRedundancy::forced(&change, &settings));
-    if smol::block_on(catalog.query(query)).map_err(failed)?.is_err() {
+    let outcome = smol::block_on(catalog.query(query)).map_err(retry_failure)?;
+    if outcome.is_err() {
         return Err(Failure::Usage(format!("this catalog has no bucket {subject}: see `lode bucket list`")));
     }
     warn_unless_logged(catalog);
     catalog.close();
     let message =
         format!("the redundancy of {subject} is set to {to}. Servers convert the objects in the background\n");
-    output.done(&message, &json!({ "bucket": bucket, "setting": change.to.map(|to| to.to_string()) }))
+    let setting = change.to.map(|to| to.to_string());
+    output.done(&message, &to_json(&SetRedundancyJson { bucket, setting }))
 }

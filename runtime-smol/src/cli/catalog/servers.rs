@@ -1,173 +1,179 @@
 //! Finds the data servers that a recovery must read.
+//!
+//! A recovered catalog lacks the objects that are stored only on data servers that were not read. So each data server of the
+//! cluster must either be read, or be explicitly left out with `--without`.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod bus;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use async_io::Timer;
-use lode_core::base::address::ServerAddress;
+use futures::future::join_all;
+use http_types::Method;
+use lode_core::base::address::{DiskId, ServerAddress};
 use lode_core::catalog::stale::CatalogId;
-use lode_core::cluster::bus::BusEvent;
-use lode_core::cluster::wire::{DiskOwner, Heartbeat, Whereabouts};
-use lode_smol::bus::{EventSink, Role};
-use lode_smol::http::client::HttpClient;
+use lode_smol::data::DISKS_TARGET;
+use lode_smol::http::client::{HttpClient, Request};
 use lode_smol::recovery;
 
-use crate::cli::data_server::{assert_admitted, with_disks};
+pub(super) use self::bus::discover_on_bus;
+use crate::cli::cluster::{asks_for_cluster_key, refusal};
 use crate::startup::failure::Failure;
 use crate::startup::output::remark;
-use crate::startup::serve::rabbit;
 
-/// How long to listen on the bus. Data servers send a heartbeat every 5 seconds.
-const LISTENING: Duration = Duration::from_secs(7);
+/// How long a server may take to list its disks, or to say whether it accepts this client.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long to wait for the connection to the bus.
-const CONNECTING: Duration = Duration::from_secs(15);
+/// The maximum size of the list of one machine's disks.
+const MAX_DISK_LIST_BYTES: usize = 1024 * 1024;
 
 /// The data servers to read, and those to leave out.
 pub(in crate::cli) struct Servers {
-    pub(in crate::cli) asked: Vec<ServerAddress>,
-    pub(in crate::cli) without: Vec<ServerAddress>,
+    pub(in crate::cli) to_read: Vec<ServerAddress>,
+    pub(in crate::cli) left_out: Vec<ServerAddress>,
     /// Servers that were drained or declared lost. A backup of the catalog may still list copies on them.
     pub(in crate::cli) former: BTreeSet<ServerAddress>,
 }
 
 impl Servers {
-    /// The servers at these addresses, without those to leave out.
+    /// Selects exactly the servers at these addresses, except for those to leave out.
     ///
     /// # Errors
     /// If none is left to read, or if one refuses this client.
     pub(in crate::cli) async fn named(
         client: &HttpClient,
         named: &[ServerAddress],
-        without: &[ServerAddress],
+        left_out: &[ServerAddress],
     ) -> Result<Self, Failure> {
-        let servers = Self::of(named, without)?.with_disks(client).await?;
-        assert_admitted(client, &servers.asked).await?;
+        // `--without` can name a whole machine or one of its disks, so it applies before and after the disks are looked up.
+        let addresses = Self::excluding(named, left_out)?;
+        let disks = expand_machines_to_disks(client, &addresses.to_read).await;
+        let servers = Self::excluding(&disks, left_out)?;
+        check_cluster_key(client, &servers.to_read).await?;
         Ok(servers.without_former(client).await)
     }
 
-    /// These servers, and all others that any of them remembers.
+    /// Selects these servers, and all others that can be found by asking each server which ones it remembers.
     ///
     /// # Errors
     /// The same as for [`named`](Self::named).
-    pub(in crate::cli) async fn around(
+    pub(in crate::cli) async fn discover(
         client: &HttpClient,
         mut known: BTreeSet<ServerAddress>,
-        without: &[ServerAddress],
+        left_out: &[ServerAddress],
     ) -> Result<Self, Failure> {
-        let mut asked: BTreeSet<_> = without.iter().cloned().collect();
-        while let next @ [_, ..] = &*known.difference(&asked).cloned().collect::<Vec<_>>() {
-            // Data servers keep one list for all catalogs. Those that do not answer are reported when they are read.
-            let disks = with_disks(client, next).await;
-            known.extend(recovery::memory_of_some(client, &disks, CatalogId::new(0)).await.0.servers);
-            asked.extend(next.iter().cloned());
+        let mut visited: BTreeSet<_> = left_out.iter().cloned().collect();
+        loop {
+            let unvisited: Vec<_> = known.difference(&visited).cloned().collect();
+            if unvisited.is_empty() {
+                break;
+            }
+            let disks = expand_machines_to_disks(client, &unvisited).await;
+            known.extend(remembered_servers(client, &disks).await);
+            visited.extend(unvisited);
         }
-        Self::named(client, &known.into_iter().collect::<Vec<_>>(), without).await
+        let known: Vec<_> = known.into_iter().collect();
+        Self::named(client, &known, left_out).await
     }
 
     pub(in crate::cli) fn warn_of_left_out(&self) {
-        if !self.without.is_empty() {
-            let without: Vec<&str> = self.without.iter().map(ServerAddress::as_str).collect();
+        if !self.left_out.is_empty() {
+            let left_out: Vec<&str> = self.left_out.iter().map(ServerAddress::as_str).collect();
             remark(&format!(
                 "warning: {} left out: the catalog lacks objects that are stored only there, and changes to tags, \
                  ACLs, access keys and settings that are recorded only there. Their data is kept: run `lode catalog \
                  recover` with all data servers once they answer. If one never returns, run `lode forget --force` \
                  for it, and then recover again",
-                without.join(", ")
+                left_out.join(", ")
             ));
         }
     }
 
-    /// # Errors
-    /// If none is left to read.
-    fn of(named: &[ServerAddress], without: &[ServerAddress]) -> Result<Self, Failure> {
-        let without: BTreeSet<ServerAddress> = without.iter().cloned().collect();
-        let all: BTreeSet<ServerAddress> = named.iter().cloned().collect();
-        let asked: Vec<ServerAddress> = all.difference(&without).cloned().collect();
-        if asked.is_empty() {
+    /// Selects the named servers that are not left out. Both lists become sorted and free of duplicates.
+    fn excluding(named: &[ServerAddress], left_out: &[ServerAddress]) -> Result<Self, Failure> {
+        let left_out: BTreeSet<ServerAddress> = left_out.iter().cloned().collect();
+        let named: BTreeSet<ServerAddress> = named.iter().cloned().collect();
+        let to_read: Vec<ServerAddress> = named.difference(&left_out).cloned().collect();
+        if to_read.is_empty() {
             return Err(Failure::Usage(
                 "no data server is left to read: give at least one that is not in --without".to_owned(),
             ));
         }
-        Ok(Self { asked, without: without.into_iter().collect(), former: BTreeSet::new() })
+        Ok(Self { to_read, left_out: left_out.into_iter().collect(), former: BTreeSet::new() })
     }
 
-    /// Reads the disks of each machine in place of its address.
-    ///
-    /// # Errors
-    /// If none is left to read.
-    async fn with_disks(self, client: &HttpClient) -> Result<Self, Failure> {
-        Self::of(&with_disks(client, &self.asked).await, &self.without)
-    }
-
-    /// Leaves out the servers that no longer belong to the cluster, because nothing is missing without them. One that is
-    /// named and answers is read all the same.
+    /// Drops the servers that no longer belong to the cluster, because nothing is missing without them. One that is named and
+    /// still answers is read anyway.
     async fn without_former(mut self, client: &HttpClient) -> Self {
-        let (known, silent) = recovery::known_peers(client, &self.asked).await;
+        let (known, silent) = recovery::known_peers(client, &self.to_read).await;
         self.former = known.former();
-        self.asked.retain(|server| !(silent.contains(server) && self.former.contains(server)));
-        self.without.retain(|server| !self.former.contains(server));
+        self.to_read.retain(|server| !(silent.contains(server) && self.former.contains(server)));
+        self.left_out.retain(|server| !self.former.contains(server));
         self
     }
 
     /// # Errors
-    /// If the cluster has a data server that is neither read nor explicitly left out. Objects that only this server
-    /// holds would be missing.
-    pub(in crate::cli) fn assert_named(&self, known: &BTreeSet<ServerAddress>) -> Result<(), Failure> {
-        let known = known.difference(&self.former);
-        let forgotten = known.filter(|server| !self.asked.contains(server) && !self.without.contains(server));
-        let forgotten: Vec<String> = forgotten
+    /// If one of the `known` data servers still belongs to the cluster, but is neither read nor explicitly left out.
+    pub(in crate::cli) fn check_all_named(&self, known: &BTreeSet<ServerAddress>) -> Result<(), Failure> {
+        let members = known.difference(&self.former);
+        let unnamed = members.filter(|server| !self.to_read.contains(server) && !self.left_out.contains(server));
+        let messages: Vec<String> = unnamed
             .map(|server| {
                 format!("{server} is a data server of this cluster, but is neither in --data nor in --without")
             })
             .collect();
-        if forgotten.is_empty() { Ok(()) } else { Err(Failure::ServersMissed(forgotten)) }
+        if messages.is_empty() { Ok(()) } else { Err(Failure::ServersMissed(messages)) }
     }
 }
 
-/// The addresses of the data servers and machines that send heartbeats on the bus at this URL.
+/// Returns the data servers that any of these remembers. Servers that do not answer are reported later, when they are read.
+pub(in crate::cli) async fn remembered_servers(
+    client: &HttpClient,
+    servers: &[ServerAddress],
+) -> BTreeSet<ServerAddress> {
+    // Data servers keep one list for all catalogs, so the catalog ID does not matter.
+    let (memory, _unanswered) = recovery::memory_of_some(client, servers, CatalogId::new(0)).await;
+    memory.servers
+}
+
+/// Replaces the address of each machine with the IDs of its disks, and tells the client where they are. All other addresses
+/// stay: those of single data servers, and those that do not answer, which the next request reports.
+async fn expand_machines_to_disks(client: &HttpClient, addresses: &[ServerAddress]) -> Vec<ServerAddress> {
+    let lookups = addresses.iter().map(|address| async move {
+        let Some(disks) = list_disks(client, address).await else { return vec![address.clone()] };
+        for disk in &disks {
+            client.disks().insert(*disk, address.clone());
+        }
+        disks.into_iter().map(Into::into).collect()
+    });
+    join_all(lookups).await.concat()
+}
+
+async fn list_disks(client: &HttpClient, address: &ServerAddress) -> Option<Vec<DiskId>> {
+    let request = Request::new(Method::Get, DISKS_TARGET).head_limit(PROBE_TIMEOUT);
+    let response = client.send(address, &request).await.ok()?;
+    if response.status() != 200 {
+        return None;
+    }
+    let body = response.read_whole(MAX_DISK_LIST_BYTES).await.ok()?;
+    let ids: Vec<String> = serde_json::from_slice(&body).ok()?;
+    ids.iter().map(|id| id.parse().ok()).collect()
+}
+
+/// Checks that these data servers accept this client. Those that do not answer are skipped, because the requests that follow
+/// report them.
 ///
 /// # Errors
-/// If the URL is invalid, or if the broker does not answer.
-pub(in crate::cli) async fn on_bus(url: &str) -> Result<BTreeSet<ServerAddress>, Failure> {
-    let ((bus, url), (sender, events)) = (rabbit(Some(url))?, smol::channel::unbounded());
-    let (_link, work) = bus.connect(Role::Api, EventSink::new(move |event| _ = sender.try_send(event)));
-    let listen = async {
-        let is_up = async {
-            while events.recv().await.is_ok_and(|event| event != BusEvent::Up) {}
-            true
-        };
-        let too_late = async {
-            Timer::after(CONNECTING).await;
-            false
-        };
-        if !smol::future::or(is_up, too_late).await {
-            return Err(Failure::Start(format!(
-                "the broker {url} does not answer: name a data server with --data instead"
-            )));
+/// If one asks for the cluster key, and the client does not have it, or calls the server by another name than others do. The
+/// error contains the server's message.
+async fn check_cluster_key(client: &HttpClient, servers: &[ServerAddress]) -> Result<(), Failure> {
+    for server in servers {
+        let request = Request::new(Method::Get, "/scrub").head_limit(PROBE_TIMEOUT);
+        if let Ok(response) = client.send(server, &request).await
+            && asks_for_cluster_key(&response)
+        {
+            return Err(refusal(response).await);
         }
-        Timer::after(LISTENING).await;
-        let mut owners = BTreeMap::new();
-        let heard = std::iter::from_fn(|| events.try_recv().ok()).filter_map(|event| {
-            let BusEvent::Heartbeat(message) = event else { return None };
-            // Nodes of the seed send no details, and hold no blobs.
-            let heartbeat = Heartbeat::parse(&message).ok().filter(|heartbeat| heartbeat.details.is_some())?;
-            let address = Whereabouts::told_by(&message).map_or(heartbeat.address, |disk| disk.endpoint);
-            owners.extend(DiskOwner::told_by(&message).store().map(|owner| (owner, address.to_string())));
-            Some(address)
-        });
-        let heard = heard.collect();
-        if owners.len() > 1 {
-            let servers = owners.into_values().collect::<Vec<_>>().join(" and ");
-            return Err(Failure::Usage(format!(
-                "{servers} may belong to different stores: name a data server of this one with --data"
-            )));
-        }
-        Ok(heard)
-    };
-    let connected = async {
-        work.await;
-        std::future::pending().await
-    };
-    smol::future::or(listen, connected).await
+    }
+    Ok(())
 }

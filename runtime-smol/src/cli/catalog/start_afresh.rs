@@ -1,20 +1,31 @@
-//! `lode catalog start-afresh` and `share-disks`: they let a catalog use data servers that hold objects of another one.
+//! `lode catalog start-afresh` and `share-disks`: allow a catalog to use data servers that hold objects of another catalog.
 
 use lode_smol::recovery;
-use serde_json::json;
+use serde::Serialize;
 
 use super::open;
 use crate::startup::args::StartAfreshArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, to_json};
 
-/// For an empty catalog.
+#[derive(Serialize)]
+struct StartAfreshJson {
+    catalog: String,
+    changed: bool,
+}
+
+#[derive(Serialize)]
+struct ShareDisksJson {
+    catalog: String,
+}
+
+/// Runs `lode catalog start-afresh`, which is for an empty catalog.
 pub(super) async fn run(args: &StartAfreshArgs, output: Output) -> Result<(), Failure> {
     let url = &args.place.catalog;
     let catalog = open(url)?;
     let was_unused = recovery::start_afresh(&*catalog).await?;
     catalog.close();
-    let told = if was_unused {
+    let message = if was_unused {
         format!(
             "{url} is used from now on; API servers accept requests within seconds\n\
              The objects of other catalogs stay on the data servers, and `lode catalog recover` still finds them\n\
@@ -25,10 +36,10 @@ pub(super) async fn run(args: &StartAfreshArgs, output: Output) -> Result<(), Fa
     } else {
         format!("{url} is in use already: nothing was changed\n")
     };
-    output.done(&told, &json!({ "catalog": url.to_string(), "changed": was_unused }))
+    output.done(&message, &to_json(&StartAfreshJson { catalog: url.to_string(), changed: was_unused }))
 }
 
-/// For a catalog that is in use.
+/// Runs `lode catalog share-disks`, which is for a catalog that is in use.
 pub(super) async fn share_disks(args: &StartAfreshArgs, output: Output) -> Result<(), Failure> {
     let url = &args.place.catalog;
     let catalog = open(url)?;
@@ -36,6 +47,6 @@ pub(super) async fn share_disks(args: &StartAfreshArgs, output: Output) -> Resul
     catalog.close();
     output.done(
         &format!("the store of {url} uses all disks on its bus from now on\n"),
-        &json!({ "catalog": url.to_string() }),
+        &to_json(&ShareDisksJson { catalog: url.to_string() }),
     )
 }

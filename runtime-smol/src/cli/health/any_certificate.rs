@@ -1,4 +1,6 @@
-//! TLS without a check of the certificate. A server's certificate is for its public name, and a health check calls it on loopback.
+//! A TLS client for `lode health` that does not verify the server's certificate.
+//!
+//! A server's certificate is for its public name, but a health check usually calls the server on the loopback address.
 
 use std::io;
 use std::net::TcpStream;
@@ -9,8 +11,8 @@ use rustls::crypto::{WebPkiSupportedAlgorithms, ring};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, Error, SignatureScheme, StreamOwned};
 
-/// Speaks TLS on this connection. It proves nothing about the server, so send no secret over it.
-pub(super) fn secure(socket: TcpStream) -> io::Result<StreamOwned<ClientConnection, TcpStream>> {
+/// Starts TLS on this connection. It proves nothing about the server, so send no secret over it.
+pub(super) fn start_tls(socket: TcpStream) -> io::Result<StreamOwned<ClientConnection, TcpStream>> {
     let provider = Arc::new(ring::default_provider());
     let verifier = Arc::new(AnyCertificate(provider.signature_verification_algorithms));
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
@@ -35,7 +37,8 @@ impl ServerCertVerifier for AnyCertificate {
         Ok(ServerCertVerified::assertion())
     }
 
-    // With any certificate, a signature proves nothing. And rustls cannot read the key of one of version 1.
+    // Signatures are not verified either. They prove nothing if any certificate is accepted, and rustls cannot read the key of
+    // an X.509 version 1 certificate.
     fn verify_tls12_signature(
         &self,
         _: &[u8],

@@ -1,72 +1,92 @@
-//! The status of a store on one machine. Its owner knows disks and folders, and has not met its parts.
+//! The shorter form of `lode status` for a store on one machine.
+//!
+//! The owner of such a store thinks in disks and directories, and need not know about data servers or the message bus.
 
-use super::{DataServer, Gone, View, counted, duration};
+use super::data_servers::size_cell;
+use super::{DataServer, View, duration};
 use crate::cli::table::{Cell, Table, Tone};
 use crate::startup::name::for_people;
+use crate::startup::progress::counted;
 
 impl View {
-    /// Whether all data servers are folders of one `lode server`.
-    pub(super) fn is_of_one_machine(&self) -> bool {
-        let live = self.data_servers.iter().map(|server| &server.endpoint);
-        let mut endpoints =
-            live.chain(self.gone.iter().map(|gone| &gone.endpoint).filter(|endpoint| endpoint.is_some()));
-        let has_ids = self.gone.iter().all(|gone| gone.folder.is_some());
-        has_ids && endpoints.next().is_some_and(|first| first.is_some() && endpoints.all(|other| other == first))
+    /// Whether all data servers are directories of one `lode server`. They then have the same endpoint.
+    pub(super) fn is_one_machine(&self) -> bool {
+        if self.gone.iter().any(|gone| gone.folder.is_none()) {
+            return false;
+        }
+        let live_endpoints = self.data_servers.iter().map(|server| &server.endpoint);
+        // A gone disk whose endpoint is unknown is no sign of a second machine.
+        let gone_endpoints = self.gone.iter().map(|gone| &gone.endpoint).filter(|endpoint| endpoint.is_some());
+        let mut endpoints = live_endpoints.chain(gone_endpoints);
+        let Some(first) = endpoints.next() else { return false };
+        first.is_some() && endpoints.all(|other| other == first)
     }
 
-    /// Leaves out the parts of the server while they work.
+    /// Mentions the message bus, the cluster key and the catalog only if they need attention.
     pub(super) fn render_one_machine(&self, colours: bool) -> String {
-        let Self { bus, api, catalog, strangers, .. } = self;
-        let (up, requests) = (duration(api.uptime_ms), counted(api.requests, "request", "requests"));
-        let mut text = format!("server       {} ({}), up {up}; {requests} in progress\n", api.address, api.software);
-        if bus.state != "up" {
+        let Self { bus, api, catalog, unauthenticated, .. } = self;
+        let uptime = duration(api.uptime_ms);
+        let requests = counted(api.requests, "request", "requests");
+        let mut text =
+            format!("server       {} ({}), up {uptime}; {requests} in progress\n", api.address, api.software);
+        if !bus.is_up() {
             text += &bus.render(colours);
         }
-        text.extend(
-            strangers.iter().filter(|strangers| strangers.messages > 0).map(|strangers| strangers.render(colours)),
-        );
+        if let Some(unauthenticated) = unauthenticated
+            && unauthenticated.messages > 0
+        {
+            text += &unauthenticated.render(colours);
+        }
         text += &api.render_unready_reason(colours);
-        let ailing = catalog
-            .iter()
-            .filter(|catalog| catalog.trouble.is_some() || catalog.warning.is_some() || !catalog.notes.is_empty());
-        text.extend(ailing.map(|catalog| catalog.render_state(colours)));
+        if let Some(catalog) = catalog
+            && catalog.needs_attention()
+        {
+            text += &catalog.render_state(colours);
+        }
         text += &self.render_objects(colours);
-        format!("{}\n{}{}", in_terms_of_disks(&text), self.disks().render(colours), self.render_troubles(colours))
+        let table = self.disk_table().render(colours);
+        format!("{}\n{table}{}", in_terms_of_disks(&text), self.render_data_server_errors(colours))
     }
 
-    fn disks(&self) -> Table {
-        let folder = |folder: Option<&str>| Cell::left(folder.map_or_else(|| "?".to_owned(), for_people));
+    fn disk_table(&self) -> Table {
         let mut table = Table::new(&["FOLDER", "DISK", "STATE", "WRITES", "DEVICE", "FREE", "TOTAL"]);
         let mut live: Vec<&DataServer> = self.data_servers.iter().collect();
         live.sort_by_key(|disk| &disk.folder);
         for disk in live {
-            let device = Cell::left(disk.disk.as_deref().unwrap_or("?"));
-            let [free, total] = disk.space();
             table.row(vec![
-                folder(disk.folder.as_deref()),
+                folder_cell(disk.folder.as_deref()),
                 Cell::left(&disk.address),
-                disk.state(),
-                disk.writes(),
-                device,
-                free,
-                total,
+                disk.state_cell(),
+                disk.writes_cell(),
+                Cell::left(disk.disk.as_deref().unwrap_or("?")),
+                size_cell(disk.free_bytes),
+                size_cell(disk.total_bytes),
             ]);
         }
-        let gone = self.gone.iter().map(|Gone { address, folder, .. }| (address, folder.as_deref()));
-        for (id, place) in gone.chain(self.absent.iter().map(|id| (id, None))) {
-            let [missing, no] = ["missing", "no"].map(|word| Cell::left(word).tone(Tone::Bad));
-            table.row(vec![
-                folder(place),
-                Cell::left(id),
-                missing,
-                no,
-                Cell::left("-"),
-                Cell::right("?"),
-                Cell::right("?"),
-            ]);
+        for disk in &self.gone {
+            table.row(missing_disk_row(&disk.address, disk.folder.as_deref()));
+        }
+        for id in &self.absent {
+            table.row(missing_disk_row(id, None));
         }
         table
     }
+}
+
+fn missing_disk_row(id: &str, folder: Option<&str>) -> Vec<Cell> {
+    vec![
+        folder_cell(folder),
+        Cell::left(id),
+        Cell::left("missing").tone(Tone::Bad),
+        Cell::left("no").tone(Tone::Bad),
+        Cell::left("-"),
+        size_cell(None),
+        size_cell(None),
+    ]
+}
+
+fn folder_cell(folder: Option<&str>) -> Cell {
+    Cell::left(folder.map_or_else(|| "?".to_owned(), for_people))
 }
 
 /// Rewords messages about data servers, including advice that makes no sense for a disk.
@@ -131,7 +151,7 @@ FOLDER  DISK    STATE    WRITES  DEVICE     FREE    TOTAL
     fn several_machines_have_endpoints_and_a_bus() {
         let mut view = view();
         view.data_servers[0].endpoint = Some("10.0.0.2:9002".to_owned());
-        let told = view.render(false);
-        assert!(told.contains("message bus") && told.contains("lode      10.0.0.2:9002   /b\n"), "{told}");
+        let text = view.render(false);
+        assert!(text.contains("message bus") && text.contains("lode      10.0.0.2:9002   /b\n"), "{text}");
     }
 }

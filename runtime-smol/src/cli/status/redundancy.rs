@@ -1,32 +1,34 @@
-//! The settings of redundancy, the shards of the stored data, and its conversion.
+//! Renders the redundancy settings, the state of the shards, and the progress of converting objects to a new setting.
+//!
+//! Both `lode status` and `lode redundancy` show these lines.
 
 use lode_core::redundancy::erasure;
 use lode_smol::api::redundancy_json::{self, Conversion, Stored};
 use serde::Deserialize;
 
-use super::counted;
+use super::versions;
 use crate::cli::table::Tone;
-use crate::startup::progress::size;
+use crate::startup::progress::{counted, size};
 
-/// `lode status` lists the settings of so many buckets.
+/// `lode status` lists the settings of at most this many buckets.
 const BUCKETS_IN_STATUS: usize = 5;
 
-/// The answer to `GET /redundancy`.
+/// The response to `GET /redundancy`.
 #[derive(Debug, Deserialize)]
 pub(in crate::cli) struct Redundancy(redundancy_json::Redundancy);
 
 impl Redundancy {
-    /// Whether the cluster has a setting.
+    /// Whether a redundancy is set for the whole store.
     pub(in crate::cli) const fn is_set(&self) -> bool {
         self.0.cluster.is_some()
     }
 
-    /// Whether an undo window holds a stronger redundancy than the setting.
+    /// Whether an undo window keeps a bucket at a stronger redundancy than its setting.
     pub(in crate::cli) fn has_holds(&self) -> bool {
         !self.0.held.is_empty()
     }
 
-    /// Whether there is more to tell than the copies of the configuration.
+    /// Whether any setting or stored shard exists. If not, all objects have the configured number of copies.
     pub(super) fn is_used(&self) -> bool {
         self.is_set()
             || !self.0.buckets.is_empty()
@@ -34,7 +36,7 @@ impl Redundancy {
             || self.0.stored.as_ref().is_some_and(|stored| !stored.by_code.is_empty())
     }
 
-    /// All of it.
+    /// Renders everything, for `lode redundancy`.
     pub(in crate::cli) fn render(&self, colours: bool) -> String {
         let conversion = match &self.0.conversion {
             None => "not counted yet".to_owned(),
@@ -42,7 +44,7 @@ impl Redundancy {
             Some(conversion) if conversion.left.blobs == 0 && self.has_shards_of_earlier_setting() => {
                 "waiting for the next copy check".to_owned()
             }
-            Some(conversion) => progress(conversion),
+            Some(conversion) => render_progress(conversion),
         };
         format!("{}{}conversion   {conversion}\n", self.render_settings(usize::MAX), self.render_shards(colours))
     }
@@ -56,36 +58,44 @@ impl Redundancy {
         self.is_set() && self.0.stored.as_ref().is_some_and(|stored| !stored.by_code.keys().all(is_wanted))
     }
 
-    /// The lines for `lode status`.
+    /// Renders fewer buckets, and the conversion only while it runs, for `lode status`.
     pub(super) fn render_briefly(&self, colours: bool) -> String {
         let mut text = self.render_settings(BUCKETS_IN_STATUS) + &self.render_shards(colours);
-        let running = self.0.conversion.iter().filter(|conversion| conversion.left.blobs > 0);
-        text.extend(running.map(|conversion| format!("conversion   {}\n", progress(conversion))));
+        if let Some(conversion) = &self.0.conversion
+            && conversion.left.blobs > 0
+        {
+            text += &format!("conversion   {}\n", render_progress(conversion));
+        }
         text
     }
 
-    pub(in crate::cli) fn render_settings(&self, most_buckets: usize) -> String {
+    pub(in crate::cli) fn render_settings(&self, max_buckets: usize) -> String {
         let origin = if self.is_set() { "" } else { " (not set)" };
         let mut text = format!("redundancy   {}{origin}\n", self.explain(&self.0.effective));
-        for (bucket, setting) in self.0.buckets.iter().take(most_buckets) {
+        for (bucket, setting) in self.0.buckets.iter().take(max_buckets) {
             text += &format!("bucket       {bucket}: {}\n", self.explain(setting));
         }
-        if self.0.buckets.len() > most_buckets {
-            text += &format!("             and {} more: see `lode redundancy`\n", self.0.buckets.len() - most_buckets);
+        if self.0.buckets.len() > max_buckets {
+            text += &format!("             and {} more: see `lode redundancy`\n", self.0.buckets.len() - max_buckets);
         }
-        for (bucket, form) in self.0.held.iter().take(most_buckets) {
-            text += &format!("undo window  {bucket} keeps {}\n", self.explain(form));
+        for (bucket, redundancy) in self.0.held.iter().take(max_buckets) {
+            text += &format!("undo window  {bucket} keeps {}\n", self.explain(redundancy));
         }
         text
     }
 
+    /// Spells out a setting such as `4+2`. One that only a later release understands is shown as it is.
     fn explain(&self, setting: &str) -> String {
         match setting.parse::<erasure::Redundancy>() {
-            Ok(form) if form.code().is_some() => {
-                format!("{form:#}, and {} copies of objects below {}", form.copies(), size(self.0.coded_from_bytes))
+            Ok(redundancy) if redundancy.code().is_some() => {
+                format!(
+                    "{redundancy:#}, and {} copies of objects below {}",
+                    redundancy.copies(),
+                    size(self.0.coded_from_bytes)
+                )
             }
-            Ok(form) => format!("{form:#}"),
-            Err(_of_a_later_release) => setting.to_owned(),
+            Ok(redundancy) => format!("{redundancy:#}"),
+            Err(_) => setting.to_owned(),
         }
     }
 
@@ -94,17 +104,19 @@ impl Redundancy {
         let mut text = self.0.warning.as_deref().map(warn).unwrap_or_default();
         let Some(Stored { by_code, by_spare, short, unreadable, lack_room, .. }) = &self.0.stored else { return text };
         if !by_code.is_empty() {
-            let codes = by_code.iter().map(|(code, blobs)| format!("{} as {code}", versions(*blobs)));
-            let spares = by_spare
-                .iter()
-                .rev()
-                .map(|(spare, blobs)| format!("{blobs} can lose {}", counted(*spare as u64, "shard", "shards")));
+            let mut figures = Vec::new();
+            for (code, blobs) in by_code {
+                figures.push(format!("{} as {code}", versions(*blobs)));
+            }
+            for (spare, blobs) in by_spare.iter().rev() {
+                figures.push(format!("{blobs} can lose {}", counted(*spare as u64, "shard", "shards")));
+            }
             let state = match (short, unreadable) {
                 (0, _) => Tone::Good.paint("all shards present", colours),
                 (_, 0) => Tone::Doubtful.paint(&format!("{short} with missing shards"), colours),
                 (_, _) => Tone::Bad.paint(&format!("{short} with missing shards, {unreadable} unreadable"), colours),
             };
-            text += &format!("shards       {}: {state}\n", codes.chain(spares).collect::<Vec<_>>().join(", "));
+            text += &format!("shards       {}: {state}\n", figures.join(", "));
         }
         if *lack_room > 0 {
             let versions = versions(*lack_room);
@@ -114,15 +126,11 @@ impl Redundancy {
     }
 }
 
-fn progress(Conversion { done, left, .. }: &Conversion) -> String {
+fn render_progress(Conversion { done, left, .. }: &Conversion) -> String {
     if left.blobs == 0 {
         return "nothing to do".to_owned();
     }
     format!("{} done, {} in {} to go", size(done.bytes), size(left.bytes), versions(left.blobs))
-}
-
-fn versions(count: u64) -> String {
-    counted(count, "version", "versions")
 }
 
 #[cfg(test)]
@@ -130,8 +138,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spare_shards_and_the_conversion_are_told() {
-        let told = serde_json::json!({
+    fn spare_shards_and_the_conversion_are_shown() {
+        let json = serde_json::json!({
             "cluster": "4+2", "effective": "4+2", "buckets": {"cache": "1"}, "coded_from_bytes": 1024,
             "stored": {"coded": 9, "by_code": {"4+2": 9}, "by_spare": {"0": 1, "2": 7}, "short": 2, "unreadable": 1, "lack_room": 1},
             "conversion": {"done": {"blobs": 9, "bytes": 2048}, "left": {"blobs": 3, "bytes": 1024}, "blocked": {"blobs": 0, "bytes": 0}}
@@ -143,7 +151,7 @@ shards       9 versions as 4+2, 7 can lose 2 shards, 1 can lose 0 shards: 2 with
 warning      too few disks are working and have room for 1 version
 conversion   2.0 KiB done, 1.0 KiB in 3 versions to go
 ";
-        let mut redundancy = Redundancy::deserialize(&told).unwrap();
+        let mut redundancy = Redundancy::deserialize(&json).unwrap();
         assert_eq!([redundancy.render(false), redundancy.render_briefly(false)], [expected; 2]);
         redundancy.0.conversion = None;
         assert!(redundancy.render(false).ends_with("conversion   not counted yet\n"));

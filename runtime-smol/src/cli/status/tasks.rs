@@ -1,8 +1,8 @@
-//! `lode status --tasks`: the background tasks of an API server.
+//! `lode status --tasks`: lists the background tasks of an API server.
 
 use serde::Deserialize;
 
-use super::{DataServer, View, duration};
+use super::{View, duration};
 use crate::cli::table::{Cell, Table, Tone};
 
 #[derive(Debug, Clone, Deserialize)]
@@ -24,11 +24,9 @@ impl View {
             return "This API server has no catalog, and so no background tasks.\n".into();
         }
         tasks.sort_by(|one, other| one.name.cmp(&other.name));
-        let (mut table, mut note) = (Table::new(&["TASK", "STATE", "NEXT IN", "PROGRESS", "LAST ERROR"]), "");
+        let is_any_blocked = tasks.iter().any(|task| task.state == "blocked");
+        let mut table = Table::new(&["TASK", "STATE", "NEXT IN", "PROGRESS", "LAST ERROR"]);
         for Task { name, state, due_in_ms, progress, last_error, last_error_ms } in tasks {
-            if state == "blocked" {
-                note = "\nBlocked tasks wait until the catalog is known to be intact and up to date.\n";
-            }
             let error = last_error
                 .zip(last_error_ms)
                 .map(|(error, ms)| format!("{} ago: {}", duration(ms), self.with_folder(&error)));
@@ -40,14 +38,22 @@ impl View {
                 Cell::left(error.unwrap_or_default()).tone(Tone::Doubtful),
             ]);
         }
-        table.render(colours) + note
+        let mut text = table.render(colours);
+        if is_any_blocked {
+            text += "\nBlocked tasks wait until the catalog is known to be intact and up to date.\n";
+        }
+        text
     }
 
-    /// An error of a disk begins with its id, but operators know its folder.
+    /// Adds the directory to an error that begins with a disk's ID, because operators know their disks by directory.
     fn with_folder(&self, error: &str) -> String {
-        let named = |disk: &DataServer| {
-            Some(format!("{} ({}){}", disk.address, disk.folder.as_ref()?, error.strip_prefix(&disk.address)?))
-        };
-        self.data_servers.iter().find_map(named).unwrap_or_else(|| error.to_owned())
+        for disk in &self.data_servers {
+            if let Some(folder) = &disk.folder
+                && let Some(rest) = error.strip_prefix(&disk.address)
+            {
+                return format!("{} ({folder}){rest}", disk.address);
+            }
+        }
+        error.to_owned()
     }
 }

@@ -1,16 +1,24 @@
-//! The number of copies of the stored data, and their repair.
+//! The lines of `lode status` about background maintenance: the copy check, repairs, rebalancing, and data that is set aside.
 
 use serde::Deserialize;
 
-use super::{counted, duration};
+use super::{duration, versions};
 use crate::cli::table::Tone;
-use crate::startup::progress::size;
+use crate::startup::progress::{counted, size};
+
+/// The usual time between two heartbeats.
+const HEARTBEAT_PERIOD_MS: u64 = 5000;
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Upkeep {
-    wanted: usize,
-    counted: Option<Counted>,
-    counting: Option<u64>,
+    #[serde(rename = "wanted")]
+    wanted_copies: usize,
+    /// The result of the last complete copy check.
+    #[serde(rename = "counted")]
+    last_check: Option<CopyCheck>,
+    /// How many blobs the running copy check has counted. `None` if no check is running.
+    #[serde(rename = "counting")]
+    blobs_counted_so_far: Option<u64>,
     repair: Repair,
     /// Zero from older servers that set nothing aside.
     #[serde(default)]
@@ -34,21 +42,25 @@ struct SetAside {
     bytes: u64,
 }
 
+/// The result of a copy check. It counts blobs, which the output calls versions.
 #[derive(Debug, Deserialize)]
-struct Counted {
+struct CopyCheck {
     ago_ms: u64,
     blobs: u64,
+    /// How many blobs have too few copies.
     short: u64,
     without_copy: u64,
+    /// How many blobs are not repaired yet, because their data servers may come back.
     #[serde(default)]
     awaited: u64,
     #[serde(default)]
     outdated: bool,
-    by_copies: Vec<AtCopies>,
+    by_copies: Vec<BlobsWithCopies>,
 }
 
+/// How many blobs have exactly this number of copies.
 #[derive(Debug, Deserialize)]
-struct AtCopies {
+struct BlobsWithCopies {
     copies: usize,
     blobs: u64,
 }
@@ -56,8 +68,9 @@ struct AtCopies {
 #[derive(Debug, Deserialize)]
 struct Repair {
     under_way: usize,
+    /// The length of the repair queue.
     waiting: usize,
-    /// Including those for which the queue has no room. Zero from older servers.
+    /// All blobs that need a repair, including those for which the queue has no room. Zero from older servers.
     #[serde(default)]
     blobs_left: usize,
     bytes_to_copy: u64,
@@ -68,44 +81,77 @@ struct Repair {
     copies_failed: u64,
 }
 
-/// The usual time between two heartbeats.
-const HEARTBEAT_PERIOD_MS: u64 = 5000;
-
-/// How long ago the latest of these events was, in milliseconds.
+/// How many milliseconds ago the cluster last lost a data server. A loss after the last copy check makes its result doubtful.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Losses {
-    /// The last heartbeat of a data server that was removed.
+pub(super) struct ServerLosses {
+    /// The time since the latest heartbeat of any data server that is gone.
     pub(super) gone_ms: Option<u64>,
-    /// A data server became sick, and still is.
-    pub(super) sick_ms: Option<u64>,
+    /// The shortest time for which any data server has been unhealthy.
+    pub(super) unhealthy_ms: Option<u64>,
+}
+
+/// Whether all versions should have the same number of copies.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum CopyTarget {
+    Uniform,
+    /// Redundancy settings or erasure coding are in use.
+    Varies,
 }
 
 impl Upkeep {
-    /// Renders one line each for the last count of copies, for repairs in progress, for uneven disks, and for data that was set aside.
-    /// `is_uniform` says that all versions are to have the same number of copies.
-    pub(super) fn render(&self, losses: Losses, is_uniform: bool, colours: bool) -> String {
-        let Self { wanted, counted, counting, repair, set_aside, rebalancing } = self;
-        let rebalancing = rebalancing.as_ref().map(|rebalancing| rebalancing.render(colours)).unwrap_or_default();
-        let copies = match (counted, counting) {
-            (Some(counted), _) => counted.render(is_uniform.then_some(*wanted), *counting, losses, colours),
-            (None, Some(blobs)) => format!("being counted, {} so far", versions(*blobs)),
+    pub(super) fn render(&self, losses: ServerLosses, target: CopyTarget, colours: bool) -> String {
+        let copies = match (&self.last_check, self.blobs_counted_so_far) {
+            (Some(check), _) => self.render_check(check, losses, target, colours),
+            (None, Some(blobs)) => format!("being counted, {} so far", versions(blobs)),
             (None, None) => "not counted yet".to_owned(),
         };
-        let repair = repair.render(counted.as_ref(), colours);
-        let set_aside = match set_aside {
-            SetAside { copies: 0, .. } => String::new(),
-            SetAside { copies, bytes } => {
-                format!("set aside    {copies} copies ({}) that belong to no known version\n", size(*bytes))
+        let repair = self.repair.render(self.last_check.as_ref(), colours);
+        let mut text = format!("copies       {copies}\nrepair       {repair}\n");
+        if let Some(rebalancing) = &self.rebalancing {
+            text += &rebalancing.render(colours);
+        }
+        let SetAside { copies, bytes } = self.set_aside;
+        if copies > 0 {
+            text += &format!("set aside    {copies} copies ({}) that belong to no known version\n", size(bytes));
+        }
+        text
+    }
+
+    fn render_check(&self, check: &CopyCheck, losses: ServerLosses, target: CopyTarget, colours: bool) -> String {
+        let CopyCheck { short, without_copy, .. } = check;
+        let mut text = versions(check.blobs);
+        // If nothing is missing, the breakdown only repeats the redundancy setting.
+        if *short > 0 {
+            for BlobsWithCopies { copies, blobs } in &check.by_copies {
+                match target {
+                    CopyTarget::Uniform => text += &format!(", {blobs} at {copies} of {}", self.wanted_copies),
+                    CopyTarget::Varies => {
+                        if let Some(spare) = copies.checked_sub(1) {
+                            text += &format!(", {blobs} can lose {}", counted(spare as u64, "disk", "disks"));
+                        }
+                    }
+                }
             }
+        }
+        let state = match (short, without_copy) {
+            (0, _) => Tone::Good.paint("all copies present", colours),
+            (_, 0) => Tone::Doubtful.paint(&format!("{short} with too few copies"), colours),
+            (_, _) => Tone::Bad.paint(&format!("{short} with too few copies, {without_copy} without any"), colours),
         };
-        format!("copies       {copies}\nrepair       {repair}\n{rebalancing}{set_aside}")
+        text += &format!(": {state}; counted {} ago", duration(check.ago_ms));
+        if let Some(blobs) = self.blobs_counted_so_far {
+            text += &Tone::Doubtful.paint(&format!(", being counted again: {blobs} so far"), colours);
+        } else if let Some(caveat) = check.caveat(losses) {
+            text += &Tone::Doubtful.paint(caveat, colours);
+        }
+        text
     }
 }
 
 impl Rebalancing {
     fn render(&self, colours: bool) -> String {
         let Self { state, emptiest_percent, fullest_percent, moved_bytes, left_bytes } = self;
-        let doing = match state.as_str() {
+        let activity = match state.as_str() {
             "even" => return String::new(),
             "paused" => Tone::Doubtful.paint("paused until `lode rebalance resume`", colours),
             "limited" => "no copy can move to the emptier ones".to_owned(),
@@ -113,90 +159,71 @@ impl Rebalancing {
             "moving" => format!("{} moved, about {} to go", size(*moved_bytes), size(*left_bytes)),
             _ => format!("about {} waiting to be moved", size(*left_bytes)),
         };
-        format!("rebalancing  disks are {emptiest_percent} to {fullest_percent} % full: {doing}\n")
+        format!("rebalancing  disks are {emptiest_percent} to {fullest_percent} % full: {activity}\n")
     }
 }
 
-impl Counted {
-    fn render(&self, wanted: Option<usize>, counting: Option<u64>, losses: Losses, colours: bool) -> String {
-        let Self { ago_ms, blobs, short, without_copy, awaited: _, outdated, by_copies } = self;
-        let state = match (short, without_copy) {
-            (0, _) => Tone::Good.paint("all copies present", colours),
-            (_, 0) => Tone::Doubtful.paint(&format!("{short} with too few copies"), colours),
-            (_, _) => Tone::Bad.paint(&format!("{short} with too few copies, {without_copy} without any"), colours),
-        };
-        let parts = by_copies.iter().map(|AtCopies { copies, blobs }| match wanted {
-            Some(wanted) => format!(", {blobs} at {copies} of {wanted}"),
-            None => copies
-                .checked_sub(1)
-                .map(|spare| format!(", {blobs} can lose {}", counted(spare as u64, "disk", "disks")))
-                .unwrap_or_default(),
-        });
-        // If nothing is missing, the breakdown only repeats the redundancy setting.
-        let parts = if *short == 0 { String::new() } else { parts.collect() };
-        let is_later = |event_ms: Option<u64>| event_ms.is_some_and(|event_ms| event_ms < *ago_ms);
-        let since = match counting {
-            Some(blobs) => format!(", being counted again: {blobs} so far"),
-            None if is_later(losses.gone_ms) => ", but a data server has gone since then".to_owned(),
-            None if is_later(losses.sick_ms) => ", but a data server has become unhealthy since then".to_owned(),
-            // A server can die a heartbeat period after its last heartbeat, and so after the count.
-            None if *short == 0
-                && is_later(losses.gone_ms.map(|gone_ms| gone_ms.saturating_sub(HEARTBEAT_PERIOD_MS))) =>
-            {
-                ", but a data server may have gone since then".to_owned()
-            }
-            None if *outdated => ", outdated: will be counted again soon".to_owned(),
-            None => String::new(),
-        };
-        let since = if since.is_empty() { since } else { Tone::Doubtful.paint(&since, colours) };
-        format!("{}{parts}: {state}; counted {} ago{since}", versions(*blobs), duration(*ago_ms))
+impl CopyCheck {
+    /// Says why the result may no longer be true.
+    fn caveat(&self, losses: ServerLosses) -> Option<&'static str> {
+        let is_after_check = |event_ago_ms: Option<u64>| event_ago_ms.is_some_and(|ms| ms < self.ago_ms);
+        // A server can die a heartbeat period after its last heartbeat, and so after the count.
+        let latest_possible_death_ms = losses.gone_ms.map(|ms| ms.saturating_sub(HEARTBEAT_PERIOD_MS));
+        if is_after_check(losses.gone_ms) {
+            Some(", but a data server has gone since then")
+        } else if is_after_check(losses.unhealthy_ms) {
+            Some(", but a data server has become unhealthy since then")
+        } else if self.short == 0 && is_after_check(latest_possible_death_ms) {
+            Some(", but a data server may have gone since then")
+        } else if self.outdated {
+            Some(", outdated: will be counted again soon")
+        } else {
+            None
+        }
     }
 
-    /// Explains why versions with too few copies are not being repaired.
-    fn hindrance(&self) -> Option<String> {
-        let Self { short, awaited, outdated, .. } = self;
-        match (short, awaited) {
-            (0, _) => None,
-            (_, _) if *outdated => Some("nothing in progress".to_owned()),
-            (_, 0) => Some(format!(
+    /// Explains why no repair is running or waiting.
+    fn explain_idle_repair(&self) -> String {
+        if self.short == 0 {
+            "nothing to do".to_owned()
+        } else if self.outdated {
+            "nothing in progress".to_owned()
+        } else if self.awaited == 0 {
+            format!(
                 "{} cannot be repaired now: no copy can be read, or no data server can store another copy",
-                versions(*short)
-            )),
-            (_, _) => Some(format!(
-                "{} for data servers that may come back",
-                counted(*awaited, "version waits", "versions wait")
-            )),
+                versions(self.short)
+            )
+        } else {
+            format!("{} for data servers that may come back", counted(self.awaited, "version waits", "versions wait"))
         }
     }
 }
 
 impl Repair {
-    fn render(&self, counted: Option<&Counted>, colours: bool) -> String {
-        let Self { under_way, waiting, blobs_left, bytes_to_copy, time_left_ms, copies_made, copies_failed, .. } = self;
-        let waiting = blobs_left.saturating_sub(*under_way).max(*waiting);
-        let mut text = match (under_way, waiting) {
-            (0, 0) if counted.is_none() => "waiting for the first copy check".to_owned(),
-            (0, 0) => counted.and_then(Counted::hindrance).unwrap_or_else(|| "nothing to do".to_owned()),
-            (_, _) if self.time_is_known == Some(false) => format!(
-                "{under_way} in progress, at least {waiting} waiting: {} or more to copy, the time is not known yet",
-                size(*bytes_to_copy)
-            ),
-            (_, _) => format!(
-                "{under_way} in progress, {waiting} waiting: {} to copy, about {}",
-                size(*bytes_to_copy),
-                duration((*time_left_ms).max(1000))
-            ),
+    fn render(&self, last_check: Option<&CopyCheck>, colours: bool) -> String {
+        let under_way = self.under_way;
+        // Older servers report only the length of the queue.
+        let waiting = self.blobs_left.saturating_sub(under_way).max(self.waiting);
+        let to_copy = size(self.bytes_to_copy);
+        let mut text = if under_way == 0 && waiting == 0 {
+            match last_check {
+                Some(check) => check.explain_idle_repair(),
+                None => "waiting for the first copy check".to_owned(),
+            }
+        } else if self.time_is_known == Some(false) {
+            format!(
+                "{under_way} in progress, at least {waiting} waiting: {to_copy} or more to copy, the time is not known yet"
+            )
+        } else {
+            let time_left = duration(self.time_left_ms.max(1000));
+            format!("{under_way} in progress, {waiting} waiting: {to_copy} to copy, about {time_left}")
         };
-        text += &format!("; {} made", super::counted(*copies_made, "copy", "copies"));
-        if *copies_failed > 0 {
-            text += &Tone::Doubtful.paint(&format!(", {copies_failed} failed"), colours);
+        text += &format!("; {} made", counted(self.copies_made, "copy", "copies"));
+        if self.copies_failed > 0 {
+            text += &Tone::Doubtful.paint(&format!(", {} failed", self.copies_failed), colours);
         }
         text
     }
-}
-
-fn versions(count: u64) -> String {
-    counted(count, "version", "versions")
 }
 
 #[cfg(test)]
@@ -204,26 +231,33 @@ mod tests {
     use super::*;
 
     fn render(json: &str) -> String {
-        serde_json::from_str::<Upkeep>(json).unwrap().render(Losses { gone_ms: Some(1000), sick_ms: None }, true, false)
+        serde_json::from_str::<Upkeep>(json).unwrap().render(
+            ServerLosses { gone_ms: Some(1000), unhealthy_ms: None },
+            CopyTarget::Uniform,
+            false,
+        )
     }
 
     const REPAIR: &str = r#""repair": {"under_way": 2, "waiting": 3, "bytes_to_copy": 1048576, "time_left_ms": 2100,
         "copies_made": 7, "copies_failed": 1}"#;
 
     #[test]
-    fn a_count_from_before_a_server_became_sick_says_so() {
+    fn a_count_from_before_a_server_became_unhealthy_says_so() {
         let json = format!(
             r#"{{"wanted": 3, "counting": null, {REPAIR}, "counted": {{"ago_ms": 1000, "blobs": 1, "short": 0,
             "without_copy": 0, "by_copies": []}}}}"#
         );
         let upkeep: Upkeep = serde_json::from_str(&json).unwrap();
-        let warns =
-            |sick_ms| upkeep.render(Losses { gone_ms: None, sick_ms }, true, false).contains("become unhealthy");
+        let warns = |unhealthy_ms| {
+            upkeep
+                .render(ServerLosses { gone_ms: None, unhealthy_ms }, CopyTarget::Uniform, false)
+                .contains("become unhealthy")
+        };
         assert_eq!([Some(999), Some(1001), None].map(warns), [true, false, false]);
     }
 
     #[test]
-    fn copies_are_told_as_they_were_counted() {
+    fn copies_are_shown_as_they_were_counted() {
         let json = format!(
             r#"{{"wanted": 3, "counting": null, {REPAIR}, "counted": {{"ago_ms": 1000, "took_ms": 1, "blobs": 12, "short": 2,
             "without_copy": 0, "by_copies": [{{"copies": 3, "blobs": 10}}, {{"copies": 2, "blobs": 2}}]}}}}"#
@@ -238,14 +272,14 @@ mod tests {
     }
 
     #[test]
-    fn the_time_is_told_for_all_that_is_left_or_not_at_all() {
-        let told = |more: &str| {
+    fn the_time_is_shown_for_all_that_is_left_or_not_at_all() {
+        let text = |more: &str| {
             let repair = REPAIR.replace(r#""waiting""#, &format!(r#"{more}, "waiting""#));
             render(&format!(r#"{{"wanted": 3, "counting": null, {repair}, "counted": null}}"#))
         };
-        let all = told(r#""blobs_left": 15000, "time_is_known": true"#);
+        let all = text(r#""blobs_left": 15000, "time_is_known": true"#);
         assert!(all.contains("2 in progress, 14998 waiting: 1.0 MiB to copy, about 2.1 s;"), "{all}");
-        let some = told(r#""blobs_left": 5, "time_is_known": false"#);
+        let some = text(r#""blobs_left": 5, "time_is_known": false"#);
         assert!(some.contains("at least 3 waiting") && !some.contains("about"), "{some}");
     }
 
@@ -260,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn why_nothing_is_done_about_what_is_short_is_told() {
+    fn why_nothing_is_done_about_what_is_short_is_shown() {
         let waits = idle(r#""awaited": 2, "outdated": false,"#, "null", "");
         assert!(waits.contains("repair       2 versions wait for data servers that may come back;"), "{waits}");
         let stuck = idle("", "null", "");
@@ -279,13 +313,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_set_aside_is_told() {
-        let told = idle("", "null", r#", "set_aside": {"copies": 2, "bytes": 2048}"#);
-        assert!(told.ends_with("\nset aside    2 copies (2.0 KiB) that belong to no known version\n"), "{told}");
+    fn what_is_set_aside_is_shown() {
+        let text = idle("", "null", r#", "set_aside": {"copies": 2, "bytes": 2048}"#);
+        assert!(text.ends_with("\nset aside    2 copies (2.0 KiB) that belong to no known version\n"), "{text}");
     }
 
     #[test]
-    fn what_was_not_counted_is_not_told() {
+    fn what_was_not_counted_is_not_shown() {
         let json = format!(r#"{{"wanted": 3, "counting": 5, {REPAIR}, "counted": null}}"#);
         assert!(render(&json).contains("being counted, 5 versions so far"));
     }

@@ -1,8 +1,8 @@
-//! Stores an object of an S3 store in parts, one after another.
+//! Stores an object with an S3 multipart upload, one part after the other.
 
 use super::{Client, Failed, FailureKind};
-use crate::cli::bench::answer::{Answered, Body};
 use crate::cli::bench::content::Content;
+use crate::cli::bench::response::{BodyHandling, Response};
 use crate::cli::bench::s3::S3;
 
 impl Client<'_> {
@@ -14,11 +14,12 @@ impl Client<'_> {
         content: Content<'_>,
         part_bytes: u64,
     ) -> Result<u64, Failed> {
-        let begun = self.call(s3, "POST", &format!("{path}?uploads"), "", Body::Keep).await?;
-        let upload = element(&begun.kept, "UploadId").ok_or_else(|| not_understood(&begun))?;
-        let stored = self.put_parts(s3, path, &upload, content, part_bytes).await;
+        let created = self.call(s3, "POST", &format!("{path}?uploads"), "", BodyHandling::Keep).await?;
+        let upload_id = xml_element(&created.kept, "UploadId").ok_or_else(|| malformed(&created))?;
+        let stored = self.put_parts(s3, path, &upload_id, content, part_bytes).await;
         if stored.is_err() {
-            let _removed = self.call(s3, "DELETE", &format!("{path}?uploadId={upload}"), "", Body::Ignore).await;
+            let _aborted =
+                self.call(s3, "DELETE", &format!("{path}?uploadId={upload_id}"), "", BodyHandling::Ignore).await;
         }
         stored.map(|()| content.size_bytes())
     }
@@ -27,60 +28,60 @@ impl Client<'_> {
         &mut self,
         s3: &S3,
         path: &str,
-        upload: &str,
+        upload_id: &str,
         content: Content<'_>,
         part_bytes: u64,
     ) -> Result<(), Failed> {
-        let mut list = String::from("<CompleteMultipartUpload>");
+        let mut part_list = String::from("<CompleteMultipartUpload>");
         for number in 1..=content.size_bytes().div_ceil(part_bytes).max(1) {
             let part = content.part((number - 1) * part_bytes, part_bytes);
-            let target = format!("{path}?partNumber={number}&uploadId={upload}");
-            self.write_s3(s3, "PUT", &target, part.size_bytes());
-            let answered = self.exchange(Some(part), Body::Tag).await?;
-            let etag = String::from_utf8_lossy(&succeeded(answered)?.kept).into_owned();
-            list += &format!("<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>");
+            let target = format!("{path}?partNumber={number}&uploadId={upload_id}");
+            self.write_s3_head(s3, "PUT", &target, part.size_bytes());
+            let response = self.exchange(Some(part), BodyHandling::KeepEtag).await?;
+            let etag = String::from_utf8_lossy(&require_success(response)?.kept).into_owned();
+            part_list += &format!("<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>");
         }
-        list += "</CompleteMultipartUpload>";
-        let target = format!("{path}?uploadId={upload}");
-        let answered = self.call(s3, "POST", &target, &list, Body::Keep).await?;
-        // A failure can come behind a status of 200.
-        element(&answered.kept, "ETag").map(drop).ok_or_else(|| not_understood(&answered))
+        part_list += "</CompleteMultipartUpload>";
+        let target = format!("{path}?uploadId={upload_id}");
+        let response = self.call(s3, "POST", &target, &part_list, BodyHandling::Keep).await?;
+        // S3 can report a failure of this call in the body of a response with status 200.
+        xml_element(&response.kept, "ETag").map(drop).ok_or_else(|| malformed(&response))
     }
 
-    /// Sends a document, which may be empty.
+    /// Sends a request whose body is this XML document, which may be empty.
     async fn call(
         &mut self,
         s3: &S3,
         method: &str,
         target: &str,
         document: &str,
-        wanted: Body<'_>,
-    ) -> Result<Answered, Failed> {
-        self.write_s3(s3, method, target, document.len() as u64);
+        handling: BodyHandling<'_>,
+    ) -> Result<Response, Failed> {
+        self.write_s3_head(s3, method, target, document.len() as u64);
         self.head.extend_from_slice(document.as_bytes());
-        succeeded(self.exchange(None, wanted).await?)
+        require_success(self.exchange(None, handling).await?)
     }
 
-    fn write_s3(&mut self, s3: &S3, method: &str, target: &str, body_bytes: u64) {
-        if let Some((server, _)) = self.phase.store.server_of(self.seat.number) {
-            s3.write_head(&mut self.head, method, target, Some(body_bytes), server);
+    fn write_s3_head(&mut self, s3: &S3, method: &str, target: &str, body_bytes: u64) {
+        if let Some(server) = self.phase.store.server_for(self.handle.number) {
+            s3.write_head(&mut self.head, method, target, Some(body_bytes), &server.name);
         }
     }
 }
 
-fn succeeded(answered: Answered) -> Result<Answered, Failed> {
-    if (200..300).contains(&answered.status) { Ok(answered) } else { Err(super::refused(&answered)) }
+fn require_success(response: Response) -> Result<Response, Failed> {
+    if (200..300).contains(&response.status) { Ok(response) } else { Err(super::refused(&response)) }
 }
 
 /// The text of the first element with this name. IDs and entity tags need no decoding here: they are only sent back.
-fn element(document: &[u8], name: &str) -> Option<String> {
+fn xml_element(document: &[u8], name: &str) -> Option<String> {
     let document = str::from_utf8(document).ok()?;
     let (_, rest) = document.split_once(&format!("<{name}>"))?;
     rest.split_once("</").map(|(text, _)| text.to_owned())
 }
 
-fn not_understood(answered: &Answered) -> Failed {
-    FailureKind::Malformed.because(String::from_utf8_lossy(&answered.kept))
+fn malformed(response: &Response) -> Failed {
+    FailureKind::Malformed.because(String::from_utf8_lossy(&response.kept))
 }
 
 #[cfg(test)]
@@ -90,8 +91,8 @@ mod tests {
     #[test]
     fn an_element_is_found_in_a_document() {
         let document = b"<?xml version=\"1.0\"?><A><UploadId>0f</UploadId><ETag>&quot;a-2&quot;</ETag></A>";
-        assert_eq!(element(document, "UploadId").as_deref(), Some("0f"));
-        assert_eq!(element(document, "ETag").as_deref(), Some("&quot;a-2&quot;"));
-        assert_eq!(element(document, "Key"), None);
+        assert_eq!(xml_element(document, "UploadId").as_deref(), Some("0f"));
+        assert_eq!(xml_element(document, "ETag").as_deref(), Some("&quot;a-2&quot;"));
+        assert_eq!(xml_element(document, "Key"), None);
     }
 }

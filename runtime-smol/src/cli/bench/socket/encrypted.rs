@@ -1,4 +1,4 @@
-//! The connection of one client, if it speaks TLS.
+//! Adds TLS to the connection of one client: the handshake, and encrypted sending and receiving.
 
 use std::cell::RefCell;
 use std::io::{self, IoSlice, Read as _};
@@ -8,10 +8,11 @@ use lode_smol::tls::Session;
 
 use super::{Sent, Socket};
 
-/// What the session may hold back of earlier records, so there is always room for all that has arrived.
+/// The session may hold back this much of earlier records. The buffer for decrypted data is larger than the receive buffer by
+/// this amount, so that everything that has arrived fits into it.
 const HELD_BACK_BYTES: usize = 32 * 1024;
 
-/// The negotiated session, and room for decrypted data.
+/// The negotiated session, and a buffer for decrypted data.
 #[derive(Debug)]
 pub(super) struct Encrypted {
     session: Session,
@@ -23,22 +24,22 @@ impl Socket {
     ///
     /// # Errors
     /// If the server cannot prove who it is, or the connection breaks.
-    pub(in crate::cli::bench) async fn encrypted(mut self, mut session: Session) -> io::Result<Self> {
+    pub(in crate::cli::bench) async fn start_tls(mut self, mut session: Session) -> io::Result<Self> {
         while session.is_handshaking() || session.wants_write() {
             while session.wants_write() {
-                self.seat.until(|| self.try_write(|mut stream| session.send(&mut stream))).await?;
+                self.handle.wait_until(|| self.try_write(|mut stream| session.send(&mut stream))).await?;
             }
             if session.is_handshaking() {
-                self.seat.until(|| self.negotiate(&mut session)).await?;
+                self.handle.wait_until(|| self.negotiate(&mut session)).await?;
             }
         }
-        let decrypted = vec![0; self.seat.reactor.received.borrow().len() + HELD_BACK_BYTES];
+        let decrypted = vec![0; self.handle.reactor.received.borrow().len() + HELD_BACK_BYTES];
         self.encrypted = Some(RefCell::new(Encrypted { session, decrypted }));
         Ok(self)
     }
 
     fn negotiate(&self, session: &mut Session) -> Poll<io::Result<()>> {
-        let mut buffer = self.seat.reactor.received.borrow_mut();
+        let mut buffer = self.handle.reactor.received.borrow_mut();
         let count = ready!(self.try_read(buffer.len(), || (&self.stream).read(&mut buffer)))?;
         if count == 0 {
             return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into()));
@@ -47,7 +48,7 @@ impl Socket {
         Poll::Ready(session.negotiate(&mut buffer.get(..count).unwrap_or_default()))
     }
 
-    /// Sends all of the parts. Unlike without TLS, an answer is only noticed once everything is sent or the server has
+    /// Sends all of the parts. Unlike without TLS, a response is only noticed once everything is sent or the server has
     /// closed the connection.
     pub(super) async fn send_encrypted(
         &self,
@@ -55,13 +56,14 @@ impl Socket {
         mut parts: &mut [IoSlice<'_>],
     ) -> io::Result<Sent> {
         use io::ErrorKind::{BrokenPipe, ConnectionReset};
+        // This drops empty parts at the beginning.
         IoSlice::advance_slices(&mut parts, 0);
         while !parts.is_empty() {
             let taken = encrypted.borrow_mut().session.encrypt(parts)?;
             IoSlice::advance_slices(&mut parts, taken);
             while encrypted.borrow().session.wants_write() {
                 let write = || self.try_write(|mut stream| encrypted.borrow_mut().session.send(&mut stream));
-                match self.seat.until(write).await {
+                match self.handle.wait_until(write).await {
                     Ok(_) => {}
                     Err(error) if matches!(error.kind(), BrokenPipe | ConnectionReset) => return Ok(Sent::Interrupted),
                     Err(error) => return Err(error),
@@ -78,10 +80,10 @@ impl Socket {
         encrypted: &RefCell<Encrypted>,
         mut take: impl FnMut(&[u8]) -> T,
     ) -> io::Result<T> {
-        self.seat
-            .until(|| {
+        self.handle
+            .wait_until(|| {
                 let Encrypted { session, decrypted } = &mut *encrypted.borrow_mut();
-                let mut buffer = self.seat.reactor.received.borrow_mut();
+                let mut buffer = self.handle.reactor.received.borrow_mut();
                 loop {
                     let count = ready!(self.try_read(buffer.len(), || (&self.stream).read(&mut buffer)))?;
                     if count == 0 {
