@@ -6,3 +6,4 @@
 pub(crate) mod catalog;
 pub(crate) mod conditions;
 pub(crate) mod old_paths;
+mod s3_calls;

@@ -97,7 +97,8 @@ use crate::s3::access::Need;
 use crate::s3::acl::CannedAcl;
 use crate::s3::body::MAX_XML_BYTES;
 use crate::s3::call::{
-    BucketCall, BucketSetting, INVALID_ID, ObjectCall, Owner, S3Call, SettingAction, is_listening, refuse_other_apis,
+    BucketOperation, BucketSetting, Call, INVALID_ID, ObjectOperation, Owner, RequestKind, SettingAction,
+    refuse_other_apis,
 };
 use crate::s3::cors::CorsOrigins;
 use crate::s3::encryption::OperatorKeys;
@@ -298,7 +299,7 @@ impl<'a> Context<'a> {
 
 /// What the head of a request asks for, and who has sent it.
 struct Admitted {
-    call: S3Call,
+    call: Call,
     login: Option<Login>,
     /// `None` for a form, whose signature is in its body.
     allowed: Option<Authorization>,
@@ -368,7 +369,16 @@ impl Service {
     #[doc(hidden)]
     #[must_use]
     pub fn is_listening(&self, request: &Request<'_>) -> bool {
-        request.is_at_s3_address() && is_listening(&request.head, &self.domains())
+        self.kind_of(request) == RequestKind::Listen
+    }
+
+    /// STS and streams of events are served only at the S3 address. Elsewhere, every request is treated as a call.
+    fn kind_of(&self, request: &Request<'_>) -> RequestKind {
+        if request.is_at_s3_address() {
+            RequestKind::recognize(&request.head, &self.domains())
+        } else {
+            RequestKind::Call
+        }
     }
 
     fn max_listed_uploads(&self) -> usize {
@@ -385,14 +395,10 @@ impl Service {
         {
             return Ok(Response::Reply(reply));
         }
-        if request.head.path() == b"/"
-            && request.is_at_s3_address()
-            && crate::s3::sts::is_meant(&request.head, &self.domains())
-        {
-            return Ok(Response::Reply(Box::pin(self.serve_sts(request, exchange)).await));
-        }
-        if self.is_listening(request) {
-            return Box::pin(self.listen(request, exchange)).await;
+        match self.kind_of(request) {
+            RequestKind::Sts => return Ok(Response::Reply(Box::pin(self.serve_sts(request, exchange)).await)),
+            RequestKind::Listen => return Box::pin(self.listen(request, exchange)).await,
+            RequestKind::Call => {}
         }
         let admitted = match self.admit(request, exchange).await {
             Ok(admitted) => admitted,
@@ -441,7 +447,7 @@ impl Service {
         let service = writer.as_ref().unwrap_or(self);
         // The handlers are boxed to keep this future small, because the futures around it copy it.
         match call {
-            S3Call::Object { path, version, call: ObjectCall::Get { head_only, part, overrides } } => {
+            Call::Object { path, version, call: ObjectOperation::Get { head_only, part, overrides } } => {
                 match Wanted::by(request) {
                     Some(wanted) => Box::pin(self.locate(path, wanted)).await,
                     None => {
@@ -449,21 +455,24 @@ impl Service {
                     }
                 }
             }
-            S3Call::Object { path, call: ObjectCall::Put, .. } => {
+            Call::Object { path, call: ObjectOperation::Put, .. } => {
                 Box::pin(service.put(cx, path)).await.map(Response::Reply)
             }
-            S3Call::Object { path, version, call: ObjectCall::Delete } => {
+            Call::Object { path, version, call: ObjectOperation::Delete } => {
                 Box::pin(service.delete_object(cx, path, version)).await.map(Response::Reply)
             }
-            S3Call::Object { path, call: ObjectCall::PutPart { upload, part }, .. } => {
+            Call::Object { path, call: ObjectOperation::PutPart { upload, part }, .. } => {
                 Box::pin(service.put_part(cx, path, upload, part)).await.map(Response::Reply)
             }
-            S3Call::Object {
+            Call::Object {
                 path,
-                call: call @ (ObjectCall::Copy(_) | ObjectCall::CopyPart { .. } | ObjectCall::CompleteUpload { .. }),
+                call:
+                    call @ (ObjectOperation::Copy(_)
+                    | ObjectOperation::CopyPart { .. }
+                    | ObjectOperation::CompleteUpload { .. }),
                 ..
             } => Box::pin(service.slow_object_call(cx, path, call)).await,
-            call @ (S3Call::ListBuckets(_) | S3Call::Bucket { .. } | S3Call::Object { .. }) => {
+            call @ (Call::ListBuckets(_) | Call::Bucket { .. } | Call::Object { .. }) => {
                 Box::pin(service.bucket_call(cx, call)).await.map(Response::Reply)
             }
         }
@@ -495,7 +504,7 @@ impl Service {
         let mut call = read_call(head, &domains)?;
         exchange.note(Note::Operation(call.operation()));
         let payload = match &login {
-            None if matches!(call, S3Call::Bucket { call: BucketCall::PostObject, .. }) => {
+            None if matches!(call, Call::Bucket { call: BucketOperation::PostObject, .. }) => {
                 return Ok(Admitted { call, login, allowed: None, writer: None });
             }
             None => check_anonymous(&call).and_then(|()| Payload::anonymous(head))?,
@@ -512,7 +521,7 @@ impl Service {
         // A write is authorized by its own service, so that the bucket's current policy decides, and not a cached one.
         let mut writer = None;
         if call.writes()
-            && let Some(need) = Need::of(&call)
+            && let Some(need) = Need::for_call(&call)
         {
             writer = Some(Box::pin(self.for_write(need.bucket())).await?.caused_by(cause()));
         }
@@ -554,16 +563,16 @@ impl Service {
         &self,
         cx: &mut Context<'_>,
         path: ObjectPath,
-        call: ObjectCall,
+        call: ObjectOperation,
     ) -> Result<Response, S3Error> {
         let head = &cx.request.head;
-        let work: BoxFuture<'_, _> = if let ObjectCall::Copy(source) = call {
+        let work: BoxFuture<'_, _> = if let ObjectOperation::Copy(source) = call {
             let terms = CopyTerms::read(head)?;
             let acl = self.acl_of_new(cx.client, &path, CannedAcl::read(head)?).await?;
             Box::pin(self.copy(path, source, terms.with_access(cx.permit, acl)))
-        } else if let ObjectCall::CopyPart { upload, part, source } = call {
+        } else if let ObjectOperation::CopyPart { upload, part, source } = call {
             Box::pin(self.copy_part(path, upload, part, source, PartCopyTerms::read(head)?.with_permit(cx.permit)))
-        } else if let ObjectCall::CompleteUpload { upload } = call {
+        } else if let ObjectOperation::CompleteUpload { upload } = call {
             // The body is read even if a header is wrong, so that the connection can be used again.
             let parts = list_of_parts(cx).await;
             let completion = Completion::read(head, self.url_of(cx.request, &path))?;
@@ -575,40 +584,42 @@ impl Service {
     }
 
     /// Handles requests that need the client's connection at most for reading a document.
-    async fn bucket_call(&self, cx: &mut Context<'_>, call: S3Call) -> Result<Reply, S3Error> {
+    async fn bucket_call(&self, cx: &mut Context<'_>, call: Call) -> Result<Reply, S3Error> {
         let (bucket, call) = match call {
-            S3Call::ListBuckets(list) => return self.list_buckets(cx.request, cx.client, &list).await,
-            S3Call::Bucket { bucket, call } => (bucket, call),
-            S3Call::Object { path, version, call } => {
+            Call::ListBuckets(list) => return self.list_buckets(cx.request, cx.client, &list).await,
+            Call::Bucket { bucket, call } => (bucket, call),
+            Call::Object { path, version, call } => {
                 return self.object_call(cx, path, version, call).await;
             }
         };
         match call {
-            BucketCall::Create { acl, has_locks } => self.create_bucket(cx, bucket, acl, has_locks).await,
-            BucketCall::Head => self.head_bucket(cx.request, &bucket).await,
-            BucketCall::Delete => self.delete_bucket(bucket).await,
-            BucketCall::Location => self.location(&bucket).await,
-            BucketCall::List(list) => self.list_objects(cx, &bucket, &list).await,
-            BucketCall::DeleteObjects => self.delete_objects(cx, &bucket).await,
-            BucketCall::Setting { setting: BucketSetting::Acl, action } => self.bucket_acl(cx, &bucket, action).await,
-            BucketCall::Setting { setting: BucketSetting::Policy, action } => {
+            BucketOperation::Create { acl, has_locks } => self.create_bucket(cx, bucket, acl, has_locks).await,
+            BucketOperation::Head => self.head_bucket(cx.request, &bucket).await,
+            BucketOperation::Delete => self.delete_bucket(bucket).await,
+            BucketOperation::Location => self.location(&bucket).await,
+            BucketOperation::List(list) => self.list_objects(cx, &bucket, &list).await,
+            BucketOperation::DeleteObjects => self.delete_objects(cx, &bucket).await,
+            BucketOperation::Setting { setting: BucketSetting::Acl, action } => {
+                self.bucket_acl(cx, &bucket, action).await
+            }
+            BucketOperation::Setting { setting: BucketSetting::Policy, action } => {
                 self.bucket_policy(cx, &bucket, action).await
             }
-            BucketCall::Setting { setting: BucketSetting::PolicyStatus, action: SettingAction::Get } => {
+            BucketOperation::Setting { setting: BucketSetting::PolicyStatus, action: SettingAction::Get } => {
                 self.policy_status(&bucket).await
             }
-            BucketCall::Setting { setting, action } => self.bucket_setting(cx, &bucket, setting, action).await,
-            BucketCall::ListVersions(list) => self.list_versions(cx, &bucket, &list).await,
-            BucketCall::ListUploads(list) => self.list_uploads(cx.request, &bucket, &list).await,
+            BucketOperation::Setting { setting, action } => self.bucket_setting(cx, &bucket, setting, action).await,
+            BucketOperation::ListVersions(list) => self.list_versions(cx, &bucket, &list).await,
+            BucketOperation::ListUploads(list) => self.list_uploads(cx.request, &bucket, &list).await,
             // A form has its signature in the body, and `carry_out` handles it. One with a signed head is refused.
-            BucketCall::PostObject => Err(ErrorCode::AccessDenied.into()),
+            BucketOperation::PostObject => Err(ErrorCode::AccessDenied.into()),
         }
     }
 }
 
 /// Parses a request, and refuses calls about buckets in which Lode keeps something for itself.
-fn read_call(head: &RequestHead<'_>, domains: &[&str]) -> Result<S3Call, S3Error> {
-    let call = S3Call::read(head, domains)?;
+fn read_call(head: &RequestHead<'_>, domains: &[&str]) -> Result<Call, S3Error> {
+    let call = Call::read(head, domains)?;
     let source = call.source().map(|source| &source.path.bucket);
     if call.bucket().into_iter().chain(source).any(is_reserved) {
         Err(ErrorCode::AccessDenied.into())

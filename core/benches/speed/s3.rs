@@ -2,7 +2,7 @@
 
 use lode_core::auth::access_key::{Access, SecretKey};
 use lode_core::base::time::WallTime;
-use lode_core::s3::call::S3Call;
+use lode_core::s3::call::Call;
 use lode_core::s3::chunked::ChunkedBody;
 use lode_core::s3::request::RequestHead;
 use lode_core::s3::signature::{Chunks, Claim, Payload, Scope, SigningKey};
@@ -48,8 +48,8 @@ fn chunked() -> Vec<u8> {
 }
 
 measured! {
-    understand_s3_get(head: RequestHead<'static> = HEAD) -> S3Call {
-        S3Call::read(head, &["s3.amazonaws.com"]).unwrap()
+    understand_s3_get(head: RequestHead<'static> = HEAD) -> Call {
+        Call::read(head, &["s3.amazonaws.com"]).unwrap()
     }
     check_signature(known: (RequestHead<'static>, SigningKey) = (HEAD, key())) -> Payload {
         let (head, key) = known;
@@ -58,7 +58,7 @@ measured! {
     admit_s3_get(known: (RequestHead<'static>, SigningKey) = (HEAD, key())) -> bool {
         let (head, key) = known;
         Claim::read(head, &[], NOW).unwrap().unwrap().verify(head, key).unwrap();
-        Access::FULL.allows(&S3Call::read(head, &["s3.amazonaws.com"]).unwrap())
+        Access::FULL.allows_call(&Call::read(head, &["s3.amazonaws.com"]).unwrap())
     }
     read_chunked_64_kib(bytes: Vec<u8> = chunked()) -> usize {
         let mut body = ChunkedBody::new(&PUT, Chunks { signer: None, trailer: false }).unwrap();

@@ -82,6 +82,14 @@ pub(crate) mod catalog_stale {
     pub use crate::catalog::stale::CatalogStatus as CatalogStanding;
 }
 
+pub(crate) mod routes_console {
+    pub use crate::compat::s3_calls::is_safe_to_open;
+}
+
+pub(crate) mod routes_s3_call {
+    pub use crate::compat::s3_calls::s3_call;
+}
+
 pub(crate) mod s3 {
     pub use crate::object::etag::s3 as etag;
     pub use crate::s3_service as service;
@@ -90,6 +98,10 @@ pub(crate) mod s3 {
 
 pub(crate) mod s3_access {
     pub use crate::auth::access_key::{AccessError, AccessKey, AccessKeyError, KeyId, MAX_KEY_NAME_CHARACTERS, Rights};
+}
+
+pub(crate) mod s3_call {
+    pub use crate::compat::s3_calls::{BucketCall, ObjectCall, S3Call};
 }
 
 pub(crate) mod s3_encryption {

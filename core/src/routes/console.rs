@@ -17,7 +17,9 @@ pub use self::link::{LinkError, LinkRequest, S3Url, S3UrlError};
 pub use self::redirect::ConsolePlace;
 pub use self::session::{SESSION_HEADER, Session, SessionError, ended_cookie};
 use crate::http::path_and_query;
-use crate::s3::call::{ObjectCall, S3Call};
+use crate::s3::call::{Call, ObjectOperation};
+
+pub use crate::compat::old_paths::routes_console::*;
 
 /// The policy of the console's own page. It loads nothing from elsewhere, and no text can become markup or code.
 pub const PAGE_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; media-src 'self'; \
@@ -43,9 +45,10 @@ pub fn s3_target(target: &[u8]) -> Option<&[u8]> {
 
 /// Whether the browser itself may send this call, for a download, a picture or a player. It then has its session in its
 /// address. The call must read an object as an attachment, and must replace the stored type by one that cannot run.
+#[doc(hidden)]
 #[must_use]
-pub fn is_safe_to_open(call: &S3Call) -> bool {
-    let S3Call::Object { call: ObjectCall::Get { overrides, .. }, .. } = call else { return false };
+pub fn is_safe_attachment(call: &Call) -> bool {
+    let Call::Object { call: ObjectOperation::Get { overrides, .. }, .. } = call else { return false };
     let value = |header| overrides.iter().find(|(name, _)| *name == header).map(|(_, value)| value);
     let is_attachment = |value: &str| value.split(';').next() == Some("attachment");
     value("content-disposition").is_some_and(is_attachment)
@@ -56,8 +59,8 @@ pub fn is_safe_to_open(call: &S3Call) -> bool {
 /// `nosniff` it gives such bytes only to its viewer, which has an origin of its own.
 #[doc(hidden)]
 #[must_use]
-pub fn is_pdf_preview(call: &S3Call) -> bool {
-    let S3Call::Object { call: ObjectCall::Get { overrides, .. }, .. } = call else { return false };
+pub fn is_pdf_preview(call: &Call) -> bool {
+    let Call::Object { call: ObjectOperation::Get { overrides, .. }, .. } = call else { return false };
     overrides.iter().filter(|(name, _)| *name == "content-type").map(|(_, value)| value).eq(["application/pdf"])
 }
 
@@ -92,7 +95,7 @@ mod tests {
     fn is_safe(method: &str, query: &str) -> bool {
         let target = alloc::format!("/console/s3?/photos/a?{query}");
         let head = RequestHead { method, target: s3_target(target.as_bytes()).unwrap(), headers: &[] };
-        is_safe_to_open(&S3Call::read(&head, &[]).unwrap())
+        is_safe_attachment(&Call::read(&head, &[]).unwrap())
     }
 
     #[test]
@@ -100,7 +103,7 @@ mod tests {
         let is_preview = |method, kind| {
             let target = alloc::format!("/photos/a.pdf?response-content-type={kind}");
             let head = RequestHead { method, target: target.as_bytes(), headers: &[] };
-            S3Call::read(&head, &[]).is_ok_and(|call| is_pdf_preview(&call))
+            Call::read(&head, &[]).is_ok_and(|call| is_pdf_preview(&call))
         };
         assert!(is_preview("GET", "application/pdf") && !is_preview("DELETE", "application/pdf"));
         for kind in ["", "text/html", "application/pdf,text/html"] {

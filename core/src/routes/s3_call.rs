@@ -7,27 +7,30 @@ use super::versions::VersionResource;
 use crate::catalog::listing::MAX_PAGE;
 use crate::http::path_and_query;
 use crate::object::{Bucket, Version};
-use crate::s3::call::{BucketCall, ListObjects, ListStart, ListVersions, ObjectCall, Overrides, S3Call, VersionId};
+use crate::s3::call::{
+    BucketOperation, Call, ListObjects, ListStart, ListVersions, ObjectOperation, Overrides, VersionId,
+};
 use crate::s3::request::RequestHead;
 
+pub use crate::compat::old_paths::routes_s3_call::*;
+
 /// The call of S3 that does the same. `None` if the request is not about objects: no policy decides about these.
-#[must_use]
-pub fn s3_call(method: &str, target: &[u8]) -> Option<S3Call> {
-    let get = |head_only| ObjectCall::Get { head_only, part: None, overrides: Overrides::default() };
-    let in_bucket = |call| Some(S3Call::Bucket { bucket: Bucket::objects(), call });
+pub(crate) fn equivalent_call(method: &str, target: &[u8]) -> Option<Call> {
+    let get = |head_only| ObjectOperation::Get { head_only, part: None, overrides: Overrides::default() };
+    let in_bucket = |call| Some(Call::Bucket { bucket: Bucket::objects(), call });
     match VersionResource::parse(target).ok()?? {
         VersionResource::Object { path, version } => {
             let call = match method {
                 "GET" => get(false),
                 "HEAD" => get(true),
-                "DELETE" => ObjectCall::Delete,
-                _ => ObjectCall::Put,
+                "DELETE" => ObjectOperation::Delete,
+                _ => ObjectOperation::Put,
             };
             let version = version.map(|version: Version| VersionId::of(version, false));
-            Some(S3Call::Object { path, version, call })
+            Some(Call::Object { path, version, call })
         }
-        VersionResource::Locate { path, .. } => Some(S3Call::Object { path, version: None, call: get(true) }),
-        VersionResource::Versions { path } => in_bucket(BucketCall::ListVersions(ListVersions {
+        VersionResource::Locate { path, .. } => Some(Call::Object { path, version: None, call: get(true) }),
+        VersionResource::Versions { path } => in_bucket(BucketOperation::ListVersions(ListVersions {
             prefix: path.key.to_string(),
             delimiter: None,
             key_marker: None,
@@ -35,7 +38,7 @@ pub fn s3_call(method: &str, target: &[u8]) -> Option<S3Call> {
             max_keys: MAX_PAGE,
             url_encoded: false,
         })),
-        VersionResource::List(list) => in_bucket(BucketCall::List(ListObjects {
+        VersionResource::List(list) => in_bucket(BucketOperation::List(ListObjects {
             prefix: list.prefix,
             delimiter: list.delimiter,
             start: ListStart::V2 { start_after: list.after, continuation: None },
@@ -111,7 +114,7 @@ mod tests {
             let (method, target) = line.split_once(' ').unwrap();
             let headers: [(&str, &[u8]); 2] = [("X-Amz-Server-Side-Encryption", b"AES256"), ("user-agent", b"a")];
             let head = RequestHead { method, target: target.as_bytes(), headers: &headers };
-            let call = s3_call(method, target.as_bytes()).unwrap();
+            let call = equivalent_call(method, target.as_bytes()).unwrap();
             let is_denied = with_s3_head(&head, |head| {
                 let context = RequestContext {
                     head,
@@ -124,7 +127,7 @@ mod tests {
                     new_tags: None,
                     new_lock: None,
                 };
-                guard.denies(&Need::of(&call).unwrap(), &context)
+                guard.denies(&Need::for_call(&call).unwrap(), &context)
             });
             assert_eq!(is_denied, expected, "{condition}: {line}");
         }
@@ -144,8 +147,8 @@ mod tests {
             ("GET /cluster", None),
         ] {
             let (method, target) = line.split_once(' ').unwrap();
-            let call = s3_call(method, target.as_bytes());
-            assert_eq!(call.as_ref().map(S3Call::operation).as_deref(), operation, "{line}");
+            let call = equivalent_call(method, target.as_bytes());
+            assert_eq!(call.as_ref().map(Call::operation).as_deref(), operation, "{line}");
         }
     }
 }

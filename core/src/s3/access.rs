@@ -40,14 +40,14 @@ pub use self::known::KnownKeys;
 #[doc(hidden)]
 pub use self::policy::IdentityPolicy;
 pub(crate) use self::policy::{
-    ADMIN_ACTIONS, ASSUME_ROLE, ASSUME_WEB_IDENTITY, BUILT_IN, EVERYTHING, LISTENING, ON_BUCKETS, READ_HISTORY,
-    action_named, call_needing, copies_tags, line_of, name_given_twice,
+    ADMIN_ACTIONS, ASSUME_ROLE, ASSUME_WEB_IDENTITY, BUILT_IN, EVERYTHING, HeldCall, LISTENING, ON_BUCKETS,
+    READ_HISTORY, Subject, action_named, call_needing, copies_tags, line_of, name_given_twice,
 };
 pub use self::policy::{
     BucketPolicy, Decision, MAX_POLICY_BYTES, Need, RequestContext, SignaturePlace, Signer, is_public,
     settings_for_public,
 };
-use super::call::{BucketCall, ObjectCall, S3Call, SettingAction};
+use super::call::{BucketOperation, Call, ObjectOperation, SettingAction};
 pub use crate::auth::access_key::{Access, Right};
 use crate::object::Bucket;
 
@@ -56,56 +56,57 @@ pub use crate::compat::old_paths::s3_access::*;
 
 impl Access {
     /// Whether the key may make this call, in a bucket without ACLs. The table of the [module](self) says what each call needs.
+    #[doc(hidden)]
     #[must_use]
-    pub fn allows(&self, call: &S3Call) -> bool {
+    pub fn allows_call(&self, call: &Call) -> bool {
         let (path, call) = match call {
-            S3Call::ListBuckets(_) => return true,
-            S3Call::Bucket { bucket, call } => return self.allows_in_bucket(bucket, call),
-            S3Call::Object { path, call, .. } => (path, call),
+            Call::ListBuckets(_) => return true,
+            Call::Bucket { bucket, call } => return self.allows_in_bucket(bucket, call),
+            Call::Object { path, call, .. } => (path, call),
         };
         let may = |right| self.may(right, &path.bucket, path.key.as_str());
         match call {
-            ObjectCall::Get { .. }
-            | ObjectCall::Attributes { .. }
-            | ObjectCall::Setting { action: SettingAction::Get, .. } => may(Right::Read),
-            ObjectCall::Put
-            | ObjectCall::Delete
-            | ObjectCall::CreateUpload
-            | ObjectCall::PutPart { .. }
-            | ObjectCall::ListParts { .. }
-            | ObjectCall::CompleteUpload { .. }
-            | ObjectCall::AbortUpload { .. }
-            | ObjectCall::Setting {
+            ObjectOperation::Get { .. }
+            | ObjectOperation::Attributes { .. }
+            | ObjectOperation::Setting { action: SettingAction::Get, .. } => may(Right::Read),
+            ObjectOperation::Put
+            | ObjectOperation::Delete
+            | ObjectOperation::CreateUpload
+            | ObjectOperation::PutPart { .. }
+            | ObjectOperation::ListParts { .. }
+            | ObjectOperation::CompleteUpload { .. }
+            | ObjectOperation::AbortUpload { .. }
+            | ObjectOperation::Setting {
                 action: SettingAction::Put | SettingAction::PutAcl(_) | SettingAction::Delete,
                 ..
             } => may(Right::Write),
-            ObjectCall::Copy(source) | ObjectCall::CopyPart { source, .. } => {
+            ObjectOperation::Copy(source) | ObjectOperation::CopyPart { source, .. } => {
                 may(Right::Write) && self.may(Right::Read, &source.path.bucket, source.path.key.as_str())
             }
         }
     }
 
-    fn allows_in_bucket(&self, bucket: &Bucket, call: &BucketCall) -> bool {
+    fn allows_in_bucket(&self, bucket: &Bucket, call: &BucketOperation) -> bool {
         let may = |right, prefix: &str| self.may(right, bucket, prefix);
         match call {
             // rclone creates the bucket before it copies a file, also if it exists.
-            BucketCall::Create { .. } => {
+            BucketOperation::Create { .. } => {
                 self.creates_buckets() || (self.rights.include(Right::Write) && self.buckets.contains(bucket))
             }
-            BucketCall::Delete => self.creates_buckets(),
-            BucketCall::Head | BucketCall::Location | BucketCall::Setting { action: SettingAction::Get, .. } => {
-                self.sees(bucket)
-            }
-            BucketCall::Setting {
+            BucketOperation::Delete => self.creates_buckets(),
+            BucketOperation::Head
+            | BucketOperation::Location
+            | BucketOperation::Setting { action: SettingAction::Get, .. } => self.sees(bucket),
+            BucketOperation::Setting {
                 action: SettingAction::Put | SettingAction::PutAcl(_) | SettingAction::Delete,
                 ..
             } => may(Right::Read, "") && may(Right::Write, ""),
-            BucketCall::List(list) => may(Right::Read, &list.prefix),
-            BucketCall::ListVersions(list) => may(Right::Read, &list.prefix),
-            BucketCall::ListUploads(list) => may(Right::Write, &list.prefix),
-            BucketCall::DeleteObjects => self.rights.include(Right::Write) && self.sees(bucket),
+            BucketOperation::List(list) => may(Right::Read, &list.prefix),
+            BucketOperation::ListVersions(list) => may(Right::Read, &list.prefix),
+            BucketOperation::ListUploads(list) => may(Right::Write, &list.prefix),
+            BucketOperation::DeleteObjects => self.rights.include(Right::Write) && self.sees(bucket),
             // The request has no other signature than that of its form, so it comes from nobody's key.
-            BucketCall::PostObject => false,
+            BucketOperation::PostObject => false,
         }
     }
 }

@@ -16,6 +16,7 @@
 mod accept;
 mod address;
 mod bucket;
+mod kind;
 mod listen;
 mod object;
 mod operation;
@@ -30,12 +31,17 @@ use smol_str::SmolStr;
 
 use self::address::Address;
 pub(super) use self::address::{bucket_of_host, key_of};
+#[doc(hidden)]
+pub use self::bucket::BucketOperation;
 pub(super) use self::bucket::continuation_token;
-pub use self::bucket::{BucketCall, ListBuckets, ListObjects, ListStart, ListUploads, ListVersions};
-pub(crate) use self::listen::{Listen, is_listening};
-pub use self::object::{ObjectCall, Overrides, PartNumber, UploadId};
-pub(super) use self::other_api::OtherApi;
+pub use self::bucket::{ListBuckets, ListObjects, ListStart, ListUploads, ListVersions};
+pub(crate) use self::kind::RequestKind;
+pub(crate) use self::listen::Listen;
+#[doc(hidden)]
+pub use self::object::ObjectOperation;
+pub use self::object::{Overrides, PartNumber, UploadId};
 pub use self::other_api::refuse_other_apis;
+pub(super) use self::other_api::{OtherApi, unsupported_action};
 use self::parameters::Parameters;
 pub use self::setting::{BucketSetting, ObjectSetting, Owner, SettingAction};
 pub use self::source::CopySource;
@@ -44,22 +50,27 @@ use super::members;
 use super::request::RequestHead;
 use crate::object::{Bucket, ObjectPath, Version};
 
+pub use crate::compat::old_paths::s3_call::*;
+
 /// The message for a text that is no id of a version.
 pub(crate) const INVALID_ID: &str = "Invalid version id specified";
 
-/// A parsed request.
+/// A parsed request of the S3 API.
+///
+/// Lode's own code uses this type, which can gain operations. The released [`S3Call`] cannot, and is converted from it.
+#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum S3Call {
+pub enum Call {
     /// List all buckets.
     ListBuckets(ListBuckets),
     /// A call about a bucket.
-    Bucket { bucket: Bucket, call: BucketCall },
+    Bucket { bucket: Bucket, call: BucketOperation },
     /// A call about an object.
     Object {
         path: ObjectPath,
         /// The requested version, or `None` for the current one.
         version: Option<VersionId>,
-        call: ObjectCall,
+        call: ObjectOperation,
     },
 }
 
@@ -67,11 +78,10 @@ pub enum S3Call {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VersionId(SmolStr);
 
-impl S3Call {
+impl Call {
     /// Parses the head of a request. This does not look at the body.
     ///
-    /// `domains` are the host names of this endpoint that have a subdomain for each bucket, in lower case. With
-    /// `s3.example.org`, the bucket `photos` is also available at `photos.s3.example.org`.
+    /// `domains` are the host names of this endpoint that have a subdomain for each bucket, in lower case.
     ///
     /// # Errors
     /// The S3 error for a request that is malformed or uses a feature that is not implemented.
@@ -83,12 +93,12 @@ impl S3Call {
         let call = match address {
             Address::Service => Self::service(head, &mut parameters)?,
             Address::Bucket(bucket) => {
-                let call = BucketCall::read(head, &mut parameters)?;
+                let call = BucketOperation::read(head, &mut parameters)?;
                 Self::Bucket { bucket, call }
             }
             Address::Object(path) => {
                 let version = parameters.take("versionId").map(|text| VersionId::read(&text)).transpose()?;
-                let call = ObjectCall::read(head, &mut parameters)?;
+                let call = ObjectOperation::read(head, &mut parameters)?;
                 if version.is_some() && !call.takes_version() {
                     // MinIO's replication names a version in its writes, and its refusal says what to do instead.
                     members::check_head(&Self::Object { path, version, call }.operation(), head)?;
@@ -128,7 +138,9 @@ impl S3Call {
     #[must_use]
     pub const fn source(&self) -> Option<&CopySource> {
         match self {
-            Self::Object { call: ObjectCall::Copy(source) | ObjectCall::CopyPart { source, .. }, .. } => Some(source),
+            Self::Object { call: ObjectOperation::Copy(source) | ObjectOperation::CopyPart { source, .. }, .. } => {
+                Some(source)
+            }
             Self::Object { .. } | Self::Bucket { .. } | Self::ListBuckets(_) => None,
         }
     }

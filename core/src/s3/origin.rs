@@ -5,7 +5,7 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-use super::call::{ObjectCall, S3Call, VersionId};
+use super::call::{Call, ObjectOperation, VersionId};
 use super::encryption::{CustomerKey, Encryption, Keeper};
 use super::error::S3Error;
 use super::request::RequestHead;
@@ -55,16 +55,16 @@ impl Terms {
     ///
     /// # Errors
     /// If a header is malformed, or this call would not obey it.
-    pub(crate) fn read(head: &RequestHead<'_>, call: &S3Call) -> Result<Option<Self>, S3Error> {
-        let call = if let S3Call::Object { version: None, call, .. } = call { Some(call) } else { None };
+    pub(crate) fn read(head: &RequestHead<'_>, call: &Call) -> Result<Option<Self>, S3Error> {
+        let call = if let Call::Object { version: None, call, .. } = call { Some(call) } else { None };
         let origin = head.header(ORIGIN)?.map(|text| {
-            let fits = matches!(call, Some(ObjectCall::Put | ObjectCall::CreateUpload | ObjectCall::Delete));
+            let fits = matches!(call, Some(ObjectOperation::Put | ObjectOperation::CreateUpload | ObjectOperation::Delete));
             let message = "x-lode-origin is WAY,SITE,NUMBER,MILLISECONDS,ETAG,ID. Only PutObject, CreateMultipartUpload and \
                            DeleteObject without a version take it.";
             Origin::read(text).filter(|_| fits).ok_or_else(|| S3Error::argument(ORIGIN, text, message))
         });
         let after = head.header(AFTER)?.map(|text| {
-            let fits = matches!(call, Some(ObjectCall::Put | ObjectCall::CompleteUpload { .. } | ObjectCall::Delete));
+            let fits = matches!(call, Some(ObjectOperation::Put | ObjectOperation::CompleteUpload { .. } | ObjectOperation::Delete));
             let message = "x-lode-after is the number of a version, or none. Only PutObject, CompleteMultipartUpload and \
                            DeleteObject without a version take it.";
             let after = Some(After(text.parse().ok())).filter(|after| fits && (after.0.is_some() || text == "none"));

@@ -7,7 +7,7 @@ use core::ops::RangeInclusive;
 use core::time::Duration;
 
 use super::access::IdentityPolicy;
-use super::call::OtherApi;
+use super::call::unsupported_action;
 use super::error::{ErrorCode, S3Error};
 use super::request::RequestHead;
 use super::time::XmlTime;
@@ -29,11 +29,18 @@ pub(crate) const SECONDS: RangeInclusive<u64> = 900..=365 * 24 * 60 * 60;
 
 /// A request for a temporary key. There is no `Debug`, because it has tokens.
 pub struct StsCall {
-    /// `None` for `AssumeRole`, which is signed.
-    pub identity: Option<WebIdentity>,
+    pub operation: StsOperation,
     pub duration: Option<Duration>,
     /// As it was sent. It is parsed only for a client that has proven who it is.
     policy: Option<String>,
+}
+
+/// How the client proves who it is.
+pub enum StsOperation {
+    /// The request is signed with an access key.
+    AssumeRole,
+    /// The request has an ID token from a provider of single sign-on.
+    AssumeRoleWithWebIdentity(WebIdentity),
 }
 
 pub struct WebIdentity {
@@ -41,11 +48,6 @@ pub struct WebIdentity {
     /// For the provider's endpoint `userinfo`.
     pub access_token: Option<String>,
     pub role_arn: Option<String>,
-}
-
-/// Whether a request is for STS, or for another API whose requests are forms.
-pub(crate) fn is_meant(head: &RequestHead<'_>, domains: &[&str]) -> bool {
-    OtherApi::of(head, domains) == Some(OtherApi::Query)
 }
 
 impl StsCall {
@@ -59,9 +61,9 @@ impl StsCall {
         let given =
             |name| Ok::<_, S3Error>(all.parameter(name)?.map(Cow::into_owned).filter(|value| !value.is_empty()));
         let invalid = |message: String| S3Error::new(ErrorCode::InvalidArgument).with_message(message);
-        let identity = match given("Action")?.as_deref() {
-            Some("AssumeRole") => None,
-            Some("AssumeRoleWithWebIdentity") => Some(WebIdentity {
+        let operation = match given("Action")?.as_deref() {
+            Some("AssumeRole") => StsOperation::AssumeRole,
+            Some("AssumeRoleWithWebIdentity") => StsOperation::AssumeRoleWithWebIdentity(WebIdentity {
                 id_token: given("WebIdentityToken")?
                     .ok_or_else(|| invalid("WebIdentityToken is missing.".into()))?
                     .trim()
@@ -69,7 +71,7 @@ impl StsCall {
                 access_token: given("WebIdentityAccessToken")?,
                 role_arn: given("RoleArn")?,
             }),
-            Some(_) | None => return Err(OtherApi::Query.refusal()),
+            Some(_) | None => return Err(unsupported_action()),
         };
         // To ignore these would give more rights than the client has asked for.
         if given("PolicyArns.member.1.arn")?.is_some() {
@@ -83,7 +85,7 @@ impl StsCall {
                 invalid(format!("DurationSeconds must be from {} to {}.", SECONDS.start(), SECONDS.end()))
             })
         };
-        Ok(Self { identity, duration: given("DurationSeconds")?.map(duration).transpose()?, policy: given("Policy")? })
+        Ok(Self { operation, duration: given("DurationSeconds")?.map(duration).transpose()?, policy: given("Policy")? })
     }
 
     /// The session policy, without its white space.
@@ -102,7 +104,10 @@ impl StsCall {
     /// The name of its action.
     #[must_use]
     pub const fn action(&self) -> &'static str {
-        if self.identity.is_some() { "AssumeRoleWithWebIdentity" } else { "AssumeRole" }
+        match self.operation {
+            StsOperation::AssumeRole => "AssumeRole",
+            StsOperation::AssumeRoleWithWebIdentity(_) => "AssumeRoleWithWebIdentity",
+        }
     }
 
     /// The document with the temporary key. `subject` is that of the ID token.

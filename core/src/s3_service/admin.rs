@@ -47,7 +47,6 @@ use crate::base::json::{self, Setting, to_value};
 use crate::base::time::WallTime;
 use crate::routes::console::QUIET_HEADER;
 use crate::s3::access::denied;
-use crate::s3::call::S3Call;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
 use crate::s3::signature::{Claim, Payload};
@@ -123,7 +122,7 @@ impl Service {
         let head = &request.head;
         let domains = self.domains_of(request);
         let path = str::from_utf8(head.path()).ok()?;
-        let bucket = S3Call::bucket_named_in(head, &domains).ok().flatten();
+        let bucket = crate::s3::call::Call::bucket_named_in(head, &domains).ok().flatten();
         let claim = Claim::read_beside_token(head, &domains, self.host.time_of_day());
         let (name, version) = match (path.strip_prefix(MINIO_PATH), bucket) {
             (None, None) => (path.strip_prefix(OWN_PATH)?, None),

@@ -23,7 +23,7 @@ use crate::catalog::listing::{ListQuery, MAX_PAGE};
 use crate::http::refusal::Refusal;
 use crate::object::{Bucket, Key, ObjectPath};
 use crate::routes::console::archive::{Names, Selection, is_folder};
-use crate::s3::call::S3Call;
+use crate::s3::call::Call;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
 
@@ -230,7 +230,7 @@ impl Archive<'_> {
 
     /// Authorizes a call with the access key's current permissions, because a download may take hours. Also returns the bucket or
     /// view to read.
-    async fn authorize(&self, mut call: S3Call) -> Result<(Bucket, Permit), S3Error> {
+    async fn authorize(&self, mut call: Call) -> Result<(Bucket, Permit), S3Error> {
         if is_reserved(&self.selection.bucket) {
             return Err(ErrorCode::AccessDenied.into());
         }

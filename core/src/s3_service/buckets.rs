@@ -17,7 +17,7 @@ use crate::s3::access::{Need, denied};
 use crate::s3::acl::{Acl, CannedAcl, Ownership, User};
 use crate::s3::answer::{self as documents, ListedBucket};
 use crate::s3::body::{CreateBucket, Versioning};
-use crate::s3::call::{BucketCall, BucketSetting, ListBuckets, S3Call, SettingAction};
+use crate::s3::call::{BucketOperation, BucketSetting, Call, ListBuckets, SettingAction};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::origin;
 use crate::s3::request::RequestHead;
@@ -123,11 +123,11 @@ impl Service {
                 if has_locks { &[BucketSetting::ObjectLock, BucketSetting::Versioning] } else { &[] };
             let context = self.policy_context(cx.request, &cx.request.head, cx.client);
             for setting in wanted.iter().map(|(setting, _)| *setting).chain(lock_settings.iter().copied()) {
-                let call = S3Call::Bucket {
+                let call = Call::Bucket {
                     bucket: bucket.clone(),
-                    call: BucketCall::Setting { setting, action: SettingAction::Put },
+                    call: BucketOperation::Setting { setting, action: SettingAction::Put },
                 };
-                let need = Need::of(&call).ok_or_else(answer::unexpected)?;
+                let need = Need::for_call(&call).ok_or_else(answer::unexpected)?;
                 grants.decide(&need, &context, |access| access.sets_up(&bucket)).map_err(denied)?;
             }
         } else if has_settings && !cx.client.access().is_some_and(|access| access.sets_up(&bucket)) {
@@ -200,8 +200,8 @@ impl Service {
     /// Adds the region to a refused HeadBucket, because the Go SDK discovers regions with an unsigned one. All buckets have the
     /// same region, so this reveals nothing about the bucket.
     pub(super) fn add_region(&self, request: &Request<'_>, exchange: &mut dyn Exchange) {
-        let call = S3Call::read(&request.head, &self.domains());
-        if matches!(call, Ok(S3Call::Bucket { call: BucketCall::Head, .. })) {
+        let call = Call::read(&request.head, &self.domains());
+        if matches!(call, Ok(Call::Bucket { call: BucketOperation::Head, .. })) {
             exchange.add_header(REGION_HEADER, &self.config.region);
         }
     }
@@ -210,7 +210,7 @@ impl Service {
     pub(super) fn url_of(&self, request: &Request<'_>, path: &ObjectPath) -> String {
         let host = request.authority().unwrap_or_default();
         let of_host = RequestHead { method: "GET", target: b"/", headers: &[("host", host.as_bytes())] };
-        let names_bucket = matches!(S3Call::bucket_named_in(&of_host, &self.domains()), Ok(Some(_)));
+        let names_bucket = matches!(Call::bucket_named_in(&of_host, &self.domains()), Ok(Some(_)));
         let whole = path.to_url_path();
         let rest = match whole.split_once('/') {
             Some((_bucket, key)) if names_bucket => key,

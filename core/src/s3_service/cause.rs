@@ -11,7 +11,7 @@ use crate::catalog::interface::{self, VersionRequest};
 use crate::catalog::{LockRequest, outbox};
 use crate::http::conditions::Conditions;
 use crate::object::event::{Cause, Source};
-use crate::s3::call::{ObjectCall, S3Call};
+use crate::s3::call::{Call, ObjectOperation};
 
 /// The user agent is truncated, because each queued event stores it.
 const MAX_USER_AGENT_BYTES: usize = 512;
@@ -33,11 +33,11 @@ pub(super) fn cause_of(request: &Request<'_>, login: Option<&Login>, source: Sou
     })
 }
 
-pub(super) const fn source_of(call: &S3Call) -> Source {
+pub(super) const fn source_of(call: &Call) -> Source {
     match call {
-        S3Call::Object { call: ObjectCall::Copy(_), .. } => Source::Copy,
-        S3Call::Object { call: ObjectCall::CompleteUpload { .. }, .. } => Source::Parts,
-        S3Call::Object { .. } | S3Call::Bucket { .. } | S3Call::ListBuckets(_) => Source::Request,
+        Call::Object { call: ObjectOperation::Copy(_), .. } => Source::Copy,
+        Call::Object { call: ObjectOperation::CompleteUpload { .. }, .. } => Source::Parts,
+        Call::Object { .. } | Call::Bucket { .. } | Call::ListBuckets(_) => Source::Request,
     }
 }
 

@@ -30,7 +30,7 @@ use crate::object::ObjectPath;
 use crate::object::etag::s3::S3ETag;
 use crate::s3::answer as documents;
 use crate::s3::body::{CompleteUpload, CompletedPart, MAX_XML_BYTES};
-use crate::s3::call::{ObjectCall, PartNumber, UploadId, VersionId};
+use crate::s3::call::{ObjectOperation, PartNumber, UploadId, VersionId};
 use crate::s3::checksum::{ChecksumAlgorithm, ObjectChecksum, S3Checksum};
 use crate::s3::completion::{checksum_of_parts, fits_parts, is_made_by};
 use crate::s3::conditions::conditions;
@@ -130,7 +130,7 @@ impl Service {
         if let Some(properties) = found.upload.as_ref().map(|begun| begun.record.metadata.properties())
             && let Some(origin) = properties.origin()
         {
-            let call = ObjectCall::CompleteUpload { upload: upload.clone() };
+            let call = ObjectOperation::CompleteUpload { upload: upload.clone() };
             Box::pin(self.check_copier(request, client, &path, call, &origin, Lock::of(properties))).await?;
         }
         let Finished { made, written } = match self.find_completed_upload(&path, &upload, &found).await? {

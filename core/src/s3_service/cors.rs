@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use super::settings::KnownSettings;
 use super::{Context, Exchange, Reply, Request, Service, answer};
-use crate::s3::call::{BucketSetting, S3Call};
+use crate::s3::call::{BucketSetting, Call};
 use crate::s3::cors::{CorsOrigins, CrossOrigin, VARY};
 use crate::s3::error::{ErrorCode, S3Error};
 
@@ -66,7 +66,7 @@ impl Service {
     async fn rules_for(&self, request: &Request<'_>) -> Result<Rules<'_>, S3Error> {
         let of_endpoint =
             || (!self.config.cors_origins.is_empty()).then_some(Rules::OfEndpoint(&self.config.cors_origins));
-        let bucket = match S3Call::bucket_named_in(&request.head, &self.domains()) {
+        let bucket = match Call::bucket_named_in(&request.head, &self.domains()) {
             Ok(Some(bucket)) => bucket,
             Ok(None) => return Ok(of_endpoint().unwrap_or(Rules::None)),
             Err(error) => return of_endpoint().ok_or(error),

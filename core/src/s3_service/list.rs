@@ -11,12 +11,12 @@ use crate::catalog::listing::{ListQuery, TaggedPage};
 use crate::catalog::query;
 use crate::object::Bucket;
 use crate::s3::answer::{ListedObject, Page};
-use crate::s3::call::{BucketCall, ListObjects, ListStart, S3Call};
+use crate::s3::call::{BucketOperation, Call, ListObjects, ListStart};
 use crate::s3::error::S3Error;
 use crate::s3::request::RequestHead;
 
 /// The call that lists all keys with this prefix.
-pub(super) fn listing_of(bucket: &Bucket, prefix: &str) -> S3Call {
+pub(super) fn listing_of(bucket: &Bucket, prefix: &str) -> Call {
     let list = ListObjects {
         prefix: prefix.into(),
         delimiter: None,
@@ -25,7 +25,7 @@ pub(super) fn listing_of(bucket: &Bucket, prefix: &str) -> S3Call {
         max_keys: 1000,
         url_encoded: false,
     };
-    S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::List(list) }
+    Call::Bucket { bucket: bucket.clone(), call: BucketOperation::List(list) }
 }
 
 /// Makes a request look like a listing with the parameter `prefix`. Policies see a listing's prefix only if its query has that

@@ -12,7 +12,7 @@ use crate::catalog::{Found, Lock, State, Stored, query};
 use crate::object::{Bucket, ContentType, Key, ObjectPath, Version};
 use crate::s3::access::{HiddenDetails, denied};
 use crate::s3::answer::ListedMetadata;
-use crate::s3::call::{ObjectCall, ObjectSetting, Overrides, S3Call, SettingAction, VersionId};
+use crate::s3::call::{Call, ObjectOperation, ObjectSetting, Overrides, SettingAction, VersionId};
 use crate::s3::encryption::Encryption;
 use crate::s3::error::S3Error;
 use crate::s3::origin::user_metadata;
@@ -50,9 +50,10 @@ impl Service {
             // A policy can take a while to decide.
             self.host.yield_now().await;
             let path = |bucket: &Bucket| ObjectPath { bucket: bucket.clone(), key: key.clone() };
-            let call = |call| S3Call::Object { path: path(&name), version: id.cloned(), call };
-            let head = call(ObjectCall::Get { head_only: true, part: None, overrides: Overrides::default() });
-            let tagging = call(ObjectCall::Setting { setting: ObjectSetting::Tagging, action: SettingAction::Get });
+            let call = |call| Call::Object { path: path(&name), version: id.cloned(), call };
+            let head = call(ObjectOperation::Get { head_only: true, part: None, overrides: Overrides::default() });
+            let tagging =
+                call(ObjectOperation::Setting { setting: ObjectSetting::Tagging, action: SettingAction::Get });
             let of_head = self.permit_to_read(request, client, head, Some(version)).await?;
             let sees_tags = self.may_read(request, client, tagging, Some(version)).await?;
             let mut found = current.next().flatten().filter(|found| found.record.version == version);
@@ -88,7 +89,7 @@ impl Service {
         &self,
         request: &Request<'_>,
         client: Client<'_>,
-        call: S3Call,
+        call: Call,
         version: Option<Version>,
     ) -> Result<bool, S3Error> {
         Ok(self.permit_to_read(request, client, call, version).await?.is_some())
@@ -98,7 +99,7 @@ impl Service {
         &self,
         request: &Request<'_>,
         client: Client<'_>,
-        mut call: S3Call,
+        mut call: Call,
         version: Option<Version>,
     ) -> Result<Option<Permit>, S3Error> {
         match self.authorize_named(request, client, &mut call).await {

@@ -20,7 +20,7 @@ use crate::catalog::outbox::{Content, Notice};
 use crate::catalog::query;
 use crate::object::Bucket;
 use crate::s3::access::{LISTENING, Need, denied};
-use crate::s3::call::{BucketCall, Listen, S3Call};
+use crate::s3::call::Listen;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::notification::{Publisher, write_record};
 use crate::s3::signature::Claim;
@@ -199,14 +199,11 @@ impl Listener<'_> {
         }
         let request = self.request;
         let client = self.client();
-        let call = S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::Head };
         let context = self.service.policy_context(request, &request.head, client);
         // The second action applies only to a client that listens to all buckets.
         let action_count = if self.call.bucket.is_some() { 1 } else { 2 };
         let mut actions = LISTENING.into_iter().take(action_count);
-        if let Some(why) =
-            actions.find_map(|action| client.grants()?.denial(&Need::named(&call, bucket, action), &context))
-        {
+        if let Some(why) = actions.find_map(|action| client.grants()?.denial(&Need::named(bucket, action), &context)) {
             return Err(denied(why));
         }
         self.service.may_list(request, client, bucket, prefix).await

@@ -7,7 +7,7 @@ use crate::catalog::query::{self, Changed};
 use crate::catalog::{BucketLock, Lock, LockChange, Versioning, lock};
 use crate::object::{Bucket, Metadata, ObjectPath};
 use crate::s3::access::Need;
-use crate::s3::call::{BucketSetting, ObjectCall, ObjectSetting, S3Call, SettingAction, VersionId};
+use crate::s3::call::{BucketSetting, Call, ObjectOperation, ObjectSetting, SettingAction, VersionId};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::lock::{asks_to_bypass, no_locks};
 
@@ -63,12 +63,12 @@ impl Service {
         &self,
         request: &Request<'_>,
         client: Client<'_>,
-        call: &S3Call,
+        call: &Call,
     ) -> Result<bool, S3Error> {
         if !asks_to_bypass(&request.head).unwrap_or(false) {
             return Ok(false);
         }
-        let Some(need) = Need::of(call) else { return Ok(false) };
+        let Some(need) = Need::for_call(call) else { return Ok(false) };
         let settings = self.settings(need.bucket()).await?;
         let guard = settings.guard();
         let context = self.policy_context(request, &request.head, client);
@@ -108,8 +108,8 @@ impl Service {
         };
         change.new_lock().check_new(self.host.time_of_day())?;
         // Authorize again, because policy conditions can refer to the new lock, which is known only now that the body is read.
-        let call = ObjectCall::Setting { setting, action };
-        let call = S3Call::Object { path: path.clone(), version: version.clone(), call };
+        let call = ObjectOperation::Setting { setting, action };
+        let call = Call::Object { path: path.clone(), version: version.clone(), call };
         self.authorize(cx.request, cx.client.0, Action::of(&call, Details::Lock(change.new_lock()))).await?;
         let bypasses = self.bypasses(cx.request, cx.client, &call).await?;
         // Imports need not be told about a stronger lock, because they never weaken a lock without consent.

@@ -20,7 +20,7 @@ use crate::object::etag::s3::S3ETag;
 use crate::object::{ObjectPath, Version};
 use crate::s3::acl::CannedAcl;
 use crate::s3::body_check::BodySums;
-use crate::s3::call::{ObjectCall, ObjectSetting, Overrides, S3Call, SettingAction, VersionId};
+use crate::s3::call::{Call, ObjectOperation, ObjectSetting, Overrides, SettingAction, VersionId};
 use crate::s3::conditions::{DeleteConditions, conditions, need_an_object};
 use crate::s3::encryption::{CustomerKey, Encryption, Requested, check_unencrypted};
 use crate::s3::error::{ErrorCode, S3Error};
@@ -116,7 +116,7 @@ impl Service {
     ) -> Result<Reply, S3Error> {
         let conditions = conditions(&cx.request.head)?;
         let expected = DeleteConditions::read(&cx.request.head)?;
-        let call = S3Call::Object { path: path.clone(), version: version.clone(), call: ObjectCall::Delete };
+        let call = Call::Object { path: path.clone(), version: version.clone(), call: ObjectOperation::Delete };
         let bypasses_governance = self.bypasses(cx.request, cx.client, &call).await?;
         self.note_client_change(cx.request, &[&path.key]).await?;
         let deleted =
@@ -130,22 +130,22 @@ impl Service {
         cx: &mut Context<'_>,
         path: ObjectPath,
         version: Option<VersionId>,
-        call: ObjectCall,
+        call: ObjectOperation,
     ) -> Result<Reply, S3Error> {
         let Context { request, client, mut permit, .. } = *cx;
         match call {
-            ObjectCall::Attributes { max_parts, part_marker } => {
+            ObjectOperation::Attributes { max_parts, part_marker } => {
                 self.attributes(request, &path, version.as_ref(), permit, max_parts, part_marker).await
             }
-            ObjectCall::Setting { setting: ObjectSetting::Tagging, action } => {
+            ObjectOperation::Setting { setting: ObjectSetting::Tagging, action } => {
                 let tags = match action {
                     SettingAction::Put => Some(Tags::read(&cx.document().await?, MAX_OBJECT_TAGS)?),
                     SettingAction::Get | SettingAction::PutAcl(_) | SettingAction::Delete => None,
                 };
                 if let Some(tags) = &tags {
                     // Authorize again, because policy conditions can refer to the new tags, which are known only now.
-                    let call = ObjectCall::Setting { setting: ObjectSetting::Tagging, action };
-                    let call = S3Call::Object { path: path.clone(), version: version.clone(), call };
+                    let call = ObjectOperation::Setting { setting: ObjectSetting::Tagging, action };
+                    let call = Call::Object { path: path.clone(), version: version.clone(), call };
                     permit = self.authorize(request, client.0, Action::of(&call, Details::Tags(tags))).await?;
                 }
                 if action != SettingAction::Get {
@@ -153,35 +153,35 @@ impl Service {
                 }
                 self.tagging(&path, version.as_ref(), permit, action, &tags.unwrap_or_default()).await
             }
-            ObjectCall::Setting {
+            ObjectOperation::Setting {
                 setting: setting @ (ObjectSetting::Retention | ObjectSetting::LegalHold),
                 action: action @ (SettingAction::Get | SettingAction::Put),
             } => Box::pin(self.object_lock(cx, path, version, setting, action)).await,
-            ObjectCall::Setting { setting: ObjectSetting::Acl, action } => {
+            ObjectOperation::Setting { setting: ObjectSetting::Acl, action } => {
                 self.object_acl(cx, &path, version.as_ref(), action).await
             }
-            ObjectCall::Setting { setting, action } => {
+            ObjectOperation::Setting { setting, action } => {
                 let (_, id) = self.look_at_version(&path, version.as_ref()).await?;
                 let status = if action == SettingAction::Delete { 204 } else { 200 };
                 let document = setting.when_unset(action, &self.owner)?;
                 let reply = document.map_or_else(|| answer::empty(status), answer::xml);
                 Ok(answer::with_version(reply, id.as_ref()))
             }
-            ObjectCall::CreateUpload => {
+            ObjectOperation::CreateUpload => {
                 let acl = self.acl_of_new(client, &path, CannedAcl::read(&request.head)?).await?;
                 self.create_upload(client, path, NewUpload::read(&request.head, acl, self.origin())).await
             }
-            ObjectCall::ListParts { upload, max_parts, part_marker } => {
+            ObjectOperation::ListParts { upload, max_parts, part_marker } => {
                 self.list_parts(&path, &upload, max_parts, part_marker).await
             }
-            ObjectCall::AbortUpload { upload } => self.abort_upload(&path, &upload).await,
-            ObjectCall::Get { .. }
-            | ObjectCall::Put
-            | ObjectCall::Delete
-            | ObjectCall::Copy(_)
-            | ObjectCall::PutPart { .. }
-            | ObjectCall::CopyPart { .. }
-            | ObjectCall::CompleteUpload { .. } => Err(answer::unexpected()),
+            ObjectOperation::AbortUpload { upload } => self.abort_upload(&path, &upload).await,
+            ObjectOperation::Get { .. }
+            | ObjectOperation::Put
+            | ObjectOperation::Delete
+            | ObjectOperation::Copy(_)
+            | ObjectOperation::PutPart { .. }
+            | ObjectOperation::CopyPart { .. }
+            | ObjectOperation::CompleteUpload { .. } => Err(answer::unexpected()),
         }
     }
 
@@ -206,9 +206,9 @@ impl Service {
 }
 
 /// The call that reads the current version of an object.
-pub(super) fn get_of(path: &ObjectPath) -> S3Call {
-    let call = ObjectCall::Get { head_only: false, part: None, overrides: Overrides::default() };
-    S3Call::Object { path: path.clone(), version: None, call }
+pub(super) fn get_of(path: &ObjectPath) -> Call {
+    let call = ObjectOperation::Get { head_only: false, part: None, overrides: Overrides::default() };
+    Call::Object { path: path.clone(), version: None, call }
 }
 
 /// Checks the key in a request that needs only the properties of this object.

@@ -17,7 +17,7 @@ use crate::http::refusal::Refusal;
 use crate::object::Bucket;
 use crate::routes::access::rule::{KnownRule, Word};
 use crate::routes::access::{KEY_REQUIRED, KeyRule};
-use crate::routes::s3_call::s3_call;
+use crate::routes::s3_call::equivalent_call;
 use crate::s3::access::BucketGuard;
 
 /// How long to wait for the settings.
@@ -170,7 +170,7 @@ impl Service {
     /// # Errors
     /// If the catalog fails.
     pub async fn for_plain_write(&self, request: &Request<'_>) -> Result<Option<Self>, Refusal> {
-        let writes = s3_call(request.head.method, request.head.target).is_some_and(|call| call.writes());
+        let writes = equivalent_call(request.head.method, request.head.target).is_some_and(|call| call.writes());
         if !writes || !self.config.has_catalog {
             return Ok(None);
         }

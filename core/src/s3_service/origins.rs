@@ -18,7 +18,7 @@ use crate::http::conditions::Conditions;
 use crate::object::origin::{Origin, OriginId, Site, Way};
 use crate::object::{Bucket, ObjectPath, Version};
 use crate::s3::access::{Need, denied};
-use crate::s3::call::{ObjectCall, S3Call, VersionId};
+use crate::s3::call::{Call, ObjectOperation, VersionId};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::origin::{After, REPLICATES_TO, SITE, Terms, VIA};
 
@@ -28,10 +28,10 @@ impl Service {
         self,
         request: &Request<'_>,
         client: Client<'_>,
-        call: &S3Call,
+        call: &Call,
         terms: Terms,
     ) -> Result<Self, S3Error> {
-        if let (Some(origin), S3Call::Object { path, call, .. }) = (&terms.origin, call) {
+        if let (Some(origin), Call::Object { path, call, .. }) = (&terms.origin, call) {
             let lock = Lock::of_upload(&request.head)?;
             self.check_copier(request, client, path, call.clone(), origin, lock).await?;
         }
@@ -44,7 +44,7 @@ impl Service {
         request: &Request<'_>,
         client: Client<'_>,
         path: &ObjectPath,
-        call: ObjectCall,
+        call: ObjectOperation,
         origin: &Origin,
         lock: Lock,
     ) -> Result<(), S3Error> {
@@ -53,9 +53,9 @@ impl Service {
             denied("x-lode-origin needs Signature Version 4 in a header, and cannot be used with a backup key.")
         })?;
         let settings = self.settings(&path.bucket).await?;
-        let deletes = call == ObjectCall::Delete;
-        let call = S3Call::Object { path: path.clone(), version: None, call };
-        let need = Need::of(&call).ok_or_else(answer::unexpected)?;
+        let deletes = call == ObjectOperation::Delete;
+        let call = Call::Object { path: path.clone(), version: None, call };
+        let need = Need::for_call(&call).ok_or_else(answer::unexpected)?;
         let is_import = origin.way == Way::Import;
         let has_versions = settings.record.rules().mode().is_some();
         let skips_default = is_import && !deletes && settings.record.lock.is_some_and(|lock| lock.default.is_some());
@@ -91,7 +91,7 @@ impl Service {
         let replaces_null = has_versions && origin.id.as_ref().is_some_and(OriginId::is_null);
         if is_import && (replaces_null || !is_root) {
             let version = has_versions.then_some(VersionId::NULL);
-            let removal = S3Call::Object { path: path.clone(), version, call: ObjectCall::Delete };
+            let removal = Call::Object { path: path.clone(), version, call: ObjectOperation::Delete };
             self.check_call(request, client, &removal, Details::Head, None).await.map_err(as_refused_import)?;
         }
         Ok(())
@@ -102,7 +102,7 @@ impl Service {
         &self,
         request: &Request<'_>,
         client: Client<'_>,
-        call: &S3Call,
+        call: &Call,
         way: Way,
         lock: Lock,
     ) -> Result<(), S3Error> {

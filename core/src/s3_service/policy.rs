@@ -22,7 +22,7 @@ use crate::object::{Bucket, Retention, Version};
 use crate::routes::access::Need as RouteNeed;
 use crate::s3::access::{HiddenDetails, Need, RequestContext, copies_tags, denied, refusal};
 use crate::s3::acl::{Acl, CannedAcl};
-use crate::s3::call::{BucketCall, BucketSetting, ListBuckets, ObjectCall, ObjectSetting, S3Call};
+use crate::s3::call::{BucketOperation, BucketSetting, Call, ObjectOperation, ObjectSetting};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::form::Form;
 use crate::s3::kept;
@@ -35,7 +35,7 @@ pub struct Action<'a>(Kind<'a>);
 
 #[derive(Clone, Copy)]
 enum Kind<'a> {
-    Call(&'a S3Call, Details<'a>),
+    Call(&'a Call, Details<'a>),
     Route(Option<&'a RouteNeed>),
 }
 
@@ -46,7 +46,7 @@ impl<'a> Action<'a> {
         Self(Kind::Route(need))
     }
 
-    pub(super) const fn of(call: &'a S3Call, details: Details<'a>) -> Self {
+    pub(super) const fn of(call: &'a Call, details: Details<'a>) -> Self {
         Self(Kind::Call(call, details))
     }
 }
@@ -220,10 +220,9 @@ impl Service {
         action: &'static str,
         decide: impl FnOnce(&Need<'_>, &RequestContext<'_>) -> T,
     ) -> T {
-        // A need always has a call and a bucket, so these two serve as placeholders.
-        let call = S3Call::ListBuckets(ListBuckets { prefix: String::new(), after: None, limit: 1 });
+        // A need always has a bucket, so this one serves as a placeholder.
         let bucket = Bucket::objects();
-        decide(&Need::named(&call, &bucket, action), &self.policy_context(request, &request.head, client))
+        decide(&Need::named(&bucket, action), &self.policy_context(request, &request.head, client))
     }
 
     /// Decides about the creation of a bucket. Both `Ok` and `Err` hold a sentence that explains the decision.
@@ -233,16 +232,16 @@ impl Service {
         client: Client<'_>,
         bucket: &Bucket,
     ) -> Result<String, String> {
-        let call = S3Call::Bucket {
+        let call = Call::Bucket {
             bucket: bucket.clone(),
-            call: BucketCall::Create { acl: CannedAcl::default(), has_locks: false },
+            call: BucketOperation::Create { acl: CannedAcl::default(), has_locks: false },
         };
-        let need = Need::named(&call, bucket, "CreateBucket");
+        let need = Need::named(bucket, "CreateBucket");
         let context = self.policy_context(request, &request.head, client);
         client
             .as_grants()
             .ok_or("This request needs an access key.")?
-            .decide(&need, &context, |access| access.allows(&call))
+            .decide(&need, &context, |access| access.allows_call(&call))
     }
 
     /// [Decides](Self::authorize) about a call in a bucket, and names the deciding statement. The inner result is `Ok` if
@@ -251,9 +250,9 @@ impl Service {
         &self,
         request: &Request<'_>,
         client: Client<'_>,
-        call: &S3Call,
+        call: &Call,
     ) -> Result<Result<String, String>, S3Error> {
-        let need = Need::of(call).ok_or_else(answer::unexpected)?;
+        let need = Need::for_call(call).ok_or_else(answer::unexpected)?;
         let service = self.for_write(need.bucket()).await?;
         let settings = service.settings(need.bucket()).await?;
         let seen = self.look_at_object(&need, None).await?.ok();
@@ -290,7 +289,7 @@ impl Service {
         &self,
         request: &Request<'_>,
         client: Client<'_>,
-        call: &S3Call,
+        call: &Call,
         details: Details<'_>,
         view: Option<&View>,
     ) -> Result<Permit, S3Error> {
@@ -300,21 +299,21 @@ impl Service {
         }
         let grants = client.grants();
         // No bucket policy applies to these calls, so only the client's own permissions count.
-        let Some(need) = Need::of(call) else {
+        let Some(need) = Need::for_call(call) else {
             match (grants, call) {
-                (Some(_), S3Call::ListBuckets(_)) => return Ok(Permit::default()),
-                (Some(_), S3Call::Bucket { bucket, call: BucketCall::Create { .. } }) => {
+                (Some(_), Call::ListBuckets(_)) => return Ok(Permit::default()),
+                (Some(_), Call::Bucket { bucket, call: BucketOperation::Create { .. } }) => {
                     return self.decide_creation(request, client, bucket).map(|_| Permit::default()).map_err(denied);
                 }
                 (_, _) => {}
             }
-            let is_within = client.access().is_some_and(|access| access.allows(call));
+            let is_within = client.access().is_some_and(|access| access.allows_call(call));
             if is_within {
                 return Ok(Permit::default());
             }
             return Err(refusal(client.signer().map(|signer| signer.key)));
         };
-        let source_need = Need::of_source(call);
+        let source_need = Need::for_source(call);
         // The object and the source of a copy are read only if the decision depends on them.
         let mut object = None;
         let mut source = None;
@@ -324,7 +323,7 @@ impl Service {
         // A stale catalog may have a policy, an ACL or an access key that was revoked since. So the catalog must be confirmed as
         // current before a bucket's policy or ACL lets a client in, and before a setting changes, which a recovery would keep.
         let mut needs_confirmation =
-            call.writes() && matches!(call, S3Call::Bucket { call: BucketCall::Setting { .. }, .. });
+            call.writes() && matches!(call, Call::Bucket { call: BucketOperation::Setting { .. }, .. });
         for (need, is_source) in [(Some(&need), false), (source_need.as_ref(), true)] {
             let Some(need) = need else { continue };
             let is_read_side = is_source == source_need.is_some();
@@ -339,8 +338,8 @@ impl Service {
             if guard.is_idle() && is_within {
                 continue;
             }
-            let copies_tags = guard.asks_for_copied_tags(call, &request.head)
-                || (grants.is_some() && copies_tags(call, &request.head));
+            let copies_tags =
+                guard.needs_copied_tags(call, &request.head) || (grants.is_some() && copies_tags(call, &request.head));
             let needs_object = grants_need_tags
                 || guard.asks_for_tags(need)
                 || guard.hides_by_tags(need)
@@ -381,7 +380,7 @@ impl Service {
                     Some(grants) => guard.hidden_from(need, grants, &context),
                     None => guard.hidden_details(need, client.access(), &context),
                 };
-                tells_missing = checked.is_err() && grants.is_none() && guard.tells_missing(call, &context);
+                tells_missing = checked.is_err() && grants.is_none() && guard.reveals_missing(call, &context);
                 checked
             };
             let checked = match details {
@@ -407,10 +406,10 @@ impl Service {
         // The permit is tied to the version that was inspected, because a newer one may have other tags or another ACL.
         let is_about_one_version = matches!(
             call,
-            S3Call::Object {
-                call: ObjectCall::Get { .. }
-                    | ObjectCall::Attributes { .. }
-                    | ObjectCall::Setting { setting: ObjectSetting::Acl | ObjectSetting::Tagging, .. },
+            Call::Object {
+                call: ObjectOperation::Get { .. }
+                    | ObjectOperation::Attributes { .. }
+                    | ObjectOperation::Setting { setting: ObjectSetting::Acl | ObjectSetting::Tagging, .. },
                 ..
             }
         );
@@ -441,11 +440,12 @@ impl Service {
 ///
 /// # Errors
 /// If the call could destroy data in a bucket with these rules.
-fn must_only_add(call: &S3Call, details: Details<'_>, rules: VersionRules) -> Result<bool, S3Error> {
-    let S3Call::Object { call, version, .. } = call else { return Ok(false) };
+fn must_only_add(call: &Call, details: Details<'_>, rules: VersionRules) -> Result<bool, S3Error> {
+    let Call::Object { call, version, .. } = call else { return Ok(false) };
     let keeps_all = rules.mode() == Some(Versioning::Enabled) && rules.retention == Retention::Unlimited;
-    let stores = matches!(call, ObjectCall::Put | ObjectCall::Copy(_) | ObjectCall::CompleteUpload { .. });
-    let deletes = *call == ObjectCall::Delete;
+    let stores =
+        matches!(call, ObjectOperation::Put | ObjectOperation::Copy(_) | ObjectOperation::CompleteUpload { .. });
+    let deletes = *call == ObjectOperation::Delete;
     if deletes && version.is_some() {
         return Err(would_destroy());
     }
@@ -483,19 +483,19 @@ fn with_head_of_form<T>(
 }
 
 /// Refuses what S3 does not let clients without a key ask for.
-pub(super) fn check_anonymous(call: &S3Call) -> Result<(), S3Error> {
+pub(super) fn check_anonymous(call: &Call) -> Result<(), S3Error> {
     match call {
-        S3Call::Object { call: ObjectCall::Get { overrides, .. }, .. } if !overrides.is_empty() => {
+        Call::Object { call: ObjectOperation::Get { overrides, .. }, .. } if !overrides.is_empty() => {
             let message = "Request specific response headers cannot be used for anonymous GET requests.";
             Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message))
         }
-        S3Call::Bucket { call: BucketCall::Setting { setting: BucketSetting::Acl, .. }, .. }
-        | S3Call::Object { call: ObjectCall::Setting { setting: ObjectSetting::Acl, .. }, .. }
+        Call::Bucket { call: BucketOperation::Setting { setting: BucketSetting::Acl, .. }, .. }
+        | Call::Object { call: ObjectOperation::Setting { setting: ObjectSetting::Acl, .. }, .. }
             if call.writes() =>
         {
             Err(ErrorCode::AccessDenied.into())
         }
-        S3Call::Object { .. } | S3Call::Bucket { .. } | S3Call::ListBuckets(_) => Ok(()),
+        Call::Object { .. } | Call::Bucket { .. } | Call::ListBuckets(_) => Ok(()),
     }
 }
 
@@ -534,7 +534,7 @@ mod tests {
         let policy = BucketPolicy::read_new(text.as_bytes(), &"photos".parse().unwrap()).unwrap();
         let target = format!("/photos/{}", "a".repeat(1024));
         let head = RequestHead { method: "GET", target: target.as_bytes(), headers: &[] };
-        let call = S3Call::read(&head, &[]).unwrap();
+        let call = Call::read(&head, &[]).unwrap();
         let address = Ipv4Addr::LOCALHOST.into();
         let context = RequestContext {
             head: &head,
@@ -548,7 +548,7 @@ mod tests {
             new_lock: None,
         };
         let began = Instant::now();
-        assert_eq!(policy.evaluate(&Need::of(&call).unwrap(), &context), Decision::Silent);
+        assert_eq!(policy.evaluate(&Need::for_call(&call).unwrap(), &context), Decision::Silent);
         assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
     }
 }

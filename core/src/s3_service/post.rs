@@ -14,7 +14,7 @@ use crate::http::conditions::Conditions;
 use crate::object::event::Source;
 use crate::object::{Bucket, ObjectPath};
 use crate::s3::acl::{Acl, CannedAcl};
-use crate::s3::call::{ObjectCall, S3Call};
+use crate::s3::call::{Call, ObjectOperation};
 use crate::s3::encryption::Requested;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::form::{self, Form, FormFile, FormReader, Policy, Success};
@@ -74,7 +74,7 @@ impl Service {
     ) -> Result<AuthorizedForm, S3Error> {
         let sent = ["acl", "x-amz-acl"].into_iter().find_map(|field| form.get(field).filter(|name| !name.is_empty()));
         let sent = sent.map(CannedAcl::named).transpose()?;
-        let call = S3Call::Object { path: path.clone(), version: None, call: ObjectCall::Put };
+        let call = Call::Object { path: path.clone(), version: None, call: ObjectOperation::Put };
         let login = match FormClaim::read_beside_token(form)? {
             Some(claim) => Some(self.authenticate(request, Proof::Form(&claim)).await?),
             None => None,

@@ -17,7 +17,7 @@ use crate::base::time::WallTime;
 use crate::s3::access::{ASSUME_ROLE, ASSUME_WEB_IDENTITY, IdentityPolicy, denied};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::signature::{Claim, Payload};
-use crate::s3::sts::{self, MAX_FORM_BYTES, StsCall};
+use crate::s3::sts::{self, MAX_FORM_BYTES, StsCall, StsOperation};
 
 /// How long the key of `AssumeRole` works unless the client says otherwise.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(60 * 60);
@@ -83,9 +83,11 @@ impl Service {
         };
         let call = StsCall::read(&request.head, &form)?;
         exchange.note(Note::Administration(call.action()));
-        let web_identity = match &call.identity {
-            Some(identity) => Some(self.assume_web_identity(request, identity).await?),
-            None => None,
+        let web_identity = match &call.operation {
+            StsOperation::AssumeRoleWithWebIdentity(identity) => {
+                Some(self.assume_web_identity(request, identity).await?)
+            }
+            StsOperation::AssumeRole => None,
         };
         let subject = web_identity.as_ref().and_then(|(_, person)| person.sign_on.claims.get("sub")?.first().cloned());
         // Clients are told whole seconds.
@@ -124,7 +126,10 @@ impl Service {
         call: &StsCall,
         default_seconds: u64,
     ) -> Result<u64, S3Error> {
-        let action = if call.identity.is_some() { ASSUME_WEB_IDENTITY } else { ASSUME_ROLE };
+        let action = match call.operation {
+            StsOperation::AssumeRole => ASSUME_ROLE,
+            StsOperation::AssumeRoleWithWebIdentity(_) => ASSUME_WEB_IDENTITY,
+        };
         let check = |seconds| self.check_sts(request, Client(Some(login)), action, Some(seconds));
         let wanted = call.duration.map_or(default_seconds.min(*sts::SECONDS.end()), |duration| duration.as_secs());
         let Err(refusal) = check(wanted) else { return Ok(wanted) };

@@ -22,7 +22,6 @@ use crate::object::event::Cause;
 use crate::object::s3_properties::{ACL, ACL_IS_LOGGED, COMPLETED, UPLOAD};
 use crate::object::{Bucket, ObjectPath, Properties};
 use crate::s3::access::{Need, denied};
-use crate::s3::call::{BucketCall, S3Call};
 use crate::s3::error::{ErrorCode, S3Error};
 
 /// With this header, CreateBucket asks for a window of so many seconds in place of the default.
@@ -156,8 +155,7 @@ impl Service {
         bucket: &Bucket,
         action: &'static str,
     ) -> Result<String, String> {
-        let call = S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::Head };
-        let need = Need::named(&call, bucket, action);
+        let need = Need::named(bucket, action);
         let context = self.policy_context(request, &request.head, client);
         client
             .as_grants()

@@ -28,7 +28,7 @@ use crate::object::{Bucket, NOTES, ObjectPath, Properties, Version};
 use crate::s3::access::denied;
 use crate::s3::acl::Acl;
 use crate::s3::answer as documents;
-use crate::s3::call::{ListUploads, ObjectCall, S3Call, UploadId};
+use crate::s3::call::{Call, ListUploads, ObjectOperation, UploadId};
 use crate::s3::encryption::Requested;
 use crate::s3::encryption::kept::with_encryption_of_upload;
 use crate::s3::error::{ErrorCode, S3Error};
@@ -129,12 +129,12 @@ impl Service {
     }
 
     /// Refuses a backup key's call if it would change or end an upload that another client has begun.
-    pub(super) async fn require_own_upload(&self, client: Client<'_>, call: &S3Call) -> Result<(), S3Error> {
-        let S3Call::Object { path, call, .. } = call else { return Ok(()) };
-        let (ObjectCall::PutPart { upload, .. }
-        | ObjectCall::CopyPart { upload, .. }
-        | ObjectCall::CompleteUpload { upload }
-        | ObjectCall::AbortUpload { upload }) = call
+    pub(super) async fn require_own_upload(&self, client: Client<'_>, call: &Call) -> Result<(), S3Error> {
+        let Call::Object { path, call, .. } = call else { return Ok(()) };
+        let (ObjectOperation::PutPart { upload, .. }
+        | ObjectOperation::CopyPart { upload, .. }
+        | ObjectOperation::CompleteUpload { upload }
+        | ObjectOperation::AbortUpload { upload }) = call
         else {
             return Ok(());
         };

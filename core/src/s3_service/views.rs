@@ -20,7 +20,7 @@ use crate::catalog::history::History;
 use crate::catalog::{BucketSettings, query};
 use crate::object::Bucket;
 use crate::s3::access::{READ_HISTORY, denied};
-use crate::s3::call::{BucketSetting, ObjectCall, S3Call};
+use crate::s3::call::{BucketSetting, Call, ObjectOperation};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::view::{ViewName, view_name};
 
@@ -55,14 +55,14 @@ pub(super) struct View {
 }
 
 /// The bucket from which a call reads: that of the source, for a copy.
-const fn bucket_read_by(call: &mut S3Call) -> Option<&mut Bucket> {
+const fn bucket_read_by(call: &mut Call) -> Option<&mut Bucket> {
     match call {
-        S3Call::Object { call: ObjectCall::Copy(source) | ObjectCall::CopyPart { source, .. }, .. } => {
+        Call::Object { call: ObjectOperation::Copy(source) | ObjectOperation::CopyPart { source, .. }, .. } => {
             Some(&mut source.path.bucket)
         }
-        S3Call::Object { path, call, .. } if !call.writes() => Some(&mut path.bucket),
-        S3Call::Bucket { bucket, call } if !call.writes() => Some(bucket),
-        S3Call::Object { .. } | S3Call::Bucket { .. } | S3Call::ListBuckets(_) => None,
+        Call::Object { path, call, .. } if !call.writes() => Some(&mut path.bucket),
+        Call::Bucket { bucket, call } if !call.writes() => Some(bucket),
+        Call::Object { .. } | Call::Bucket { .. } | Call::ListBuckets(_) => None,
     }
 }
 
@@ -94,7 +94,7 @@ impl Service {
         &self,
         request: &Request<'_>,
         client: Client<'_>,
-        call: &mut S3Call,
+        call: &mut Call,
     ) -> Result<Permit, S3Error> {
         let mut view = None;
         if let Some(name) = bucket_read_by(call).filter(|name| ViewName::read(name).is_some()) {
@@ -139,7 +139,7 @@ impl Service {
     /// The name under which the client of this request knows the bucket that it is about.
     pub(super) fn name_for_client(&self, request: &Request<'_>, bucket: &Bucket) -> Bucket {
         let sent =
-            bucket.as_view().and_then(|_| S3Call::bucket_named_in(&request.head, &self.domains_of(request)).ok()?);
+            bucket.as_view().and_then(|_| Call::bucket_named_in(&request.head, &self.domains_of(request)).ok()?);
         sent.unwrap_or_else(|| bucket.clone())
     }
 

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use lode_core::auth::access_key::SecretKey;
 use lode_core::base::time::WallTime;
-use lode_core::s3::call::{S3Call, VersionId};
+use lode_core::s3::call::{Call, VersionId};
 use lode_core::s3::checksum::RequestedChecksum;
 use lode_core::s3::conditions::{DeleteConditions, conditions, source_conditions};
 use lode_core::s3::encryption::{CustomerKey, Requested};
@@ -30,7 +30,7 @@ pub fn s3_head(data: &[u8]) {
     let headers: Vec<(&str, &[u8])> = lines.filter_map(header).collect();
     let method = str::from_utf8(method).unwrap_or_default();
     let head = RequestHead { method, target: target.get(1..).unwrap_or_default(), headers: &headers };
-    match S3Call::read(&head, &DOMAINS) {
+    match Call::read(&head, &DOMAINS) {
         Ok(call) => check_call(&head, &call),
         Err(error) => assert!(error.to_xml("/", "1").ends_with("</Error>") && error.status() >= 400),
     }
@@ -64,10 +64,10 @@ fn header(line: &[u8]) -> Option<(&str, &[u8])> {
     Some((str::from_utf8(name).ok()?, value.get(1..)?))
 }
 
-fn check_call(head: &RequestHead<'_>, call: &S3Call) {
+fn check_call(head: &RequestHead<'_>, call: &Call) {
     let reads = matches!(head.method, "GET" | "HEAD");
     assert_eq!(call.writes(), !reads, "{call:?}");
-    if let S3Call::Object { path, version, .. } = call {
+    if let Call::Object { path, version, .. } = call {
         assert!((1..=1024).contains(&path.key.as_str().len()));
         assert!(version.as_ref().is_none_or(|version| VersionId::read(version.as_str()).as_ref() == Ok(version)));
     }

@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use lode_core::auth::access_key::{Access, KeyId};
 use lode_core::base::time::WallTime;
 use lode_core::s3::access::{BucketGuard, BucketPolicy, Decision, Need, RequestContext, SignaturePlace, Signer};
-use lode_core::s3::call::{BucketCall, BucketSetting, S3Call};
+use lode_core::s3::call::{BucketOperation, BucketSetting, Call};
 use lode_core::s3::request::RequestHead;
 use lode_core::s3::tags::Tags;
 
@@ -28,16 +28,16 @@ pub fn s3_policy(data: &[u8]) {
     let headers: Vec<(&str, &[u8])> =
         lines.filter_map(|line| line.split_once(": ")).map(|(name, value)| (name, value.as_bytes())).collect();
     let head = RequestHead { method, target: target.as_bytes(), headers: &headers };
-    let Ok(call) = S3Call::read(&head, &[]) else { return };
+    let Ok(call) = Call::read(&head, &[]) else { return };
     let is_about_policy =
-        matches!(&call, S3Call::Bucket { call: BucketCall::Setting { setting: BucketSetting::Policy, .. }, .. });
+        matches!(&call, Call::Bucket { call: BucketOperation::Setting { setting: BucketSetting::Policy, .. }, .. });
     let keys = ["root", "anna"].map(|id| id.parse::<KeyId>().expect("an id"));
     let signers = keys.each_ref().map(|key| {
         Some(Signer { key, is_root: key.as_str() == "root", place: SignaturePlace::Header, is_version_2: false })
     });
     let tags = Tags::of_text("a=b").expect("tags");
     let guard = str::from_utf8(text).ok().map(|text| BucketGuard::new(&bucket, Some(text), None));
-    for need in [Need::of(&call), Need::of_source(&call)].into_iter().flatten() {
+    for need in [Need::for_call(&call), Need::for_source(&call)].into_iter().flatten() {
         for signer in signers.into_iter().chain([None]) {
             let context = RequestContext {
                 head: &head,

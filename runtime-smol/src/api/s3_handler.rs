@@ -8,11 +8,11 @@ use http_types::StatusCode;
 use lode_core::auth::access_key::AccessKey;
 use lode_core::routes::access::SANDBOX;
 use lode_core::routes::console::{
-    CONTENT_POLICY, ConsolePlace, PDF_POLICY, SESSION_HEADER, is_pdf_preview, is_safe_to_open,
+    CONTENT_POLICY, ConsolePlace, PDF_POLICY, SESSION_HEADER, is_pdf_preview, is_safe_attachment,
 };
 use lode_core::routes::operation::logged_parameters;
 use lode_core::routes::s3_passage::{MARK, is_signed};
-use lode_core::s3::call::S3Call;
+use lode_core::s3::call::Call;
 use lode_core::s3::health::HealthCheck;
 use lode_core::s3_service::{Entrance, Request, Response, Service};
 
@@ -140,17 +140,17 @@ impl S3Handler {
     fn note(&self, noted: &Noted, request: &Request<'_>) {
         let (head, domains) = (&request.head, self.service.domains_of(request));
         let is_listening = self.service.is_listening(request);
-        noted.note_operation(match S3Call::read(head, &domains) {
+        noted.note_operation(match Call::read(head, &domains) {
             Ok(call) if !is_listening => Operation {
                 name: call.operation(),
                 bucket: call.bucket().map(ToString::to_string),
-                key: if let S3Call::Object { path, .. } = &call { Some(path.key.to_string()) } else { None },
+                key: if let Call::Object { path, .. } = &call { Some(path.key.to_string()) } else { None },
                 parameters: logged_parameters(head.target),
                 source: call.source().map(|source| source.path.to_string()),
             },
             Ok(_) | Err(_) => {
                 let name = if is_listening { "ListenBucketNotification" } else { "unknown" };
-                let bucket = S3Call::bucket_named_in(head, &domains).ok().flatten().map(|bucket| bucket.to_string());
+                let bucket = Call::bucket_named_in(head, &domains).ok().flatten().map(|bucket| bucket.to_string());
                 Operation { name: name.into(), bucket, ..Operation::default() }
             }
         });
@@ -164,12 +164,12 @@ impl S3Handler {
 /// Returns the answer for a client that may not send this request there.
 fn guard(exchange: &mut Exchange, request: &Request<'_>) -> Result<(), Box<Reply>> {
     if let Entrance::Console { .. } = request.entrance {
-        let call = S3Call::read(&request.head, &[]);
+        let call = Call::read(&request.head, &[]);
         let is_pdf = call.as_ref().is_ok_and(is_pdf_preview);
         exchange.add_header_to_answer("content-security-policy", if is_pdf { PDF_POLICY } else { CONTENT_POLICY });
         // An object may allow all caches to keep it, but they must not give it to somebody without this session.
         exchange.add_header_to_answer("vary", "cookie, x-lode-session");
-        let is_safe = is_pdf || call.as_ref().is_ok_and(is_safe_to_open);
+        let is_safe = is_pdf || call.as_ref().is_ok_and(is_safe_attachment);
         if exchange.header(SESSION_HEADER).is_none() && !is_safe {
             let message = "a session token in the URL can only read an object as a PDF or an attachment of a safe type";
             return Err(Reply::error(StatusCode::Forbidden, "not_allowed", message).into());

@@ -144,7 +144,7 @@ mod tests {
 
     use super::*;
     use crate::auth::access_key::{Access, SecretKey};
-    use crate::s3::call::S3Call;
+    use crate::s3::call::Call;
     use crate::s3::request::RequestHead;
     use crate::s3::signature::{Claim, SigningKey};
 
@@ -167,7 +167,7 @@ mod tests {
             let claim = Claim::read(&head, &[], now).unwrap().unwrap();
             prop_assert_eq!(claim.access_key(), key.id.as_str());
             claim.verify(&head, &SigningKey::derive(&key.secret, claim.scope())).unwrap();
-            let S3Call::Object { path, version, .. } = S3Call::read(&head, &[]).unwrap() else { panic!("{link}") };
+            let Call::Object { path, version, .. } = Call::read(&head, &[]).unwrap() else { panic!("{link}") };
             prop_assert_eq!((path.key.as_str(), version.is_some()), (name.as_str(), true));
             prop_assert!(Claim::read(&head, &[], now + Duration::from_secs(seconds)).is_err());
         }

@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 
 use super::S3Url;
-use crate::s3::call::S3Call;
+use crate::s3::call::Call;
 use crate::s3::request::RequestHead;
 
 /// Where browsers find the console.
@@ -33,7 +33,7 @@ impl ConsolePlace {
             && matches!(head.method, "GET" | "HEAD")
             && header("user-agent")?.contains("Mozilla")
             && head.values("authorization").chain(head.values("origin")).next().is_none();
-        if !is_of_person || !matches!(S3Call::bucket_named_in(head, domains), Ok(None)) {
+        if !is_of_person || !matches!(Call::bucket_named_in(head, domains), Ok(None)) {
             return None;
         }
         let host = header("host")?;

@@ -1,19 +1,102 @@
-//! The table of routes as an OpenAPI document.
+//! Writes the table of routes as an OpenAPI document. The structs have the names and fields of the specification's objects.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::{ANY_METHOD, Part, ROUTES, Right, Route};
+use crate::base::json::to_value;
 use crate::routes::console::SESSION_HEADER;
+
+#[derive(Serialize)]
+struct Document {
+    openapi: &'static str,
+    info: Info,
+    /// The operations by path, and then by method.
+    paths: BTreeMap<&'static str, BTreeMap<String, Operation>>,
+    components: Components,
+}
+
+#[derive(Serialize)]
+struct Info {
+    title: &'static str,
+    version: &'static str,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Components {
+    responses: BTreeMap<&'static str, Response>,
+    security_schemes: BTreeMap<&'static str, SecurityScheme>,
+}
+
+#[derive(Serialize)]
+struct Operation {
+    summary: &'static str,
+    description: String,
+    tags: [&'static str; 1],
+    parameters: Vec<Parameter>,
+    /// The responses by status.
+    responses: BTreeMap<String, Response>,
+    /// Each entry names one security scheme that suffices, with an empty list of scopes.
+    security: Vec<BTreeMap<&'static str, Vec<&'static str>>>,
+}
+
+#[derive(Serialize)]
+#[serde(tag = "in", rename_all = "camelCase")]
+enum Parameter {
+    Path { name: &'static str, required: bool, schema: Schema },
+    Query { name: &'static str, description: &'static str, schema: Schema },
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Response {
+    Described {
+        description: &'static str,
+        #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+        content: BTreeMap<&'static str, MediaType>,
+    },
+    Reference {
+        #[serde(rename = "$ref")]
+        target: &'static str,
+    },
+}
+
+#[derive(Serialize)]
+struct MediaType {
+    schema: Schema,
+}
+
+#[derive(Serialize)]
+#[serde(tag = "type", rename_all = "camelCase")]
+enum Schema {
+    String,
+    Object { properties: BTreeMap<&'static str, Self> },
+}
+
+#[derive(Serialize)]
+#[serde(tag = "type", rename_all = "camelCase")]
+enum SecurityScheme {
+    Http {
+        scheme: &'static str,
+        description: &'static str,
+    },
+    ApiKey {
+        #[serde(rename = "in")]
+        location: &'static str,
+        name: &'static str,
+        description: &'static str,
+    },
+}
 
 /// The document in JSON, by version 3.1 of OpenAPI.
 #[must_use]
 pub fn openapi() -> String {
-    let mut paths = BTreeMap::<&str, BTreeMap<String, Value>>::new();
+    let mut paths = BTreeMap::<&str, BTreeMap<String, Operation>>::new();
     for route in ROUTES {
         let methods =
             if route.method == ANY_METHOD { vec!["GET", "PUT", "POST", "DELETE"] } else { vec![route.method] };
@@ -21,50 +104,64 @@ pub fn openapi() -> String {
             paths.entry(route.path).or_default().insert(method.to_ascii_lowercase(), operation(route));
         }
     }
-    let text = json!({ "type": "string" });
-    let error = json!({ "type": "object", "properties": { "code": text, "message": text } });
-    let document = json!({
-        "openapi": "3.1.0",
-        "info": { "title": "Lode: the HTTP API and the console", "version": env!("CARGO_PKG_VERSION") },
-        "paths": paths,
-        "components": {
-            "responses": { "Error": {
-                "description": "The request has failed. The code is for programs, and the message for people.",
-                "content": { "application/json": { "schema": { "type": "object", "properties": { "error": error } } } },
-            } },
-            "securitySchemes": {
-                "password": { "type": "http", "scheme": "basic", "description": "The id and the secret of an access key." },
-                "signature": {
-                    "type": "apiKey", "in": "header", "name": "Authorization",
-                    "description": "Signature Version 4 for the service `s3`.",
-                },
-                "session": {
-                    "type": "apiKey", "in": "header", "name": SESSION_HEADER,
-                    "description": "What `POST /session` returns. It works only together with the cookie of that answer.",
-                },
-            },
+    let document = Document {
+        openapi: "3.1.0",
+        info: Info { title: "Lode: the HTTP API and the console", version: env!("CARGO_PKG_VERSION") },
+        paths,
+        components: Components {
+            responses: [("Error", error_response())].into(),
+            security_schemes: security_schemes(),
         },
-    });
-    format!("{document:#}\n")
+    };
+    format!("{:#}\n", to_value(&document))
 }
 
-fn operation(route: &Route) -> Value {
-    let schema = json!({ "type": "string" });
-    let variable =
-        route.variable().map(|(_, name, _)| json!({ "name": name, "in": "path", "required": true, "schema": schema }));
-    let query = route.parameters.iter();
-    let query = query.map(|(name, told)| json!({ "name": name, "in": "query", "description": told, "schema": schema }));
-    let answers = route.answers.iter().map(|(status, told)| (status.to_string(), json!({ "description": told })));
-    let other = ("default".to_string(), json!({ "$ref": "#/components/responses/Error" }));
+fn error_response() -> Response {
+    let error = Schema::Object { properties: [("code", Schema::String), ("message", Schema::String)].into() };
+    let schema = Schema::Object { properties: [("error", error)].into() };
+    Response::Described {
+        description: "The request has failed. The code is for programs, and the message for people.",
+        content: [("application/json", MediaType { schema })].into(),
+    }
+}
+
+fn security_schemes() -> BTreeMap<&'static str, SecurityScheme> {
+    let password = SecurityScheme::Http { scheme: "basic", description: "The id and the secret of an access key." };
+    let signature = SecurityScheme::ApiKey {
+        location: "header",
+        name: "Authorization",
+        description: "Signature Version 4 for the service `s3`.",
+    };
+    let session = SecurityScheme::ApiKey {
+        location: "header",
+        name: SESSION_HEADER,
+        description: "What `POST /session` returns. It works only together with the cookie of that answer.",
+    };
+    [("password", password), ("signature", signature), ("session", session)].into()
+}
+
+fn operation(route: &Route) -> Operation {
+    let mut parameters = Vec::new();
+    if let Some((_, name, _)) = route.variable() {
+        parameters.push(Parameter::Path { name, required: true, schema: Schema::String });
+    }
+    for &(name, description) in route.parameters {
+        parameters.push(Parameter::Query { name, description, schema: Schema::String });
+    }
+    let mut responses = BTreeMap::new();
+    for &(status, description) in route.answers {
+        responses.insert(status.to_string(), Response::Described { description, content: BTreeMap::new() });
+    }
+    responses.insert("default".to_string(), Response::Reference { target: "#/components/responses/Error" });
     let (needs, logins) = needs(route.right);
-    json!({
-        "summary": route.summary,
-        "description": format!("Needs {needs}.{}", where_offered(route.part)),
-        "tags": [route.name],
-        "parameters": variable.into_iter().chain(query).collect::<Vec<_>>(),
-        "responses": answers.chain([other]).collect::<BTreeMap<_, _>>(),
-        "security": logins.iter().map(|login| json!({ *login: [] })).collect::<Vec<_>>(),
-    })
+    Operation {
+        summary: route.summary,
+        description: format!("Needs {needs}.{}", where_offered(route.part)),
+        tags: [route.name],
+        parameters,
+        responses,
+        security: logins.iter().map(|&login| BTreeMap::from([(login, Vec::new())])).collect(),
+    }
 }
 
 /// What a client needs, and the ways to log in.

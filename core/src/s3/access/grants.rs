@@ -17,7 +17,7 @@ use super::policy::{Actions, IdentityPolicy, Rule};
 use super::{Access, Need, RequestContext};
 use crate::auth::access_key::KeyId;
 use crate::object::Bucket;
-use crate::s3::call::S3Call;
+use crate::s3::call::Call;
 
 /// A policy, and how a client has come by it.
 #[derive(Debug, Clone)]
@@ -275,8 +275,8 @@ impl Grants {
     }
 
     /// Whether a decision about this call can depend on the tags of an object.
-    pub(crate) fn asks_for_tags(&self, call: &S3Call) -> bool {
-        matches!(call, S3Call::Object { .. })
+    pub(crate) fn asks_for_tags(&self, call: &Call) -> bool {
+        matches!(call, Call::Object { .. })
             && self
                 .restrictions()
                 .chain([&self.policies])

@@ -9,7 +9,7 @@ use crate::auth::access_key::{Access, KeyId, Right};
 use crate::catalog::{BucketSettings, Lock};
 use crate::object::Bucket;
 use crate::s3::acl::{Acl, CannedAcl, Ownership, User, is_for_owner, is_on_object};
-use crate::s3::call::{BucketCall, BucketSetting, ListObjects, ListStart, ObjectCall, S3Call};
+use crate::s3::call::{BucketOperation, BucketSetting, Call, ListObjects, ListStart, ObjectOperation};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
 use alloc::string::String;
@@ -248,12 +248,11 @@ impl BucketGuard {
     }
 
     /// Whether the decision depends on the tags that a copy takes over from its source. See
-    /// [`BucketPolicy::asks_for_copied_tags`].
-    #[must_use]
-    pub fn asks_for_copied_tags(&self, call: &S3Call, head: &RequestHead<'_>) -> bool {
+    /// [`BucketPolicy::needs_copied_tags`].
+    pub(crate) fn needs_copied_tags(&self, call: &Call, head: &RequestHead<'_>) -> bool {
         match &self.policy {
             Policy::Missing | Policy::Unknown => false,
-            Policy::Known(policy) => policy.asks_for_copied_tags(call, head),
+            Policy::Known(policy) => policy.needs_copied_tags(call, head),
         }
     }
 
@@ -435,11 +434,10 @@ impl BucketGuard {
     }
 
     /// Whether a client that may not read an object is told that it is missing: the policy lets it list this name.
-    #[must_use]
-    pub fn tells_missing(&self, call: &S3Call, context: &RequestContext<'_>) -> bool {
+    pub(crate) fn reveals_missing(&self, call: &Call, context: &RequestContext<'_>) -> bool {
         let Policy::Known(policy) = &self.policy else { return false };
-        let S3Call::Object { path, version: None, call: ObjectCall::Get { .. } } = call else { return false };
-        let list = BucketCall::List(ListObjects {
+        let Call::Object { path, version: None, call: ObjectOperation::Get { .. } } = call else { return false };
+        let list = BucketOperation::List(ListObjects {
             prefix: path.key.as_str().into(),
             delimiter: None,
             start: ListStart::V2 { start_after: None, continuation: None },
@@ -447,10 +445,10 @@ impl BucketGuard {
             max_keys: 1,
             url_encoded: false,
         });
-        let list = S3Call::Bucket { bucket: path.bucket.clone(), call: list };
+        let list = Call::Bucket { bucket: path.bucket.clone(), call: list };
         let head = RequestHead { target: b"/?prefix", ..*context.head };
         let decide =
-            |call, head| Need::of(call).map(|need| policy.evaluate(&need, &RequestContext { head, ..*context }));
+            |call, head| Need::for_call(call).map(|need| policy.evaluate(&need, &RequestContext { head, ..*context }));
         decide(call, context.head) == Some(Decision::Silent) && decide(&list, &head) == Some(Decision::Allowed)
     }
 

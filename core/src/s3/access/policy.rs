@@ -21,6 +21,7 @@
 
 mod action;
 mod action_set;
+mod backup;
 mod bypass;
 mod claims;
 mod condition;
@@ -41,8 +42,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 pub use self::action::Need;
-pub(crate) use self::action::call_needing;
 use self::action::is_on_settings;
+pub(crate) use self::action::{HeldCall, Subject, call_needing};
 pub(crate) use self::action_set::{
     ADMIN_ACTIONS, ASSUME_ROLE, ASSUME_WEB_IDENTITY, Actions, LISTENING, ON_BUCKETS, READ_HISTORY, action_named,
 };
@@ -59,7 +60,7 @@ pub use self::public::{is_public, settings_for_public};
 use self::variables::{has_variable, resolve};
 use crate::auth::access_key::KeyId;
 use crate::object::Bucket;
-use crate::s3::call::S3Call;
+use crate::s3::call::Call;
 use crate::s3::pattern::{matches, matches_escaped, starts_differently};
 use crate::s3::request::RequestHead;
 
@@ -210,8 +211,7 @@ impl BucketPolicy {
 
     /// Whether the decision depends on the tags that a copy takes over from its source. They must then be in the
     /// [context](RequestContext) as the new tags, both for the copy and for its source.
-    #[must_use]
-    pub fn asks_for_copied_tags(&self, call: &S3Call, head: &RequestHead<'_>) -> bool {
+    pub(crate) fn needs_copied_tags(&self, call: &Call, head: &RequestHead<'_>) -> bool {
         !self.is_plain() && context::copies_tags(call, head)
     }
 

@@ -9,12 +9,12 @@ use crate::auth::access_key::{AccessKey, AccessKeyError, Rights, SecretKey};
 use crate::object::Key;
 use crate::s3::request::RequestHead;
 
-fn call(line: &str) -> S3Call {
+fn call(line: &str) -> Call {
     let mut words = line.split(' ');
     let (method, target) = (words.next().unwrap(), words.next().unwrap());
     let source = words.next().map(|source| ("x-amz-copy-source", source.as_bytes()));
     let headers: Vec<_> = source.into_iter().collect();
-    S3Call::read(&RequestHead { method, target: target.as_bytes(), headers: &headers }, &[]).unwrap()
+    Call::read(&RequestHead { method, target: target.as_bytes(), headers: &headers }, &[]).unwrap()
 }
 
 /// Some keys, and what each may do.
@@ -86,7 +86,7 @@ const CASES: &[(&str, &str)] = &[
 fn each_call_needs_its_rights() {
     for (line, expected) in CASES {
         let call = call(line);
-        let may = KEYS.iter().filter(|(_, access)| access.parse::<Access>().unwrap().allows(&call));
+        let may = KEYS.iter().filter(|(_, access)| access.parse::<Access>().unwrap().allows_call(&call));
         let may: Vec<_> = may.map(|(name, _)| *name).collect();
         assert_eq!(may.join(" "), *expected, "{line}");
     }

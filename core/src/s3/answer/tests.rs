@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::catalog::version_listing::ListedContent;
 use crate::object::Bucket;
-use crate::s3::call::{BucketCall, S3Call, UploadId};
+use crate::s3::call::{BucketOperation, Call, UploadId};
 use crate::s3::error::ErrorCode;
 use crate::s3::request::RequestHead;
 use crate::s3::upload::DEFAULT_STORAGE_CLASS;
@@ -14,9 +14,9 @@ const HEAD: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 const NULL: &VersionId = &VersionId::NULL;
 const MD5: &str = "d41d8cd98f00b204e9800998ecf8427e";
 
-fn call(target: &str) -> BucketCall {
-    match S3Call::read(&RequestHead { method: "GET", target: target.as_bytes(), headers: &[] }, &[]) {
-        Ok(S3Call::Bucket { call, .. }) => call,
+fn call(target: &str) -> BucketOperation {
+    match Call::read(&RequestHead { method: "GET", target: target.as_bytes(), headers: &[] }, &[]) {
+        Ok(Call::Bucket { call, .. }) => call,
         other => panic!("{other:?}"),
     }
 }
@@ -36,7 +36,7 @@ fn object(key: &str) -> ListedObject<'_> {
 }
 
 fn objects(target: &str, entries: &[ListedObject<'_>], prefixes: &[String], next: Option<&str>) -> String {
-    let BucketCall::List(list) = call(target) else { panic!() };
+    let BucketOperation::List(list) = call(target) else { panic!() };
     list.answer(&Bucket::objects(), &me(), &Page { entries, prefixes, next })
 }
 
@@ -68,7 +68,7 @@ fn the_next_page_is_told_in_the_form_of_the_request() {
     let second = page("/objects?list-type=2&start-after=0");
     assert_eq!((inner(&second, "StartAfter"), inner(&second, "Owner")), (Some("0"), None));
     let token = inner(&second, "NextContinuationToken").unwrap();
-    let BucketCall::List(next) = call(&alloc::format!("/objects?list-type=2&continuation-token={token}")) else {
+    let BucketOperation::List(next) = call(&alloc::format!("/objects?list-type=2&continuation-token={token}")) else {
         panic!()
     };
     assert_eq!(next.after(), Some("a b"));
@@ -87,7 +87,7 @@ fn the_prefix_of_a_first_listing_can_be_read_with_and_without_unescaping() {
 
 #[test]
 fn versions_and_markers_stand_in_one_order() {
-    let BucketCall::ListVersions(list) = call("/objects?versions") else { panic!() };
+    let BucketOperation::ListVersions(list) = call("/objects?versions") else { panic!() };
     let version = |content| ListedVersion { key: "a", version: NULL, is_latest: true, last_modified: at(), content };
     let content = ListedContent { size_bytes: 5, s3_tag: MD5.parse().unwrap(), storage_class: DEFAULT_STORAGE_CLASS };
     let entries = [version(None), version(Some(content))];
@@ -99,7 +99,7 @@ fn versions_and_markers_stand_in_one_order() {
 
 #[test]
 fn uploads_are_told() {
-    let BucketCall::ListUploads(list) = call("/objects?uploads&max-uploads=1") else { panic!() };
+    let BucketOperation::ListUploads(list) = call("/objects?uploads&max-uploads=1") else { panic!() };
     let upload = UploadId::read("u").unwrap();
     let entries =
         [ListedUpload { key: "a", upload: &upload, initiated: at(), by: &me(), storage_class: DEFAULT_STORAGE_CLASS }];

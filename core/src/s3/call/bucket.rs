@@ -14,9 +14,9 @@ use crate::s3::acl::CannedAcl;
 use crate::s3::error::S3Error;
 use crate::s3::request::RequestHead;
 
-/// A call about a bucket.
+/// What a call does with its bucket.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum BucketCall {
+pub enum BucketOperation {
     /// Create the bucket. The body may be a [`CreateBucketConfiguration`](crate::s3::body::CreateBucket).
     Create {
         acl: CannedAcl,
@@ -107,7 +107,7 @@ pub struct ListUploads {
     pub url_encoded: bool,
 }
 
-impl BucketCall {
+impl BucketOperation {
     pub(super) fn read(head: &RequestHead<'_>, parameters: &mut Parameters<'_>) -> Result<Self, S3Error> {
         if let Some(setting) = BucketSetting::ALL.iter().find(|setting| parameters.takes(setting.name())) {
             let action = SettingAction::read(head, setting.name(), "BUCKET")?;

@@ -4,8 +4,8 @@ use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::Call;
 use super::parameters::Parameters;
-use super::{OtherApi, S3Call};
 use crate::catalog::outbox::Filter;
 use crate::object::Bucket;
 use crate::s3::error::S3Error;
@@ -20,12 +20,6 @@ pub(crate) struct Listen {
     pub(crate) filter: Filter,
     /// After so much silence, the client gets a line without events.
     pub(crate) ping: Duration,
-}
-
-/// Whether a request asks for a stream of events. `domains` are the same as for [`S3Call::read`].
-pub(crate) fn is_listening(head: &RequestHead<'_>, domains: &[&str]) -> bool {
-    head.raw_parameters().any(|(name, _)| name == b"events")
-        && OtherApi::of(head, domains) == Some(OtherApi::MinioEvents)
 }
 
 impl Listen {
@@ -46,6 +40,6 @@ impl Listen {
         let mut parameters = Parameters::read(head)?;
         let [prefix, suffix] = ["prefix", "suffix"].map(|name| parameters.text(name).unwrap_or_default());
         let ping = Duration::from_secs(parameters.count("ping", MAX_PING_SECONDS)?.max(1) as u64);
-        Ok(Self { bucket: S3Call::bucket_named_in(head, domains)?, filter: Filter { events, prefix, suffix }, ping })
+        Ok(Self { bucket: Call::bucket_named_in(head, domains)?, filter: Filter { events, prefix, suffix }, ping })
     }
 }

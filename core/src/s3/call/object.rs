@@ -11,9 +11,9 @@ pub use crate::catalog::uploads::id::UploadId;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
 
-/// A call about an object.
+/// What a call does with its object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ObjectCall {
+pub enum ObjectOperation {
     /// Send the object, or only the response head.
     Get {
         head_only: bool,
@@ -72,7 +72,7 @@ pub struct PartNumber(NonZeroU16);
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Overrides(Vec<(&'static str, String)>);
 
-impl ObjectCall {
+impl ObjectOperation {
     pub(super) fn read(head: &RequestHead<'_>, parameters: &mut Parameters<'_>) -> Result<Self, S3Error> {
         if let Some(setting) = ObjectSetting::ALL.iter().find(|setting| parameters.takes(setting.name())) {
             return Ok(Self::Setting {

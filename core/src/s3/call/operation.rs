@@ -1,10 +1,10 @@
-//! The names of calls, for logs.
+//! Gives each call the name of its operation, for logs, metrics and the table of [members](crate::s3::members).
 
 use alloc::borrow::Cow;
 
-use super::{BucketCall, ListStart, ObjectCall, S3Call, SettingAction};
+use super::{BucketOperation, Call, ListStart, ObjectOperation, SettingAction};
 
-impl S3Call {
+impl Call {
     /// The name that S3 has for this call, such as `GetObject`.
     #[must_use]
     pub fn operation(&self) -> Cow<'static, str> {
@@ -16,7 +16,7 @@ impl S3Call {
     }
 }
 
-impl BucketCall {
+impl BucketOperation {
     fn operation(&self) -> Cow<'static, str> {
         match self {
             Self::Create { .. } => "CreateBucket".into(),
@@ -36,7 +36,7 @@ impl BucketCall {
     }
 }
 
-impl ObjectCall {
+impl ObjectOperation {
     fn operation(&self) -> Cow<'static, str> {
         match self {
             Self::Get { head_only: true, .. } => "HeadObject".into(),
@@ -81,7 +81,7 @@ mod tests {
         ] {
             let (method, target) = line.split_once(' ').unwrap();
             let head = RequestHead { method, target: target.as_bytes(), headers: &[] };
-            assert_eq!(S3Call::read(&head, &[]).unwrap().operation(), name, "{line}");
+            assert_eq!(Call::read(&head, &[]).unwrap().operation(), name, "{line}");
         }
     }
 }

@@ -1,6 +1,7 @@
-//! Requests that clients send to an S3 endpoint, but that belong to another API. They are recognized before their signature
-//! is checked, because they are signed in other ways: a complaint about the key would mislead.
+//! Refuses requests that clients send to an S3 endpoint, but that belong to another API. They are recognized before their
+//! signature is checked, because they are signed in other ways: a complaint about the key would mislead.
 
+use super::RequestKind;
 use super::address::Address;
 use crate::object::ObjectPath;
 use crate::s3::error::S3Error;
@@ -10,16 +11,13 @@ use crate::s3::request::RequestHead;
 /// Services that share operations or an endpoint with S3, as signatures name them.
 const SERVICES: [&str; 5] = ["s3express", "s3-object-lambda", "s3-outposts", "s3tables", "s3vectors"];
 
-/// An API that is not S3.
+/// An API, or the part of one, that Lode does not implement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::s3) enum OtherApi {
-    /// STS, IAM and others whose requests are forms with an `Action`. Their errors have a format of their own.
-    Query,
     /// One of [`SERVICES`].
     Service(&'static str),
     MinioAdmin,
     MinioMonitoring,
-    MinioEvents,
 }
 
 /// Refuses a request for STS, for MinIO's administration, or for another API that is not S3. Call this before the signature
@@ -28,23 +26,28 @@ pub(in crate::s3) enum OtherApi {
 /// # Errors
 /// `NotImplemented`.
 pub fn refuse_other_apis(head: &RequestHead<'_>, domains: &[&str]) -> Result<(), S3Error> {
-    OtherApi::of(head, domains).map_or(Ok(()), |api| Err(api.refusal()))
+    match RequestKind::recognize(head, domains) {
+        RequestKind::Call => OtherApi::recognize(head, domains).map_or(Ok(()), |api| Err(api.refusal())),
+        // At the S3 address, the service has already passed these two kinds to their handlers.
+        RequestKind::Sts => Err(unsupported_action()),
+        RequestKind::Listen => Err(not_implemented("MinIO's event stream is served only at the S3 address.")),
+    }
+}
+
+/// The error for a request with an `Action` of STS, IAM or a similar API that is not served.
+pub(in crate::s3) fn unsupported_action() -> S3Error {
+    not_implemented(
+        "Lode does not implement IAM, and of STS only AssumeRole and AssumeRoleWithWebIdentity. Use the commands lode user and \
+         lode key, or mc admin.",
+    )
 }
 
 impl OtherApi {
-    pub(in crate::s3) fn of(head: &RequestHead<'_>, domains: &[&str]) -> Option<Self> {
-        let has = |wanted: &[u8]| head.raw_parameters().any(|(name, _)| name == wanted);
-        let address = || Address::read(head, domains).ok();
-        if (head.method == "POST" || has(b"Action")) && matches!(address(), Some(Address::Service)) {
-            return Some(Self::Query);
-        }
-        if head.method == "GET" && has(b"events") && matches!(address(), Some(Address::Service | Address::Bucket(_))) {
-            return Some(Self::MinioEvents);
-        }
+    fn recognize(head: &RequestHead<'_>, domains: &[&str]) -> Option<Self> {
         let text = |name| head.header(name).ok().flatten().unwrap_or_default();
         // Others can have a bucket `minio`, and these names in it.
         if text("user-agent").contains("madmin-go")
-            && let Some(Address::Object(path)) = address()
+            && let Ok(Address::Object(path)) = Address::read(head, domains)
         {
             return Self::at(&path);
         }
@@ -63,10 +66,6 @@ impl OtherApi {
 
     pub(in crate::s3) fn refusal(self) -> S3Error {
         match self {
-            Self::Query => not_implemented(
-                "Lode does not implement IAM, and of STS only AssumeRole and AssumeRoleWithWebIdentity. Use the commands lode user and \
-                 lode key, or mc admin.",
-            ),
             Self::Service(name) => not_implemented(alloc::format!("Lode implements S3, but not the service {name}.")),
             Self::MinioAdmin => not_implemented(
                 "Lode does not implement this part of MinIO's administration API, only users, groups, policies, service accounts, \
@@ -76,7 +75,6 @@ impl OtherApi {
                 "Lode does not implement MinIO's metrics: use /metrics on the HTTP API. The health checks are \
                  /minio/health/live, /ready, /cluster and /cluster/read, without a signature.",
             ),
-            Self::MinioEvents => not_implemented("MinIO's event stream is served only at the S3 address."),
         }
     }
 }
@@ -90,22 +88,15 @@ mod tests {
         let admin = ("User-Agent", "MinIO (linux; amd64) madmin-go/3.0.70 mc/1");
         let express =
             ("Authorization", "AWS4-HMAC-SHA256 Credential=key/20261220/eu/s3express/aws4_request, Signature=0");
-        let in_host = ("Host", "photos.s3.localhost");
         let plain = ("Host", "localhost");
         for (line, header, expected) in [
-            ("POST /", plain, Some(OtherApi::Query)),
-            ("GET /?Action=GetCallerIdentity", plain, Some(OtherApi::Query)),
-            ("POST /", in_host, None),
-            ("GET /photos/a?Action=show", plain, None),
-            ("GET /photos/?events=s3%3AObjectCreated%3A%2A&ping=10", plain, Some(OtherApi::MinioEvents)),
-            ("GET /photos/a?events=7", plain, None),
             ("PUT /minio/admin/v3/add-user?accessKey=a", admin, Some(OtherApi::MinioAdmin)),
             ("PUT /minio/admin/v3/add-user", plain, None),
             ("GET /", express, Some(OtherApi::Service("s3express"))),
         ] {
             let (method, target) = line.split_once(' ').unwrap();
             let head = RequestHead { method, target: target.as_bytes(), headers: &[(header.0, header.1.as_bytes())] };
-            assert_eq!(OtherApi::of(&head, &["s3.localhost"]), expected, "{line}");
+            assert_eq!(OtherApi::recognize(&head, &["s3.localhost"]), expected, "{line}");
         }
     }
 }

@@ -5,7 +5,7 @@ use alloc::borrow::Cow;
 use alloc::string::{String, ToString as _};
 
 use super::{ErrorCode, S3Error};
-use crate::s3::call::{ObjectCall, OtherApi, S3Call, UploadId};
+use crate::s3::call::{Call, ObjectOperation, OtherApi, RequestKind, UploadId};
 use crate::s3::request::RequestHead;
 
 /// Errors that name their bucket.
@@ -33,8 +33,8 @@ const OF_UPLOAD: [ErrorCode; 3] = [ErrorCode::InvalidPart, ErrorCode::InvalidPar
 #[derive(Debug, Clone)]
 pub struct ErrorSubject {
     /// `None` if the request cannot be parsed.
-    call: Option<S3Call>,
-    is_query_api: bool,
+    call: Option<Call>,
+    kind: RequestKind,
     /// The header that a 412 is about, unless the error names another.
     condition: Option<&'static str>,
     has_if_match: bool,
@@ -43,13 +43,13 @@ pub struct ErrorSubject {
 }
 
 impl ErrorSubject {
-    /// Reads the head of a request. `domains` are the same as for [`S3Call::read`].
+    /// Reads the head of a request. `domains` are the same as for [`S3Call::read`](crate::s3::call::S3Call::read).
     #[must_use]
     pub fn of(head: &RequestHead<'_>, domains: &[&str]) -> Self {
         let text = |name| head.field(name).ok().flatten().map(Cow::into_owned);
         Self {
-            call: S3Call::read(head, domains).ok(),
-            is_query_api: OtherApi::of(head, domains) == Some(OtherApi::Query),
+            call: Call::read(head, domains).ok(),
+            kind: RequestKind::recognize(head, domains),
             condition: failed_condition(head),
             has_if_match: head.values("if-match").next().is_some(),
             range: text("range").or_else(|| text("x-amz-copy-source-range")),
@@ -61,7 +61,7 @@ impl ErrorSubject {
     /// is no bucket `minio`, a request for one of MinIO's paths is `NotImplemented`.
     #[must_use]
     pub fn complete(&self, mut error: S3Error) -> S3Error {
-        if let (ErrorCode::NoSuchBucket, Some(S3Call::Object { path, .. })) = (error.code, &self.call)
+        if let (ErrorCode::NoSuchBucket, Some(Call::Object { path, .. })) = (error.code, &self.call)
             && let Some(api) = OtherApi::at(path)
         {
             return api.refusal();
@@ -87,7 +87,7 @@ impl ErrorSubject {
     /// Like [`S3Error::to_xml`], but in the format that the client of this request reads.
     #[must_use]
     pub fn to_xml(&self, error: &S3Error, resource: &str, request_id: &str) -> String {
-        if !self.is_query_api {
+        if self.kind != RequestKind::Sts {
             return error.to_xml(resource, request_id);
         }
         crate::s3::sts::error_to_xml(error.code.as_str(), &error.message, request_id)
@@ -102,7 +102,7 @@ impl ErrorSubject {
 
     /// The key and version that the request needs. `None` for a copy that needs its destination, too.
     fn missing_object(&self) -> Option<(&str, Option<&str>)> {
-        let call @ S3Call::Object { path, version, .. } = self.call.as_ref()? else { return None };
+        let call @ Call::Object { path, version, .. } = self.call.as_ref()? else { return None };
         let (path, version) = match call.source() {
             Some(_) if self.has_if_match => return None,
             Some(source) => (&source.path, &source.version),
@@ -112,20 +112,20 @@ impl ErrorSubject {
     }
 
     fn upload(&self) -> Option<&UploadId> {
-        let S3Call::Object { call, .. } = self.call.as_ref()? else { return None };
+        let Call::Object { call, .. } = self.call.as_ref()? else { return None };
         match call {
-            ObjectCall::PutPart { upload, .. }
-            | ObjectCall::CopyPart { upload, .. }
-            | ObjectCall::ListParts { upload, .. }
-            | ObjectCall::CompleteUpload { upload }
-            | ObjectCall::AbortUpload { upload } => Some(upload),
-            ObjectCall::Get { .. }
-            | ObjectCall::Attributes { .. }
-            | ObjectCall::Put
-            | ObjectCall::Copy(_)
-            | ObjectCall::Delete
-            | ObjectCall::CreateUpload
-            | ObjectCall::Setting { .. } => None,
+            ObjectOperation::PutPart { upload, .. }
+            | ObjectOperation::CopyPart { upload, .. }
+            | ObjectOperation::ListParts { upload, .. }
+            | ObjectOperation::CompleteUpload { upload }
+            | ObjectOperation::AbortUpload { upload } => Some(upload),
+            ObjectOperation::Get { .. }
+            | ObjectOperation::Attributes { .. }
+            | ObjectOperation::Put
+            | ObjectOperation::Copy(_)
+            | ObjectOperation::Delete
+            | ObjectOperation::CreateUpload
+            | ObjectOperation::Setting { .. } => None,
         }
     }
 }

@@ -4,13 +4,13 @@ use alloc::vec::Vec;
 
 use super::*;
 use crate::catalog::{BucketLock, LockChange};
-use crate::s3::call::S3Call;
+use crate::s3::call::Call;
 
 /// The member that the request is refused for.
 fn refused_for(line: &str, headers: &[(&str, &str)]) -> Option<String> {
     let (method, target) = line.split_once(' ').unwrap();
     let headers: Vec<_> = headers.iter().map(|(name, value)| (*name, value.as_bytes())).collect();
-    let error = S3Call::read(&RequestHead { method, target: target.as_bytes(), headers: &headers }, &[]).err()?;
+    let error = Call::read(&RequestHead { method, target: target.as_bytes(), headers: &headers }, &[]).err()?;
     assert_eq!(error.status(), 501, "{error}");
     error.detail("Header").or(error.detail("ArgumentName")).map(String::from)
 }

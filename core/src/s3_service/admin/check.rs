@@ -13,7 +13,7 @@ use crate::object::event::SSO_PREFIX;
 use crate::object::{Bucket, Key};
 use crate::routes::access::Need as RouteNeed;
 use crate::s3::access::{ASSUME_ROLE, Grants, Need, ON_BUCKETS, action_named, call_needing};
-use crate::s3::call::S3Call;
+use crate::s3::call::Call;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
 use crate::s3::view::ViewName;
@@ -196,7 +196,7 @@ impl Trial<'_> {
     }
 
     /// Checks a call on a view, a read-only bucket that shows another bucket as it was at an earlier time.
-    async fn in_view(&self, name: &Bucket, mut call: S3Call) -> Result<Decision, S3Error> {
+    async fn in_view(&self, name: &Bucket, mut call: Call) -> Result<Decision, S3Error> {
         if call.writes()
             && let Some(why) = refusal_in(self.service.refuse_view(self.client, name).await)?
         {
@@ -214,14 +214,15 @@ impl Trial<'_> {
     }
 
     /// Checks whether the client may bypass governance retention when it deletes a version.
-    async fn bypass(&self, call: &S3Call) -> Result<Decision, S3Error> {
+    async fn bypass(&self, call: &Call) -> Result<Decision, S3Error> {
         let headers = [("x-amz-bypass-governance-retention", &b"true"[..])];
         let request = Request { head: RequestHead { headers: &headers, ..self.request.head }, ..*self.request };
         if self.service.bypasses(&request, self.client, call).await? {
             return Ok(Ok("A policy or the access key's own permissions allow it, and no policy denies it.".into()));
         }
         let context = self.service.policy_context(&request, &request.head, self.client);
-        let forbidden = Need::of(call).and_then(|need| self.client.grants()?.forbids(&need.of_bypass(), &context));
+        let forbidden =
+            Need::for_call(call).and_then(|need| self.client.grants()?.forbids(&need.of_bypass(), &context));
         Ok(Err(forbidden.unwrap_or_else(|| "No policy allows it, or the bucket's policy denies it.".into())))
     }
 

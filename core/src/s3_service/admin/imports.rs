@@ -16,7 +16,7 @@ use crate::catalog::{BucketRecord, BucketSettings, query};
 use crate::object::origin::Site;
 use crate::object::{ObjectPath, Retention};
 use crate::s3::access::{BucketGuard, Need, denied};
-use crate::s3::call::{ObjectCall, S3Call};
+use crate::s3::call::{Call, ObjectOperation};
 use crate::s3_service::answer;
 
 /// The body of `PUT imported-bucket`, except for the digests in `settings`, which are read separately.
@@ -69,8 +69,8 @@ impl Admin<'_> {
         let blank = BucketRecord::new(bucket.clone(), Retention::Unlimited, None);
         let settings = settings.unwrap_or_else(|| BucketSettings::new(blank, BTreeMap::new()));
         let path = ObjectPath { bucket, key: "*".parse().map_err(|_| answer::unexpected())? };
-        let call = S3Call::Object { path, version: None, call: ObjectCall::Put };
-        let need = Need::of(&call).ok_or_else(answer::unexpected)?.of_action("ReplicateObject");
+        let call = Call::Object { path, version: None, call: ObjectOperation::Put };
+        let need = Need::for_call(&call).ok_or_else(answer::unexpected)?.of_action("ReplicateObject");
         let grants = self.client().as_grants().filter(|grants| !grants.adds_only).ok_or_else(refusal)?;
         let acts_for_root = self.service.is_root(grants.principal.as_str());
         let context = self.service.policy_context(self.request, &self.request.head, self.client());

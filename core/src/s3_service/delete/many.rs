@@ -15,7 +15,7 @@ use crate::http::conditions::Conditions;
 use crate::object::{Bucket, ObjectPath};
 use crate::s3::answer::{self as documents, Deletion};
 use crate::s3::body::{DeleteObjects, IfMatch, ObjectToDelete};
-use crate::s3::call::{ObjectCall, S3Call, VersionId};
+use crate::s3::call::{Call, ObjectOperation, VersionId};
 use crate::s3::conditions::DeleteConditions;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3_service::auth::Client;
@@ -132,7 +132,7 @@ impl Service {
         client: Client<'_>,
     ) -> Result<Allowed<'a>, S3Error> {
         let path = ObjectPath { bucket: bucket.clone(), key: object.key.clone() };
-        let call = S3Call::Object { path: path.clone(), version: object.version.clone(), call: ObjectCall::Delete };
+        let call = Call::Object { path: path.clone(), version: object.version.clone(), call: ObjectOperation::Delete };
         self.authorize(request, client.0, Action::of(&call, Details::Head)).await?;
         let bypasses_governance = self.bypasses(request, client, &call).await?;
         let options = DeleteOptions { conditions: conditions(object.if_match)?, expected, bypasses_governance };

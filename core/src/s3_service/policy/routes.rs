@@ -11,7 +11,7 @@ use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::http::refusal::Refusal;
 use crate::routes::access::Need as RouteNeed;
 use crate::routes::registry::{Offer, Routed};
-use crate::routes::s3_call::{s3_call, with_s3_head};
+use crate::routes::s3_call::{equivalent_call, with_s3_head};
 use crate::s3::access::{Grants, Need, RequestContext};
 use crate::s3::kept;
 use crate::s3::request::RequestHead;
@@ -33,7 +33,7 @@ impl Service {
         } else if need.is_some_and(|need| !client.access().is_some_and(|access| need.is_met_by(access))) {
             return Err(Denial::Rights);
         }
-        let Some(call) = s3_call(request.head.method, request.head.target) else { return Ok(()) };
+        let Some(call) = equivalent_call(request.head.method, request.head.target) else { return Ok(()) };
         // A write has read the bucket's settings itself. Other requests use the policy that the server has cached.
         let (since, guard) = self.host.state(|state| (state.objects.since, state.objects.guard.clone()));
         if self.written.is_none() && since.is_none() && self.config.has_catalog {
@@ -44,7 +44,7 @@ impl Service {
             Some(settings) => Some(settings.guard()).filter(|guard| guard.can_deny()),
             None => guard.as_deref(),
         };
-        let Some((guard, need)) = guard.zip(Need::of(&call)) else { return Ok(()) };
+        let Some((guard, need)) = guard.zip(Need::for_call(&call)) else { return Ok(()) };
         let tags = if guard.asks_for_tags(&need) {
             self.read_object_tags(&need).await.map_err(Denial::Undecided)?
         } else {
@@ -76,8 +76,8 @@ impl Service {
             }
             (RouteNeed::Operator, _) => grants.is_unlimited(),
             (RouteNeed::Objects { .. }, _) => {
-                let call = s3_call(method, target).ok_or(Denial::Rights)?;
-                let call_need = Need::of(&call).ok_or(Denial::Rights)?;
+                let call = equivalent_call(method, target).ok_or(Denial::Rights)?;
+                let call_need = Need::for_call(&call).ok_or(Denial::Rights)?;
                 // Only the S3 API checks whether a backup key's write could destroy data.
                 if grants.adds_only && call.writes() {
                     return Err(Denial::Rights);

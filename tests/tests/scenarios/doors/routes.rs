@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use lode_core::s3::call::{BucketSetting, ObjectSetting, S3Call};
+use lode_core::s3::call::{BucketSetting, Call, ObjectSetting};
 use lode_core::s3::request::RequestHead;
 
 /// Texts in the source that begin like a path, but are none of a server: files, and parts of other texts.
@@ -69,7 +69,7 @@ pub(super) fn operations(lines: impl Iterator<Item = String>) -> BTreeSet<String
             words.next().and_then(|header| header.split_once('=')).map(|(name, value)| (name, value.as_bytes()));
         let headers: Vec<_> = header.into_iter().collect();
         let head = RequestHead { method, target: target.as_bytes(), headers: &headers };
-        S3Call::read(&head, &[]).map_or_else(|_| line.clone(), |call| call.operation().into_owned())
+        Call::read(&head, &[]).map_or_else(|_| line.clone(), |call| call.operation().into_owned())
     };
     lines.map(name).collect()
 }

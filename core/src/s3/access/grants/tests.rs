@@ -42,7 +42,7 @@ fn decide(grants: &Grants, request: &str) -> Result<String, String> {
         new_tags: None,
         new_lock: None,
     };
-    grants.decide(&Need::of(&S3Call::read(&head, &[]).unwrap()).unwrap(), &context, |_| false)
+    grants.decide(&Need::for_call(&Call::read(&head, &[]).unwrap()).unwrap(), &context, |_| false)
 }
 
 #[test]

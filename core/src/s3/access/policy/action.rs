@@ -1,13 +1,14 @@
 //! The actions of S3: what a client needs permission for to make a call.
 
+use alloc::boxed::Box;
 use alloc::string::{String, ToString as _};
 
 use crate::auth::access_key::{Access, Right};
 use crate::base::name::escape::{escape_except, is_unreserved};
 use crate::object::{Bucket, Key, ObjectPath};
 use crate::s3::call::{
-    BucketCall, BucketSetting, CopySource, ObjectCall, ObjectSetting, Overrides, S3Call, SettingAction, UploadId,
-    VersionId,
+    BucketOperation, BucketSetting, Call, CopySource, ObjectOperation, ObjectSetting, Overrides, SettingAction,
+    UploadId, VersionId,
 };
 use crate::s3::request::RequestHead;
 
@@ -90,10 +91,9 @@ pub(super) fn is_on_settings(action: &str) -> bool {
 /// What a call needs permission for in one bucket. A copy needs something for the new object and for its source.
 #[derive(Debug, Clone)]
 pub struct Need<'a> {
-    pub(super) call: &'a S3Call,
-    bucket: &'a Bucket,
-    key: Option<&'a Key>,
-    version: Option<&'a VersionId>,
+    /// `None` if the action is [decided by its name](Self::named) alone.
+    call: Option<HeldCall<'a>>,
+    subject: Subject<'a>,
     /// All of them are needed.
     pub(super) actions: [Option<&'static str>; 2],
     is_source: bool,
@@ -101,54 +101,124 @@ pub struct Need<'a> {
     pub(super) duration_seconds: Option<u64>,
 }
 
+/// The call of a [`Need`]. This is no `Cow`, which would make each need as large as a call.
+#[derive(Debug, Clone)]
+pub(crate) enum HeldCall<'a> {
+    Borrowed(&'a Call),
+    /// The call was converted from a released type, so there is nothing to borrow it from.
+    Owned(Box<Call>),
+}
+
+impl HeldCall<'_> {
+    fn get(&self) -> &Call {
+        match self {
+            Self::Borrowed(call) => call,
+            Self::Owned(call) => call,
+        }
+    }
+}
+
+/// The bucket, object or upload that a [`Need`] is about.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Subject<'a> {
+    bucket: &'a Bucket,
+    key: Option<&'a Key>,
+    version: Option<&'a VersionId>,
+    /// See [`Need::upload`].
+    upload: Option<&'a UploadId>,
+}
+
+impl<'a> Subject<'a> {
+    pub(crate) const fn bucket(bucket: &'a Bucket) -> Self {
+        Self { bucket, key: None, version: None, upload: None }
+    }
+
+    pub(crate) const fn object(path: &'a ObjectPath, version: Option<&'a VersionId>) -> Self {
+        Self { bucket: &path.bucket, key: Some(&path.key), version, upload: None }
+    }
+
+    pub(crate) const fn upload(path: &'a ObjectPath, version: Option<&'a VersionId>, upload: &'a UploadId) -> Self {
+        Self { upload: Some(upload), ..Self::object(path, version) }
+    }
+}
+
 impl<'a> Need<'a> {
     /// What the call needs in the bucket that it is about. `None` if no policy decides about such calls: listing all buckets,
     /// creating one, and forms, whose fields must be read first.
+    #[doc(hidden)]
     #[must_use]
-    pub fn of(call: &'a S3Call) -> Option<Self> {
-        match call {
-            S3Call::ListBuckets(_) => None,
-            S3Call::Bucket { bucket, call: about } => {
-                let actions = on_bucket(about)?;
-                Some(Self { call, bucket, key: None, version: None, actions, is_source: false, duration_seconds: None })
-            }
-            S3Call::Object { path, version, call: about } => {
-                let actions = on_object(about, version.is_some());
-                Some(Self::of_object(call, path, version.as_ref(), actions))
-            }
+    pub fn for_call(call: &'a Call) -> Option<Self> {
+        let subject = match call {
+            Call::ListBuckets(_) => return None,
+            Call::Bucket { bucket, .. } => Subject::bucket(bucket),
+            Call::Object {
+                path,
+                version,
+                call: ObjectOperation::ListParts { upload, .. } | ObjectOperation::AbortUpload { upload },
+            } => Subject::upload(path, version.as_ref(), upload),
+            Call::Object { path, version, .. } => Subject::object(path, version.as_ref()),
+        };
+        Self::for_held_call(HeldCall::Borrowed(call), subject)
+    }
+
+    /// Like [`for_call`](Self::for_call). `subject` must be what the call is about.
+    pub(crate) fn for_held_call(call: HeldCall<'a>, subject: Subject<'a>) -> Option<Self> {
+        let actions = match call.get() {
+            Call::ListBuckets(_) => return None,
+            Call::Bucket { call, .. } => on_bucket(call)?,
+            Call::Object { call, version, .. } => on_object(call, version.is_some()),
+        };
+        Some(Self { call: Some(call), subject, actions, is_source: false, duration_seconds: None })
+    }
+
+    /// What a copy needs in the bucket of its source. `None` for other calls.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_source(call: &'a Call) -> Option<Self> {
+        call.source().map(|source| Self::for_held_source(HeldCall::Borrowed(call), source))
+    }
+
+    /// Like [`for_source`](Self::for_source). `source` must be that of the call.
+    pub(crate) fn for_held_source(call: HeldCall<'a>, source: &'a CopySource) -> Self {
+        let action = if source.version.is_some() { "GetObjectVersion" } else { "GetObject" };
+        Self {
+            call: Some(call),
+            subject: Subject::object(&source.path, source.version.as_ref()),
+            actions: [Some(action), None],
+            is_source: true,
+            duration_seconds: None,
         }
     }
 
-    /// The need of one action that is about this bucket or about none, and that the policy of no bucket decides about.
-    pub(crate) const fn named(call: &'a S3Call, bucket: &'a Bucket, action: &'static str) -> Self {
+    /// The need of one action that no bucket policy decides about, such as an action of the admin API or of STS. It is about this
+    /// bucket, or about none.
+    pub(crate) const fn named(bucket: &'a Bucket, action: &'static str) -> Self {
         Self {
-            call,
-            bucket,
-            key: None,
-            version: None,
+            call: None,
+            subject: Subject::bucket(bucket),
             actions: [Some(action), None],
             is_source: false,
             duration_seconds: None,
         }
     }
 
-    /// What a copy needs in the bucket of its source. `None` for other calls.
-    #[must_use]
-    pub fn of_source(call: &'a S3Call) -> Option<Self> {
-        let CopySource { path, version, .. } = call.source()?;
-        let action = if version.is_some() { "GetObjectVersion" } else { "GetObject" };
-        let need = Self::of_object(call, path, version.as_ref(), [Some(action), None]);
-        Some(Self { is_source: true, ..need })
+    pub(super) fn call(&self) -> Option<&Call> {
+        self.call.as_ref().map(HeldCall::get)
     }
 
-    fn of_object(
-        call: &'a S3Call,
-        path: &'a ObjectPath,
-        version: Option<&'a VersionId>,
-        actions: [Option<&'static str>; 2],
-    ) -> Self {
-        let ObjectPath { bucket, key } = path;
-        Self { call, bucket, key: Some(key), version, actions, is_source: false, duration_seconds: None }
+    /// The operation, if the need is that of a call about a bucket.
+    pub(super) fn bucket_operation(&self) -> Option<&BucketOperation> {
+        if let Call::Bucket { call, .. } = self.call()? { Some(call) } else { None }
+    }
+
+    /// The operation, if the need is that of a call about an object.
+    pub(super) fn object_operation(&self) -> Option<&ObjectOperation> {
+        if let Call::Object { call, .. } = self.call()? { Some(call) } else { None }
+    }
+
+    /// The source, if the call is a copy. Both needs of a copy have it.
+    pub(super) fn copy_source(&self) -> Option<&CopySource> {
+        self.call()?.source()
     }
 
     /// What the call also needs to get round retentions in governance mode.
@@ -169,9 +239,9 @@ impl<'a> Need<'a> {
 
     /// What a GET or HEAD also needs to show the number of tags, the retention and the legal hold. `None` for other calls.
     pub(in crate::s3::access) fn of_details(&self) -> Option<[Self; 3]> {
-        let tagging = if self.version.is_some() { "GetObjectVersionTagging" } else { "GetObjectTagging" };
+        let tagging = if self.subject.version.is_some() { "GetObjectVersionTagging" } else { "GetObjectTagging" };
         let need = |action| Self { actions: [Some(action), None], ..self.clone() };
-        matches!(self.call, S3Call::Object { call: ObjectCall::Get { .. }, .. })
+        matches!(self.object_operation(), Some(ObjectOperation::Get { .. }))
             .then(|| [tagging, "GetObjectRetention", "GetObjectLegalHold"].map(need))
     }
 
@@ -183,30 +253,27 @@ impl<'a> Need<'a> {
 
     #[must_use]
     pub const fn bucket(&self) -> &'a Bucket {
-        self.bucket
+        self.subject.bucket
     }
 
     /// The object and its version, unless the call is about a bucket.
     #[must_use]
     pub fn object(&self) -> Option<(ObjectPath, Option<&'a VersionId>)> {
-        self.key.map(|key| (ObjectPath { bucket: self.bucket.clone(), key: key.clone() }, self.version))
+        self.subject
+            .key
+            .map(|key| (ObjectPath { bucket: self.subject.bucket.clone(), key: key.clone() }, self.subject.version))
     }
 
     /// The unfinished upload that the call is about, if it lists its parts or ends it. Uploads have an access control list of
     /// their own, which the finished object gets.
     #[must_use]
     pub const fn upload(&self) -> Option<&'a UploadId> {
-        match self.call {
-            S3Call::Object {
-                call: ObjectCall::ListParts { upload, .. } | ObjectCall::AbortUpload { upload }, ..
-            } => Some(upload),
-            S3Call::Object { .. } | S3Call::Bucket { .. } | S3Call::ListBuckets(_) => None,
-        }
+        self.subject.upload
     }
 
     /// Whether this is about an object.
     pub(in crate::s3::access) const fn is_on_object(&self) -> bool {
-        self.key.is_some()
+        self.subject.key.is_some()
     }
 
     /// The names of the actions for which the client needs permission.
@@ -216,25 +283,26 @@ impl<'a> Need<'a> {
 
     /// `BUCKET` or `BUCKET/KEY`.
     pub(in crate::s3::access) fn resource(&self) -> String {
-        match self.key {
-            None => self.bucket.to_string(),
-            Some(key) => alloc::format!("{}/{}", self.bucket, key.as_str()),
+        match self.subject.key {
+            None => self.subject.bucket.to_string(),
+            Some(key) => alloc::format!("{}/{}", self.subject.bucket, key.as_str()),
         }
     }
 
     pub(super) const fn version(&self) -> Option<&'a VersionId> {
-        self.version
+        self.subject.version
     }
 
     /// Whether the rights of a key include this.
     #[must_use]
     pub fn is_within(&self, access: &Access) -> bool {
-        match self.key.filter(|_| self.call.source().is_some()) {
-            None => access.allows(self.call),
-            Some(key) => {
+        match self.subject.key {
+            // The destination and the source of a copy each have a need of their own.
+            Some(key) if self.copy_source().is_some() => {
                 let right = if self.is_source { Right::Read } else { Right::Write };
-                access.may(right, self.bucket, key.as_str())
+                access.may(right, self.subject.bucket, key.as_str())
             }
+            Some(_) | None => self.call().is_some_and(|call| access.allows_call(call)),
         }
     }
 
@@ -244,50 +312,50 @@ impl<'a> Need<'a> {
     }
 
     /// Whether the call names the objects in its body, so that each must be decided about later.
-    pub(in crate::s3::access) const fn is_of_several(&self) -> bool {
-        matches!(self.call, S3Call::Bucket { call: BucketCall::DeleteObjects, .. })
+    pub(in crate::s3::access) fn is_of_several(&self) -> bool {
+        matches!(self.bucket_operation(), Some(BucketOperation::DeleteObjects))
     }
 
     /// Whether the call changes the access control list of an object that exists.
-    pub(in crate::s3::access) const fn changes_acl_of_object(&self) -> bool {
-        self.call.writes()
-            && matches!(self.call, S3Call::Object { call: ObjectCall::Setting { setting: ObjectSetting::Acl, .. }, .. })
+    pub(in crate::s3::access) fn changes_acl_of_object(&self) -> bool {
+        self.call().is_some_and(Call::writes)
+            && matches!(self.object_operation(), Some(ObjectOperation::Setting { setting: ObjectSetting::Acl, .. }))
     }
 
     /// Whether the call reads or changes the policy.
-    pub(in crate::s3::access) const fn is_about_policy(&self) -> bool {
-        matches!(self.call, S3Call::Bucket { call: BucketCall::Setting { setting: BucketSetting::Policy, .. }, .. })
+    pub(in crate::s3::access) fn is_about_policy(&self) -> bool {
+        matches!(self.bucket_operation(), Some(BucketOperation::Setting { setting: BucketSetting::Policy, .. }))
     }
 }
 
 /// A call that needs this action. For a listing, `key` is its prefix. `None` if there is no such call here, or if the action is
 /// about an object and there is no key.
-pub(crate) fn call_needing(action: &str, bucket: &Bucket, key: Option<&Key>) -> Option<S3Call> {
+pub(crate) fn call_needing(action: &str, bucket: &Bucket, key: Option<&Key>) -> Option<Call> {
     use SettingAction::{Delete, Get, Put};
     let listing = |query: &str| {
         let prefix = escape_except(key.map_or("", Key::as_str).as_bytes(), is_unreserved);
         let target = alloc::format!("/{bucket}?{query}prefix={prefix}");
-        S3Call::read(&RequestHead { method: "GET", target: target.as_bytes(), headers: &[] }, &[]).ok()
+        Call::read(&RequestHead { method: "GET", target: target.as_bytes(), headers: &[] }, &[]).ok()
     };
     let settings = BucketSetting::ALL
         .iter()
-        .flat_map(|&setting| [Get, Put, Delete].map(|action| BucketCall::Setting { setting, action }));
-    let of_bucket = [BucketCall::Location, BucketCall::Delete].into_iter().chain(settings);
+        .flat_map(|&setting| [Get, Put, Delete].map(|action| BucketOperation::Setting { setting, action }));
+    let of_bucket = [BucketOperation::Location, BucketOperation::Delete].into_iter().chain(settings);
     let upload = UploadId::new("0")?;
     let settings = ObjectSetting::ALL
         .iter()
-        .flat_map(|&setting| [Get, Put, Delete].map(|action| ObjectCall::Setting { setting, action }));
+        .flat_map(|&setting| [Get, Put, Delete].map(|action| ObjectOperation::Setting { setting, action }));
     let of_object = [
-        ObjectCall::Get { head_only: false, part: None, overrides: Overrides::default() },
-        ObjectCall::Attributes { max_parts: 1, part_marker: 0 },
-        ObjectCall::Put,
-        ObjectCall::Delete,
-        ObjectCall::ListParts { upload: upload.clone(), max_parts: 1, part_marker: 0 },
-        ObjectCall::AbortUpload { upload },
+        ObjectOperation::Get { head_only: false, part: None, overrides: Overrides::default() },
+        ObjectOperation::Attributes { max_parts: 1, part_marker: 0 },
+        ObjectOperation::Put,
+        ObjectOperation::Delete,
+        ObjectOperation::ListParts { upload: upload.clone(), max_parts: 1, part_marker: 0 },
+        ObjectOperation::AbortUpload { upload },
     ];
     let of_object = of_object.into_iter().chain(settings).flat_map(|call| {
         [None, Some(VersionId::NULL)].map(|version| {
-            Some(S3Call::Object {
+            Some(Call::Object {
                 path: ObjectPath { bucket: bucket.clone(), key: key?.clone() },
                 version,
                 call: call.clone(),
@@ -299,20 +367,20 @@ pub(crate) fn call_needing(action: &str, bucket: &Bucket, key: Option<&Key>) -> 
         .into_iter()
         .chain(of_object)
         .flatten()
-        .chain(of_bucket.map(|call| S3Call::Bucket { bucket: bucket.clone(), call }));
-    all.find(|call| Need::of(call).is_some_and(|need| need.actions().last() == Some(action)))
+        .chain(of_bucket.map(|call| Call::Bucket { bucket: bucket.clone(), call }));
+    all.find(|call| Need::for_call(call).is_some_and(|need| need.actions().last() == Some(action)))
 }
 
-const fn on_bucket(call: &BucketCall) -> Option<[Option<&'static str>; 2]> {
+const fn on_bucket(call: &BucketOperation) -> Option<[Option<&'static str>; 2]> {
     let action = match call {
-        BucketCall::Create { .. } | BucketCall::PostObject => return None,
-        BucketCall::DeleteObjects => return Some([Some("DeleteObject"), Some("DeleteObjectVersion")]),
-        BucketCall::Head | BucketCall::List(_) => "ListBucket",
-        BucketCall::ListVersions(_) => "ListBucketVersions",
-        BucketCall::ListUploads(_) => "ListBucketMultipartUploads",
-        BucketCall::Location => "GetBucketLocation",
-        BucketCall::Delete => "DeleteBucket",
-        BucketCall::Setting { setting, action } => on_setting(*setting, *action),
+        BucketOperation::Create { .. } | BucketOperation::PostObject => return None,
+        BucketOperation::DeleteObjects => return Some([Some("DeleteObject"), Some("DeleteObjectVersion")]),
+        BucketOperation::Head | BucketOperation::List(_) => "ListBucket",
+        BucketOperation::ListVersions(_) => "ListBucketVersions",
+        BucketOperation::ListUploads(_) => "ListBucketMultipartUploads",
+        BucketOperation::Location => "GetBucketLocation",
+        BucketOperation::Delete => "DeleteBucket",
+        BucketOperation::Setting { setting, action } => on_setting(*setting, *action),
     };
     Some([Some(action), None])
 }
@@ -353,23 +421,23 @@ const fn on_setting(setting: BucketSetting, action: SettingAction) -> &'static s
     }
 }
 
-const fn on_object(call: &ObjectCall, has_version: bool) -> [Option<&'static str>; 2] {
+const fn on_object(call: &ObjectOperation, has_version: bool) -> [Option<&'static str>; 2] {
     let (of_current, of_version) = match call {
-        ObjectCall::Get { .. } => ("GetObject", "GetObjectVersion"),
-        ObjectCall::Attributes { .. } if has_version => {
+        ObjectOperation::Get { .. } => ("GetObject", "GetObjectVersion"),
+        ObjectOperation::Attributes { .. } if has_version => {
             return [Some("GetObjectVersion"), Some("GetObjectVersionAttributes")];
         }
-        ObjectCall::Attributes { .. } => return [Some("GetObject"), Some("GetObjectAttributes")],
-        ObjectCall::Put
-        | ObjectCall::Copy(_)
-        | ObjectCall::CreateUpload
-        | ObjectCall::PutPart { .. }
-        | ObjectCall::CopyPart { .. }
-        | ObjectCall::CompleteUpload { .. } => ("PutObject", "PutObject"),
-        ObjectCall::Delete => ("DeleteObject", "DeleteObjectVersion"),
-        ObjectCall::ListParts { .. } => ("ListMultipartUploadParts", "ListMultipartUploadParts"),
-        ObjectCall::AbortUpload { .. } => ("AbortMultipartUpload", "AbortMultipartUpload"),
-        ObjectCall::Setting { setting, action } => {
+        ObjectOperation::Attributes { .. } => return [Some("GetObject"), Some("GetObjectAttributes")],
+        ObjectOperation::Put
+        | ObjectOperation::Copy(_)
+        | ObjectOperation::CreateUpload
+        | ObjectOperation::PutPart { .. }
+        | ObjectOperation::CopyPart { .. }
+        | ObjectOperation::CompleteUpload { .. } => ("PutObject", "PutObject"),
+        ObjectOperation::Delete => ("DeleteObject", "DeleteObjectVersion"),
+        ObjectOperation::ListParts { .. } => ("ListMultipartUploadParts", "ListMultipartUploadParts"),
+        ObjectOperation::AbortUpload { .. } => ("AbortMultipartUpload", "AbortMultipartUpload"),
+        ObjectOperation::Setting { setting, action } => {
             let reads = matches!(action, SettingAction::Get);
             match setting {
                 ObjectSetting::Tagging => match action {
@@ -432,8 +500,8 @@ mod tests {
 
     fn check(line: &str) {
         let (method, target) = line.split_once(' ').unwrap();
-        let call = S3Call::read(&RequestHead { method, target: target.as_bytes(), headers: &[] }, &[]).unwrap();
-        for action in Need::of(&call).unwrap().actions.into_iter().flatten() {
+        let call = Call::read(&RequestHead { method, target: target.as_bytes(), headers: &[] }, &[]).unwrap();
+        for action in Need::for_call(&call).unwrap().actions.into_iter().flatten() {
             assert!(all().any(|(name, _)| name == action), "{line}: {action}");
         }
     }

@@ -13,7 +13,7 @@ use crate::auth::access_key::KeyId;
 use crate::base::time::WallTime;
 use crate::catalog::Lock;
 use crate::s3::acl::{Acl, CannedAcl};
-use crate::s3::call::{BucketCall, ObjectCall, S3Call, has_parameter};
+use crate::s3::call::{BucketOperation, Call, ObjectOperation, has_parameter};
 use crate::s3::error::S3Error;
 use crate::s3::proxy::UNKNOWN_TLS_VERSION;
 use crate::s3::request::RequestHead;
@@ -74,7 +74,7 @@ pub enum SignaturePlace {
 
 impl<'a> RequestContext<'a> {
     /// What the request says about a key, for one action of this need.
-    pub(super) fn answer(&self, key: &ConditionKey, need: &Need<'a>, action: &str) -> Answer<'a> {
+    pub(super) fn answer(&self, key: &ConditionKey, need: &'a Need<'_>, action: &str) -> Answer<'a> {
         if !key.is_about(action) {
             return Answer::Values(Vec::new());
         }
@@ -107,13 +107,13 @@ impl<'a> RequestContext<'a> {
             }
             ConditionKey::SignatureAge => self.signature_age(),
             ConditionKey::ContentSha256 => self.content_sha256(),
-            ConditionKey::IfMatch => self.of_precondition("if-match", need.call),
-            ConditionKey::IfNoneMatch => match self.of_precondition("if-none-match", need.call) {
+            ConditionKey::IfMatch => self.of_precondition("if-match", need),
+            ConditionKey::IfNoneMatch => match self.of_precondition("if-none-match", need) {
                 // S3 takes only `*`. With any other value, a client could pass the policy and still replace an object.
                 Answer::Values(values) if values.iter().any(|value| value != "*") => Answer::Unclear,
                 answer @ (Answer::Values(_) | Answer::Unclear | Answer::Elsewhere) => answer,
             },
-            ConditionKey::CreatesObject => flag(creates_object(need.call)),
+            ConditionKey::CreatesObject => flag(creates_object(need)),
             ConditionKey::AuthType => maybe(self.signer.map(|signer| match signer.place {
                 SignaturePlace::Header => "REST-HEADER",
                 SignaturePlace::Query => "REST-QUERY-STRING",
@@ -122,29 +122,29 @@ impl<'a> RequestContext<'a> {
             ConditionKey::SignatureVersion => {
                 maybe(self.signer.map(|signer| if signer.is_version_2 { "AWS" } else { "AWS4-HMAC-SHA256" }))
             }
-            ConditionKey::Prefix | ConditionKey::Delimiter | ConditionKey::MaxKeys => self.of_listing(key, need.call),
+            ConditionKey::Prefix | ConditionKey::Delimiter | ConditionKey::MaxKeys => self.of_listing(key, need),
             ConditionKey::VersionId => maybe(need.version().map(|version| version.as_str())),
-            ConditionKey::CopySource if names_source_later(need.call) => Answer::Elsewhere,
-            ConditionKey::CopySource => maybe(need.call.source().map(|source| source.path.to_string())),
-            ConditionKey::Acl(header) | ConditionKey::Upload(header) => self.of_upload(header, need.call),
+            ConditionKey::CopySource if names_source_later(need) => Answer::Elsewhere,
+            ConditionKey::CopySource => maybe(need.copy_source().map(|source| source.path.to_string())),
+            ConditionKey::Acl(header) | ConditionKey::Upload(header) => self.of_upload(header, need),
             ConditionKey::LockMode => {
-                self.of_new_lock(need.call, |lock| lock.retention.map(|retention| retention.mode.as_str().into()))
+                self.of_new_lock(need, |lock| lock.retention.map(|retention| retention.mode.as_str().into()))
             }
-            ConditionKey::LockUntil => self.of_new_lock(need.call, |lock| {
+            ConditionKey::LockUntil => self.of_new_lock(need, |lock| {
                 lock.retention.map(|retention| XmlTime(retention.until(self.now)).to_string().into())
             }),
-            ConditionKey::LockDays => self.of_new_lock(need.call, |lock| {
+            ConditionKey::LockDays => self.of_new_lock(need, |lock| {
                 let until = lock.retention?.until(self.now).as_millis();
                 Some(until.saturating_sub(self.now.as_millis()).div_ceil(DAY_MILLIS).to_string().into())
             }),
             ConditionKey::LegalHold => {
-                self.of_new_lock(need.call, |lock| lock.legal_hold.map(|holds| if holds { "ON" } else { "OFF" }.into()))
+                self.of_new_lock(need, |lock| lock.legal_hold.map(|holds| if holds { "ON" } else { "OFF" }.into()))
             }
             ConditionKey::ExistingTag(name) => {
                 self.existing_tags.map_or(Answer::Values(Vec::new()), |tags| value_of(tags, name))
             }
-            ConditionKey::RequestTag(name) => self.of_new_tags(need.call, |tags| value_of(tags, name)),
-            ConditionKey::RequestTagKeys => self.of_new_tags(need.call, |tags| {
+            ConditionKey::RequestTag(name) => self.of_new_tags(need, |tags| value_of(tags, name)),
+            ConditionKey::RequestTagKeys => self.of_new_tags(need, |tags| {
                 Answer::Values(tags.iter().map(|(name, _)| Cow::Owned(name.into())).collect())
             }),
         };
@@ -156,17 +156,18 @@ impl<'a> RequestContext<'a> {
 
     /// What the client also needs permission for because the new object gets tags.
     pub(in crate::s3::access) fn action_on_tags(&self, need: &Need<'_>) -> Option<&'static str> {
-        let copies_tags = copies_tags(need.call, self.head) && self.new_tags.is_some_and(|tags| !tags.is_empty());
+        let has_new_tags = self.new_tags.is_some_and(|tags| !tags.is_empty());
+        let copies_tags = has_new_tags && need.call().is_some_and(|call| copies_tags(call, self.head));
         if need.is_source() {
             let action = if need.version().is_some() { "GetObjectVersionTagging" } else { "GetObjectTagging" };
             return copies_tags.then_some(action);
         }
-        (copies_tags || self.sends_tags(need.call)).then_some("PutObjectTagging")
+        (copies_tags || self.sends_tags(need)).then_some("PutObjectTagging")
     }
 
     /// What the client also needs permission for because the new object gets a lock.
     pub(in crate::s3::access) fn actions_on_locks(&self, need: &Need<'_>) -> [Option<&'static str>; 2] {
-        if need.is_source() || !stores_headers(need.call) {
+        if need.is_source() || !stores_headers(need) {
             return [None; 2];
         }
         // A malformed lock is refused later.
@@ -178,7 +179,7 @@ impl<'a> RequestContext<'a> {
     pub(in crate::s3::access) fn sends_acl(&self, need: &Need<'_>) -> bool {
         // What is wrong with the list is told later.
         let is_default = || matches!(CannedAcl::read(self.head), Ok(None | Some(CannedAcl::Private)));
-        !need.is_source() && stores_headers(need.call) && !is_default()
+        !need.is_source() && stores_headers(need) && !is_default()
     }
 
     /// Only links and forms have an age. Those of version 2 do not say when they were signed.
@@ -203,48 +204,48 @@ impl<'a> RequestContext<'a> {
     }
 
     /// A header that makes a write conditional. It counts only in requests that obey it.
-    fn of_precondition(&self, name: &'static str, call: &S3Call) -> Answer<'a> {
-        let deletes = matches!(call, S3Call::Object { call: ObjectCall::Delete, .. });
+    fn of_precondition(&self, name: &'static str, need: &Need<'_>) -> Answer<'a> {
+        let deletes = matches!(need.object_operation(), Some(ObjectOperation::Delete));
         match (deletes, self.head.method) {
             (true, "DELETE") => sent(self.head.header(name)),
             // DeleteObjects has its conditions in its body.
             (true, _) => Answer::Unclear,
-            (false, _) if creates_object(call) => sent(self.head.header(name)),
+            (false, _) if creates_object(need) => sent(self.head.header(name)),
             (false, _) => Answer::Values(Vec::new()),
         }
     }
 
     /// What the request says about a new lock.
-    fn of_new_lock(&self, call: &S3Call, read: impl Fn(Lock) -> Option<Cow<'a, str>>) -> Answer<'a> {
+    fn of_new_lock(&self, need: &Need<'_>, read: impl Fn(Lock) -> Option<Cow<'a, str>>) -> Answer<'a> {
         if let Some(lock) = self.new_lock {
             return maybe(read(lock));
         }
-        if continues_upload(call) || matches!(call, S3Call::Object { call: ObjectCall::Setting { .. }, .. }) {
+        if continues_upload(need) || matches!(need.object_operation(), Some(ObjectOperation::Setting { .. })) {
             return Answer::Elsewhere;
         }
         Lock::of_upload(self.head).map_or(Answer::Unclear, |lock| maybe(read(lock)))
     }
 
     /// Whether the request gives tags to a new object in its headers.
-    fn sends_tags(&self, call: &S3Call) -> bool {
-        stores_headers(call)
+    fn sends_tags(&self, need: &Need<'_>) -> bool {
+        stores_headers(need)
             && self.head.field("x-amz-tagging").is_ok_and(|text| text.is_some_and(|text| !text.is_empty()))
     }
 
     /// The parameters of a listing. They are taken from the parsed call, so that both always mean the same.
-    fn of_listing(&self, key: &ConditionKey, call: &'a S3Call) -> Answer<'a> {
-        let S3Call::Bucket { call, .. } = call else { return Answer::Values(Vec::new()) };
-        let (prefix, delimiter, max_keys) = match call {
-            BucketCall::List(list) => (&list.prefix, &list.delimiter, Some(list.max_keys)),
-            BucketCall::ListVersions(list) => (&list.prefix, &list.delimiter, Some(list.max_keys)),
-            BucketCall::ListUploads(list) => (&list.prefix, &list.delimiter, None),
-            BucketCall::Create { .. }
-            | BucketCall::Head
-            | BucketCall::Delete
-            | BucketCall::Location
-            | BucketCall::DeleteObjects
-            | BucketCall::PostObject
-            | BucketCall::Setting { .. } => return Answer::Values(Vec::new()),
+    fn of_listing(&self, key: &ConditionKey, need: &'a Need<'_>) -> Answer<'a> {
+        let Some(operation) = need.bucket_operation() else { return Answer::Values(Vec::new()) };
+        let (prefix, delimiter, max_keys) = match operation {
+            BucketOperation::List(list) => (&list.prefix, &list.delimiter, Some(list.max_keys)),
+            BucketOperation::ListVersions(list) => (&list.prefix, &list.delimiter, Some(list.max_keys)),
+            BucketOperation::ListUploads(list) => (&list.prefix, &list.delimiter, None),
+            BucketOperation::Create { .. }
+            | BucketOperation::Head
+            | BucketOperation::Delete
+            | BucketOperation::Location
+            | BucketOperation::DeleteObjects
+            | BucketOperation::PostObject
+            | BucketOperation::Setting { .. } => return Answer::Values(Vec::new()),
         };
         let (name, value) = if *key == ConditionKey::Prefix {
             ("prefix", Some(Cow::Borrowed(prefix.as_str())))
@@ -257,18 +258,18 @@ impl<'a> RequestContext<'a> {
     }
 
     /// A header of an upload. Only the request that begins an upload in parts has it.
-    fn of_upload(&self, name: &'static str, call: &S3Call) -> Answer<'a> {
-        if continues_upload(call) { Answer::Elsewhere } else { sent(self.head.field(name)) }
+    fn of_upload(&self, name: &'static str, need: &Need<'_>) -> Answer<'a> {
+        if continues_upload(need) { Answer::Elsewhere } else { sent(self.head.field(name)) }
     }
 
-    fn of_new_tags(&self, call: &S3Call, values: impl Fn(&Tags) -> Answer<'a>) -> Answer<'a> {
+    fn of_new_tags(&self, need: &Need<'_>, values: impl Fn(&Tags) -> Answer<'a>) -> Answer<'a> {
         if let Some(tags) = self.new_tags {
             return values(tags);
         }
-        if continues_upload(call) || matches!(call, S3Call::Object { call: ObjectCall::Setting { .. }, .. }) {
+        if continues_upload(need) || matches!(need.object_operation(), Some(ObjectOperation::Setting { .. })) {
             return Answer::Elsewhere;
         }
-        let is_copy = call.source().is_some();
+        let is_copy = need.copy_source().is_some();
         match replaces(self.head, "x-amz-tagging-directive") {
             // The new object gets the tags of its source.
             Ok(false) if is_copy => Answer::Values(Vec::new()),
@@ -279,37 +280,39 @@ impl<'a> RequestContext<'a> {
 }
 
 /// Whether the call is a copy that takes over the tags of its source.
-pub(crate) fn copies_tags(call: &S3Call, head: &RequestHead<'_>) -> bool {
-    matches!(call, S3Call::Object { call: ObjectCall::Copy(_), .. })
+pub(crate) fn copies_tags(call: &Call, head: &RequestHead<'_>) -> bool {
+    matches!(call, Call::Object { call: ObjectOperation::Copy(_), .. })
         && replaces(head, "x-amz-tagging-directive") == Ok(false)
 }
 
 /// Whether the headers of the call describe a new object.
-const fn stores_headers(call: &S3Call) -> bool {
-    matches!(call, S3Call::Object { call: ObjectCall::Put | ObjectCall::Copy(_) | ObjectCall::CreateUpload, .. })
+fn stores_headers(need: &Need<'_>) -> bool {
+    matches!(
+        need.object_operation(),
+        Some(ObjectOperation::Put | ObjectOperation::Copy(_) | ObjectOperation::CreateUpload)
+    )
 }
 
 /// Whether there is a new object after the call.
-const fn creates_object(call: &S3Call) -> bool {
+fn creates_object(need: &Need<'_>) -> bool {
     matches!(
-        call,
-        S3Call::Object { call: ObjectCall::Put | ObjectCall::Copy(_) | ObjectCall::CompleteUpload { .. }, .. }
+        need.object_operation(),
+        Some(ObjectOperation::Put | ObjectOperation::Copy(_) | ObjectOperation::CompleteUpload { .. })
     )
 }
 
 /// Whether the call belongs to an upload whose parts can have sources.
-const fn names_source_later(call: &S3Call) -> bool {
-    matches!(call, S3Call::Object { call: ObjectCall::CreateUpload | ObjectCall::CompleteUpload { .. }, .. })
+fn names_source_later(need: &Need<'_>) -> bool {
+    matches!(need.object_operation(), Some(ObjectOperation::CreateUpload | ObjectOperation::CompleteUpload { .. }))
 }
 
 /// Whether the call belongs to an upload that another request has begun.
-const fn continues_upload(call: &S3Call) -> bool {
+fn continues_upload(need: &Need<'_>) -> bool {
     matches!(
-        call,
-        S3Call::Object {
-            call: ObjectCall::PutPart { .. } | ObjectCall::CopyPart { .. } | ObjectCall::CompleteUpload { .. },
-            ..
-        }
+        need.object_operation(),
+        Some(
+            ObjectOperation::PutPart { .. } | ObjectOperation::CopyPart { .. } | ObjectOperation::CompleteUpload { .. }
+        )
     )
 }
 

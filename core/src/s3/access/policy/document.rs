@@ -1,10 +1,11 @@
-//! Reads the documents in which clients send policies.
+//! Reads the documents in which clients send policies, and writes new ones.
 
 use alloc::borrow::Cow;
 use alloc::collections::BTreeSet;
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
+use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::action::{self, Scope};
@@ -12,6 +13,7 @@ use super::condition::Condition;
 use super::fault::{Fault, line_of};
 use super::{BucketPolicy, Clients, Effect, Listed, MAX_POLICY_BYTES, RESOURCE, Statement, principal, variables};
 use crate::auth::access_key::KeyId;
+use crate::base::json::to_value;
 use crate::object::Bucket;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::pattern::{is_open, matches, simplified, slow_bytes};
@@ -95,6 +97,17 @@ pub(super) fn statements(document: &Value) -> &[Value] {
         Some(one @ Value::Object(_)) => core::slice::from_ref(one),
         Some(_) | None => &[],
     }
+}
+
+/// The text of a new policy with these statements.
+pub(super) fn text_with_statements<S: Serialize>(statements: &[S]) -> String {
+    #[derive(Serialize)]
+    #[serde(rename_all = "PascalCase")]
+    struct NewPolicy<'a, S> {
+        version: &'a str,
+        statement: &'a [S],
+    }
+    to_value(&NewPolicy { version: "2012-10-17", statement: statements }).to_string()
 }
 
 pub(super) fn check_unique(text: &str) -> Result<(), S3Error> {

@@ -12,10 +12,10 @@
 
 use alloc::collections::BTreeSet;
 use alloc::format;
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use alloc::vec::Vec;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use super::action_set::{ActionName, ActionNames, Actions, ON_BUCKETS, all_actions, is_global};
 use super::claims::{self, Conditions, OnMatch};
@@ -111,52 +111,6 @@ impl IdentityPolicy {
             Rule::read(index, statement, &names).map_err(|fault| fault.in_item(index).in_member("Statement"))
         };
         statements(document).iter().enumerate().map(read).collect::<Result<_, _>>().map(Self)
-    }
-
-    /// The policy of a key for backups, in these buckets and below these prefixes. Without any, it is for all.
-    pub(crate) fn for_backups(buckets: &[String], prefixes: &[String]) -> Result<String, S3Error> {
-        buckets
-            .iter()
-            .try_for_each(|name| name.parse::<Bucket>().map(drop))
-            .map_err(|error| malformed(error.to_string()))?;
-        // People could mean these as wildcards, but a prefix is plain text.
-        if prefixes.iter().any(|prefix| buckets.is_empty() || prefix.contains(['*', '?']) || prefix.contains("${")) {
-            return Err(malformed("A backup key's prefix needs a bucket, and cannot have * ? or ${."));
-        }
-        let names: Vec<_> =
-            if buckets.is_empty() { ["*"].into() } else { buckets.iter().map(String::as_str).collect() };
-        let starts: Vec<_> =
-            if prefixes.is_empty() { [""].into() } else { prefixes.iter().map(String::as_str).collect() };
-        let buckets: Vec<_> = names.iter().map(|name| format!("{RESOURCE}{name}")).collect();
-        let objects: Vec<_> =
-            buckets.iter().flat_map(|bucket| starts.iter().map(move |start| format!("{bucket}/{start}*"))).collect();
-        let mut list = json!({ "Sid": "List", "Effect": "Allow", "Action": ["s3:ListBucket", "s3:ListBucketMultipartUploads"], "Resource": buckets });
-        if !prefixes.is_empty() {
-            let patterns: Vec<_> = starts.iter().map(|start| format!("{start}*")).collect();
-            list["Condition"] = json!({ "StringLike": { "s3:prefix": patterns } });
-        }
-        let of_buckets = [
-            "s3:GetBucketLocation",
-            "s3:GetBucketVersioning",
-            "s3:GetBucketObjectLockConfiguration",
-            "s3:CreateBucket",
-        ];
-        let of_objects = [
-            "s3:GetObject*",
-            "s3:PutObject",
-            "s3:PutObjectRetention",
-            "s3:DeleteObject",
-            "s3:AbortMultipartUpload",
-            "s3:ListMultipartUploadParts",
-        ];
-        let statements = [
-            json!({ "Sid": "FindBuckets", "Effect": "Allow", "Action": of_buckets, "Resource": buckets }),
-            list,
-            json!({ "Sid": "ReadAndAdd", "Effect": "Allow", "Action": of_objects, "Resource": objects }),
-            json!({ "Sid": "KeepVersions", "Effect": "Deny", "Action": ["s3:DeleteObjectVersion"], "Resource": [format!("{RESOURCE}*")] }),
-        ];
-        let text = json!({ "Version": "2012-10-17", "Statement": statements }).to_string();
-        Self::read(text.as_bytes()).map(|_| text)
     }
 
     /// Whether a statement allows this action only up to some lifetime, also if it is meant for other claims.

@@ -1,6 +1,6 @@
 //! Opens a bucket to everybody, or closes it, and keeps what its policy says besides.
 
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde_json::Value;
@@ -59,7 +59,7 @@ fn policy(old: Option<&str>, bucket: &Bucket, is_public: bool) -> Result<Option<
         return Ok(public);
     }
     kept.extend(statements(public.as_deref())?);
-    let text = serde_json::json!({"Version": "2012-10-17", "Statement": kept}).to_string();
+    let text = document::text_with_statements(&kept);
     BucketPolicy::read(text.as_bytes(), bucket)?;
     Ok(Some(text))
 }
@@ -79,4 +79,21 @@ impl BucketPolicy {
 fn statements(policy: Option<&str>) -> Result<Vec<Value>, S3Error> {
     let (_, parsed) = document::parse(policy.unwrap_or("{}").as_bytes())?;
     Ok(document::statements(&parsed).to_vec())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_policy_that_is_made_public_keeps_its_bytes() {
+        let old = r#"{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::photos/*"}}"#;
+        let expected = concat!(
+            r#"{"Statement":["#,
+            r#"{"Action":"s3:DeleteObject","Effect":"Deny","Principal":"*","Resource":"arn:aws:s3:::photos/*"},"#,
+            r#"{"Action":"s3:GetObject","Effect":"Allow","Principal":"*","Resource":"arn:aws:s3:::photos/*"}"#,
+            r#"],"Version":"2012-10-17"}"#,
+        );
+        assert_eq!(policy(Some(old), &"photos".parse().unwrap(), true).unwrap().unwrap(), expected);
+    }
 }

@@ -88,7 +88,7 @@ fn with_request<T>(line: &str, decide: impl Fn(&Need<'_>, &RequestContext<'_>) -
     let named = |name: &str| more.iter().find(|(own, _)| *own == name).map(|(_, value)| *value);
     let headers: Vec<_> = more.iter().map(|(name, value)| (*name, value.as_bytes())).collect();
     let head = RequestHead { method, target: target.as_bytes(), headers: &headers };
-    let call = S3Call::read(&head, &[]).unwrap();
+    let call = Call::read(&head, &[]).unwrap();
     let key = client.parse::<KeyId>().unwrap();
     let place = match named("via") {
         None => SignaturePlace::Header,
@@ -109,7 +109,7 @@ fn with_request<T>(line: &str, decide: impl Fn(&Need<'_>, &RequestContext<'_>) -
         new_tags: new_tags.as_ref(),
         new_lock: None,
     };
-    decide(&Need::of(&call).unwrap(), &context)
+    decide(&Need::for_call(&call).unwrap(), &context)
 }
 
 fn evaluate(policy: &BucketPolicy, request: &str) -> Decision {

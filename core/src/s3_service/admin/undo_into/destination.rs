@@ -14,7 +14,7 @@ use crate::object::{Bucket, Key, Properties, Retention};
 use crate::redundancy::erasure::{Redundancy, Settings};
 use crate::s3::access::{BucketGuard, denied};
 use crate::s3::acl::{Acl, User};
-use crate::s3::call::{BucketCall, BucketSetting, S3Call, SettingAction};
+use crate::s3::call::{BucketOperation, BucketSetting, Call, SettingAction};
 use crate::s3_service::admin::Failure;
 use crate::s3_service::cause::cause_of;
 use crate::s3_service::{Service, is_reserved};
@@ -43,8 +43,8 @@ impl Restore<'_> {
             if settings.as_ref().is_some_and(|settings| settings.record.rules().mode().is_some()) {
                 return Err(self.unsuitable("does not keep all old versions"));
             }
-            let call = BucketCall::Setting { setting: BucketSetting::Versioning, action: SettingAction::Put };
-            self.require(&S3Call::Bucket { bucket: self.into.clone(), call }, None)?;
+            let call = BucketOperation::Setting { setting: BucketSetting::Versioning, action: SettingAction::Put };
+            self.require(&Call::Bucket { bucket: self.into.clone(), call }, None)?;
         }
         Ok(settings.is_some())
     }

@@ -9,7 +9,7 @@ use crate::catalog::VersionRecord;
 use crate::catalog::history::{Keys, PastKey};
 use crate::object::Bucket;
 use crate::s3::access::{Need, RequestContext, denied};
-use crate::s3::call::{BucketCall, ListObjects, ListStart, ObjectCall, S3Call, VersionId};
+use crate::s3::call::{BucketOperation, Call, ListObjects, ListStart, ObjectOperation, VersionId};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::kept;
 use crate::s3::request::RequestHead;
@@ -31,7 +31,7 @@ impl Restore<'_> {
         past.versions.iter().all(|record| {
             let mut call = get_of(&self.source.id.path(past.key.clone()));
             if self.has_all_versions
-                && let S3Call::Object { version, .. } = &mut call
+                && let Call::Object { version, .. } = &mut call
             {
                 *version = Some(VersionId::of(record.version, false));
             }
@@ -40,21 +40,21 @@ impl Restore<'_> {
     }
 
     pub(super) fn require_writing(&self, past: &PastKey) -> Result<(), S3Error> {
-        let on_copy = |call| S3Call::Object { path: self.destination_of(&past.key), version: None, call };
+        let on_copy = |call| Call::Object { path: self.destination_of(&past.key), version: None, call };
         for record in &past.versions {
-            self.require(&on_copy(ObjectCall::Put), tags_of(record).as_ref())?;
+            self.require(&on_copy(ObjectOperation::Put), tags_of(record).as_ref())?;
         }
-        if past.is_deleted { self.require(&on_copy(ObjectCall::Delete), None) } else { Ok(()) }
+        if past.is_deleted { self.require(&on_copy(ObjectOperation::Delete), None) } else { Ok(()) }
     }
 
     /// Checks a call in the source or the destination. `tags` are those of the version that it reads or writes.
-    pub(super) fn require(&self, call: &S3Call, tags: Option<&Tags>) -> Result<(), S3Error> {
+    pub(super) fn require(&self, call: &Call, tags: Option<&Tags>) -> Result<(), S3Error> {
         let admin = self.admin;
         let grants = admin.client().as_grants().ok_or(ErrorCode::AccessDenied)?;
         if grants.is_unlimited() {
             return Ok(());
         }
-        let need = Need::of(call).ok_or(ErrorCode::AccessDenied)?;
+        let need = Need::for_call(call).ok_or(ErrorCode::AccessDenied)?;
         // S3 headers have no effect on a restore, so they must not satisfy a condition either.
         let sent = admin.request.head.headers.iter().copied();
         let headers: Vec<_> = sent.filter(|(name, _)| !name.to_ascii_lowercase().starts_with("x-amz-")).collect();
@@ -64,7 +64,7 @@ impl Restore<'_> {
         if *need.bucket() != self.source.id.bucket {
             // The destination has no policy of its own.
             context.new_tags = some_tags;
-            return grants.decide(&need, &context, |access| access.allows(call)).map(drop).map_err(denied);
+            return grants.decide(&need, &context, |access| access.allows_call(call)).map(drop).map_err(denied);
         }
         context.existing_tags = tags;
         if some_tags.is_some() && self.guard.hidden_from(&need, &grants, &context).tags {
@@ -78,7 +78,7 @@ fn tags_of(record: &VersionRecord) -> Option<Tags> {
     record.stored().map(|stored| kept::tags(stored.metadata.properties()))
 }
 
-fn listing(bucket: &Bucket, prefix: &str) -> S3Call {
+fn listing(bucket: &Bucket, prefix: &str) -> Call {
     let list = ListObjects {
         prefix: prefix.into(),
         delimiter: None,
@@ -87,5 +87,5 @@ fn listing(bucket: &Bucket, prefix: &str) -> S3Call {
         max_keys: 1000,
         url_encoded: false,
     };
-    S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::List(list) }
+    Call::Bucket { bucket: bucket.clone(), call: BucketOperation::List(list) }
 }

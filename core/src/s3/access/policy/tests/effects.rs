@@ -42,7 +42,6 @@ fn each_action_changes_a_decision_or_gets_a_warning() {
     let by_name =
         ["BypassGovernanceRetention", "CreateBucket", "ListAllMyBuckets", "ReplicateDelete", "ReplicateObject"];
     let (bucket, key, none) = (photos(), "a".parse().unwrap(), TokenClaims::default());
-    let any_call = call_needing("ListBucket", &bucket, None).unwrap();
     let allowing = grants("Allow * *", &none);
     for action in action_set::all_actions() {
         let statements = format!("Allow * *; Deny {action} *");
@@ -50,7 +49,7 @@ fn each_action_changes_a_decision_or_gets_a_warning() {
         let is_needed =
             call.is_some() || action.contains(':') || by_name.contains(&action) || LISTENING.contains(&action);
         assert_eq!(IdentityPolicy::warnings(&text_of(&statements)).is_empty(), is_needed, "{action}");
-        let need = call.as_ref().and_then(Need::of).unwrap_or_else(|| Need::named(&any_call, &bucket, action));
+        let need = call.as_ref().and_then(Need::for_call).unwrap_or_else(|| Need::named(&bucket, action));
         let decide = |grants: &Grants| {
             with_request("ada GET /photos", |_, context| grants.decide(&need, context, |_| false).is_ok())
         };

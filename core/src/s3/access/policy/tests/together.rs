@@ -163,9 +163,9 @@ fn who_sends_an_acl_with_a_new_object_needs_permission_for_that() {
 fn an_acl_for_the_source_of_a_copy_says_nothing_about_its_tags() {
     let headers: [(&str, &[u8]); 1] = [("x-amz-copy-source", b"photos/a")];
     let head = RequestHead { method: "PUT", target: b"/films/a", headers: &headers };
-    let call = S3Call::read(&head, &[]).unwrap();
+    let call = Call::read(&head, &[]).unwrap();
     let guard = BucketGuard::new(&photos(), None, None).with_acls(Some(&Ownership::ObjectWriter.to_xml()), None);
-    let need = Need::of_source(&call).unwrap();
+    let need = Need::for_source(&call).unwrap();
     for (tags, expected) in [("", true), ("is=secret", false)] {
         let tags = Tags::of_text(tags).unwrap();
         let may = with_request("ben GET /photos/a acl=owner=owner+READ=key/ben", |_, context| {
@@ -208,8 +208,8 @@ fn a_new_object_belongs_to_its_writer_unless_he_acts_for_the_owner() {
 #[test]
 fn a_copy_needs_both_buckets() {
     let headers: [(&str, &[u8]); 1] = [("x-amz-copy-source", b"films/a?versionId=3")];
-    let call = S3Call::read(&RequestHead { method: "PUT", target: b"/photos/b", headers: &headers }, &[]).unwrap();
-    let needs = [Need::of(&call).unwrap(), Need::of_source(&call).unwrap()];
+    let call = Call::read(&RequestHead { method: "PUT", target: b"/photos/b", headers: &headers }, &[]).unwrap();
+    let needs = [Need::for_call(&call).unwrap(), Need::for_source(&call).unwrap()];
     let texts = needs.each_ref().map(|need| (need.resource(), need.actions));
     assert_eq!(texts[0], ("photos/b".to_string(), [Some("PutObject"), None]));
     assert_eq!(texts[1], ("films/a".to_string(), [Some("GetObjectVersion"), None]));
@@ -241,10 +241,10 @@ fn who_copies_tags_must_be_allowed_to_read_them() {
             ("x-amz-tagging", b"a=b"),
         ];
         let head = RequestHead { method: "PUT", target: b"/films/a", headers: &headers };
-        let call = S3Call::read(&head, &[]).unwrap();
+        let call = Call::read(&head, &[]).unwrap();
         let decision = with_request("anna GET /photos/a", |_, context| {
             let context = RequestContext { head: &head, new_tags: Some(new_tags), ..*context };
-            policy(statements).evaluate(&Need::of_source(&call).unwrap(), &context)
+            policy(statements).evaluate(&Need::for_source(&call).unwrap(), &context)
         });
         assert_eq!(decision, expected, "{statements}, {directive}");
     }
