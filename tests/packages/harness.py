@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 import tempfile
 import time
@@ -70,6 +71,17 @@ def until(what: str, look: Callable[[], T | None]) -> T:
         assert time.monotonic() < deadline, f"waited in vain: {what}"
         time.sleep(0.1)
     return found
+
+
+def remove_tree(tree: Path) -> None:
+    """Removes a folder with all that is in it, even if a running server creates and removes files there meanwhile."""
+    assert tree.is_dir(), f"{tree} is not a folder"
+
+    def is_gone() -> bool:
+        shutil.rmtree(tree, ignore_errors=True)
+        return not tree.exists()
+
+    until(f"{tree} is removed", is_gone)
 
 
 class Process:

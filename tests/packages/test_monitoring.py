@@ -8,7 +8,22 @@ import unittest
 from urllib.parse import urlencode
 
 from botocore.exceptions import ClientError
-from harness import CONTENT, PACKAGING, ROOT_KEY, Process, attempt, fill, folder, key_in, package, run, s3, small_disk, store_and_read
+from harness import (
+    CONTENT,
+    PACKAGING,
+    ROOT_KEY,
+    Process,
+    attempt,
+    fill,
+    folder,
+    key_in,
+    package,
+    remove_tree,
+    run,
+    s3,
+    small_disk,
+    store_and_read,
+)
 
 MONITORING = PACKAGING / "monitoring"
 # This series exists only while the broker is away.
@@ -83,7 +98,7 @@ class Monitoring(unittest.TestCase):
 
         # The server would end with the disk of its catalog.
         dead, full, *rest = sorted(disks, key=lambda disk: any(disk.glob("lode/lode.sys/catalog/catalog.db")))
-        shutil.rmtree(dead / "lode")
+        remove_tree(dead / "lode")
         # This object lacks a shard, for which there is no rule but the general one.
         store_and_read(client, "photos")
         prometheus.process.until("it needs attention", lambda: prometheus.alerts("LodeNeedsAttention"))

@@ -10,6 +10,7 @@ use crate::base::claim::Claim;
 use crate::base::process::Process;
 use crate::base::scratch::Scratch;
 use crate::base::wait;
+use crate::disks::folder;
 use crate::peers::curl::Curl;
 use crate::peers::python;
 use crate::{lode, s3};
@@ -208,7 +209,7 @@ impl OneMachine {
     /// # Panics
     /// If that fails.
     pub fn wipe(&self, at: usize) {
-        let folder = &self.folders[at];
-        std::fs::remove_dir_all(folder).and_then(|()| std::fs::create_dir(folder)).expect("the folder can be wiped");
+        folder::remove(&self.folders[at]);
+        std::fs::create_dir(&self.folders[at]).expect("the folder can be made again");
     }
 }

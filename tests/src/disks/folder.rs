@@ -1,7 +1,8 @@
-//! Inspects a server's files from outside, and provides a small disk that fills up quickly.
+//! Inspects and removes a server's files from outside, and provides a small disk that fills up quickly.
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::ErrorKind;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,6 +12,7 @@ use lode_core::object::BlobId;
 
 use crate::base::needs::needs;
 use crate::base::scratch::Scratch;
+use crate::base::wait;
 
 /// All files under `root`, at any depth, with their sizes in bytes.
 #[must_use]
@@ -55,6 +57,21 @@ pub fn blobs(root: &Path) -> BTreeMap<BlobId, (PathBuf, Range<usize>)> {
         Some((place.blob, (paths[&place.segment].clone(), start..start + place.length)))
     });
     in_files.chain(packed).collect()
+}
+
+/// Removes a folder with all that is in it, even if a running server creates files there meanwhile.
+///
+/// The folder was gone at one moment. It stays so if it was a whole disk, because a running server never creates the folders
+/// above a file. But a data server creates its `catalogs` again as soon as it is told something.
+///
+/// # Panics
+/// If the folder does not exist, or cannot be removed within [`wait::LIMIT`].
+pub fn remove(root: &Path) {
+    wait::until_true(wait::LIMIT, &format!("{} is removed", root.display()), || match fs::remove_dir_all(root) {
+        Ok(()) => true,
+        Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => false,
+        Err(error) => panic!("cannot remove {}: {error}", root.display()),
+    });
 }
 
 /// An in-memory file system of fixed size. Dropping it unmounts it.

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
+use crate::base::wait;
 use crate::http::{self, Reply, Request};
 
 /// The text of an object. `None` stands for no object, or for a delete marker.
@@ -63,23 +64,40 @@ impl Key {
     /// # Panics
     /// If the server refuses, or gives an id for the second time.
     pub fn change(&mut self, change: Change) -> bool {
+        let Some(reply) = self.send(&change) else { return false };
+        assert!(matches!(reply.status(), 200 | 204), "{change:?} of {}: {}", self.target(None), reply.text());
+        let id = reply.header("x-amz-version-id").filter(|_| self.has_versions).unwrap_or_default();
+        self.take_effect(change, id);
+        true
+    }
+
+    /// Repeats a change that the server cannot commit, until it gets no answer. A [check](Self::check) must follow.
+    ///
+    /// # Panics
+    /// If an answer is not 503, or if the server still answers after [`wait::LIMIT`].
+    pub fn repeat_until_interrupted(&mut self, change: &Change) {
+        wait::until_true(wait::LIMIT, "the change is interrupted", || {
+            let Some(reply) = self.send(change) else { return true };
+            let _ = reply.expect(503);
+            false
+        });
+    }
+
+    /// Without an answer, the change is remembered as interrupted.
+    fn send(&mut self, change: &Change) -> Option<Reply> {
         assert_eq!(self.interrupted, None, "the outcome of the last change is not known");
-        let (method, id, body) = match &change {
+        let (method, id, body) = match change {
             Change::Put(text) => ("PUT", None, body_of(text)),
             Change::Delete => ("DELETE", None, Vec::new()),
             Change::Remove(id) => ("DELETE", Some(id.as_str()), Vec::new()),
         };
         let (target, body) = (self.target(id), body.as_slice());
-        let Ok(reply) = http::request(self.server, &Request { method, target: &target, body, ..Request::default() })
-        else {
+        let reply = http::request(self.server, &Request { method, target: &target, body, ..Request::default() }).ok();
+        if reply.is_none() {
             self.story.push(format!("{change:?} is interrupted"));
-            self.interrupted = Some(change);
-            return false;
-        };
-        assert!(matches!(reply.status(), 200 | 204), "{method} {target}: {}", reply.text());
-        let id = reply.header("x-amz-version-id").filter(|_| self.has_versions).unwrap_or_default();
-        self.take_effect(change, id);
-        true
+            self.interrupted = Some(change.clone());
+        }
+        reply
     }
 
     /// Compares the key with all that this client was told.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use lode_tests::base::wait;
 use lode_tests::cluster::{Cluster, is_ready};
+use lode_tests::disks::folder;
 use lode_tests::http::{self, Request};
 use lode_tests::lode::{self, Server};
 use lode_tests::peers::broker::Broker;
@@ -216,7 +217,7 @@ fn what_was_stored_before_the_catalog_was_set_back_unnoticed_is_set_aside_and_ca
     cluster.apis.iter_mut().for_each(Server::stop);
     std::fs::copy(&backup, &file).expect("the backup is restored");
     for index in 0..3 {
-        std::fs::remove_dir_all(cluster.root(index).join("catalogs")).expect("what was committed is forgotten");
+        folder::remove(&cluster.root(index).join("catalogs"));
     }
     cluster.apis.iter_mut().for_each(Server::start_again);
     cluster.wait_until_ready();
@@ -375,7 +376,7 @@ fn restore(cluster: &mut Cluster, backup: &[u8]) {
 
 /// Each reconciliation gives the catalog a new id, which the backup does not know.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn the_same_backup_can_be_restored_again_and_again() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 3);
     let backup = back_up_and_restart(&mut cluster);
@@ -393,7 +394,7 @@ fn the_same_backup_can_be_restored_again_and_again() {
 
 /// The later backup has an id that the cluster has left behind without a write.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_later_backup_can_be_restored_after_an_earlier_one() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 3);
     let earlier = back_up_and_restart(&mut cluster);
@@ -478,7 +479,7 @@ fn what_lies_on_data_servers_that_were_down_is_neither_cleared_away_nor_forgotte
     let kept = held(&cluster);
     cluster.datas[1..].iter_mut().for_each(Server::stop);
     // Without this record the first one cannot know whose its blobs are, so only the others can reveal the loss.
-    std::fs::remove_dir_all(cluster.root(0).join("catalogs")).expect("it was told something");
+    folder::remove(&cluster.root(0).join("catalogs"));
     let names: Vec<&str> = datas.iter().map(String::as_str).collect();
     let command = [&["reconcile", "--data", names[0], "--without"], &names[1..]].concat();
     let done = catalog(&command, &url);
@@ -504,11 +505,11 @@ fn what_lies_on_data_servers_that_were_down_is_neither_cleared_away_nor_forgotte
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn the_commands_know_what_was_left_out_before_an_api_server_has_noticed() {
     let mut cluster = set_back_before_many();
     cluster.apis.iter_mut().for_each(Server::stop);
-    std::fs::remove_dir_all(cluster.root(0).join("catalogs")).expect("it was told something");
+    folder::remove(&cluster.root(0).join("catalogs"));
     let datas = addresses(&cluster.datas);
     let names: Vec<&str> = datas.iter().map(String::as_str).collect();
     // The warning also appears in the repeated run, which has nothing to do.
@@ -526,7 +527,7 @@ fn the_commands_know_what_was_left_out_before_an_api_server_has_noticed() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_catalog_that_was_rebuilt_from_one_data_server_is_found_out_and_nothing_is_lost() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 4);
     let url = cluster.catalog();
@@ -540,7 +541,7 @@ fn a_catalog_that_was_rebuilt_from_one_data_server_is_found_out_and_nothing_is_l
     assert_refused(&lode::run(&rebuild), &datas[1..]);
 
     // A data server that was never told about the others cannot know that they are missing.
-    std::fs::remove_dir_all(cluster.root(0).join("catalogs")).expect("it was told something");
+    folder::remove(&cluster.root(0).join("catalogs"));
     assert_done(&lode::run(&rebuild));
     let kept = held(&cluster);
     cluster.apis.iter_mut().for_each(Server::start_again);

@@ -35,7 +35,7 @@ fn a_disk_that_hangs_fails_no_request_and_gets_no_work() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn half_of_the_data_servers_stand_still_and_what_has_a_copy_elsewhere_is_read() {
     three_stand_still(Duration::ZERO, Duration::ZERO);
 }
@@ -75,7 +75,7 @@ pub(super) fn put_long_bodies() -> Vec<Duration> {
 /// Without a catalog, each GET makes all data servers look on their disks. One that fell silent over it would be
 /// forgotten, and its objects would seem not to exist.
 #[test]
-#[ignore = "needs root and RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn without_a_catalog_objects_on_a_disk_that_hangs_are_not_missing() {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let disk = Disk::mount(&cluster.root(0));
@@ -104,7 +104,7 @@ fn without_a_catalog_objects_on_a_disk_that_hangs_are_not_missing() {
 
 /// The broker is down, and the data server was started without it.
 #[test]
-#[ignore = "needs root and RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn without_the_broker_a_disk_is_seen_to_hang_and_to_recover() {
     let broker = Broker::start();
     let mut cluster = Cluster::empty(&broker.url());

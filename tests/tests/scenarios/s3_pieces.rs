@@ -33,7 +33,7 @@ fn an_upload_is_completed_although_the_server_dies() {
 
 /// To store such an object takes up to a second.
 #[test]
-#[ignore = "needs RabbitMQ and Python"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_large_put_is_whole_or_nothing_although_the_server_dies() {
     kill_meanwhile("s3_large_puts.py", [0, 100, 200, 300, 400, 500, 700, 1000]);
 }

@@ -58,7 +58,7 @@ fn read(catalog: &Path) -> (Vec<BucketRecord>, Listed) {
 
 /// The rebuild is told that no old versions were kept, which is true of the other buckets.
 #[test]
-#[ignore = "needs Python"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn versions_their_ids_and_versioning_are_the_same() {
     let store = Store::start();
     let said = store.run(python("s3_versions.py").args([store.endpoint(0), store.endpoint(1)]));
@@ -139,7 +139,7 @@ fn what_a_lost_catalog_had_comes_back_although_an_empty_one_was_used() {
 
 /// The source of the copy was deleted before the catalog was lost.
 #[test]
-#[ignore = "needs S3 clients"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn the_copy_of_a_large_object_is_there_again() {
     let mut store = Store::start();
     let body = content::bytes("large", 17 << 20);
@@ -337,7 +337,7 @@ fn the_keys_of_an_accepted_backup_are_copied_again() {
 
 /// API servers that start after it continue the series of copies, so a rebuild has no second one to choose from.
 #[test]
-#[ignore = "needs S3 clients"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn the_keys_of_an_accepted_backup_are_copied_again_after_a_restart() {
     accept_a_backup(|store| store.restart(|_| {}));
 }

@@ -96,7 +96,7 @@ fn a_drained_disk_hands_over_its_catalog() {
 #[ignore = "needs curl"]
 fn two_disks_go_on_with_one_and_say_so() {
     let mut store = filled(2);
-    fs::remove_dir_all(&store.folders[1]).expect("it can be removed");
+    folder::remove(&store.folders[1]);
     wait::until_true(LIMIT, "a write succeeds again", || store.send("PUT", "/photos/10", "photo 10").status == 200);
     assert_holds(&store, 0..11);
     wait::until_true(LIMIT, "the log warns", || store.log().contains("only 1 copy instead of 2"));

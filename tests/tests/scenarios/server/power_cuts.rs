@@ -96,16 +96,18 @@ fn interrupted_puts_do_not_come_back_when_the_catalog_is_lost_later() {
     let mut locker = Process::start("locker", &command, store.scratch.path());
     wait::until_true(LIMIT, "the catalog is locked", || locker.stdout().contains("locked"));
     let data = store.folders[0].join("lode.sys/data");
-    let stored = || {
-        let has_text = |bytes: &[u8]| bytes.windows(11).any(|window| window == b"interrupted");
-        let blobs = folder::blobs(&data).into_values();
-        blobs.filter(|(path, at)| fs::read(path).is_ok_and(|bytes| bytes.get(at.clone()).is_some_and(has_text))).count()
+    let texts: Vec<String> = (0..keys.len()).map(|number| format!("interrupted {number}")).collect();
+    let is_stored = |text: &str| {
+        let has_text = |bytes: &[u8]| bytes.windows(text.len()).any(|window| window == text.as_bytes());
+        let mut blobs = folder::blobs(&data).into_values();
+        blobs.any(|(path, at)| fs::read(path).is_ok_and(|bytes| bytes.get(at).is_some_and(has_text)))
     };
     thread::scope(|scope| {
-        for key in &mut keys {
-            scope.spawn(|| assert!(!key.change(put("interrupted"))));
+        // The server waits only a few seconds for the lock. On a busy machine, it refuses one PUT before it has stored all.
+        for (key, text) in keys.iter_mut().zip(&texts) {
+            scope.spawn(move || key.repeat_until_interrupted(&put(text)));
         }
-        wait::until_true(LIMIT, "the blobs are stored", || stored() == 6);
+        wait::until_true(LIMIT, "the blobs are stored", || texts.iter().all(|text| is_stored(text.as_str())));
         store.process().kill();
     });
     locker.kill();

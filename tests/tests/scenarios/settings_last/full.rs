@@ -25,7 +25,7 @@ fn what_a_full_catalog_acknowledges_survives_its_loss() {
 
 /// Many kernels have no quotas, so `quota.c` plays one. As with most real ones, the file system shows free space.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_catalog_at_its_quota_is_full() {
     const QUOTA_BYTES: u64 = 64 << 20;
     let (tools, disk) = (Scratch::new(), Scratch::new());

@@ -32,7 +32,7 @@ fn copies_of_killed_servers_are_made_anew_and_are_too_many_when_those_come_back(
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn a_blank_disk_under_an_old_address_is_filled_again() {
     let mut stage = Stage::new();
     stage.put(40);
@@ -45,7 +45,7 @@ fn a_blank_disk_under_an_old_address_is_filled_again() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn repair_under_load_fails_no_request() {
     let mut stage = Stage::new();
     stage.put(40);

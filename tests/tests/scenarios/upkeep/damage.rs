@@ -63,7 +63,7 @@ fn bits_that_flip_are_found_by_a_scrub_and_mended() {
 }
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn bits_that_flip_reach_no_client() {
     stage_with_flipped_bits().assert_readable();
 }

@@ -32,7 +32,7 @@ fn no_request_fails_while_the_broker_takes_no_messages() {
 
 /// All data servers fall silent at once, although all of them are healthy.
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn no_request_fails_while_only_the_data_servers_have_lost_the_broker() {
     let broker = Broker::shared();
     let (bus, cable) = (broker.vhost(), Cable::to(broker.address()));

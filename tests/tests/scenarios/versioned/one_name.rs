@@ -12,7 +12,7 @@ use lode_tests::workload::history::History;
 use lode_tests::workload::mixed::{Mixed, Plan, Step, Why, check_all};
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn no_reader_sees_an_older_version_after_a_newer_one() {
     let mut cluster = super::cluster(&Broker::shared().vhost(), None, 4);
     let history = Arc::new(History::default());

@@ -13,7 +13,7 @@ use lode_tests::workload::load::{Kind, Load, Outcome, Plan, Record, body_of};
 const VICTIMS: [usize; 2] = [1, 4];
 
 #[test]
-#[ignore = "needs RabbitMQ"]
+#[ignore = "a variation of another test: tests/run --all"]
 fn nothing_acknowledged_is_lost_when_the_first_of_two_comes_back() {
     kill_two_and_restart(VICTIMS[0]);
 }
