@@ -6,4 +6,5 @@
 pub(crate) mod catalog;
 pub(crate) mod conditions;
 pub(crate) mod old_paths;
+pub(crate) mod rebuild;
 mod s3_calls;

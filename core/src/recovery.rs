@@ -67,7 +67,7 @@ use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 use crate::catalog::query;
-use crate::catalog::rebuild::{FoundCopy, Rebuild};
+use crate::catalog::rebuild::{FoundBlobs, FoundCopy};
 use crate::catalog::settings_copy::{self, FoundSettings, Series};
 pub use crate::catalog::stale::UNFINISHED;
 use crate::catalog::{
@@ -128,7 +128,7 @@ pub struct Options {
     /// Runs of API servers that belong to the catalog, besides those that it knows: data servers remember them. A lost catalog
     /// takes all.
     pub runs: BTreeSet<Incarnation>,
-    /// Whether all blobs belong to this catalog, and only [one API server](Rebuild::of_one_server) has run at a time.
+    /// Whether all blobs belong to this catalog, and only [one API server](crate::catalog::rebuild::Rebuild::of_one_server) has run at a time.
     pub is_of_one_server: bool,
     /// A blob that an earlier release has left without a label counts if it was stored at most this long before the newest one.
     /// The default is an hour.
@@ -247,7 +247,7 @@ pub struct Recovery<'a> {
     is_lost: bool,
     log: Log,
     /// The [copies of the settings](settings_copy) that the data servers hold.
-    found_settings: Rebuild,
+    found_settings: FoundBlobs,
     /// The copy of the settings that the catalog has.
     catalog_settings: Option<VersionRecord>,
     last_write_by_run: BTreeMap<Incarnation, WallTime>,
@@ -283,7 +283,7 @@ impl<'a> Recovery<'a> {
             options,
             is_lost,
             log: Log::default(),
-            found_settings: Rebuild::default(),
+            found_settings: FoundBlobs::default(),
             catalog_settings: None,
             last_write_by_run: BTreeMap::new(),
             last_write_by_bucket: LastWrites::default(),
@@ -368,7 +368,7 @@ impl<'a> Recovery<'a> {
     /// none.
     #[must_use]
     pub fn later_settings(&self) -> Vec<FoundSettings> {
-        let mut copies = self.found_settings.settings();
+        let mut copies = self.found_settings.latest_settings();
         if let Some(known) = &self.catalog_settings {
             copies.retain(|copy| {
                 // An interrupted recovery may have restored the copy, and not what it says.

@@ -59,7 +59,7 @@ pub(crate) use self::ledger::{KeyRecord, Ledger, Tombstone};
 pub use self::pass::{Mode, Observer, Pass, measure};
 pub use self::report::{Difference, Kind, Tally};
 use crate::auth::replica::TargetOptions;
-use crate::base::time::WallTime;
+use crate::catalog::outbox::LatestEvent;
 use crate::object::origin::{Site, Way};
 use crate::s3::client::{At, Error, Listed, Remote};
 use crate::s3::lifecycle::Lifecycle;
@@ -109,8 +109,7 @@ impl ImportRules {
 /// What the source's events say has happened to one object key. A pass over a whole bucket uses the default, which says nothing.
 #[derive(Debug, Clone, Default)]
 pub struct KeyEvents {
-    /// The time of the latest event. A key that a scan of the bucket has found has none, unless events were lost.
-    pub time: Option<WallTime>,
+    pub latest: LatestEvent,
     pub is_written: bool,
     pub is_deleted: bool,
     /// The IDs of the versions whose tags or lock have changed.

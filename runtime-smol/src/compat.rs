@@ -3,4 +3,6 @@
 //! The items here are adapters around the current code, and are exported under their released paths. This module is no layer: it
 //! may use all layers, and they use it only at the crate's public boundary.
 
+pub(crate) mod later_settings;
 pub(crate) mod old_paths;
+pub mod stepwise;

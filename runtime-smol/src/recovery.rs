@@ -1,61 +1,64 @@
-//! Carries out what the core's [recovery](lode_core::recovery) needs: reads the data servers, and sorts in a
-//! temporary file.
+//! Does the I/O for the core's [recovery](lode_core::recovery): reads the data servers, and sorts the findings in a temporary file.
 //!
-//! This floor also finds out whether a catalog needs that. It may use those up to `data`.
+//! This layer also finds out whether a catalog needs a recovery, and records what the operator has decided about it. It may use the
+//! layers up to `data`.
 
+mod decisions;
 mod error;
-mod find;
 mod former;
+mod inventory;
 mod lineage;
 mod settings;
+mod sort_file;
 mod status;
-pub mod stepwise;
 
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use lode_core::auth::access_key::AccessKey;
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 use lode_core::catalog::{CatalogFailure, changes};
 use lode_core::cluster::inventory::CommittedBlob;
 use lode_core::object::BlobId;
 use lode_core::recovery::{Driver, Event, Recovery, RecoveryError};
-use rusqlite::{Connection, params};
 
+pub(crate) use self::decisions::renew;
+pub use self::decisions::{
+    accept, declare_stale, new_id, note_reading, set_may_lack_objects, share_disks, start_afresh,
+};
 pub use self::error::{PutBackError, ReconcileError};
-pub use self::find::AskError;
-pub(crate) use self::find::{read_blob, read_copies};
 pub(crate) use self::former::tell_current;
 pub use self::former::{known_peers, tell_former};
+pub use self::inventory::AskError;
+use self::inventory::read_blob;
+pub(crate) use self::inventory::read_copies;
 pub use self::lineage::{Lineage, lineage, tell_successor};
-pub use self::settings::{ReadSettingsError, later_settings, read_settings, read_settings_with};
+pub use self::settings::{ReadSettingsError, read_settings, read_settings_with};
+use self::sort_file::SortFile;
 pub use self::status::{
-    accept, assert_new, catalog_status, declare_stale, former_ids, is_any_unread, known_servers, memory,
-    memory_of_some, note_reading, owner_of_new_disks, set_may_lack_objects, share_disks, start_afresh,
+    assert_new, catalog_status, former_ids, is_any_unread, known_servers, memory, memory_of_some, owner_of_new_disks,
 };
+pub(crate) use self::status::{for_each_version, servers_of};
 use crate::catalog::Catalog;
 use crate::catalog::root_key::RootKey;
 use crate::catalog::settings::{KeyOpener, Secret, SettingsKey};
+pub use crate::compat::later_settings::later_settings;
+pub use crate::compat::stepwise;
 use crate::http::client::HttpClient;
 use crate::node::questions::confirm_labels;
-use crate::node::start::fresh_incarnation;
 
-/// Nothing in the file outlives the process, so it needs no journal. One open transaction keeps up to 16 MiB in memory.
-const SET_UP: &str = "
-    PRAGMA journal_mode = off; PRAGMA synchronous = off; PRAGMA locking_mode = exclusive;
-    PRAGMA page_size = 16384; PRAGMA cache_size = -16384;
-    BEGIN;
-    CREATE TABLE lines (name BLOB PRIMARY KEY, line TEXT NOT NULL) WITHOUT ROWID";
+/// How long a data server may take to store one batch of labels.
+const LABEL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The driver of one recovery.
+/// The [`Driver`] of one recovery, for a real catalog and real data servers.
 pub struct Recoverer<'a> {
     catalog: &'a dyn Catalog,
     client: &'a HttpClient,
-    lines: Mutex<Connection>,
-    /// One for each secret.
+    sort_file: Mutex<SortFile>,
+    /// They decrypt the access keys in the change log. There is one for each secret that may have encrypted them.
     openers: Vec<Mutex<KeyOpener>>,
     /// Whether the recovered catalog is thrown away. Its guesses must not become labels then.
     is_trial: bool,
@@ -63,8 +66,8 @@ pub struct Recoverer<'a> {
 }
 
 impl<'a> Recoverer<'a> {
-    /// The temporary file is in `folder`, and takes about 3 KB for each blob. It has no name there, so it also goes if the
-    /// process is killed.
+    /// Creates a driver with a temporary file in the directory `folder`. The file takes about 3 KB for each blob. It has no name in
+    /// the directory, so it also disappears if the process is killed.
     ///
     /// # Errors
     /// If the file cannot be made.
@@ -74,14 +77,9 @@ impl<'a> Recoverer<'a> {
         folder: &Path,
         report: &'a (dyn Fn(Event<'_>) + Sync),
     ) -> Result<Self, RecoveryError> {
-        let open = || {
-            let file = tempfile::Builder::new().prefix(".recovery-").tempfile_in(folder)?;
-            let connection = Connection::open(file.path())?;
-            connection.execute_batch(SET_UP)?;
-            Ok::<_, Box<dyn std::error::Error>>(connection)
-        };
-        let lines = open().map_err(|error| RecoveryError::Sorting(format!("{}: {error}", folder.display())))?;
-        Ok(Self { catalog, client, lines: Mutex::new(lines), openers: Vec::new(), is_trial: false, report })
+        let sort_file = SortFile::create_in(folder)
+            .map_err(|error| RecoveryError::Sorting(format!("{}: {error}", folder.display())))?;
+        Ok(Self { catalog, client, sort_file: Mutex::new(sort_file), openers: Vec::new(), is_trial: false, report })
     }
 
     /// Decrypts access keys with the root key of the API servers. If several keys are added, each is tried.
@@ -101,8 +99,15 @@ impl<'a> Recoverer<'a> {
         self
     }
 
-    /// Adds all that these data servers hold. Calls `told` with the number of copies so far. Returns the servers that have not
-    /// sent everything, with the reasons: the recovery must then be begun again without them.
+    /// Marks the recovered catalog as one that will be thrown away, so that nothing is written to the data servers.
+    pub(crate) const fn for_trial(mut self) -> Self {
+        self.is_trial = true;
+        self
+    }
+
+    /// Adds everything that these data servers hold to the recovery. Calls `told` with the number of copies so far, not counting
+    /// those of the change log. Returns the servers that have not sent everything, with the reasons. If there are any, the recovery
+    /// must be begun again without them.
     ///
     /// # Errors
     /// If the temporary file fails.
@@ -112,21 +117,16 @@ impl<'a> Recoverer<'a> {
         servers: &[ServerAddress],
         mut told: impl FnMut(u64),
     ) -> Result<Vec<(ServerAddress, AskError)>, RecoveryError> {
-        let (log, mut count) = (changes::path(), 0);
-        read_copies(self.client, servers, |find::FoundPage { copies, damaged_labels, .. }| {
-            count += copies.iter().filter(|copy| copy.description.path != log).count() as u64;
+        let log = changes::path();
+        let mut count = 0;
+        read_copies(self.client, servers, |page| {
+            count += page.copies.iter().filter(|copy| copy.description.path != log).count() as u64;
             told(count);
-            copies.into_iter().try_for_each(|copy| recovery.add(copy))?;
-            damaged_labels.into_iter().try_for_each(|blob| recovery.note_damaged_label(blob))
+            page.copies.into_iter().try_for_each(|copy| recovery.add(copy))?;
+            page.damaged_labels.into_iter().try_for_each(|blob| recovery.note_damaged_label(blob))
         })
         .await
     }
-}
-
-/// An id for a catalog that was recovered or accepted.
-#[must_use]
-pub fn new_id() -> CatalogId {
-    CatalogId::new(fresh_incarnation().number())
 }
 
 impl Driver for Recoverer<'_> {
@@ -135,10 +135,9 @@ impl Driver for Recoverer<'_> {
     }
 
     fn label(&self, server: ServerAddress, labels: Vec<CommittedBlob>) -> BoxFuture<'_, ()> {
-        const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
         Box::pin(async move {
             if !self.is_trial
-                && let Err(error) = confirm_labels(self.client, &server, &labels, TIMEOUT).await
+                && let Err(error) = confirm_labels(self.client, &server, &labels, LABEL_TIMEOUT).await
             {
                 tracing::warn!(%server, %error, "a disk has not recorded the ids of recovered versions yet");
             }
@@ -158,22 +157,11 @@ impl Driver for Recoverer<'_> {
     }
 
     fn keep(&self, name: &str, line: &str) -> Result<(), String> {
-        let lines = locked(&self.lines);
-        let insert = lines.prepare_cached("INSERT OR REPLACE INTO lines (name, line) VALUES (?1, ?2)");
-        let inserted = insert.and_then(|mut insert| insert.execute(params![name.as_bytes(), line]));
-        inserted.map(drop).map_err(|error| error.to_string())
+        locked(&self.sort_file).insert(name, line).map_err(|error| error.to_string())
     }
 
     fn kept(&self, after: &str, limit: usize) -> Result<Vec<(String, String)>, String> {
-        let lines = locked(&self.lines);
-        let read = || {
-            let mut select = lines.prepare_cached("SELECT name, line FROM lines WHERE name > ?1 ORDER BY name")?;
-            let rows = select.query_map([after.as_bytes()], |row| {
-                Ok((String::from_utf8_lossy(row.get_ref(0)?.as_bytes()?).into_owned(), row.get(1)?))
-            })?;
-            rows.take(limit).collect::<Result<_, rusqlite::Error>>()
-        };
-        read().map_err(|error| error.to_string())
+        locked(&self.sort_file).lines_after(after, limit).map_err(|error| error.to_string())
     }
 
     fn report(&self, event: Event<'_>) {

@@ -8,7 +8,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-use super::version_listing::ListedContent;
+use super::version_listing::{ListedContent, ListedVersion};
 use super::{Stored, VersionRecord};
 use crate::base::checksum::Checksum;
 use crate::base::time::WallTime;
@@ -97,6 +97,19 @@ impl TaggedPage {
         self.page.objects.iter().zip(of_s3).map(|(listed, (&s3_tag, &storage_class))| {
             (listed, ListedContent { size_bytes: listed.size_bytes, s3_tag, storage_class })
         })
+    }
+
+    /// The objects as a bucket without versioning lists its versions: each object once, with the ID `null`.
+    pub(crate) fn null_versions(&self) -> Vec<ListedVersion> {
+        let versions = self.contents().map(|(object, content)| ListedVersion {
+            key: object.key.clone(),
+            version: object.version,
+            is_null: true,
+            is_latest: true,
+            written: object.written,
+            content: Some(content),
+        });
+        versions.collect()
     }
 }
 

@@ -37,7 +37,7 @@ use core::fmt;
 use core::str::FromStr;
 use core::time::Duration;
 
-pub(super) use self::buckets::apply_defaults;
+pub(crate) use self::buckets::apply_defaults;
 pub use self::buckets::{BucketNote, buckets_in, notes_in};
 use super::versioning::Versioning;
 use super::{HeldBlob, SettingName, State, VersionRecord, VersionRules, tagging};

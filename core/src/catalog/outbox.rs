@@ -25,7 +25,7 @@ use core::time::Duration;
 
 pub use self::held::{Batch, HeldEvent, HeldQuery, HeldRequest, Hold};
 pub use self::notice::{Content, Notice};
-pub use self::replicas::{Change, Feed, Lane, REPLICAS, ReplicaReport, ReplicaRequest, Sight};
+pub use self::replicas::{Change, Feed, Lane, LatestEvent, REPLICAS, ReplicaReport, ReplicaRequest, Sight};
 pub use self::rules::{Filter, Rule, SETTING};
 use super::profile::Effect;
 use super::{BucketSettings, VersionRecord, history};

@@ -70,7 +70,7 @@ pub(crate) fn version_of_note(path: &ObjectPath) -> Option<BlobId> {
 }
 
 /// Gives versions that were found on data servers their latest tags. The versions of each note must be in their order.
-pub(super) fn apply_notes(versions: &mut [HeldBlob]) {
+pub(crate) fn apply_notes(versions: &mut [HeldBlob]) {
     let notes: BTreeMap<_, _> = versions.iter().filter_map(noted).collect();
     for HeldBlob { record, .. } in versions {
         if let (Some(tags), State::Object(stored)) = (notes.get(&record.blob), &mut record.state) {

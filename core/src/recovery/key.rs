@@ -22,7 +22,6 @@ mod live;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use core::time::Duration;
 
 pub(super) use self::findings::KeyFindings;
 use super::buckets::BucketPlan;
@@ -31,12 +30,9 @@ use super::history::{FoundVersion, HistoryPlan, KeyTimeline};
 use super::{Choices, Survey};
 use crate::base::time::WallTime;
 use crate::catalog::changes::Change;
-use crate::catalog::rebuild::{Guesses, Rebuild};
+use crate::catalog::rebuild::{FoundBlobs, Guesses, KeyRebuild};
 use crate::catalog::{Found, HeldBlob, VersionRecord, Versioning};
 use crate::object::{BlobId, ObjectPath, Properties, Retention, Version, VersionLabel};
-
-/// Longer than any store is old. It turns off the age limit of [`Rebuild`], because [`proof`](super::proof) has applied one already.
-const ANY_AGE: Duration = Duration::from_secs(1 << 33);
 
 /// What a recovery does to one key, in this order.
 #[derive(Debug)]
@@ -242,14 +238,7 @@ impl Survey<'_> {
         blobs: &BTreeMap<BlobId, &Finding>,
         options: RebuildOptions,
     ) -> Vec<HeldBlob> {
-        let guesses = self.guesses(findings, options.bucket_created);
-        let mut rebuild = Rebuild::default().keeping_earlier_buckets().guessing(guesses);
-        if self.options.is_of_one_server {
-            rebuild = rebuild.of_one_server();
-        }
-        if options.expects_more_shards {
-            rebuild = rebuild.expecting_more_shards();
-        }
+        let mut found = FoundBlobs::default();
         for finding in blobs.values() {
             // The log and the catalog may know more than a copy does, so each copy gets the combined knowledge.
             let label = finding.label();
@@ -258,15 +247,22 @@ impl Survey<'_> {
                 copy.description = copy.description.with_properties(properties.clone());
                 copy.description.path = findings.path.clone();
                 copy.label = label;
-                rebuild.add(copy);
+                found.add(copy);
             }
         }
-        let mut versions = rebuild.finish(options.retention, ANY_AGE).versions;
+        let rebuild = KeyRebuild {
+            path: &findings.path,
+            retention: options.retention,
+            guesses: self.guesses(findings, options.bucket_created),
+            is_of_one_server: self.options.is_of_one_server,
+            expects_more_shards: options.expects_more_shards,
+        };
+        let mut versions = rebuild.versions(found);
         versions.sort_by_key(|held| held.record.blob);
         versions
     }
 
-    /// What [`Rebuild`] must know to choose numbers for blobs without a label.
+    /// What [`KeyRebuild`] must know to choose numbers for blobs without a label.
     fn guesses(&self, findings: &KeyFindings, bucket_created: Option<WallTime>) -> Guesses {
         let labelled = findings.blobs.iter().filter_map(Finding::label).map(|label| label.version);
         let removed: BTreeSet<_> = findings.removals.iter().map(|removal| removal.version).collect();

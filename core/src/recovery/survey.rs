@@ -57,7 +57,7 @@ impl<'a> Recovery<'a> {
             last_write_by_run,
             last_write_by_bucket,
         } = self;
-        let copies = found_settings.settings();
+        let copies = found_settings.latest_settings();
         let series = match &source {
             SettingsSource::Copy { series, .. } => Some(*series),
             // The series of a copy that cannot be read goes on, so that the next copy replaces it.

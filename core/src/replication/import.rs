@@ -42,6 +42,9 @@ pub struct Import {
     pub options: Options,
 }
 
+/// How many object keys an import copies concurrently, unless it is told otherwise.
+pub const DEFAULT_CONCURRENCY: u16 = 32;
+
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Only this folder of each source bucket is imported, and the object keys lose the prefix. It is empty for the whole bucket.
@@ -207,7 +210,7 @@ impl Default for Options {
         Self {
             source_prefix: String::new(),
             checks_etags: true,
-            at_a_time: 16,
+            at_a_time: DEFAULT_CONCURRENCY.into(),
             part_bytes: None,
             finishes: false,
             removes_any: false,

@@ -76,9 +76,9 @@ impl Planner<'_> {
         if record.tombstone.is_some_and(|tombstone| follows_copy(tombstone) && tombstone.time >= original_time(copy)) {
             return true;
         }
-        let has_event = events.time > Some(WallTime::EPOCH);
+        let has_event = events.latest.is_known();
         // Without a number, only the time can show that the event came after the copy was written.
-        let may_concern_copy = number.is_some() || events.time >= Some(original_time(copy));
+        let may_concern_copy = number.is_some() || events.latest.time() >= Some(original_time(copy));
         let is_deleted = events.is_deleted && record.tombstone.is_none_or(follows_copy);
         has_event && may_concern_copy && (is_deleted || events.has_removed_since(number))
     }

@@ -1,4 +1,4 @@
-//! Why a stale catalog stays stale.
+//! The errors of the functions that examine, update or rebuild a catalog. Their messages tell the operator what to do next.
 
 use lode_core::catalog::CatalogFailure;
 
@@ -16,7 +16,8 @@ pub enum ReconcileError {
         "{0} versions could not be restored; the catalog is still stale, and no data is deleted. Run this command again"
     )]
     NotBroughtBack(usize),
-    /// The blob of a version was [shared](lode_core::catalog::share) since the backup. Only a recovery can repeat that.
+    /// The blob of a version was [shared](lode_core::catalog::share) since the backup. The [stepwise](super::stepwise) functions cannot
+    /// repeat that.
     #[error("a large object was copied since the backup; nothing was changed. Use `lode catalog recover`")]
     NeedsRecovery,
     /// The catalog gave the wrong kind of answer, which is a bug in Lode.

@@ -1,4 +1,5 @@
-//! Asks and tells data servers which others no longer belong to the cluster. See [`lode_core::cluster::membership::former`].
+//! Reads and updates the two lists of addresses that each data server keeps: the *current* data servers of its cluster, and the
+//! *former* ones, which no longer belong to it. [`lode_core::cluster::membership::former`] says what they are for.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,22 +17,23 @@ use crate::node::questions::{exchange_former, exchange_memory};
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How many data servers are asked concurrently.
-const AT_A_TIME: usize = 64;
+const CONCURRENCY: usize = 64;
 
-/// Data servers keep one list of addresses for all catalogs.
+/// The request for the current servers must name a catalog, but data servers keep one list of addresses for all catalogs.
 const ANY_CATALOG: CatalogId = CatalogId::new(0);
 
 /// Reads what these data servers remember about the others. Also returns those that have not answered.
 pub async fn known_peers(client: &HttpClient, servers: &[ServerAddress]) -> (KnownPeers, BTreeSet<ServerAddress>) {
-    let lists = async |server: &ServerAddress| {
+    let read_lists = async |server: &ServerAddress| {
         let current = exchange_memory(client, server, ANY_CATALOG, &Memory::default(), TIMEOUT).await?.servers;
         let former = exchange_former(client, server, &BTreeSet::new(), TIMEOUT).await;
-        // An earlier release has no second list.
+        // An earlier release has no list of former servers.
         Ok::<_, TransferFailure>((current, former.unwrap_or_default()))
     };
-    let answers: Vec<_> = servers.iter().map(lists).collect();
-    let answers: Vec<_> = futures::stream::iter(answers).buffered(AT_A_TIME).collect().await;
-    let (mut all, mut silent) = (KnownPeers::default(), BTreeSet::new());
+    let answers: Vec<_> = servers.iter().map(read_lists).collect();
+    let answers: Vec<_> = futures::stream::iter(answers).buffered(CONCURRENCY).collect().await;
+    let mut all = KnownPeers::default();
+    let mut silent = BTreeSet::new();
     for (server, answer) in servers.iter().zip(answers) {
         match answer {
             Ok((current, former)) => all.add(current, former),
@@ -49,7 +51,7 @@ pub async fn tell_former(
     former: &BTreeSet<ServerAddress>,
 ) -> Vec<(ServerAddress, TransferFailure)> {
     let answers: Vec<_> = servers.iter().map(|server| exchange_former(client, server, former, TIMEOUT)).collect();
-    let answers: Vec<_> = futures::stream::iter(answers).buffered(AT_A_TIME).collect().await;
+    let answers: Vec<_> = futures::stream::iter(answers).buffered(CONCURRENCY).collect().await;
     servers.iter().zip(answers).filter_map(|(server, answer)| Some((server.clone(), answer.err()?))).collect()
 }
 
@@ -59,5 +61,7 @@ pub(crate) async fn tell_current(
     server: &ServerAddress,
     servers: BTreeSet<ServerAddress>,
 ) -> Result<(), TransferFailure> {
-    exchange_memory(client, server, ANY_CATALOG, &Memory { servers, ..Memory::default() }, TIMEOUT).await.map(drop)
+    let to_remember = Memory { servers, ..Memory::default() };
+    exchange_memory(client, server, ANY_CATALOG, &to_remember, TIMEOUT).await?;
+    Ok(())
 }

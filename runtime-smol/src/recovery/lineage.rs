@@ -1,8 +1,8 @@
-//! Finds the commits that data servers remember under other ids of a catalog.
+//! Finds the commits that data servers remember under other IDs of a catalog.
 //!
-//! A catalog gets a new id when it is reconciled or accepted. A data server that was left out then remembers commits
-//! only under a *former* id. A backup from before that time does not know its *successors*, so data servers remember
-//! these: see [`CatalogId::successors`].
+//! A catalog gets a new ID when it is recovered or accepted. A data server that was left out then remembers commits only under a
+//! *former* ID. A backup from before that time does not know the later IDs, its *successors*, so the data servers remember these:
+//! see [`CatalogId::successors`]. The *lineage* of a catalog consists of its present ID, its former IDs and all their successors.
 
 use std::collections::BTreeSet;
 
@@ -16,18 +16,18 @@ use crate::catalog::Catalog;
 use crate::http::client::HttpClient;
 use crate::node::questions::exchange_memory;
 
-/// What data servers remember about the other ids of a catalog.
+/// What data servers remember about the other IDs of a catalog.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Lineage {
-    /// All ids, including the present one.
+    /// All IDs, including the present one.
     pub ids: BTreeSet<CatalogId>,
-    /// The last commits under the other ids. They tell whose blobs belong to the catalog. They do not prove that it is stale.
+    /// The last commits under the other IDs. They tell whose blobs belong to the catalog. They do not prove that it is stale.
     pub commits: Vec<BlobId>,
-    /// Whether the catalog went on under another id, so that this state of it may lack what was written since.
+    /// Whether the catalog went on under another ID, so that this state of it may lack what was written since.
     pub has_successor: bool,
 }
 
-/// Reads the lineage of the catalog, whose id is `id` now.
+/// Reads the lineage of the catalog, whose ID is `id` now.
 ///
 /// # Errors
 /// If the catalog fails, or one of the servers does not answer.
@@ -38,23 +38,28 @@ pub async fn lineage(
     servers: &[ServerAddress],
 ) -> Result<Lineage, ReconcileError> {
     let mut to_read = former_ids(catalog).await?;
-    // All catalogs that were lost once have had this id.
+    // Every catalog has this ID while it is filled in place of a lost one, so it does not identify this catalog.
     to_read.retain(|former| *former != UNFINISHED);
     to_read.push(id);
     let mut lineage = Lineage { ids: to_read.iter().copied().collect(), ..Lineage::default() };
     while let Some(next) = to_read.pop() {
+        // Successors are stored like commits, under an ID that is derived from their predecessor.
         let successors = memory(client, servers, next.successors()).await?.commits;
         if next == id {
             lineage.has_successor = !successors.is_empty();
         } else {
             lineage.commits.extend(memory(client, servers, next).await?.commits);
         }
-        to_read.extend(successors.into_iter().map(CatalogId::of_entry).filter(|other| lineage.ids.insert(*other)));
+        for successor in successors.into_iter().map(CatalogId::of_entry) {
+            if lineage.ids.insert(successor) {
+                to_read.push(successor);
+            }
+        }
     }
     Ok(lineage)
 }
 
-/// Tells data servers that the new id of the catalog replaces all ids of its lineage, since a backup may have any of
+/// Tells data servers that the new ID of the catalog replaces all IDs of its lineage, since a backup may have any of
 /// them. Returns whether at least one server has recorded all of that.
 ///
 /// # Errors
@@ -66,20 +71,29 @@ pub async fn tell_successor(
     servers: &[ServerAddress],
 ) -> Result<bool, ReconcileError> {
     let entry = catalog_status(catalog, None, &[]).await?.id.as_entry();
-    let told = Memory { commits: vec![entry], ..Memory::default() };
     let mut is_recorded = false;
     for server in servers {
-        let mut has_all = true;
-        for id in &lineage.ids {
-            // A data server of the previous release answers, but remembers nothing.
-            has_all = has_all
-                && exchange_memory(client, server, id.successors(), &told, TIMEOUT)
-                    .await
-                    .is_ok_and(|remembered| remembered.commits.contains(&entry));
-        }
-        is_recorded |= has_all;
+        is_recorded |= record_successor(client, server, &lineage.ids, entry).await;
     }
     Ok(is_recorded)
+}
+
+/// Returns whether the server has recorded `successor`, an ID [in the form of a commit](CatalogId::as_entry), for all these IDs.
+async fn record_successor(
+    client: &HttpClient,
+    server: &ServerAddress,
+    ids: &BTreeSet<CatalogId>,
+    successor: BlobId,
+) -> bool {
+    let to_remember = Memory { commits: vec![successor], ..Memory::default() };
+    for id in ids {
+        let answer = exchange_memory(client, server, id.successors(), &to_remember, TIMEOUT).await;
+        // A data server of an earlier release answers, but remembers nothing.
+        if !answer.is_ok_and(|remembered| remembered.commits.contains(&successor)) {
+            return false;
+        }
+    }
+    true
 }
 
 #[cfg(test)]

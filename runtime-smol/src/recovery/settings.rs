@@ -1,18 +1,16 @@
-//! Reads a [copy of the settings](lode_core::catalog::settings_copy) from the data servers.
+//! Reads a [copy of the settings](lode_core::catalog::settings_copy) from the data servers, and decrypts it.
 
-use lode_core::catalog::rebuild::Rebuild;
-use lode_core::catalog::settings_copy::{FoundSettings, Series};
+use lode_core::catalog::settings_copy::FoundSettings;
 
-use super::find::read_blob;
-use crate::catalog::Catalog;
+use super::inventory::read_blob;
 use crate::catalog::root_key::RootKey;
-use crate::catalog::settings::{SealingKey, Secret, Settings, SettingsError, SettingsKey, known_copy};
+use crate::catalog::settings::{SealingKey, Secret, Settings, SettingsKey};
 use crate::http::client::HttpClient;
 
 /// Why a copy of the settings cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadSettingsError {
-    /// No data server has sent it. Contains a message for each.
+    /// No data server has sent it. Contains an error message for each server that holds it.
     #[error("it cannot be read from {}", .0.join(", nor from "))]
     Unreadable(Vec<String>),
     /// It cannot be decrypted.
@@ -23,25 +21,10 @@ pub enum ReadSettingsError {
     Invalid(String),
 }
 
-/// The copies among these blobs of a stale catalog that are later than the one that the catalog knows. Those of other series
-/// are forgotten.
-///
-/// # Errors
-/// If the catalog fails.
-pub async fn later_settings(catalog: &dyn Catalog, blobs: &mut Rebuild) -> Result<Vec<FoundSettings>, SettingsError> {
-    let Some(known) = known_copy(catalog).await? else { return Ok(blobs.settings()) };
-    blobs.keep_settings(Series::of_version(&known));
-    Ok(blobs
-        .settings()
-        .into_iter()
-        .filter(|found| found.blob != known.blob && found.written >= known.written)
-        .collect())
-}
-
 /// Reads the copy, and decrypts it with the root key of the API server that has written it.
 ///
 /// # Errors
-/// If no holder sends it, or the key is another one.
+/// If no data server sends the copy, or it was encrypted with another key.
 pub async fn read_settings(
     client: &HttpClient,
     found: &FoundSettings,
@@ -54,7 +37,7 @@ pub async fn read_settings(
 /// has written.
 ///
 /// # Errors
-/// If no holder sends it, or the key is another one.
+/// If no data server sends the copy, or it was encrypted with another key.
 pub async fn read_settings_with(
     client: &HttpClient,
     found: &FoundSettings,

@@ -1,10 +1,12 @@
-//! Finds out whether a catalog is up to date, and records what the operator has decided about it.
+//! Finds out whether a catalog is up to date, and which data servers belong to it.
+//!
+//! Data servers remember the blobs of the last commits to each catalog ID; that is their [`Memory`]. A catalog that lacks one of these
+//! commits is older than the data on the disks, and so is stale.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
-use lode_core::base::id::{Incarnation, OperationIds};
 use lode_core::catalog::HeldBlob;
 use lode_core::catalog::interface::{
     Answer, BlobAnswer, BlobRequest, GarbageAnswer, GarbageRequest, RecoveryAnswer, RecoveryRequest, Request,
@@ -17,16 +19,18 @@ use lode_core::object::BlobId;
 use lode_core::redundancy::erasure::Holder;
 
 use super::error::{PutBackError, ReconcileError, invalid_response};
-
 use crate::catalog::Catalog;
 use crate::http::client::HttpClient;
 use crate::node::questions::exchange_memory;
-use crate::node::start::fresh_incarnation;
 
 /// Time limit for a data server's answer.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Compares the catalog with these commits, which were made to the catalog `id`, and returns whether it is stale.
+/// How many versions are read in one request.
+const PAGE: usize = 500;
+
+/// Compares the catalog with these commits, which were made to the catalog `id`, and returns its ID and whether it is stale. A
+/// catalog with this ID that lacks one of the commits is marked as stale by the comparison.
 ///
 /// # Errors
 /// If the catalog fails.
@@ -43,16 +47,6 @@ pub async fn catalog_status(
     } else {
         Err(invalid_response(&answer))
     }
-}
-
-/// Marks a catalog as stale, whatever it contains. API servers then refuse writes until it is reconciled or accepted.
-///
-/// # Errors
-/// If the catalog fails.
-pub async fn declare_stale(catalog: &dyn Catalog, id: CatalogId) -> Result<(), ReconcileError> {
-    // A catalog becomes stale if it lacks a commit, and no catalog knows a blob that was never uploaded.
-    let of_nobody = BlobId::of_upload(OperationIds::new(fresh_incarnation()).fresh());
-    catalog_status(catalog, Some(id), &[of_nobody]).await.map(drop)
 }
 
 /// Reads what data servers remember: the last commits to a catalog, and the addresses of other data servers.
@@ -74,12 +68,14 @@ pub async fn memory_of_some(
     servers: &[ServerAddress],
     catalog: CatalogId,
 ) -> (Memory, Vec<String>) {
-    let (mut commits, mut others, mut missed) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+    let mut commits = BTreeSet::new();
+    let mut others = BTreeSet::new();
+    let mut missed = Vec::new();
     for server in servers {
         match exchange_memory(client, server, catalog, &Memory::default(), TIMEOUT).await {
-            Ok(told) => {
-                commits.extend(told.commits);
-                others.extend(told.servers);
+            Ok(remembered) => {
+                commits.extend(remembered.commits);
+                others.extend(remembered.servers);
             }
             Err(failure) => missed.push(format!("{server} {failure}")),
         }
@@ -92,12 +88,13 @@ pub async fn memory_of_some(
 /// # Errors
 /// If the catalog fails.
 pub async fn known_servers(catalog: &dyn Catalog, memory: &Memory) -> Result<BTreeSet<ServerAddress>, ReconcileError> {
-    let mut servers = noted_servers(catalog).await?;
+    let mut servers = BTreeSet::new();
+    for_each_version(catalog, |held| servers.extend(servers_of(&held))).await?;
     servers.extend(memory.servers.iter().cloned());
     Ok(servers)
 }
 
-/// The ids that the catalog had before it was reconciled.
+/// The IDs that the catalog had before it was reconciled.
 ///
 /// # Errors
 /// If the catalog fails.
@@ -117,85 +114,15 @@ pub async fn is_any_unread(catalog: &dyn Catalog, servers: &[ServerAddress]) -> 
     Ok(reading.is_some_and(|reading| servers.iter().any(|server| !reading.servers.contains(server))))
 }
 
-/// Records the data servers from which a catalog is rebuilt or reconciled. The contents of all others are then kept,
-/// and API servers check whether the catalog lacks any of them.
-///
-/// # Errors
-/// If the catalog fails.
-pub async fn note_reading(catalog: &dyn Catalog, servers: &[ServerAddress]) -> Result<(), ReconcileError> {
-    do_it(catalog, Request::Recovery(RecoveryRequest::NoteReading { servers: servers.to_vec() })).await
-}
-
-/// Says whether the catalog may lack objects after it is reconciled, because some data servers are not read. While it
-/// may, the parts of finished uploads stay, since a missing object may need them. Do this before a recovery.
-///
-/// # Errors
-/// If the catalog fails.
-pub async fn set_may_lack_objects(catalog: &dyn Catalog, hold: bool) -> Result<(), ReconcileError> {
-    do_it(catalog, Request::Recovery(RecoveryRequest::HoldParts { hold })).await
-}
-
-/// Accepts a stale catalog as it is, and gives it a new ID. Earlier commits that it does not know no longer count, and
-/// their blobs are removed from all data servers. API servers then write a new
-/// [copy of the settings](lode_core::catalog::settings_copy).
-///
-/// # Errors
-/// If the catalog fails.
-pub async fn accept(catalog: &dyn Catalog, last_commits: &[BlobId]) -> Result<(), ReconcileError> {
-    note_reading(catalog, &[]).await?;
-    set_may_lack_objects(catalog, false).await?;
-    renew(catalog, last_commits).await
-}
-
-/// Lets API servers use a catalog that was never used, although the data servers hold objects of another one. Returns
-/// `false`, and changes nothing, if it is in use already.
-///
-/// # Errors
-/// If the catalog fails.
-pub async fn start_afresh(catalog: &dyn Catalog) -> Result<bool, ReconcileError> {
-    let is_unused = catalog.execute(Request::Server(ServerRequest::Uploaders)).await?
-        == Answer::Server(ServerAnswer::Uploaders(Vec::new()));
-    if is_unused {
-        share_disks(catalog).await?;
-        // A catalog is in use once a process has registered with it. This one uploads nothing, so no blob changes its owner.
-        catalog.execute(Request::Server(ServerRequest::Register { uploader: fresh_incarnation() })).await?;
-    }
-    Ok(is_unused)
-}
-
-/// Lets the store of this catalog use the disks of all other stores on its bus, from now on.
-///
-/// # Errors
-/// If the catalog fails.
-pub async fn share_disks(catalog: &dyn Catalog) -> Result<(), ReconcileError> {
-    Ok(catalog.execute(Request::Server(ServerRequest::AddOwners(Owners::ALL))).await.map(drop)?)
-}
-
-/// The owner that new disks of this store get. `None` if the catalog cannot tell now.
+/// The ID with which new disks are marked as belonging to this store. `None` if the catalog cannot tell now.
 #[doc(hidden)]
 pub async fn owner_of_new_disks(catalog: &dyn Catalog) -> Option<OwnerId> {
     let id = catalog_status(catalog, None, &[]).await.ok()?.id;
+    // Adding no owners only reads the present ones.
     let known = catalog.execute(Request::Server(ServerRequest::AddOwners(Owners::default()))).await;
     let Ok(Answer::Server(ServerAnswer::Owners(known))) = known else { return None };
     known.for_new_disks.or(id.as_owner())
 }
-
-/// Registers the uploaders of the last commits with the catalog, so that their unknown blobs are cleaned up.
-pub(super) async fn renew(catalog: &dyn Catalog, last_commits: &[BlobId]) -> Result<(), ReconcileError> {
-    let uploaders: BTreeSet<Incarnation> = last_commits.iter().map(|blob| blob.uploader()).collect();
-    for uploader in uploaders {
-        catalog.execute(Request::Server(ServerRequest::Register { uploader })).await?;
-    }
-    do_it(catalog, Request::Recovery(RecoveryRequest::Renew { id: CatalogId::new(fresh_incarnation().number()) })).await
-}
-
-pub(super) async fn do_it(catalog: &dyn Catalog, request: impl Into<Request>) -> Result<(), ReconcileError> {
-    let answer = catalog.execute(request.into()).await?;
-    if answer == Answer::Done { Ok(()) } else { Err(invalid_response(&answer)) }
-}
-
-/// Number of versions that are restored in one transaction.
-pub(super) const PAGE: usize = 500;
 
 /// Checks that a catalog contains no versions and no garbage.
 ///
@@ -204,21 +131,15 @@ pub(super) const PAGE: usize = 500;
 pub async fn assert_new(catalog: &dyn Catalog) -> Result<(), PutBackError> {
     let blobs = Request::Blob(BlobRequest::List { on: None, after: None, limit: 1 });
     let garbage = Request::Garbage(GarbageRequest::List { after: None, limit: 1 });
-    let nothing = [Answer::Blob(BlobAnswer::Listed(Vec::new())), Answer::Garbage(GarbageAnswer::Listed(Vec::new()))];
-    let there_is = [catalog.execute(blobs).await?, catalog.execute(garbage).await?];
-    if there_is == nothing { Ok(()) } else { Err(PutBackError::NotNew { place: catalog.place() }) }
+    let has_no_versions = catalog.execute(blobs).await? == Answer::Blob(BlobAnswer::Listed(Vec::new()));
+    let has_no_garbage = catalog.execute(garbage).await? == Answer::Garbage(GarbageAnswer::Listed(Vec::new()));
+    if has_no_versions && has_no_garbage { Ok(()) } else { Err(PutBackError::NotNew { place: catalog.place() }) }
 }
 
-/// All data servers on which the catalog has recorded copies or shards.
-pub(super) async fn noted_servers(catalog: &dyn Catalog) -> Result<BTreeSet<ServerAddress>, ReconcileError> {
-    let mut servers = BTreeSet::new();
-    for_each_version(catalog, |held| servers.extend(servers_of(&held))).await?;
-    Ok(servers)
-}
-
-pub(super) async fn for_each_version(
+/// Calls `visit` with each version in the catalog, in the order of their blobs.
+pub(crate) async fn for_each_version(
     catalog: &dyn Catalog,
-    mut told: impl FnMut(HeldBlob),
+    mut visit: impl FnMut(HeldBlob),
 ) -> Result<(), ReconcileError> {
     let mut after = None;
     loop {
@@ -226,10 +147,11 @@ pub(super) async fn for_each_version(
         let Answer::Blob(BlobAnswer::Listed(page)) = answer else { return Err(invalid_response(&answer)) };
         let Some(last) = page.last() else { return Ok(()) };
         after = Some(last.record.blob);
-        page.into_iter().for_each(&mut told);
+        page.into_iter().for_each(&mut visit);
     }
 }
 
-pub(super) fn servers_of(held: &HeldBlob) -> impl Iterator<Item = ServerAddress> {
+/// The data servers on which the catalog has recorded copies or shards of this version, including retired ones.
+pub(crate) fn servers_of(held: &HeldBlob) -> impl Iterator<Item = ServerAddress> {
     held.holders.iter().chain(&held.retired).map(|entry| Holder::of(entry).server)
 }

@@ -325,15 +325,7 @@ fn as_version(key: &Key, record: &VersionRecord) -> Option<ListedVersion> {
 }
 
 fn as_versions((listed, _): ObjectPage) -> VersionPage {
-    let versions = listed.contents().map(|(object, content)| ListedVersion {
-        key: object.key.clone(),
-        version: object.version,
-        is_null: true,
-        is_latest: true,
-        written: object.written,
-        content: Some(content),
-    });
-    let versions = versions.collect();
+    let versions = listed.null_versions();
     VersionPage {
         versions,
         prefixes: listed.page.prefixes,

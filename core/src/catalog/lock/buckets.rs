@@ -55,7 +55,7 @@ pub fn buckets_in(versions: &[HeldBlob]) -> BTreeMap<Bucket, BucketLock> {
 
 /// Adds the default retention of their buckets to versions that have none. API servers add it to new objects, but not if it
 /// was set while the object arrived: then only the lost catalog had it.
-pub(in crate::catalog) fn apply_defaults(versions: &mut [HeldBlob]) {
+pub(crate) fn apply_defaults(versions: &mut [HeldBlob]) {
     let notes = notes_in(versions).into_iter();
     let defaults: BTreeMap<Bucket, (WallTime, BucketLock)> =
         notes.filter_map(|note| Some((note.bucket, (note.written, note.lock?)))).collect();

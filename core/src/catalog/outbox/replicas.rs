@@ -47,12 +47,47 @@ pub enum Lane {
     Failed,
 }
 
+/// What is known about the latest event of a key. When two changes are merged, the greater value counts.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LatestEvent {
+    /// A scan has found the key, and no events were lost.
+    #[default]
+    None,
+    /// A scan has found the key, and its event may be among those that were lost.
+    Lost,
+    At(WallTime),
+}
+
+impl LatestEvent {
+    /// The time that is stored, and compared with the times of writes at the target. A lost event may be of any age. So it counts as
+    /// the oldest possible one, and outweighs nothing that others have written there.
+    pub(crate) const fn time(self) -> Option<WallTime> {
+        match self {
+            Self::None => None,
+            Self::Lost => Some(WallTime::EPOCH),
+            Self::At(time) => Some(time),
+        }
+    }
+
+    fn from_time(time: Option<WallTime>) -> Self {
+        match time {
+            None => Self::None,
+            Some(time) if time == WallTime::EPOCH => Self::Lost,
+            Some(time) => Self::At(time),
+        }
+    }
+
+    /// Whether an event has really been seen.
+    pub(crate) const fn is_known(self) -> bool {
+        matches!(self, Self::At(_))
+    }
+}
+
 /// What has happened to a key.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Change {
     pub key: String,
-    /// The time of the latest event. A change that a scan has found has none, unless events were lost.
-    pub latest: Option<WallTime>,
+    pub latest: LatestEvent,
     pub is_written: bool,
     pub is_deleted: bool,
     /// The ids of the versions whose tags or locks have changed, and of those that were removed.
@@ -125,7 +160,7 @@ impl Feed {
         if !key.starts_with(&self.prefix) {
             return Ok(());
         }
-        let mut change = Change { key: key.into(), latest: Some(event.time), ..Change::default() };
+        let mut change = Change { key: key.into(), latest: LatestEvent::At(event.time), ..Change::default() };
         let id = || [event.version_id().unwrap_or_else(|| "null".into())].into();
         match notice::kind_of(event) {
             EventKind::Acl => return Ok(()),

@@ -1,27 +1,20 @@
-//! Guesses the place of a blob without a note: one of an earlier release, or one whose note is damaged. Other blobs pass through
-//! in the order of their notes.
+//! Numbers the blobs of a key. Labelled blobs keep the order of their labels. For a blob without a label, which is from an earlier
+//! release or has a damaged label, the place and the number are guessed.
 //!
-//! | a blob without a note that is                              | becomes                                             |
-//! |------------------------------------------------------------|-----------------------------------------------------|
-//! | too old to be believed                                     | nothing: it was not committed, or was to be removed |
-//! | coded, and has too few shards to be read                   | nothing: its upload has failed                      |
-//! | followed by a version of its key, more than [`LATE`] later | the old version that is missing there, if one is    |
-//! | none of these                                              | the latest version of its key                       |
+//! Such a blob is *replaced* if a labelled version was written more than [`LATE`] after it was stored, or is otherwise
+//! [known to be later](FoundBlob::is_overtaken). A number is *free* if no other version is known to have had it. Clients may know
+//! numbers as version IDs, so the rules avoid giving a number to other bytes than it had:
 //!
-//! Its number is chosen so that none goes to other bytes than it had:
+//! | a blob without a label that                                                 | gets                                      |
+//! |-----------------------------------------------------------------------------|-------------------------------------------|
+//! | is older than a labelled version, and the numbers right below that are free | the highest of these numbers              |
+//! | is the only one before a kept version, whose log entry names a number below | that number                               |
+//! | is replaced, and fits no free number                                        | nothing: it becomes no version            |
+//! | is none of these                                                            | a number above all that were given so far |
 //!
-//! | a blob without a note                                                     | gets                                       |
-//! |---------------------------------------------------------------------------|--------------------------------------------|
-//! | is older than a version, and the numbers right below that are unexplained | the highest of these: lower ones go first  |
-//! | is the only one before a kept version, whose entry names a number below   | that number                                |
-//! | was surely replaced by a later version otherwise                          | nothing                                    |
-//! | is none of these                                                          | a number above all that were given so far  |
-//!
-//! With versioning, such a blob was hardly ever acknowledged, so it may come last. It then takes an unexplained number only if no
-//! other version can have had that. One that was written together with the latest version takes none: either may be the later
-//! one, and the number may be that of a version whose removal had just begun.
-
-pub(super) mod runs;
+//! With versioning, a write was hardly ever acknowledged without its label, so such a blob is allowed to come last. It takes a
+//! free number only if no other version can have had that. One that was written together with the latest version takes none:
+//! either may be the later one, and the number may be that of a version whose removal had just begun.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -30,9 +23,9 @@ use super::{FoundBlob, LATE, Numbered};
 use crate::base::time::WallTime;
 use crate::catalog::Versioning;
 use crate::catalog::changes::KEPT_FOR;
-use crate::object::{BlobId, Retention, Version};
+use crate::object::{Retention, Version, VersionLabel};
 
-/// What is known of the numbers of one key.
+/// What the catalog and the change log tell about the version numbers of one key.
 #[derive(Debug, Clone)]
 pub(crate) struct Guesses {
     /// The numbers that other versions have or had.
@@ -44,7 +37,7 @@ pub(crate) struct Guesses {
     /// When the bucket was created, if that is known.
     pub(crate) created: Option<WallTime>,
     /// When the last version was written that the catalog has dropped for another one. An earlier attempt of the recovery does
-    /// that for a blob without a note.
+    /// that for a blob without a label.
     pub(crate) displaced: Option<WallTime>,
     /// Whether versions may be on data servers that were not read.
     pub(crate) lacks_servers: bool,
@@ -56,127 +49,185 @@ pub(crate) fn above_all(end: WallTime) -> Version {
     Version::after(Version::new(end.as_millis().saturating_mul(1000).min(1 << 61)))
 }
 
-impl Guesses {
-    /// The blobs with their numbers, oldest first. Adds the others to `left_out`.
-    pub(super) fn number(
-        &self,
-        blobs: Vec<(BlobId, FoundBlob)>,
-        retention: Retention,
-        left_out: &mut Vec<BlobId>,
-    ) -> Vec<Numbered> {
-        let (mut labelled, mut others): (Vec<_>, Vec<_>) =
-            blobs.into_iter().partition(|(_, found)| found.label.is_some());
-        labelled.sort_by_key(|(blob, found)| (found.noted_at(), found.label.map(|label| label.version), *blob));
-        others.sort_by_key(|(blob, found)| (found.stored, *blob));
-        let newest = labelled.last().map(|(_, found)| found.noted_at());
-        let is_replaced =
-            |found: &FoundBlob| found.is_overtaken || newest.is_some_and(|newest| found.stored + LATE < newest);
-        let has_id = |found: &FoundBlob| found.description.properties().versioning() == Some(Versioning::Enabled);
-        let has_ids = labelled.iter().any(|(_, found)| has_id(found));
-        let latest_stored = labelled.last().map(|(_, found)| found.stored);
-        let may_be_last =
-            |found: &FoundBlob| has_id(found) && !is_replaced(found) && Some(found.stored) >= latest_stored;
-        let (mut numbered, mut last, mut since) = (Vec::new(), None, self.created);
-        for (label, blob, found) in labelled.into_iter().filter_map(|(blob, found)| Some((found.label?, blob, found))) {
-            let between = (Version::after(last).number()..label.version.number()).rev().filter_map(Version::new);
-            let mut free = between.filter(|version| !self.used.contains(version));
-            let (stored_before, mut earlier) =
-                (others.partition_point(|(_, found)| found.stored <= label.written), Vec::new());
-            let (mut older, room) = (Vec::from_iter(0..stored_before), free.clone().take(stored_before + 1).count());
-            if room < older.len() {
-                // With versioning, the answer waits for the label. So these are the writes that have failed.
-                older.retain(|at| !has_id(&others[*at].1));
-            }
-            let knows_removals = !self.lacks_servers && since.is_some_and(|since| since + KEPT_FOR > self.end);
-            let is_certain = knows_removals && room == older.len();
-            since = Some(label.written);
-            for at in older.into_iter().rev() {
-                // A number is no id for the version `null`. And one right below a guessed number was itself guessed, or never given.
-                let is_harmless =
-                    !has_id(&others[at].1) || (knows_removals && above_all(others[at].1.stored) < label.version);
-                // Without old versions, free numbers tell nothing.
-                if (retention.keeps(1) && (is_certain || !has_ids || is_harmless)) || is_replaced(&others[at].1) {
-                    let Some(version) = free.next() else { break };
-                    // It may have had this number, so no other blob gets that.
-                    if may_be_last(&others[at].1) {
-                        continue;
-                    }
-                    let (blob, found) = others.remove(at);
-                    earlier.push(Numbered { version, blob, found });
-                }
-            }
-            numbered.extend(earlier.into_iter().rev());
-            let version = label.version.max(Version::after(last));
-            numbered.push(Numbered { version, blob, found });
-            last = Some(version);
-        }
-        // Otherwise it would hide the kept version from views, and lie above it after an undo.
-        for &(version, time) in self.below_kept.iter().filter(|(version, _)| !self.used.contains(version)) {
-            let is_alone = others.partition_point(|(_, found)| found.stored <= time) == 1;
-            if Some(version) > last && is_alone && !has_id(&others[0].1) && !is_replaced(&others[0].1) {
-                let (blob, found) = others.remove(0);
-                numbered.push(Numbered { version, blob, found });
-                last = Some(version);
+/// The blobs of a key, each kind oldest first.
+pub(crate) struct SortedBlobs {
+    pub(crate) labelled: Vec<Labelled>,
+    pub(crate) unlabelled: Vec<FoundBlob>,
+}
+
+pub(crate) struct Labelled {
+    pub(crate) label: VersionLabel,
+    pub(crate) found: FoundBlob,
+}
+
+impl SortedBlobs {
+    pub(crate) fn new(blobs: Vec<FoundBlob>) -> Self {
+        let mut labelled = Vec::new();
+        let mut unlabelled = Vec::new();
+        for found in blobs {
+            match found.label {
+                Some(label) => labelled.push(Labelled { label, found }),
+                None => unlabelled.push(found),
             }
         }
-        last = last.max(self.used.last().copied()).max(Some(above_all(self.end)));
-        for (blob, mut found) in others {
-            if is_replaced(&found) && Some(found.stored) <= newest {
-                left_out.push(blob);
-                continue;
-            }
-            found.stored = found.stored.max(self.displaced.unwrap_or(found.stored));
-            let foreign = found.description.properties().foreign_id().and_then(|id| id.as_number());
-            let version = Version::after(last.max(foreign));
-            numbered.push(Numbered { version, blob, found });
-            last = Some(version);
-        }
-        // Versions are ordered by time. A guess that seems older than its predecessor would give that another number.
-        for at in 1..numbered.len() {
-            numbered[at].found.stored = numbered[at].found.stored.max(numbered[at - 1].found.noted_at());
-        }
-        numbered
+        labelled.sort_by_key(|Labelled { label, found }| (label.written, label.version, found.id));
+        unlabelled.sort_by_key(|found| (found.stored, found.id));
+        Self { labelled, unlabelled }
     }
 }
 
-/// Like [`Guesses::number`], if nothing but the blobs is known.
-pub(super) fn number_without_log(blobs: Vec<(BlobId, FoundBlob)>, left_out: &mut Vec<BlobId>) -> Vec<Numbered> {
-    let (mut labelled, mut others) = (Vec::new(), Vec::new());
-    for (blob, found) in blobs {
-        match found.label {
-            Some(label) => labelled.push((label, blob, found)),
-            None => others.push((blob, found)),
-        }
-    }
-    labelled.sort_by_key(|(label, blob, _)| (label.written, label.version, *blob));
-    others.sort_by_key(|(blob, found)| (found.stored, *blob));
-    let newest = labelled.iter().map(|(label, _, _)| label.written).max();
-    let is_overtaken = |found: &FoundBlob| newest.is_some_and(|newest| found.stored + LATE < newest);
-    let mut others = others.into_iter().peekable();
-    let mut numbered = Vec::new();
-    let mut last = None;
-    for (label, blob, found) in labelled {
-        let comes_before = |found: &FoundBlob| {
-            (found.is_overtaken && found.stored <= label.written)
-                || (is_overtaken(found) && found.stored < label.written)
+impl Guesses {
+    /// Returns the blobs that become versions, with their numbers, oldest first.
+    pub(super) fn number(&self, blobs: Vec<FoundBlob>, retention: Retention) -> Vec<Numbered> {
+        let SortedBlobs { labelled, unlabelled } = SortedBlobs::new(blobs);
+        let mut numbering = Numbering {
+            guesses: self,
+            retention,
+            newest_written: labelled.last().map(|newest| newest.label.written),
+            newest_stored: labelled.last().map(|newest| newest.found.stored),
+            has_labelled_ids: labelled.iter().any(|labelled| has_version_id(&labelled.found)),
+            unlabelled,
+            numbered: Vec::new(),
         };
-        while let Some((blob, found)) = others.next_if(|(_, found)| comes_before(found)) {
-            let version = Version::after(last);
-            if version < label.version {
-                numbered.push(Numbered { version, blob, found });
-                last = Some(version);
-            } else {
-                left_out.push(blob);
+        let mut gap_start = self.created;
+        for Labelled { label, found } in labelled {
+            numbering.fill_gap_below(label, gap_start);
+            let version = label.version.max(Version::after(numbering.last_number()));
+            numbering.numbered.push(Numbered { version, found });
+            gap_start = Some(label.written);
+        }
+        numbering.fill_below_kept_versions();
+        numbering.append_remaining();
+        numbering.finish()
+    }
+
+    /// Whether all versions that were written since this time are known, including those that were removed again.
+    fn knows_removals_since(&self, time: Option<WallTime>) -> bool {
+        !self.lacks_servers && time.is_some_and(|time| time + KEPT_FOR > self.end)
+    }
+}
+
+/// Moves the blobs without a label, one after another, to their places among the labelled ones.
+struct Numbering<'a> {
+    guesses: &'a Guesses,
+    retention: Retention,
+    /// When the newest labelled version was written.
+    newest_written: Option<WallTime>,
+    /// When the blob of that version was stored.
+    newest_stored: Option<WallTime>,
+    /// Whether any labelled version was written with versioning enabled.
+    has_labelled_ids: bool,
+    /// The blobs that have no place yet, oldest first.
+    unlabelled: Vec<FoundBlob>,
+    /// The result so far, oldest first.
+    numbered: Vec<Numbered>,
+}
+
+impl Numbering<'_> {
+    fn last_number(&self) -> Option<Version> {
+        self.numbered.last().map(|last| last.version)
+    }
+
+    fn count_stored_until(&self, time: WallTime) -> usize {
+        self.unlabelled.partition_point(|found| found.stored <= time)
+    }
+
+    fn is_replaced(&self, found: &FoundBlob) -> bool {
+        found.is_overtaken || self.newest_written.is_some_and(|newest| found.stored + LATE < newest)
+    }
+
+    /// Whether this blob has a version ID, and may have been committed after the newest labelled version.
+    fn may_be_latest(&self, found: &FoundBlob) -> bool {
+        has_version_id(found) && !self.is_replaced(found) && Some(found.stored) >= self.newest_stored
+    }
+
+    /// Gives the free numbers below this label to blobs that were stored before it. The newest blob gets the highest number.
+    /// `gap_start` is the time of the previous label, or else of the bucket's creation.
+    fn fill_gap_below(&mut self, label: VersionLabel, gap_start: Option<WallTime>) {
+        let guesses = self.guesses;
+        let gap = Version::after(self.last_number()).number()..label.version.number();
+        let mut free_numbers = gap.rev().filter_map(Version::new).filter(|version| !guesses.used.contains(version));
+
+        let mut candidates: Vec<usize> = (0..self.count_stored_until(label.written)).collect();
+        // The gap may be huge, and it only matters how it compares with the number of candidates.
+        let free_count = free_numbers.clone().take(candidates.len() + 1).count();
+        if free_count < candidates.len() {
+            // With versioning, the response waits for the label. So these are the writes that have failed.
+            candidates.retain(|index| !has_version_id(&self.unlabelled[*index]));
+        }
+        let knows_removals = guesses.knows_removals_since(gap_start);
+        let fits_exactly = knows_removals && free_count == candidates.len();
+
+        let mut newest_first = Vec::new();
+        for index in candidates.into_iter().rev() {
+            let found = &self.unlabelled[index];
+            // The ID of the version `null` is not its number. And a number right below a guessed one was itself guessed, or never
+            // given.
+            let is_below_guess = knows_removals && above_all(found.stored) < label.version;
+            let is_harmless = !has_version_id(found) || is_below_guess;
+            let is_safe = fits_exactly || !self.has_labelled_ids || is_harmless;
+            // If the bucket keeps no old versions, free numbers are normal, and do not show that a version is missing.
+            let belongs_in_gap = (self.retention.keeps(1) && is_safe) || self.is_replaced(found);
+            if !belongs_in_gap {
+                continue;
+            }
+            let Some(version) = free_numbers.next() else { break };
+            // Such a blob comes last instead. It may have had this number, so no other blob gets that.
+            if self.may_be_latest(found) {
+                continue;
+            }
+            newest_first.push(Numbered { version, found: self.unlabelled.remove(index) });
+        }
+        self.numbered.extend(newest_first.into_iter().rev());
+    }
+
+    /// Gives a blob the number that the log names as live below a kept version. With a higher number, it would hide the kept
+    /// version from views of the past, and lie above it after an undo.
+    fn fill_below_kept_versions(&mut self) {
+        let guesses = self.guesses;
+        for &(version, kept_time) in &guesses.below_kept {
+            let is_available = !guesses.used.contains(&version) && Some(version) > self.last_number();
+            if !is_available || self.count_stored_until(kept_time) != 1 {
+                continue;
+            }
+            let only_candidate = &self.unlabelled[0];
+            if !has_version_id(only_candidate) && !self.is_replaced(only_candidate) {
+                let found = self.unlabelled.remove(0);
+                self.numbered.push(Numbered { version, found });
             }
         }
-        let version = label.version.max(Version::after(last));
-        numbered.push(Numbered { version, blob, found });
-        last = Some(version);
     }
-    for (blob, found) in others {
-        let version = Version::after(last);
-        numbered.push(Numbered { version, blob, found });
-        last = Some(version);
+
+    /// Makes the remaining blobs the latest versions, with numbers that were never given. Drops those that are replaced.
+    fn append_remaining(&mut self) {
+        let guesses = self.guesses;
+        let mut highest = self.last_number().max(guesses.used.last().copied()).max(Some(above_all(guesses.end)));
+        for mut found in core::mem::take(&mut self.unlabelled) {
+            if self.is_replaced(&found) && Some(found.stored) <= self.newest_written {
+                continue;
+            }
+            if let Some(displaced) = guesses.displaced {
+                found.stored = found.stored.max(displaced);
+            }
+            let foreign_number = found.description.properties().foreign_id().and_then(|id| id.as_number());
+            let version = Version::after(highest.max(foreign_number));
+            self.numbered.push(Numbered { version, found });
+            highest = Some(version);
+        }
     }
-    numbered
+
+    /// Dates no blob before its predecessor. The recovery orders versions by time, and would otherwise renumber the predecessor.
+    fn finish(mut self) -> Vec<Numbered> {
+        for index in 1..self.numbered.len() {
+            let previous_time = self.numbered[index - 1].found.time();
+            let found = &mut self.numbered[index].found;
+            found.stored = found.stored.max(previous_time);
+        }
+        self.numbered
+    }
+}
+
+/// Whether the blob was written with versioning enabled, so that its number is a version ID that clients see.
+fn has_version_id(found: &FoundBlob) -> bool {
+    found.description.properties().versioning() == Some(Versioning::Enabled)
 }

@@ -1,3 +1,6 @@
+//! Tests the rules for one key through [`Rebuild`], which needs no driver.
+
+use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use alloc::{format, vec};
 
@@ -12,8 +15,9 @@ use crate::catalog::interface::{
 use crate::catalog::model::Catalog;
 use crate::catalog::version_listing::VersionQuery;
 use crate::catalog::versioning::{Versioning, found_in};
+use crate::catalog::{State, Stored, VersionRecord};
 use crate::http::conditions::Conditions;
-use crate::object::{Bucket, Metadata, Properties};
+use crate::object::{Bucket, Described, Metadata, Properties};
 
 const HOUR: Duration = Duration::from_secs(3600);
 

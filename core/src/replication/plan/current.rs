@@ -38,7 +38,7 @@ impl Planner<'_> {
             return;
         }
         let was_at_source = self.is_from_source(copy) || self.rules.target.was_import_source;
-        let is_deleted_later = self.events.has_deletion() && Some(original_time(copy)) <= self.events.time;
+        let is_deleted_later = self.events.has_deletion() && Some(original_time(copy)) <= self.events.latest.time();
         if was_at_source || is_deleted_later {
             plan.removals.push(Removal::Object { copy, marker: self.new_version_id(DELETED, target) });
         } else {
@@ -71,14 +71,14 @@ impl Planner<'_> {
             // This store may have been restored from a snapshot, and then the target has the only copy of the newer object. So there
             // must be an explanation for why an older object is current here.
             let number = existing.origin.as_ref().and_then(|origin| origin.number);
-            let is_rewritten = events.is_written && events.time >= Some(written);
+            let is_rewritten = events.is_written && events.latest.time() >= Some(written);
             let is_explained = is_rewritten || object.number > number || events.has_removed_since(number);
-            let has_event = events.time.is_some();
+            let has_event = events.latest.time().is_some();
             !events.is_confirmed && (!has_event || (would_be_lost && !is_explained))
         } else {
             // Clients, or another source, may have written to the target while this store was down.
             let is_from_other_source = existing.origin.is_some();
-            let is_after_latest_event = Some(written) > events.time;
+            let is_after_latest_event = Some(written) > events.latest.time();
             (would_be_lost || is_from_other_source) && is_after_latest_event
         };
         is_newer && is_at_risk && existing.etag != object.etag

@@ -6,6 +6,7 @@ use proptest::prelude::*;
 use super::identity::version_ids;
 use super::*;
 use crate::base::time::WallTime;
+use crate::catalog::outbox::LatestEvent;
 use crate::object::origin::{Origin, Site};
 
 fn version(number: usize, id: &str, is_marker: bool) -> Listed {
@@ -71,7 +72,7 @@ proptest! {
         let rules = Rules { way, removes_versions: removes || is_import, ..Rules::replica(Site::of("a", "b")) };
         let planner = Planner {
             rules: &rules,
-            events: &KeyEvents { time: Some(WallTime::EPOCH), ..KeyEvents::default() },
+            events: &KeyEvents { latest: LatestEvent::Lost, ..KeyEvents::default() },
             source_has_versions: true,
             target_versioning: Some(Versioning::Enabled),
             is_target_lode: is_lode || is_import,

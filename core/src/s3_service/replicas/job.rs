@@ -119,7 +119,7 @@ impl Job {
     fn key_events(&self, link: &Link) -> KeyEvents {
         let change = &self.change;
         let mut events = KeyEvents {
-            time: change.latest,
+            latest: change.latest,
             is_written: change.is_written,
             refused: change.refused.keys().cloned().collect(),
             // With these, the history is read back to the refused versions.
@@ -148,7 +148,7 @@ impl Job {
         let (mut removals, others): (Vec<_>, Vec<_>) = differences.into_iter().partition(is_removal);
         self.has_held_removal = take(&mut self.change.is_recheck) && unexplained > 0;
         // A scan has counted what it has not queued.
-        let is_counted = self.change.latest <= Some(WallTime::EPOCH) && !self.change.is_deleted;
+        let is_counted = !self.change.latest.is_known() && !self.change.is_deleted;
         if is_counted {
             return others;
         }

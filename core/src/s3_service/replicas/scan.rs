@@ -8,8 +8,7 @@ use alloc::vec::Vec;
 use super::failures::NEW_SEQUENCE;
 use crate::auth::replica::{Scan, Standing};
 use crate::auth::target::TargetId;
-use crate::base::time::WallTime;
-use crate::catalog::outbox::{Change, Lane, Queue};
+use crate::catalog::outbox::{Change, Lane, LatestEvent, Queue};
 use crate::catalog::query::outbox;
 use crate::replication::{Difference, Kind, Mirror, Mode, Pass, Tally};
 use crate::s3::client::Error;
@@ -46,8 +45,7 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
     // The engine reports running totals after each key, so a key's own counts are the difference to the totals before it.
     let mut before = Tally::default();
     let mut has_gaps = false;
-    // A lost event may be of any age, so it outweighs nothing that others have written there.
-    let latest = standing.lacks_events.then_some(WallTime::EPOCH);
+    let latest = if standing.lacks_events { LatestEvent::Lost } else { LatestEvent::None };
     let may_have_lost_refusals = standing.has_skipped && standing.lacks_events;
     let mut note_key = |total: &Tally, differences: &[Difference]| {
         let removals = total.removals - before.removals;

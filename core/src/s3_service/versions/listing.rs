@@ -164,15 +164,7 @@ impl Service {
         };
         let (tagged, has_origins) =
             self.query(query::origins::list_objects(query)).await?.ok_or_else(|| no_such_bucket(bucket))?;
-        let versions = tagged.contents().map(|(object, content)| ListedVersion {
-            key: object.key.clone(),
-            version: object.version,
-            is_null: true,
-            is_latest: true,
-            written: object.written,
-            content: Some(content),
-        });
-        let versions = versions.collect();
+        let versions = tagged.null_versions();
         let page = tagged.page;
         // Some clients fail without the id of the last version, although it makes no difference here.
         let last = page.objects.last().map(|last| (last.key.as_str().to_owned(), last.version));

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use bytesize::ByteSize;
 use clap::Args;
+use lode_core::replication::import::DEFAULT_CONCURRENCY;
 use lode_core::s3::client::Addressing;
 use lode_smol::tls::Trust;
 
@@ -69,7 +70,7 @@ pub(crate) struct ImportStoreArgs {
     pub(crate) rate: Option<ByteSize>,
 
     /// How many objects are copied at a time
-    #[arg(long, value_name = "NUMBER", default_value_t = 32, value_parser = clap::value_parser!(u16).range(1..=256))]
+    #[arg(long, value_name = "NUMBER", default_value_t = DEFAULT_CONCURRENCY, value_parser = clap::value_parser!(u16).range(1..=256))]
     pub(crate) concurrency: u16,
 
     /// Do not check content against its ETag, for a store whose ETags only look like MD5s

@@ -89,7 +89,7 @@ impl World<'_> {
         datas.filter(is_broken).map(|node| self.address_of(node)).collect()
     }
 
-    /// All sound copies on the disks, as `runtime-smol/src/recovery/find.rs` reads them.
+    /// All sound copies on the disks, as `runtime-smol/src/recovery/inventory.rs` reads them.
     pub(in crate::world) fn found_copies(&self) -> Vec<FoundCopy> {
         let mut copies = Vec::new();
         for node in (1..=self.plan.cluster.datas).map(Node::Data) {

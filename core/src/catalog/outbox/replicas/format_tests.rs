@@ -3,7 +3,7 @@
 use alloc::format;
 use alloc::string::String;
 
-use super::{Change, digest};
+use super::{Change, LatestEvent, digest};
 use crate::base::time::WallTime;
 use crate::catalog::outbox::Entry;
 
@@ -27,7 +27,7 @@ fn a_change_keeps_its_bytes() {
     }
     let expected = Change {
         key: "cat".into(),
-        latest: Some(WallTime::from_millis(5)),
+        latest: LatestEvent::At(WallTime::from_millis(5)),
         is_written: true,
         changed: ["1".into()].into(),
         removed: ["2".into()].into(),

@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Change, Feed, REPLICAS};
+use super::{Change, Feed, LatestEvent, REPLICAS};
 use crate::auth::target::TargetId;
 use crate::base::json::{self, or_default};
 use crate::base::time::WallTime;
@@ -106,7 +106,7 @@ impl Change {
         let stored: StoredChange<String, BTreeSet<String>> = serde_json::from_value(values.into()).ok()?;
         Some(Self {
             key: stored.key,
-            latest: stored.latest_millis.map(WallTime::from_millis),
+            latest: LatestEvent::from_time(stored.latest_millis.map(WallTime::from_millis)),
             is_written: stored.is_written,
             is_deleted: stored.is_deleted,
             changed: stored.changed,
@@ -126,7 +126,7 @@ impl Change {
     pub(super) fn entry(&self, sequence: u64, time: WallTime) -> Entry {
         let mut array = json::to_value(&StoredChange {
             key: &self.key,
-            latest_millis: self.latest.map(WallTime::as_millis),
+            latest_millis: self.latest.time().map(WallTime::as_millis),
             is_written: self.is_written,
             is_deleted: self.is_deleted,
             changed: &self.changed,

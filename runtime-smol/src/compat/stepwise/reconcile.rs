@@ -7,12 +7,12 @@ use lode_core::base::address::ServerAddress;
 use lode_core::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest, HeldBlob};
 use lode_core::object::BlobId;
 
+use super::buckets::{restore_buckets, restore_versioning};
 use super::difference::{Difference, Renumbered};
 use super::locks;
-use super::put_back::{restore_buckets, restore_versioning};
+use super::requests::{PAGE, execute, unexpected};
 use crate::catalog::Catalog;
-use crate::recovery::error::{ReconcileError, invalid_response};
-use crate::recovery::status::{PAGE, do_it, note_reading, renew};
+use crate::recovery::{ReconcileError, note_reading, renew};
 
 /// Restores missing versions, removes replaced ones, and gives the catalog a new ID. `read` contains the data servers
 /// from which the difference was determined.
@@ -30,27 +30,27 @@ pub async fn reconcile(
     read: &[ServerAddress],
 ) -> Result<(), ReconcileError> {
     for Renumbered { path, from, to } in &difference.renumbered {
-        do_it(catalog, CatalogRequest::Renumber { path: path.clone(), version: *from, number: *to }).await?;
+        execute(catalog, CatalogRequest::Renumber { path: path.clone(), version: *from, number: *to }).await?;
     }
     let lost = never_committed(catalog, &difference.missing).await?;
     for request in restore_buckets(&lost) {
-        do_it(catalog, request).await?;
+        execute(catalog, request).await?;
     }
     restore_versioning(catalog, &lost).await?;
-    // Before the notes are there: if this fails and is repeated, they are still missing.
-    for request in locks::of_buckets(catalog, &lost).await? {
-        do_it(catalog, request).await?;
+    // Apply the notes before restoring them. If this fails, the next attempt then still finds them missing, and applies them.
+    for request in locks::bucket_requests(catalog, &lost).await? {
+        execute(catalog, request).await?;
     }
     locks::repeat_tagging(catalog, &lost).await?;
     locks::repeat_changes(catalog, &lost).await?;
     locks::repeat_logged(catalog, &difference.missing).await?;
     let unknown: BTreeSet<BlobId> = lost.iter().map(|held| held.record.blob).collect();
     for known in difference.missing.iter().filter(|held| !unknown.contains(&held.record.blob)) {
-        let (blob, held) = (known.record.blob, known.holders.clone());
-        do_it(catalog, CatalogRequest::NoteHolders { blob, held, gone: Vec::new() }).await?;
+        let held = known.holders.clone();
+        execute(catalog, CatalogRequest::NoteHolders { blob: known.record.blob, held, gone: Vec::new() }).await?;
     }
     for page in lost.chunks(PAGE) {
-        do_it(catalog, CatalogRequest::Restore { versions: page.to_vec() }).await?;
+        execute(catalog, CatalogRequest::Restore { versions: page.to_vec() }).await?;
     }
     // Anything that is missing now would be deleted as soon as the catalog counts as up to date.
     let outcomes = settle(catalog, &lost).await?;
@@ -74,7 +74,7 @@ async fn never_committed(catalog: &dyn Catalog, versions: &[HeldBlob]) -> Result
     let mut after = None;
     loop {
         let answer = catalog.ask(CatalogRequest::Garbage { after, limit: PAGE }).await?;
-        let CatalogAnswer::Garbage(page) = answer else { return Err(invalid_response(&answer)) };
+        let CatalogAnswer::Garbage(page) = answer else { return Err(unexpected(&answer)) };
         let Some(last) = page.last() else { break };
         after = Some(last.blob);
         let mut noted_on: BTreeMap<ServerAddress, Vec<BlobId>> = BTreeMap::new();
@@ -82,7 +82,7 @@ async fn never_committed(catalog: &dyn Catalog, versions: &[HeldBlob]) -> Result
             garbage.holders.into_iter().for_each(|server| noted_on.entry(server).or_default().push(garbage.blob));
         }
         for (server, blobs) in noted_on {
-            do_it(catalog, CatalogRequest::NoteRemoved { server, blobs }).await?;
+            execute(catalog, CatalogRequest::NoteRemoved { server, blobs }).await?;
         }
     }
     let forget = CatalogRequest::ForgetGarbage { garbage_age: Duration::ZERO, limit: PAGE };
@@ -96,7 +96,7 @@ async fn settle(catalog: &dyn Catalog, versions: &[HeldBlob]) -> Result<BTreeMap
     for page in versions.chunks(PAGE) {
         let blobs = page.iter().map(|held| held.record.blob).collect();
         let answer = catalog.ask(CatalogRequest::Settle { blobs, held_on: None }).await?;
-        let CatalogAnswer::Settled(settled) = answer else { return Err(invalid_response(&answer)) };
+        let CatalogAnswer::Settled(settled) = answer else { return Err(unexpected(&answer)) };
         outcomes.extend(settled);
     }
     Ok(outcomes)

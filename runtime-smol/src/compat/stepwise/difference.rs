@@ -10,11 +10,11 @@ use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, changes, tombs
 use lode_core::object::{BlobId, Bucket, ObjectPath, Retention, Version};
 use lode_core::redundancy::erasure::Holder;
 
+use super::buckets::buckets_of;
 use super::locks;
-use super::put_back::buckets_of;
+use super::requests::unexpected;
 use crate::catalog::Catalog;
-use crate::recovery::error::{ReconcileError, invalid_response};
-use crate::recovery::status::{for_each_version, servers_of};
+use crate::recovery::{ReconcileError, for_each_version, servers_of};
 
 /// The changes that bring a stale catalog up to date.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -43,15 +43,16 @@ pub struct Renumbered {
 }
 
 /// A version in the catalog.
-struct Kept {
+struct InCatalog {
     path: ObjectPath,
     version: Version,
     written: WallTime,
     /// When the bucket that it was written to was created, if that is known.
-    meant: Option<WallTime>,
-    noted_on: BTreeSet<ServerAddress>,
+    bucket_created: Option<WallTime>,
+    /// The data servers on which the catalog has recorded its copies or shards.
+    servers: BTreeSet<ServerAddress>,
     /// Whether its bucket was deleted and created again since.
-    is_of_deleted: bool,
+    is_in_deleted_bucket: bool,
     /// Whether it is a tombstone that may have expired since.
     may_expire: bool,
 }
@@ -69,51 +70,67 @@ pub async fn compare(
 ) -> Result<Difference, ReconcileError> {
     let log = changes::path();
     let has_log = found.versions.iter().any(|held| held.path == log);
-    let logged: BTreeMap<_, _> =
-        found.versions.iter().filter(|_| has_log).map(|held| (held.record.blob, held)).collect();
-    let (mut kept, mut changed) = (BTreeMap::new(), Vec::new());
+    // Versions that the catalog has are checked for changes only if a change log was found.
+    let mut logged = BTreeMap::new();
+    if has_log {
+        logged.extend(found.versions.iter().map(|held| (held.record.blob, held)));
+    }
+    let mut listed = BTreeMap::new();
+    let mut changed = Vec::new();
     for_each_version(catalog, |held| {
         let later = logged.get(&held.record.blob).copied();
         changed.extend(later.filter(|later| locks::differ(later, &held) || is_recoded(later, &held)).cloned());
         let may_expire = tombstones::may_expire(&held);
-        let noted_on = servers_of(&held).collect();
+        let servers = servers_of(&held).collect();
         let HeldBlob { path, record, .. } = held;
-        let (version, written, meant) = (record.version, record.written, record.bucket_created());
-        kept.insert(record.blob, Kept { path, version, written, meant, noted_on, is_of_deleted: false, may_expire });
+        listed.insert(
+            record.blob,
+            InCatalog {
+                path,
+                version: record.version,
+                written: record.written,
+                bucket_created: record.bucket_created(),
+                servers,
+                is_in_deleted_bucket: false,
+                may_expire,
+            },
+        );
     })
     .await?;
-    if logged.iter().any(|(blob, held)| kept.get(blob).is_some_and(|kept| kept.path != held.path)) {
+    if logged.iter().any(|(blob, held)| listed.get(blob).is_some_and(|listed| listed.path != held.path)) {
         return Err(ReconcileError::NeedsRecovery);
     }
     // The data servers may also hold blobs of other catalogs.
     let mut uploaders = recorded_uploaders(catalog, last_commits).await?;
-    uploaders.extend(kept.keys().map(|blob| blob.uploader()));
+    uploaders.extend(listed.keys().map(|blob| blob.uploader()));
     let is_ours = |held: &&HeldBlob| uploaders.contains(&held.record.blob.uploader());
     let created_again = created_again(catalog, found.versions.iter().filter(is_ours)).await?;
-    for kept in kept.values_mut() {
-        let created = created_again.get(&kept.path.bucket);
+    for listed in listed.values_mut() {
+        let created = created_again.get(&listed.path.bucket);
         // What was written to the earlier bucket after the restore was never deleted.
-        kept.is_of_deleted = created.is_some_and(|created| kept.written < *created && kept.meant != Some(*created));
+        listed.is_in_deleted_bucket =
+            created.is_some_and(|created| listed.written < *created && listed.bucket_created != Some(*created));
     }
-    let missing = found.versions.iter().filter(is_ours).filter(|held| !kept.contains_key(&held.record.blob));
-    let (missing, renumbered) = in_order(missing.cloned().collect(), &mut kept);
+    let missing = found.versions.iter().filter(is_ours).filter(|held| !listed.contains_key(&held.record.blob));
+    let (missing, renumbered) = number_in_write_order(missing.cloned().collect(), &mut listed);
     let latest: BTreeMap<&ObjectPath, Version> = missing.iter().map(|held| (&held.path, held.record.version)).collect();
     let there: BTreeSet<BlobId> =
         found.versions.iter().map(|held| held.record.blob).chain(found.left_out.iter().copied()).collect();
     // A version is gone only if all of its recorded copies are on servers that were read.
-    let is_gone =
-        |(blob, kept): &(&BlobId, &Kept)| kept.is_of_deleted || !there.contains(blob) && kept.noted_on.is_subset(read);
-    let gone: Vec<&Kept> = kept.iter().filter(is_gone).map(|(_, kept)| kept).collect();
-    let last_surplus = last_surplus(&gone, &kept, &retentions(catalog).await?);
-    let is_overtaken = |kept: &&Kept| {
-        kept.is_of_deleted
-            || latest.get(&kept.path).is_some_and(|latest| *latest > kept.version)
-            || last_surplus.get(&kept.path).is_some_and(|last| *last >= kept.version)
+    let is_gone = |(blob, listed): &(&BlobId, &InCatalog)| {
+        listed.is_in_deleted_bucket || !there.contains(blob) && listed.servers.is_subset(read)
+    };
+    let gone: Vec<&InCatalog> = listed.iter().filter(is_gone).map(|(_, listed)| listed).collect();
+    let last_surplus = last_surplus(&gone, &listed, &retentions(catalog).await?);
+    let is_overtaken = |listed: &&InCatalog| {
+        listed.is_in_deleted_bucket
+            || latest.get(&listed.path).is_some_and(|latest| *latest > listed.version)
+            || last_surplus.get(&listed.path).is_some_and(|last| *last >= listed.version)
     };
     let (overtaken, mut without_copy): (Vec<_>, Vec<_>) = gone.into_iter().partition(is_overtaken);
-    without_copy.retain(|kept| !kept.may_expire);
-    let [overtaken, without_copy] =
-        [overtaken, without_copy].map(|gone| gone.into_iter().map(|kept| (kept.path.clone(), kept.version)).collect());
+    without_copy.retain(|listed| !listed.may_expire);
+    let [overtaken, without_copy] = [overtaken, without_copy]
+        .map(|gone| gone.into_iter().map(|listed| (listed.path.clone(), listed.version)).collect());
     Ok(Difference { missing: [missing, changed].concat(), renumbered, overtaken, without_copy })
 }
 
@@ -126,14 +143,14 @@ fn is_recoded(found: &HeldBlob, listed: &HeldBlob) -> bool {
 /// For the keys of these versions, the latest version in the catalog that its bucket does not keep. A reconciliation
 /// without some data servers leaves such versions behind.
 fn last_surplus<'a>(
-    of: &[&'a Kept],
-    all: &BTreeMap<BlobId, Kept>,
+    of: &[&'a InCatalog],
+    all: &BTreeMap<BlobId, InCatalog>,
     retentions: &BTreeMap<Bucket, Retention>,
 ) -> BTreeMap<&'a ObjectPath, Version> {
-    let mut versions: BTreeMap<_, _> = of.iter().map(|kept| (&kept.path, BTreeSet::new())).collect();
-    for kept in all.values() {
-        if let Some(versions) = versions.get_mut(&kept.path) {
-            versions.insert(kept.version);
+    let mut versions: BTreeMap<_, _> = of.iter().map(|listed| (&listed.path, BTreeSet::new())).collect();
+    for listed in all.values() {
+        if let Some(versions) = versions.get_mut(&listed.path) {
+            versions.insert(listed.version);
         }
     }
     let last_of = |(path, versions): (&'a ObjectPath, BTreeSet<Version>)| {
@@ -163,7 +180,7 @@ async fn recorded_uploaders(
     last_commits: &[BlobId],
 ) -> Result<BTreeSet<Incarnation>, ReconcileError> {
     let answer = catalog.ask(CatalogRequest::Uploaders).await?;
-    let CatalogAnswer::Uploaders(registered) = answer else { return Err(invalid_response(&answer)) };
+    let CatalogAnswer::Uploaders(registered) = answer else { return Err(unexpected(&answer)) };
     Ok(registered.into_iter().chain(last_commits.iter().map(|blob| blob.uploader())).collect())
 }
 
@@ -173,7 +190,7 @@ async fn recorded_uploaders(
 /// If the catalog fails.
 pub async fn retentions(catalog: &dyn Catalog) -> Result<BTreeMap<Bucket, Retention>, ReconcileError> {
     let answer = catalog.ask(CatalogRequest::Buckets).await?;
-    let CatalogAnswer::Buckets(buckets) = answer else { return Err(invalid_response(&answer)) };
+    let CatalogAnswer::Buckets(buckets) = answer else { return Err(unexpected(&answer)) };
     Ok(buckets.into_iter().collect())
 }
 
@@ -184,7 +201,7 @@ async fn created_again(
     versions: impl Iterator<Item = &HeldBlob>,
 ) -> Result<BTreeMap<Bucket, WallTime>, ReconcileError> {
     let answer = catalog.ask(CatalogRequest::DescribeBuckets { bucket: None }).await?;
-    let CatalogAnswer::BucketRecords(records) = answer else { return Err(invalid_response(&answer)) };
+    let CatalogAnswer::BucketRecords(records) = answer else { return Err(unexpected(&answer)) };
     let recorded: BTreeMap<Bucket, Option<WallTime>> =
         records.into_iter().map(|record| (record.bucket, record.created)).collect();
     let mut created_again = BTreeMap::new();
@@ -200,35 +217,39 @@ async fn created_again(
 /// Numbers the versions of each key in the order in which they were written. If the catalog accepted writes after it
 /// was restored from a backup, it has reused numbers, and these writes are now below older versions that are being
 /// restored. The later writes get higher numbers, so that the last one remains the current version.
-fn in_order(missing: Vec<HeldBlob>, kept: &mut BTreeMap<BlobId, Kept>) -> (Vec<HeldBlob>, Vec<Renumbered>) {
+fn number_in_write_order(
+    missing: Vec<HeldBlob>,
+    listed: &mut BTreeMap<BlobId, InCatalog>,
+) -> (Vec<HeldBlob>, Vec<Renumbered>) {
     let keys: BTreeSet<ObjectPath> = missing.iter().map(|held| held.path.clone()).collect();
-    let mut kept_of: BTreeMap<ObjectPath, Vec<&mut Kept>> = BTreeMap::new();
-    for kept in kept.values_mut().filter(|kept| keys.contains(&kept.path)) {
-        kept_of.entry(kept.path.clone()).or_default().push(kept);
+    let mut in_catalog_by_key: BTreeMap<ObjectPath, Vec<&mut InCatalog>> = BTreeMap::new();
+    for listed in listed.values_mut().filter(|listed| keys.contains(&listed.path)) {
+        in_catalog_by_key.entry(listed.path.clone()).or_default().push(listed);
     }
     let mut missing_of: BTreeMap<ObjectPath, Vec<HeldBlob>> = BTreeMap::new();
     missing.into_iter().for_each(|held| missing_of.entry(held.path.clone()).or_default().push(held));
-    let (mut ordered, mut renumbered) = (Vec::new(), Vec::new());
+    let mut ordered = Vec::new();
+    let mut renumbered = Vec::new();
     for (path, mut missing) in missing_of {
-        let mut kept = kept_of.remove(&path).unwrap_or_default();
-        kept.sort_by_key(|kept| kept.version);
+        let mut listed = in_catalog_by_key.remove(&path).unwrap_or_default();
+        listed.sort_by_key(|listed| listed.version);
         missing.sort_by_key(|held| (held.record.written, held.record.version));
         let mut missing = missing.into_iter().peekable();
         let mut last = None;
         let mut moved = Vec::new();
-        for kept in kept {
-            let time_of_kept = (kept.written, kept.version);
+        for listed in listed {
+            let listed_order = (listed.written, listed.version);
             while let Some(mut held) =
-                missing.next_if(|held| (held.record.written, held.record.version) <= time_of_kept)
+                missing.next_if(|held| (held.record.written, held.record.version) <= listed_order)
             {
                 held.record.version = held.record.version.max(Version::after(last));
                 last = Some(held.record.version);
                 ordered.push(held);
             }
-            let to = kept.version.max(Version::after(last));
-            if to != kept.version {
-                moved.push(Renumbered { path: path.clone(), from: kept.version, to });
-                kept.version = to;
+            let to = listed.version.max(Version::after(last));
+            if to != listed.version {
+                moved.push(Renumbered { path: path.clone(), from: listed.version, to });
+                listed.version = to;
             }
             last = Some(to);
         }

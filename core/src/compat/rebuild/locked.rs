@@ -1,33 +1,40 @@
-//! Which of the found blobs are locked.
+//! Finds the blobs whose versions are under Object Lock. No client can have deleted their bucket, so they always come back.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
-use super::{FoundBlob, Rebuild};
+use super::Rebuild;
+use crate::catalog::rebuild::FoundBlob;
 use crate::catalog::{Lock, lock};
 use crate::object::BlobId;
 
 impl Rebuild {
-    /// The versions that were still locked when the last blob was written. Clients cannot have deleted their bucket.
-    pub(super) fn locked(&self) -> BTreeSet<BlobId> {
+    /// The blobs of the versions that were still locked when the last blob was written.
+    pub(super) fn locked_blobs(&self) -> BTreeSet<BlobId> {
         let Some(newest) = self.newest else { return BTreeSet::new() };
-        let mut notes: BTreeMap<BlobId, &FoundBlob> = BTreeMap::new();
-        for found in self.blobs.values() {
-            let Some(blob) = lock::version_of_note(&found.description.path) else { continue };
-            let latest = notes.entry(blob).or_insert(found);
-            if latest.noted_at() < found.noted_at() {
-                *latest = found;
-            }
-        }
-        let is_locked = |(blob, found): &(&BlobId, &FoundBlob)| {
+        let notes = self.latest_lock_notes();
+        let is_locked = |found: &FoundBlob| {
             let mut properties = found.description.properties().clone();
-            if let Some(note) = notes.get(blob) {
+            if let Some(note) = notes.get(&found.id) {
                 let _has_room = properties.extend(&lock::note_of(note.description.properties()));
             }
             !found.description.path.bucket.is_hidden()
                 && lock::is_in(&properties)
-                && Lock::of(&properties).until(found.noted_at()).is_some_and(|until| until > newest)
+                && Lock::of(&properties).until(found.time()).is_some_and(|until| until > newest)
         };
-        self.blobs.iter().filter(is_locked).map(|(blob, _)| *blob).collect()
+        self.found.by_id.values().filter(|found| is_locked(found)).map(|found| found.id).collect()
+    }
+
+    /// For each blob whose lock was changed after it was written, the note about the last change.
+    fn latest_lock_notes(&self) -> BTreeMap<BlobId, &FoundBlob> {
+        let mut notes = BTreeMap::new();
+        for found in self.found.by_id.values() {
+            let Some(blob) = lock::version_of_note(&found.description.path) else { continue };
+            let latest = notes.entry(blob).or_insert(found);
+            if latest.time() < found.time() {
+                *latest = found;
+            }
+        }
+        notes
     }
 }
 

@@ -1,4 +1,6 @@
 //! Gives versions and buckets back the locks and the changed tags that data servers know of.
+//!
+//! These are known from the change log, or from *notes*: objects in a hidden bucket that each record a change of one version or bucket.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +18,7 @@ use crate::catalog::Catalog;
 
 /// The requests that give buckets the versioning and the locks that these versions show. A catalog that was set back may
 /// have older values: they are replaced by what a later note says. What only locked versions show replaces nothing.
-pub(super) async fn of_buckets(
+pub(super) async fn bucket_requests(
     catalog: &dyn Catalog,
     versions: &[HeldBlob],
 ) -> Result<Vec<CatalogRequest>, CatalogFailure> {

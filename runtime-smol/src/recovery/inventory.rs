@@ -1,4 +1,4 @@
-//! Reads what all data servers hold.
+//! Reads from data servers over HTTP: the inventory of the copies and shards that each holds, and the contents of single blobs.
 
 use std::time::Duration;
 
@@ -20,10 +20,10 @@ use crate::node::questions::{ANSWER_BYTES, DAMAGED_LABELS_TARGET};
 const PAGE: usize = 500;
 
 /// The largest accepted page, in bytes. Each character that came from a client may be encoded as three.
-const PAGE_BYTES: usize = PAGE * (512 + 3 * (MAX_KEY_BYTES + 2 * MAX_METADATA_BYTES) + MAX_PROPERTIES_BYTES);
+const MAX_PAGE_BYTES: usize = PAGE * (512 + 3 * (MAX_KEY_BYTES + 2 * MAX_METADATA_BYTES) + MAX_PROPERTIES_BYTES);
 
 /// The longest blob that is read, in bytes. The settings of 10,000 buckets with policies of 20 KiB need a fifth of that.
-const MOST_BLOB_BYTES: usize = 1 << 30;
+const MAX_BLOB_BYTES: usize = 1 << 30;
 
 /// How often a page is requested before the data server is considered failed.
 const ATTEMPTS: u32 = 3;
@@ -54,8 +54,9 @@ pub enum AskError {
 /// A page of what a data server holds.
 pub(crate) struct FoundPage {
     pub(crate) copies: Vec<FoundCopy>,
-    /// Those that have no label because it is damaged.
+    /// The blobs among these whose label is missing because it is damaged. Such a label still proves that the blob was committed.
     pub(crate) damaged_labels: Vec<BlobId>,
+    /// The blob after which the next page begins. `None` on the last page.
     next: Option<BlobId>,
 }
 
@@ -67,11 +68,13 @@ pub(crate) async fn read_copies<E>(
     mut take: impl FnMut(FoundPage) -> Result<(), E>,
 ) -> Result<Vec<(ServerAddress, AskError)>, E> {
     let mut failed = Vec::new();
-    let mut asked: FuturesUnordered<_> = servers.iter().map(|server| page(client, server, None)).collect();
+    let mut asked: FuturesUnordered<_> = servers.iter().map(|server| read_page(client, server, None)).collect();
     while let Some((server, outcome)) = asked.next().await {
         match outcome {
             Ok(found) => {
-                asked.extend(found.next.map(|next| page(client, server, Some(next))));
+                if let Some(last) = found.next {
+                    asked.push(read_page(client, server, Some(last)));
+                }
                 take(found)?;
             }
             Err(error) => failed.push((server.clone(), error)),
@@ -81,18 +84,19 @@ pub(crate) async fn read_copies<E>(
     Ok(failed)
 }
 
-/// Reads a whole blob from the first of its holders that sends it. The error has a message for each.
-pub(crate) async fn read_blob(
+/// Reads a whole blob from the first of its holders that sends it. The error has a message for each holder.
+pub(super) async fn read_blob(
     client: &HttpClient,
     blob: BlobId,
     holders: &[ServerAddress],
 ) -> Result<Vec<u8>, Vec<String>> {
-    let (target, mut failures) = (["/objects/", blob.name().as_str()].concat(), Vec::new());
+    let target = ["/objects/", blob.name().as_str()].concat();
+    let mut failures = Vec::new();
     for holder in holders {
         let read = async {
             let response = client.send(holder, &Request::new(Method::Get, &target)).await?;
             match response.status() {
-                200 => Ok(response.read_whole(MOST_BLOB_BYTES).await?),
+                200 => Ok(response.read_whole(MAX_BLOB_BYTES).await?),
                 status => Err(AskError::Refused { status }),
             }
         };
@@ -104,34 +108,35 @@ pub(crate) async fn read_blob(
     Err(failures)
 }
 
-/// Reads the page of blobs that follows `after` in the server's own order.
-async fn page<'a>(
+/// Reads the page of blobs that follows `after` in the server's own order, and retries if that fails. Also returns the
+/// server, so that the caller can tell concurrent requests apart.
+async fn read_page<'a>(
     client: &HttpClient,
     server: &'a ServerAddress,
     after: Option<BlobId>,
 ) -> (&'a ServerAddress, Result<FoundPage, AskError>) {
     let target = InventoryQuery { after, limit: PAGE }.full_target();
-    let mut outcome = ask(client, server, &target).await;
+    let mut outcome = request_page(client, server, &target).await;
     for _ in 1..ATTEMPTS {
         if outcome.is_ok() {
             break;
         }
         Timer::after(PAUSE).await;
-        outcome = ask(client, server, &target).await;
+        outcome = request_page(client, server, &target).await;
     }
     (server, outcome)
 }
 
-async fn ask(client: &HttpClient, server: &ServerAddress, target: &str) -> Result<FoundPage, AskError> {
+async fn request_page(client: &HttpClient, server: &ServerAddress, target: &str) -> Result<FoundPage, AskError> {
     let request = Request::new(Method::Get, target).header(FullPage::ACCEPT, FullPage::ACCEPT_PROPERTIES);
     let response = client.send(server, &request).await?;
     let FullPage { blobs, next } = match response.status() {
-        200 => FullPage::from_text(&response.read_whole(PAGE_BYTES).await?)?,
+        200 => FullPage::from_text(&response.read_whole(MAX_PAGE_BYTES).await?)?,
         status => return Err(AskError::Refused { status }),
     };
     let unlabelled: Vec<_> = blobs.iter().filter(|entry| entry.label.is_none()).map(|entry| entry.blob).collect();
     let damaged_labels = ask_for_damaged_labels(client, server, &unlabelled).await?;
-    let copy = |FullEntry { blob, size_bytes, checksum, stored, label, description }| FoundCopy {
+    let into_copy = |FullEntry { blob, size_bytes, checksum, stored, label, description }| FoundCopy {
         on: server.clone(),
         blob,
         size_bytes,
@@ -140,9 +145,10 @@ async fn ask(client: &HttpClient, server: &ServerAddress, target: &str) -> Resul
         label,
         stored,
     };
-    Ok(FoundPage { copies: blobs.into_iter().map(copy).collect(), damaged_labels, next })
+    Ok(FoundPage { copies: blobs.into_iter().map(into_copy).collect(), damaged_labels, next })
 }
 
+/// Returns those of these unlabelled blobs that once had a label on this server.
 async fn ask_for_damaged_labels(
     client: &HttpClient,
     server: &ServerAddress,
