@@ -1,8 +1,9 @@
 //! The commands that run servers: `lode server` ([`all_in_one`]), `lode api`, `lode data` and `lode dev`.
 //!
-//! This floor puts the servers of the library together. It uses `startup`.
+//! This layer assembles the servers of the library. It uses `startup`.
 
 pub(crate) mod all_in_one;
 pub(crate) mod api;
 pub(crate) mod data;
 pub(crate) mod dev;
+mod shared;

@@ -5,34 +5,39 @@ use std::time::Duration;
 use async_io::Timer;
 use lode_core::s3_service::Service;
 
-/// The shortest and the longest pause between two looks for changes that no client waits for. It doubles with each failure.
-const PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(16));
+/// The pause between two attempts to write the changes that no client waits for. It doubles with each failure, up to the maximum.
+const MIN_PAUSE: Duration = Duration::from_secs(1);
+const MAX_PAUSE: Duration = Duration::from_secs(16);
 
-/// About how often to look whether a checkpoint is due.
+/// About how often to check whether a checkpoint is due.
 const CHECKPOINT_PERIOD: Duration = Duration::from_secs(60);
 
-/// Never returns.
+/// Writes changes and checkpoints, and never returns.
 pub(super) async fn keep_up(service: &Service) {
-    smol::future::or(log(service), compact(service)).await;
+    smol::future::or(write_changes(service), write_checkpoints(service)).await;
 }
 
-async fn log(service: &Service) {
-    let (mut pause, mut is_reported) = (PAUSE.0, false);
+async fn write_changes(service: &Service) {
+    let mut pause = MIN_PAUSE;
+    let mut has_warned = false;
     loop {
         Timer::after(pause).await;
         let Err(error) = service.log_changes().await else {
-            (pause, is_reported) = (PAUSE.0, false);
+            pause = MIN_PAUSE;
+            has_warned = false;
             continue;
         };
-        pause = (pause * 2).min(PAUSE.1);
-        if pause == PAUSE.1 && !std::mem::replace(&mut is_reported, true) {
+        pause = (pause * 2).min(MAX_PAUSE);
+        // Only an outage that lasts gets a warning, and only one.
+        if pause == MAX_PAUSE && !has_warned {
+            has_warned = true;
             tracing::warn!(%error, "the change log cannot be written: a recovery of the catalog would miss the last changes");
         }
     }
 }
 
-async fn compact(service: &Service) {
-    // A migration or a recovery before the start has asked for one.
+async fn write_checkpoints(service: &Service) {
+    // The first check comes early, because a migration or a recovery before the start may have asked for a checkpoint.
     let mut period = CHECKPOINT_PERIOD / 10;
     loop {
         // Servers that were started together should not all write a checkpoint.

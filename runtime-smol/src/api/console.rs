@@ -9,16 +9,14 @@ use std::sync::Arc;
 
 use http_types::{Method, StatusCode};
 use lode_core::auth::access_key::AccessKey;
-use lode_core::auth::openid::Provider;
 use lode_core::routes::access::BasicLogin;
 use lode_core::routes::console::{LinkRequest, S3Url, Session, ended_cookie};
 use lode_core::s3::error::S3Error;
 use lode_core::s3_service::Entrance;
 use lode_core::s3_service::{SignOnReturn, SignOnStart};
 use ring::rand::{SecureRandom as _, SystemRandom};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 
 pub(super) use self::files::file;
 pub(crate) use self::traffic::Traffic;
@@ -27,7 +25,7 @@ use super::auth::Auth;
 use super::keys::KeyRow;
 use super::node::Node;
 use super::s3_handler::S3Handler;
-use super::website::WebsiteEndpoint;
+use super::website::{WebsiteDescription, WebsiteEndpoint};
 use crate::api::s3::S3Endpoint;
 use crate::base::clock::time_of_day;
 use crate::http::server::{Exchange, HeadCopy};
@@ -94,6 +92,51 @@ struct Chosen {
     basic_scopes: bool,
 }
 
+#[derive(Serialize)]
+struct NewSession {
+    session: String,
+}
+
+#[derive(Serialize)]
+struct ProviderList<'a> {
+    providers: Vec<ProviderRow<'a>>,
+}
+
+#[derive(Serialize)]
+struct ProviderRow<'a> {
+    display_name: &'a str,
+    name: &'a str,
+}
+
+/// Sends the browser to a provider of single sign-on.
+#[derive(Serialize)]
+struct SignOnRedirect {
+    url: String,
+    /// The browser sends this back in its [`Credentials`].
+    verifier: String,
+}
+
+/// Says whose session this is, and what this server offers.
+#[derive(Serialize)]
+struct SessionDescription<'a> {
+    key: Option<KeyRow<'a>>,
+    user: Option<&'a str>,
+    is_root: bool,
+    software: String,
+    has_catalog: bool,
+    can_encrypt: bool,
+    s3_url: Option<String>,
+    /// Whether the operator has configured `s3_url`. Otherwise it is derived from the server's address.
+    s3_url_is_set: bool,
+    region: Option<&'a str>,
+    website: Option<WebsiteDescription>,
+}
+
+#[derive(Serialize)]
+struct PresignedUrl {
+    url: String,
+}
+
 impl Console {
     pub(super) const fn new(
         endpoint: ConsoleEndpoint,
@@ -122,22 +165,24 @@ impl Console {
         })?;
         let session = Session::begin(&key, time_of_day(), nonce);
         let cookie = session.cookie(&key, &exchange.authority(), is_secure(exchange));
-        Ok(Reply::json(StatusCode::Ok, &json!({ "session": session.to_string() })).header("set-cookie", &cookie))
+        Ok(Reply::json(StatusCode::Ok, &NewSession { session: session.to_string() }).header("set-cookie", &cookie))
     }
 
     /// Lists the providers of single sign-on, or begins a login at one of them.
     pub(super) async fn sign_on(auth: &Auth, exchange: &mut Exchange) -> Result<Reply, Box<Reply>> {
         if exchange.method() != Method::Post {
-            let row = |provider: &Provider| json!({ "name": provider.name, "display_name": provider.display_name });
-            let providers: Vec<_> = auth.service.console_providers().map(row).collect();
-            return Ok(Reply::json(StatusCode::Ok, &json!({ "providers": providers })));
+            let rows = auth
+                .service
+                .console_providers()
+                .map(|provider| ProviderRow { display_name: &provider.display_name, name: &provider.name });
+            return Ok(Reply::json(StatusCode::Ok, &ProviderList { providers: rows.collect() }));
         }
         let Chosen { provider, basic_scopes } = read_json(exchange, r#"{"provider": "_"}"#).await?;
         let head = HeadCopy::of(exchange);
         let start = SignOnStart { provider: &provider, basic_scopes };
         let begun = auth.service.begin_sign_on(&head.request(&head.headers(), Entrance::Plain), &start).await;
         let (url, verifier) = begun.map_err(|error| not_signed_on(&error))?;
-        Ok(Reply::json(StatusCode::Ok, &json!({ "url": url, "verifier": verifier })))
+        Ok(Reply::json(StatusCode::Ok, &SignOnRedirect { url, verifier }))
     }
 
     pub(super) fn log_out(exchange: &Exchange) -> Reply {
@@ -145,22 +190,22 @@ impl Console {
         Reply::empty(StatusCode::NoContent).header("set-cookie", &cookie)
     }
 
-    /// Whose session this is, and what this server offers.
     pub(super) fn describe(&self, engine: &Engine<Node>, s3: Option<&S3Handler>, exchange: &Exchange) -> Reply {
         let login = exchange.noted().login();
-        let told = json!({
-            "key": login.map(|login| KeyRow::of(&login.key)),
-            "user": login.and_then(|login| login.key.holder.as_ref()).map(|holder| holder.principal.as_str()),
-            "is_root": login.is_some_and(|login| login.is_root),
-            "software": lode_core::cluster::wire::SoftwareVersion::of_this_crate().to_string(),
-            "has_catalog": engine.own.catalog.is_some(),
-            "can_encrypt": engine.own.encryption.is_some(),
-            "s3_url": self.s3_url(exchange).map(|url| url.to_string()),
-            "s3_url_is_set": self.endpoint.s3_url.is_some(),
-            "region": s3.map(|s3| &s3.region),
-            "website": self.website.as_ref().map(WebsiteEndpoint::describe),
-        });
-        Reply::json(StatusCode::Ok, &told)
+        let description = SessionDescription {
+            key: login.map(|login| KeyRow::of(&login.key)),
+            user: login.and_then(|login| login.key.holder.as_ref()).map(|holder| holder.principal.as_str()),
+            is_root: login.is_some_and(|login| login.is_root),
+            software: lode_core::cluster::wire::SoftwareVersion::of_this_crate().to_string(),
+            has_catalog: engine.own.catalog.is_some(),
+            can_encrypt: engine.own.encryption.is_some(),
+            s3_url: self.s3_url(exchange).map(|url| url.to_string()),
+            s3_url_is_set: self.endpoint.s3_url.is_some(),
+            region: s3.map(|s3| s3.region.as_str()),
+            website: self.website.as_ref().map(WebsiteEndpoint::describe),
+        };
+        // A value sorts the fields by name, including those of the key, as this route has always sent them.
+        Reply::json(StatusCode::Ok, &serde_json::to_value(description).unwrap_or_default())
     }
 
     /// Signs a link with the key of the session.
@@ -173,7 +218,7 @@ impl Console {
         match LinkRequest::parse(exchange.target().as_bytes()) {
             Ok(request) => {
                 let url = request.sign(key, &url, &s3.region, time_of_day());
-                Reply::json(StatusCode::Ok, &json!({ "url": url }))
+                Reply::json(StatusCode::Ok, &PresignedUrl { url })
             }
             Err(error) => Reply::error(StatusCode::BadRequest, "bad_target", &error.to_string()),
         }

@@ -19,7 +19,7 @@ use lode_core::http::refusal::Refusal;
 use lode_core::http::transfer::TransferFailure;
 use lode_core::object::{BlobId, ObjectPath};
 use lode_core::redundancy::erasure::{Holder, is_readable};
-use serde_json::json;
+use serde::Serialize;
 
 use super::departures::working;
 use super::maintenance::is_drained;
@@ -33,6 +33,46 @@ use crate::recovery::{known_peers, tell_former};
 
 /// Time limit for a data server's answer about a page.
 const TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Serialize)]
+struct ReplacedBody {
+    /// The ID of the new disk.
+    disk: String,
+}
+
+#[derive(Serialize)]
+struct ForgottenBody<'a> {
+    /// The data servers that have not recorded the removal, because they are away or have failed.
+    not_told: Vec<&'a str>,
+}
+
+/// One page of the search for versions that cannot be read without a server.
+#[derive(Serialize)]
+struct LossesBody {
+    /// Whether the server may hold objects that the catalog does not list.
+    content_is_unknown: bool,
+    examples: Vec<LostVersion>,
+    /// The value of `after` that requests the next page.
+    next: Option<String>,
+    /// How many versions this page lists on the server.
+    versions: usize,
+    /// How many of their blobs cannot be read from other servers.
+    without_copy: usize,
+}
+
+#[derive(Serialize)]
+struct LostVersion {
+    bucket: String,
+    name: String,
+    /// An unfinished upload has the version 0.
+    version: u64,
+}
+
+impl LostVersion {
+    fn new(path: &ObjectPath, version: u64) -> Self {
+        Self { bucket: path.bucket.as_str().to_owned(), name: path.key.as_str().to_owned(), version }
+    }
+}
 
 /// Answers the request of an operator.
 pub(super) async fn answer(
@@ -69,7 +109,7 @@ pub(super) async fn replace(engine: &Engine<Node>, server: &ServerAddress) -> Re
     match replaced {
         Ok(new) => {
             forget(engine, server).await;
-            Reply::json(StatusCode::Ok, &json!({ "disk": new.to_string() }))
+            Reply::json(StatusCode::Ok, &ReplacedBody { disk: new.to_string() })
         }
         Err(advice) => Reply::error(StatusCode::Conflict, "not_replaced", &advice),
     }
@@ -99,7 +139,7 @@ async fn forget(engine: &Engine<Node>, server: &ServerAddress) -> Reply {
     let failed = tell_former(&engine.own.client, &servers, &BTreeSet::from([server.clone()])).await;
     let away = all.iter().filter(|other| !servers.contains(other));
     let untold: Vec<_> = away.chain(failed.iter().map(|(other, _)| other)).map(ServerAddress::as_str).collect();
-    Reply::json(StatusCode::Ok, &json!({ "not_told": untold }))
+    Reply::json(StatusCode::Ok, &ForgottenBody { not_told: untold })
 }
 
 /// One page of the versions that the catalog lists on this server, and which of them are lost without it.
@@ -121,26 +161,24 @@ async fn losses(engine: &Engine<Node>, server: &ServerAddress, search: Search) -
         on_server.iter().map(|held| held.record.blob).filter(|blob| !readable.contains(blob)).collect();
     let found = search.turn(&page, &lost);
     let mut examples: Vec<_> =
-        found.versions.iter().map(|held| example(&held.path, held.record.version.number())).collect();
+        found.versions.iter().map(|held| LostVersion::new(&held.path, held.record.version.number())).collect();
     for id in found.uploads {
         let row = engine.own.ask_catalog(UploadRequest::Read { id }.into()).await.map_err(unavailable)?;
         if let Answer::Upload(UploadAnswer::Row(Some(upload))) = row
             && upload.is_open()
         {
-            examples.push(example(&upload.record.path, 0));
+            examples.push(LostVersion::new(&upload.record.path, 0));
         }
     }
     let next = found.next.map(|search| search.to_string());
-    let report = json!({
-        "versions": on_server.len(), "without_copy": lost.len(), "examples": examples,
-        "content_is_unknown": is_unknown, "next": next,
-    });
+    let report = LossesBody {
+        content_is_unknown: is_unknown,
+        examples,
+        next,
+        versions: on_server.len(),
+        without_copy: lost.len(),
+    };
     Ok(Reply::json(StatusCode::Ok, &report))
-}
-
-/// An unfinished upload has the version 0.
-fn example(path: &ObjectPath, version: u64) -> serde_json::Value {
-    json!({ "bucket": path.bucket.as_str(), "name": path.key.as_str(), "version": version })
 }
 
 async fn listed(engine: &Engine<Node>, server: &ServerAddress, search: &Search) -> Result<Vec<HeldBlob>, Refusal> {

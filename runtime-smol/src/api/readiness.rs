@@ -1,13 +1,20 @@
-//! A view of a running API server, for the program that has started it.
+//! Tells whether a running API server is ready, both to the program that has started it and to its own tasks.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use async_io::Timer;
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::base::address::DiskId;
 use lode_core::cluster::membership::BusState;
+use lode_core::s3::health::HealthCheck;
 
+use super::auth::Auth;
 use super::node::Node;
 use crate::node::engine::Engine;
+
+/// How often [`has_started`] checks the server.
+const START_POLL_PERIOD: Duration = Duration::from_millis(5);
 
 /// Reports whether a running API server is ready.
 #[derive(Clone)]
@@ -52,5 +59,17 @@ impl Readiness {
     #[must_use]
     pub fn data_servers(&self) -> usize {
         self.engine.driver.look(|machine, _| machine.membership().len())
+    }
+}
+
+/// Waits until the server is ready, and has settled the writes that earlier runs left unfinished.
+pub(super) async fn has_started(engine: &Engine<Node>, auth: &Auth) {
+    let is_starting =
+        |machine: &Machine, now| machine.health(now, HealthCheck::Ready).is_err() || machine.is_settling_runs();
+    while engine.driver.look(is_starting) {
+        Timer::after(START_POLL_PERIOD).await;
+    }
+    if engine.own.catalog.is_some() {
+        auth.service.try_to_log_changes().await;
     }
 }

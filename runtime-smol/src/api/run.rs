@@ -8,14 +8,14 @@ use futures::future::join4;
 use lode_core::api_server::messages::ApiInput;
 
 use super::console::{Console, ConsoleEndpoint};
+use super::listeners::{BoundConsole, BoundEndpoint};
 use super::node::Node;
+use super::readiness::has_started;
 use super::s3_handler::S3Handler;
 use super::serve::Service;
 use super::settings_copy::Copier;
 use super::website::WebsiteHandler;
-use super::{
-    ApiServer, change_log, departures, has_started, health, heartbeats, lifecycle, members, slots, undo_windows,
-};
+use super::{ApiServer, change_log, departures, health, heartbeats, lifecycle, members, slots, undo_windows};
 use crate::base::clock::within;
 use crate::base::shutdown::Shutdown;
 use crate::http::client::HttpClient;
@@ -52,7 +52,7 @@ impl ApiServer {
             workers,
             bus_work,
         } = self;
-        let endpoint = s3.as_ref().map(|(_, endpoint)| endpoint.clone()).or(unlisted);
+        let endpoint = s3.as_ref().map(|s3| s3.endpoint.clone()).or(unlisted);
         let s3_service =
             endpoint.map(|endpoint| Arc::new(S3Handler::new(Arc::clone(&engine), endpoint, &auth, shutdown.clone())));
         let service_with = |console: Option<&ConsoleEndpoint>| Service {
@@ -63,17 +63,17 @@ impl ApiServer {
             console: console.map(|console| {
                 Console::new(
                     console.clone(),
-                    s3.as_ref().map(|(_, s3)| s3.clone()),
-                    website.as_ref().map(|(_, site)| site.clone()),
+                    s3.as_ref().map(|s3| s3.endpoint.clone()),
+                    website.as_ref().map(|website| website.endpoint.clone()),
                 )
             }),
         };
         let has_console = console.is_some();
         let (service, own_console) = match console {
-            Some((Some(listener), endpoint)) => {
+            Some(BoundConsole { listener: Some(listener), endpoint }) => {
                 (service_with(None), Some((listener, service_with(Some(&endpoint)), endpoint)))
             }
-            Some((None, endpoint)) => (service_with(Some(&endpoint)), None),
+            Some(BoundConsole { listener: None, endpoint }) => (service_with(Some(&endpoint)), None),
             None => (service_with(None), None),
         };
         let website = website.zip(service.s3.as_ref().map(|s3| s3.service.clone()));
@@ -88,7 +88,7 @@ impl ApiServer {
         });
         let serving = async {
             let served_s3 = async {
-                let Some(((listener, endpoint), service)) = s3.zip(s3_service) else { return };
+                let Some((BoundEndpoint { listener, endpoint }, service)) = s3.zip(s3_service) else { return };
                 tracing::info!(address = %endpoint.address(), "S3 is served");
                 let tls = endpoint.server_tls();
                 let threads = (Arc::clone(&executor), workers.clone());
@@ -96,7 +96,7 @@ impl ApiServer {
                 serve_fairly(listener, service, limits, threads, shutdown.clone(), tls).await;
             };
             let served_websites = async {
-                let Some(((listener, endpoint), service)) = website else { return };
+                let Some((BoundEndpoint { listener, endpoint }, service)) = website else { return };
                 tracing::info!(address = %endpoint.listen, "websites are served");
                 let handler = Arc::new(WebsiteHandler { engine: Arc::clone(&engine), service });
                 let threads = (Arc::clone(&executor), workers.clone());

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use lode_core::s3_service::{Entrance, Service};
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::client::{Client, WEBSITE};
 use super::node::Node;
@@ -33,10 +33,17 @@ impl WebsiteEndpoint {
         Self { tls: Some(tls), ..self }
     }
 
-    /// What the console needs for a link to a site.
-    pub(super) fn describe(&self) -> Value {
-        json!({ "scheme": if self.tls.is_some() { "https" } else { "http" }, "port": self.listen.port() })
+    pub(super) fn describe(&self) -> WebsiteDescription {
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        WebsiteDescription { port: self.listen.port(), scheme }
     }
+}
+
+/// What the console needs for a link to a site.
+#[derive(Serialize)]
+pub(super) struct WebsiteDescription {
+    port: u16,
+    scheme: &'static str,
 }
 
 /// Serves the visitors of websites.

@@ -9,8 +9,9 @@ use lode_core::data_server::messages::{Counts, DataOperation, DrainCommand, Drai
 use lode_core::data_server::scrub::{SCRUB_FOLDERS, ScrubReport};
 use lode_core::http::refusal::Refusal;
 use lode_core::routes::data::DataResource;
-use serde_json::json;
+use serde::Serialize;
 
+use crate::base::clock::millis;
 use crate::disk::BlobStore;
 use crate::http::server::Exchange;
 use crate::node::reply::{Misunderstood, Reply};
@@ -83,24 +84,53 @@ pub(super) fn reads_properties(exchange: &Exchange) -> bool {
     accepted.flat_map(|(_, value)| value.split(',')).any(|word| word.trim() == FullPage::ACCEPT_PROPERTIES)
 }
 
+/// The JSON form of a [`DrainReport`].
+#[derive(Serialize)]
+struct DrainBody {
+    blobs: u64,
+    draining: bool,
+    kept: bool,
+    objects: u64,
+}
+
 /// How far the server has been drained.
 pub(super) fn drain_report(report: DrainReport) -> Reply {
     let DrainReport { draining, kept, counts: Counts { blobs, objects } } = report;
-    Reply::json(StatusCode::Ok, &json!({ "draining": draining, "kept": kept, "blobs": blobs, "objects": objects }))
+    Reply::json(StatusCode::Ok, &DrainBody { blobs, draining, kept, objects })
+}
+
+/// The JSON form of a [`ScrubReport`].
+#[derive(Serialize)]
+struct ScrubBody<'a> {
+    began_ms_ago: Option<u64>,
+    bytes: u64,
+    damaged: u64,
+    ended_ms_ago: Option<u64>,
+    files: u64,
+    /// The scrub is reading this directory, out of `folders`.
+    folder: u16,
+    folders: u16,
+    found: &'a [String],
+    running: bool,
+    unreadable: u64,
 }
 
 /// The progress of a scrub, or the results of the last one.
 pub(super) fn scrub_report(report: &ScrubReport, at: Instant) -> Reply {
-    let ago_ms = |then: Instant| u64::try_from((at - then).as_millis()).unwrap_or(u64::MAX);
-    let ScrubReport { running, began, ended, folder, files, bytes, damaged, unreadable, found } = report;
-    Reply::json(
-        StatusCode::Ok,
-        &json!({
-            "running": running, "began_ms_ago": began.map(ago_ms), "ended_ms_ago": ended.map(ago_ms),
-            "folder": folder, "folders": SCRUB_FOLDERS, "files": files, "bytes": bytes,
-            "damaged": damaged, "unreadable": unreadable, "found": found,
-        }),
-    )
+    let ms_ago = |then: Instant| millis(at - then);
+    let body = ScrubBody {
+        began_ms_ago: report.began.map(ms_ago),
+        bytes: report.bytes,
+        damaged: report.damaged,
+        ended_ms_ago: report.ended.map(ms_ago),
+        files: report.files,
+        folder: report.folder,
+        folders: SCRUB_FOLDERS,
+        found: &report.found,
+        running: report.running,
+        unreadable: report.unreadable,
+    };
+    Reply::json(StatusCode::Ok, &body)
 }
 
 /// A plain-text answer.

@@ -41,6 +41,8 @@ pub use exchange::Exchange;
 pub(crate) use head_copy::HeadCopy;
 pub(crate) use interrupt::{Cause, Interrupt};
 pub use limits::Limits;
+#[doc(hidden)]
+pub use refusal::ErrorBody;
 pub use request::RequestHead;
 pub use request_error::RequestError;
 pub use respond_error::RespondError;

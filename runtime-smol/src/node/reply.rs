@@ -17,7 +17,7 @@ use lode_core::routes::versions::VersionResourceError;
 use lode_core::s3_service::UnknownOutcome;
 use serde::Serialize;
 
-use crate::http::server::{ErrorSaid, ResponseHead};
+use crate::http::server::{ErrorBody, ErrorSaid, ResponseHead};
 
 /// A complete answer: its head and its body.
 #[derive(Debug, Clone)]
@@ -81,17 +81,6 @@ pub(crate) enum Misunderstood {
     Path,
 }
 
-#[derive(Serialize)]
-struct ErrorBody<'a> {
-    error: ErrorText<'a>,
-}
-
-#[derive(Serialize)]
-struct ErrorText<'a> {
-    code: &'a str,
-    message: &'a str,
-}
-
 impl Reply {
     /// An answer without a body.
     pub(crate) const fn empty(status: StatusCode) -> Self {
@@ -112,7 +101,7 @@ impl Reply {
 
     /// An error answer, with a code for programs and a sentence for people.
     pub(crate) fn error(status: StatusCode, code: &'static str, message: &str) -> Self {
-        let mut reply = Self::json(status, &ErrorBody { error: ErrorText { code, message } });
+        let mut reply = Self::json(status, &ErrorBody::new(code, message));
         reply.head = reply.head.telling(ErrorSaid { code: code.into(), message: message.to_owned() });
         reply
     }

@@ -1,28 +1,24 @@
-//! `lode api`: an API server as a process.
+//! `lode api` runs one API server as a process.
 
 use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use lode_core::auth::target::Target;
 use lode_core::catalog::query;
-use lode_core::cluster::config::{ApiConfig, Timing, UpkeepConfig};
-use lode_core::routes::console::S3Url;
+use lode_core::cluster::config::{ApiConfig, ConfigError, Timing};
 use lode_smol::api::s3::S3Endpoint;
-use lode_smol::api::{ApiServer, ConsoleEndpoint, WebsiteEndpoint};
+use lode_smol::api::{ApiServer, ApiServerBuilder};
 use lode_smol::base::machine::Machine;
 use lode_smol::catalog::{Catalog, CatalogUrl};
-use lode_smol::node::audit::AuditLog;
 use lode_smol::tls::ServerTls;
 
-use crate::startup::args::{ApiArgs, Interfaces, S3Args, UpkeepArgs};
+use super::shared::{console_endpoint, open_audit_log, upkeep_config, website_endpoint};
+use crate::startup::args::{ApiArgs, Interfaces, S3Args};
 use crate::startup::environment::Environment;
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
 use crate::startup::serve::{Process, listen, rabbit, resolve, start_failed, warn_if_open, warn_of_low_rates};
-use crate::startup::{cluster_key, encryption_key, open_catalog, root_key, secret_file, tls};
-use crate::startup::{providers, targets};
+use crate::startup::{cluster_key, encryption_key, open_catalog, providers, root_key, secret_file, targets, tls};
 
 /// There is no default catalog, because a cluster cannot change its kind of catalog later.
 const NO_CATALOG: &str = "--catalog is missing. Set it, or LODE_CATALOG, to sqlite:PATH (versions and several copies, for \
@@ -34,21 +30,11 @@ const NO_CATALOG: &str = "--catalog is missing. Set it, or LODE_CATALOG, to sqli
 pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     let address = listen(args.listen.as_ref(), "127.0.0.1:7401")?;
     let (bus, url) = rabbit(args.bus.bus.as_deref())?;
-    let catalog = chosen(args)?;
-    let config = config(args)?;
+    let catalog = required_catalog(args)?;
+    let config = api_config(args)?;
     let tls = server_tls(args)?;
     let s3 = s3_endpoint(&args.s3, catalog, tls.as_ref())?;
-    let closing =
-        args.require_key.then_some("--require-key").or(args.console_address.as_ref().map(|_| "--console-address"));
-    if let Some(option) = closing
-        && *catalog == CatalogUrl::None
-        && root_key::of_environment()?.is_none()
-    {
-        let needs = format!(
-            "{option} needs an access key that works without a catalog: set LODE_ROOT_KEY and LODE_ROOT_SECRET"
-        );
-        return Err(Failure::Usage(needs));
-    }
+    check_root_key_without_catalog(args, catalog)?;
     let credentials = cluster_key::of_server(&args.cluster_key)?;
     let encryption_keys = encryption_key::of_server(&args.encryption_key)?;
     encryption_key::assert_separate(encryption_keys.as_deref(), credentials.as_ref())?;
@@ -56,6 +42,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     let Process { workers, shutdown } = Process::prepare(args.log, args.threads.threads)?;
     warn_of_low_rates(args.upkeep.repair_rate, None);
     providers::log(&providers);
+
     let mut server = ApiServer::builder(address, bus).config(config).limits(args.bounds.limits()).workers(workers);
     server = server
         .providers(providers)
@@ -77,10 +64,10 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
             Err(error) => tracing::warn!(%error, "there is no root key"),
         }
     }
-    let console = args.console_address.as_ref().map(|address| resolve(address, "--console-address")).transpose()?;
-    if let Some(address) = console {
-        let endpoint = console_endpoint(address, args.s3_url.clone());
-        server = server.console(tls.clone().into_iter().fold(endpoint, ConsoleEndpoint::speaking));
+    let console_address =
+        args.console_address.as_ref().map(|address| resolve(address, "--console-address")).transpose()?;
+    if let Some(address) = console_address {
+        server = with_console(server, args, address, tls.as_ref());
     }
     if let Some(address) = &args.website_address {
         if *catalog == CatalogUrl::None {
@@ -88,10 +75,10 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
         }
         server = server.website(website_endpoint(resolve(address, "--website-address")?, tls.clone()));
     }
-    let plain_tls = tls.clone().filter(|_| args.tls.interfaces == Some(Interfaces::All) || console == Some(address));
-    let is_plain_open = plain_tls.is_none();
-    if let Some(tls) = plain_tls {
-        server = server.tls(tls);
+    // A console that shares the address of the HTTP API also shares its TLS setting.
+    let http_api_wants_tls = args.tls.interfaces == Some(Interfaces::All) || console_address == Some(address);
+    if http_api_wants_tls && let Some(tls) = &tls {
+        server = server.tls(tls.clone());
     }
     if let Some(trust) = &args.tls.ca {
         server = server.data_servers_with_tls(trust.clone());
@@ -106,7 +93,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
         server = server.held_memory(memory.as_u64());
     }
     server = server.trusted_proxies(args.proxies.trusted());
-    let audit = args.audit_log.as_deref().map(audit_log).transpose()?;
+    let audit = args.audit_log.as_deref().map(open_audit_log).transpose()?;
     if let Some(audit) = &audit {
         server = server.audit_log(Arc::clone(audit));
     }
@@ -117,6 +104,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     if args.require_key && !has_root_key {
         warn_if_nobody_has_a_key(opened.catalog.as_deref());
     }
+
     let server = server.build().map_err(start_failed)?;
     tracing::info!(address = %server.local_address(), bus = %url, %catalog, "starting an API server");
     cluster_key::log(&args.cluster_key, credentials.as_ref());
@@ -125,13 +113,15 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     if let Some(warning) = args.s3.key_file.as_deref().and_then(|file| secret_file::exposed(file, "root key")) {
         tracing::warn!("{warning}");
     }
-    if args.s3.tls.is_given() && !has_further_address(args) && is_plain_open {
+    let http_api_has_tls = http_api_wants_tls && tls.is_some();
+    if args.s3.tls.is_given() && !has_further_address(args) && !http_api_has_tls {
         tracing::warn!("the certificate of --tls-cert is not used: add --tls-interfaces all for the HTTP API");
     }
     if *catalog == CatalogUrl::None && !args.require_key {
         // With a catalog, the server says this itself, unless the catalog says that a key is required.
         warn_if_open(server.local_address(), "--require-key");
     }
+
     let catalog = opened.catalog.clone();
     let ended = smol::block_on(opened.beside(server.run(shutdown)));
     if let Some(catalog) = catalog {
@@ -143,7 +133,37 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     ended
 }
 
-/// Warns if a server that requires a key has a catalog without keys. One that cannot be reached yet may have some.
+/// Refuses the options that require an access key if there can be none. Without a catalog, the root key is the only access key.
+fn check_root_key_without_catalog(args: &ApiArgs, catalog: &CatalogUrl) -> Result<(), Failure> {
+    let option = if args.require_key {
+        "--require-key"
+    } else if args.console_address.is_some() {
+        "--console-address"
+    } else {
+        return Ok(());
+    };
+    if *catalog == CatalogUrl::None && root_key::of_environment()?.is_none() {
+        return Err(Failure::Usage(format!(
+            "{option} needs an access key that works without a catalog: set LODE_ROOT_KEY and LODE_ROOT_SECRET"
+        )));
+    }
+    Ok(())
+}
+
+fn with_console(
+    server: ApiServerBuilder,
+    args: &ApiArgs,
+    address: SocketAddr,
+    tls: Option<&ServerTls>,
+) -> ApiServerBuilder {
+    let mut endpoint = console_endpoint(address, args.s3_url.clone());
+    if let Some(tls) = tls {
+        endpoint = endpoint.speaking(tls.clone());
+    }
+    server.console(endpoint)
+}
+
+/// Warns if the catalog has no access keys. A catalog that cannot be reached yet may have some, and causes no warning.
 fn warn_if_nobody_has_a_key(catalog: Option<&dyn Catalog>) {
     let Some(catalog) = catalog else { return };
     if smol::block_on(catalog.query(query::access_keys(None))).is_ok_and(|keys| keys.is_empty()) {
@@ -154,31 +174,16 @@ fn warn_if_nobody_has_a_key(catalog: Option<&dyn Catalog>) {
     }
 }
 
-pub(crate) fn console_endpoint(address: SocketAddr, s3_url: Option<S3Url>) -> ConsoleEndpoint {
-    s3_url.into_iter().fold(ConsoleEndpoint::new(address), ConsoleEndpoint::s3_url)
-}
-
-pub(crate) fn website_endpoint(address: SocketAddr, tls: Option<ServerTls>) -> WebsiteEndpoint {
-    tls.into_iter().fold(WebsiteEndpoint::new(address), WebsiteEndpoint::speaking)
-}
-
-/// Whether there is an address besides `--listen`. These speak TLS whenever there is a certificate.
+/// Whether there is an address besides `--listen`. Such addresses use TLS whenever there is a certificate.
 const fn has_further_address(args: &ApiArgs) -> bool {
     args.s3.listen.is_some() || args.console_address.is_some() || args.website_address.is_some()
 }
 
-/// Opens the log that `--audit-log` names.
-pub(crate) fn audit_log(file: &Path) -> Result<Arc<AuditLog>, Failure> {
-    let opened = if file.as_os_str() == "-" { AuditLog::on_stdout() } else { AuditLog::in_file(file) };
-    let failed = |error| Failure::Local { action: "write the audit log", path: file.to_owned(), error };
-    opened.map(Arc::new).map_err(failed)
-}
-
-fn chosen(args: &ApiArgs) -> Result<&CatalogUrl, Failure> {
+fn required_catalog(args: &ApiArgs) -> Result<&CatalogUrl, Failure> {
     args.catalog.as_ref().ok_or_else(|| Failure::Usage(NO_CATALOG.to_owned()))
 }
 
-/// How the interfaces with TLS speak it, if there are any.
+/// Reads the certificate, unless no address would use it.
 fn server_tls(args: &ApiArgs) -> Result<Option<ServerTls>, Failure> {
     if !has_further_address(args) && args.tls.interfaces != Some(Interfaces::All) {
         return Ok(None);
@@ -186,15 +191,15 @@ fn server_tls(args: &ApiArgs) -> Result<Option<ServerTls>, Failure> {
     Ok(args.s3.tls.read()?.map(|files| args.tls.mode.server(files)))
 }
 
-/// Where S3 is served, if it is to be.
+/// Returns the S3 endpoint, or `None` without `--s3`.
 fn s3_endpoint(args: &S3Args, catalog: &CatalogUrl, tls: Option<&ServerTls>) -> Result<Option<S3Endpoint>, Failure> {
     let Some(listen) = &args.listen else { return Ok(None) };
     if *catalog == CatalogUrl::None {
         return Err(Failure::Usage("--s3 needs a catalog, but --catalog is none".to_owned()));
     }
-    let unknown =
+    let unresolved =
         |error| Failure::Start(format!("cannot listen on {listen}, because the name cannot be resolved: {error}"));
-    let address = listen.resolve().map_err(unknown)?;
+    let address = listen.resolve().map_err(unresolved)?;
     let mut endpoint = S3Endpoint::new(address, root_key::required(args.key_file.as_deref())?);
     endpoint = endpoint.cors_origins(args.cors.origins.clone());
     if let Some(tls) = tls {
@@ -203,48 +208,31 @@ fn s3_endpoint(args: &S3Args, catalog: &CatalogUrl, tls: Option<&ServerTls>) -> 
     if let Some(region) = &args.region {
         endpoint = endpoint.region(region.clone());
     }
-    Ok(Some(args.domains.iter().fold(endpoint, |endpoint, domain| endpoint.domain(domain))))
+    for domain in &args.domains {
+        endpoint = endpoint.domain(domain);
+    }
+    Ok(Some(endpoint))
 }
 
-fn config(args: &ApiArgs) -> Result<ApiConfig, Failure> {
-    let refused = |error: lode_core::cluster::config::ConfigError| Failure::Usage(error.to_string());
+fn api_config(args: &ApiArgs) -> Result<ApiConfig, Failure> {
+    let refused = |error: ConfigError| Failure::Usage(error.to_string());
     let timing = Timing::new(*args.heartbeat_period, *args.expiry, *args.locate_deadline, *args.ask_directly_after);
     let config = ApiConfig {
         timing: timing.map_err(refused)?,
         max_requests: args.bounds.max_requests(Machine::this()),
         held_body_bytes: args.held_body.as_u64(),
         copies: copies(args.copies)?,
-        upkeep: Some(upkeep(&args.upkeep)),
+        upkeep: Some(upkeep_config(&args.upkeep)),
         ..ApiConfig::default()
     };
     config.check().map_err(refused)?;
     Ok(config)
 }
 
-pub(crate) fn upkeep(args: &UpkeepArgs) -> UpkeepConfig {
-    let usual = UpkeepConfig::default();
-    let garbage_age: Duration = *args.garbage_age;
-    UpkeepConfig {
-        repair_after: *args.repair_after,
-        repair_bytes_per_second: args.repair_rate.map_or(UpkeepConfig::NO_REPAIR_RATE, |rate| rate.as_u64()),
-        // Rebuilding a shard keeps one processor busy.
-        max_repairs: Machine::this().processors.clamp(usual.max_repairs, 4 * usual.max_repairs),
-        audit_every: *args.audit_every,
-        garbage_age,
-        set_aside_for: *args.set_aside_for,
-        // If garbage is removed earlier than usual, search for it more often too.
-        garbage_every: usual.garbage_every.min(garbage_age),
-        // If an API server dies during a repair, the others take over after this time. They must not wait longer for it
-        // than for a dead data server.
-        claim_lasts: usual.claim_lasts.min(*args.repair_after),
-        ..usual
-    }
-    .with_lifecycle_day(*args.lifecycle_day)
-}
-
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
+    use lode_core::cluster::config::UpkeepConfig;
     use lode_core::redundancy::copies::Copies;
 
     use super::*;
@@ -256,17 +244,17 @@ mod tests {
     }
 
     fn config_of(line: &str) -> Result<ApiConfig, Failure> {
-        config(&args_of(line))
+        api_config(&args_of(line))
     }
 
     #[test]
     fn the_catalog_is_to_be_chosen() {
-        let Err(Failure::Usage(told)) = chosen(&args_of("lode api")) else { panic!("there is no default") };
+        let Err(Failure::Usage(told)) = required_catalog(&args_of("lode api")) else { panic!("there is no default") };
         assert!(
             ["LODE_CATALOG", "sqlite:PATH", "postgres://", "none"].iter().all(|part| told.contains(part)),
             "{told}"
         );
-        assert_eq!(chosen(&args_of("lode api --catalog none")).unwrap(), &CatalogUrl::None);
+        assert_eq!(required_catalog(&args_of("lode api --catalog none")).unwrap(), &CatalogUrl::None);
     }
 
     #[test]

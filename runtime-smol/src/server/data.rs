@@ -1,4 +1,4 @@
-//! `lode data`: a data server as a process.
+//! `lode data` runs one data server as a process.
 
 use std::net::SocketAddr;
 
@@ -8,6 +8,7 @@ use lode_core::cluster::wire::DiskOwner;
 use lode_smol::base::machine::Machine;
 use lode_smol::data::DataServer;
 
+use super::shared::scrub_period;
 use crate::startup::args::DataArgs;
 use crate::startup::failure::Failure;
 use crate::startup::serve::{Process, listen, rabbit, required, start_failed, warn_if_open, warn_of_low_rates};
@@ -18,7 +19,7 @@ pub(crate) fn run(args: &DataArgs) -> Result<(), Failure> {
     let address = listen(args.listen.as_ref(), "127.0.0.1:7501")?;
     let root = required(args.root.clone(), "--root", "STORAGE_ROOT", "/srv/lode")?;
     let (bus, url) = rabbit(args.bus.bus.as_deref())?;
-    let advertised = advertised(args, address)?;
+    let advertised = advertised_address(args, address)?;
     let config = config(args)?;
     let credentials = cluster_key::of_server(&args.cluster_key)?;
     let tls = args.tls.read()?;
@@ -51,24 +52,25 @@ pub(crate) fn run(args: &DataArgs) -> Result<(), Failure> {
     warn_of_low_rates(None, args.scrub_rate);
     cluster_key::log(&args.cluster_key, credentials.as_ref());
     tls::log(tls.as_ref(), args.tls.key());
-    if credentials.is_none_or(|credentials| !credentials.guard().is_strict()) {
+    let requires_cluster_key = credentials.is_some_and(|credentials| credentials.guard().is_strict());
+    if !requires_cluster_key {
         warn_if_open(server.local_address(), "a cluster key (--cluster-key)");
     }
     smol::block_on(server.run(shutdown));
     Ok(())
 }
 
-/// The address for heartbeats; `None` if it is the one that the server will listen on.
-fn advertised(args: &DataArgs, bound: SocketAddr) -> Result<Option<ServerAddress>, Failure> {
-    let told = args.advertise.clone().or_else(|| args.listen.as_ref().and_then(|listen| listen.advertised()));
-    if told.is_none() && bound.ip().is_unspecified() {
-        let sentence = format!(
+/// Returns the address that heartbeats announce, or `None` to announce the one that the server listens on.
+fn advertised_address(args: &DataArgs, bound: SocketAddr) -> Result<Option<ServerAddress>, Failure> {
+    let advertised = args.advertise.clone().or_else(|| args.listen.as_ref().and_then(|listen| listen.advertised()));
+    if advertised.is_none() && bound.ip().is_unspecified() {
+        let message = format!(
             "{bound} means every interface, but API servers need one address at which they can reach this data server: \
              set it with --advertise host:port"
         );
-        return Err(Failure::Usage(sentence));
+        return Err(Failure::Usage(message));
     }
-    Ok(told)
+    Ok(advertised)
 }
 
 fn config(args: &DataArgs) -> Result<DataConfig, Failure> {
@@ -76,7 +78,7 @@ fn config(args: &DataArgs) -> Result<DataConfig, Failure> {
         heartbeat_period: *args.heartbeat_period,
         max_requests: args.bounds.max_requests(Machine::this()),
         reserve_bytes: args.reserve.as_u64(),
-        scrub_every: Some(*args.scrub_every).filter(|every| !every.is_zero()),
+        scrub_every: scrub_period(*args.scrub_every),
         scrub_rate_bytes: args.scrub_rate.map_or(DataConfig::NO_SCRUB_RATE, |rate| rate.as_u64()),
         zone: args.zone.clone(),
         ..DataConfig::default()
@@ -122,7 +124,7 @@ mod tests {
         ] {
             let args = args(line);
             let bound = args.listen.as_ref().unwrap().resolve().unwrap();
-            let advertised = advertised(&args, bound).map(|address| address.map(|address| address.to_string()));
+            let advertised = advertised_address(&args, bound).map(|address| address.map(|address| address.to_string()));
             assert_eq!(advertised.as_ref().map(Option::as_deref).map_err(|_| ()), told, "{line}");
         }
     }

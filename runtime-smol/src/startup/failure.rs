@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use lode_core::base::address::ServerAddress;
 use lode_core::recovery::RecoveryError;
 use lode_smol::http::client::ClientError;
+use lode_smol::http::server::ErrorBody;
 use lode_smol::recovery::{PutBackError, ReconcileError};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::exit::Exit;
 use super::name::NameRefused;
@@ -216,7 +217,7 @@ impl Failure {
     }
 
     pub(crate) fn to_json(&self) -> Value {
-        json!({ "error": { "code": self.code(), "message": self.to_string() } })
+        serde_json::to_value(ErrorBody::new(self.code(), &self.to_string())).unwrap_or_default()
     }
 }
 
@@ -247,6 +248,8 @@ fn joined(errors: &[ClientError]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn refused(status: u16, code: &str) -> Failure {

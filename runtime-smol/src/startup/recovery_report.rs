@@ -8,7 +8,8 @@ use lode_core::base::time::WallTime;
 use lode_core::catalog::{BucketSettings, State, lock};
 use lode_core::object::{BlobId, Bucket, ObjectPath, Version};
 use lode_core::recovery::{Event, Pass};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 /// How many versions a message names.
 const NAMED: usize = 20;
@@ -55,6 +56,23 @@ pub(crate) struct Report {
 pub(crate) struct Counted<T> {
     pub(crate) count: usize,
     pub(crate) first: Vec<T>,
+}
+
+/// A version in the output of `--json`.
+#[derive(Serialize)]
+struct VersionRow<'a> {
+    bucket: &'a str,
+    name: &'a str,
+    version: u64,
+}
+
+/// A version that got another number, in the output of `--json`.
+#[derive(Serialize)]
+struct RenumberedRow<'a> {
+    bucket: &'a str,
+    from: u64,
+    name: &'a str,
+    to: u64,
 }
 
 impl<T> Default for Counted<T> {
@@ -143,7 +161,12 @@ const fn name_of(pass: Pass) -> &'static str {
 
 impl Counted<(ObjectPath, Version)> {
     pub(crate) fn to_json(&self) -> Vec<Value> {
-        self.first.iter().map(|(path, version)| row(path, "version", *version)).collect()
+        let rows = self.first.iter().map(|(path, version)| VersionRow {
+            bucket: path.bucket.as_str(),
+            name: path.key.as_str(),
+            version: version.number(),
+        });
+        rows.map(|row| serde_json::to_value(row).unwrap_or_default()).collect()
     }
 
     /// Names the first versions.
@@ -164,10 +187,13 @@ impl Report {
     }
 
     pub(crate) fn renumbered_to_json(&self) -> Vec<Value> {
-        let moved = self.renumbered.first.iter().map(|((path, to), from)| {
-            json!({ "bucket": path.bucket.as_str(), "name": path.key.as_str(), "from": from.number(), "to": to.number() })
+        let rows = self.renumbered.first.iter().map(|((path, to), from)| RenumberedRow {
+            bucket: path.bucket.as_str(),
+            from: from.number(),
+            name: path.key.as_str(),
+            to: to.number(),
         });
-        moved.collect()
+        rows.map(|row| serde_json::to_value(row).unwrap_or_default()).collect()
     }
 
     /// What the operator should look at.
@@ -204,10 +230,6 @@ impl Report {
             "batches of the change log that cannot be read: {count}. Check the access keys, ACLs and settings"
         ))
     }
-}
-
-fn row(path: &ObjectPath, name: &str, version: Version) -> Value {
-    json!({ "bucket": path.bucket.as_str(), "name": path.key.as_str(), name: version.number() })
 }
 
 pub(crate) fn versions(count: usize) -> String {

@@ -14,7 +14,8 @@ use lode_smol::catalog::root_key::RootKey;
 use lode_smol::catalog::settings::{Settings, SettingsKey};
 use lode_smol::http::client::HttpClient;
 use lode_smol::recovery::{self, ReadSettingsError, Recoverer};
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
 use super::args::{SettingsArgs, WhichSettings};
 use super::failure::Failure;
@@ -55,13 +56,21 @@ impl DecryptionKey {
     }
 }
 
+/// The only field of a `disk.json` that a recovery needs.
+#[derive(Deserialize)]
+struct DiskFileKey {
+    settings_key: String,
+}
+
 fn settings_key_in(file: &Path) -> Option<SettingsKey> {
     // A pipe can be read only once, and is more likely to hold a root key.
     if !file.is_file() {
         return None;
     }
-    let disk: Value = serde_json::from_slice(&std::fs::read(file).ok()?).ok()?;
-    let bytes = STANDARD.decode(disk["settings_key"].as_str()?).ok()?;
+    // Reading a map first refuses an array, which serde would accept in place of a struct.
+    let fields: Map<String, Value> = serde_json::from_slice(&std::fs::read(file).ok()?).ok()?;
+    let disk: DiskFileKey = serde_json::from_value(Value::Object(fields)).ok()?;
+    let bytes = STANDARD.decode(disk.settings_key).ok()?;
     bytes.try_into().ok().map(SettingsKey)
 }
 
@@ -182,9 +191,20 @@ impl SettingsReader {
     }
 }
 
+/// Describes a copy in the output of `--json`.
+#[derive(Serialize)]
+struct CopySummary<'a> {
+    keys: usize,
+    buckets: usize,
+    /// When the copy was written.
+    copied: &'a str,
+}
+
 impl Copied {
     pub(crate) fn to_json(&self) -> Value {
-        json!({ "keys": self.settings.keys.len(), "buckets": self.settings.buckets.len(), "copied": self.time })
+        let summary =
+            CopySummary { keys: self.settings.keys.len(), buckets: self.settings.buckets.len(), copied: &self.time };
+        serde_json::to_value(summary).unwrap_or_default()
     }
 }
 

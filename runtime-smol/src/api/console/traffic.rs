@@ -8,7 +8,6 @@ use std::time::Duration;
 use async_io::Timer;
 use http_types::StatusCode;
 use serde::Serialize;
-use serde_json::json;
 
 use crate::base::clock::{millis, time_of_day};
 use crate::http::server::Answered;
@@ -34,18 +33,26 @@ pub(crate) struct Traffic {
 /// The requests that have ended in one step.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct Point {
-    /// The end of the step, since 1970.
-    time_ms: u64,
-    requests: u64,
-    /// With a status from 400 to 499.
-    refused: u64,
-    /// With a status from 500 on, or broken off by this server.
+    /// The requests that got a status of 500 or above, or that this server broke off.
     failed: u64,
-    received_bytes: u64,
-    sent_bytes: u64,
-    /// Within an eighth. 0 without requests.
+    /// This and `p99_us` are accurate to an eighth. They are 0 if there were no requests.
     median_us: u64,
     p99_us: u64,
+    received_bytes: u64,
+    /// The requests that got a status from 400 to 499.
+    refused: u64,
+    requests: u64,
+    sent_bytes: u64,
+    /// The end of the step, since 1970.
+    time_ms: u64,
+}
+
+#[derive(Serialize)]
+struct TrafficBody<'a> {
+    now_ms: u64,
+    /// The oldest point comes first.
+    points: &'a VecDeque<Point>,
+    step_ms: u64,
 }
 
 impl Default for Traffic {
@@ -77,8 +84,8 @@ impl Traffic {
 
     pub(in crate::api) fn reply(&self) -> Reply {
         let points = self.points.lock().unwrap_or_else(PoisonError::into_inner);
-        let told = json!({ "now_ms": time_of_day().as_millis(), "step_ms": millis(STEP), "points": *points });
-        Reply::json(StatusCode::Ok, &told)
+        let body = TrafficBody { now_ms: time_of_day().as_millis(), points: &points, step_ms: millis(STEP) };
+        Reply::json(StatusCode::Ok, &body)
     }
 
     fn time(&self, took: Duration) {

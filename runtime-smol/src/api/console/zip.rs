@@ -16,7 +16,7 @@ use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3_service::{Archive, ArchiveEntry, Entrance, Request, Response, Service};
 use rawzip::time::UtcDateTime;
 use rawzip::{DataDescriptorOutput, ZipArchiveWriter};
-use serde_json::json;
+use serde::Serialize;
 
 use super::super::buffered::Reserved;
 use super::super::client::Client;
@@ -54,6 +54,15 @@ struct Download<'a> {
     reserved: Vec<Reserved>,
     /// How much of that is not used yet.
     spare_bytes: usize,
+}
+
+/// The answer to a request that only checks what an archive would contain.
+#[derive(Serialize)]
+struct CheckBody {
+    bytes: u64,
+    files: u64,
+    /// Whether the check has seen all objects within its time limit.
+    is_complete: bool,
 }
 
 /// Why an archive ends early.
@@ -115,9 +124,9 @@ impl Download<'_> {
             let found = archive.check().await;
             self.note(&selection, is_check, found.as_ref().err());
             let found = found?;
-            let told = json!({ "files": found.files, "bytes": found.bytes, "is_complete": found.is_complete });
+            let body = CheckBody { bytes: found.bytes, files: found.files, is_complete: found.is_complete };
             if let Some(exchange) = self.waiting.take() {
-                request::respond(exchange, Reply::json(StatusCode::Ok, &told)).await;
+                request::respond(exchange, Reply::json(StatusCode::Ok, &body)).await;
             }
             return Ok(());
         }

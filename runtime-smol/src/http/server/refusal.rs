@@ -1,11 +1,32 @@
 //! Error answers that the server gives itself, without the handler.
 
 use http_types::StatusCode;
+use serde::Serialize;
 
 use super::answered::ErrorSaid;
 use super::request_error::RequestError;
 use super::response::ResponseHead;
 use crate::http::body::BodyError;
+
+/// The JSON form of an error, in the HTTP API and in the output of commands.
+#[derive(Debug, Serialize)]
+pub struct ErrorBody<'a> {
+    error: ErrorText<'a>,
+}
+
+#[derive(Debug, Serialize)]
+struct ErrorText<'a> {
+    code: &'a str,
+    message: &'a str,
+}
+
+impl<'a> ErrorBody<'a> {
+    /// The code is for programs, and the message is for people.
+    #[must_use]
+    pub const fn new(code: &'a str, message: &'a str) -> Self {
+        Self { error: ErrorText { code, message } }
+    }
+}
 
 /// A status and an error message for the client.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,9 +69,9 @@ impl Refusal {
             head = head.header("retry-after", "1");
         }
         let code = self.status.canonical_reason().to_ascii_lowercase().replace([' ', '-'], "_");
-        let body = serde_json::json!({ "error": { "code": code, "message": self.message } });
+        let body = serde_json::to_vec(&ErrorBody::new(&code, &self.message)).unwrap_or_default();
         let head = head.telling(ErrorSaid { code: code.into(), message: self.message });
-        (head, body.to_string().into_bytes())
+        (head, body)
     }
 }
 

@@ -1,5 +1,6 @@
-//! What a server says once it is ready: where it listens, how much it holds, and what it survives.
+//! The message that `lode server` prints once it is ready: where it listens, how much it can store, and what it survives.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::AsFd as _;
@@ -7,33 +8,36 @@ use std::os::fd::AsFd as _;
 use lode_core::redundancy::erasure::{Code, Redundancy};
 use lode_core::redundancy::space::Capacity;
 use lode_smol::api::s3::Region;
-use serde_json::json;
+use serde::Serialize;
 
-use super::kept_key::{Root, Source, in_quotes};
+use super::kept_key::{ChosenRootKey, KeySource, shell_quote};
 use super::ports::Ports;
 use super::settings::Settings;
+use super::start::Started;
 use super::store::Store;
-use super::{Started, systemd};
+use super::systemd;
 use crate::startup::args::ServerArgs;
 use crate::startup::output::print;
-use crate::startup::progress::size;
+use crate::startup::progress::{counted, size};
 
 pub(super) struct Announcement {
+    /// The message for the standard output.
     text: String,
+    /// The status line for systemd.
     status: String,
     warnings: Vec<String>,
 }
 
-/// What the message tells.
+/// The content of the message, which is printed as text or as JSON.
 struct Facts<'a> {
     api: Listener,
     console: Listener,
     website: Option<Listener>,
     disks: usize,
     capacity: Capacity,
-    /// How many disks may be lost. `None` with several machines, where this one does not know the others yet.
+    /// How many disks may be lost. It is `None` with several machines, because this one does not know the others yet.
     spare_disks: Option<usize>,
-    root: &'a Root,
+    root: &'a ChosenRootKey,
     /// The secret of a new root key, if it may be shown.
     secret: Option<&'a str>,
     region: Region,
@@ -44,25 +48,52 @@ struct Listener {
     has_tls: bool,
 }
 
+/// The message with `--json`. Its fields are printed in this order.
+#[derive(Serialize)]
+struct JsonMessage<'a> {
+    access_key: &'a str,
+    api: String,
+    /// The erasure code, such as `4+2`.
+    code: Option<String>,
+    console: String,
+    copies: usize,
+    disks: usize,
+    free_bytes: u64,
+    key_file: Option<Cow<'a, str>>,
+    message: String,
+    secret_key: Option<&'a str>,
+    survives_disks: Option<usize>,
+    website: Option<String>,
+}
+
 impl Announcement {
     pub(super) fn new(args: &ServerArgs, settings: &Settings, ports: &Ports, started: &Started) -> Self {
         let Started { store, root, redundancy, .. } = started;
-        let (is_alone, configured) = (settings.cluster.is_none(), settings.copies(store));
-        let copies =
-            redundancy.map_or(configured, |setting| configured.with_number(setting.copies())).among(store.disks.len());
+        let configured = settings.copies(store);
+        let wanted_copies = redundancy.map_or(configured, |setting| configured.with_number(setting.copies()));
+        let copies = wanted_copies.among(store.disks.len());
+        // This is how new objects are stored.
         let form = redundancy.unwrap_or(Redundancy::Copies(copies));
+        let is_one_machine = settings.cluster.is_none();
+        let spare_disks = is_one_machine.then(|| {
+            // Existing objects have already lost their copies or shards on the disks that are missing or were replaced.
+            let lost_disks = store.missing().len() + store.set.replaced.len();
+            let existing_form = redundancy.unwrap_or(Redundancy::Copies(configured.among(store.set.disks.len())));
+            let spare_for_existing = existing_form.survives().saturating_sub(lost_disks);
+            store.devices().survive(form).min(spare_for_existing)
+        });
         let spaces = store.disks.iter().map(|disk| (disk.dir.device(), disk.dir.space()));
-        let mut capacity = Capacity::with(spaces, if is_alone { form } else { Redundancy::Copies(1) });
-        if !is_alone {
+        let capacity = if is_one_machine {
+            Capacity::with(spaces, form)
+        } else {
+            // This machine need not hold all copies or shards of an object, so its raw space is divided by their overhead.
+            let mut capacity = Capacity::with(spaces, Redundancy::Copies(1));
             capacity.free_bytes = capacity.free_bytes / form.servers() as u64 * form.needed() as u64;
-            (capacity.copies, capacity.code) = (copies, form.code());
-        }
-        // What is stored has lost its pieces on the disks that are missing, or new and still empty.
-        let lost = store.missing().len() + store.set.replaced.len();
-        let left = redundancy
-            .unwrap_or(Redundancy::Copies(configured.among(store.set.disks.len())))
-            .survives()
-            .saturating_sub(lost);
+            capacity.copies = copies;
+            capacity.code = form.code();
+            capacity
+        };
+        let shows_secret = root.source.is_generated() && !args.anonymous && !is_stdout_the_journal();
         let facts = Facts {
             api: Listener { address: ports.s3.address(), has_tls: settings.tls.is_some() },
             console: Listener { address: ports.console.address(), has_tls: settings.console_tls.is_some() },
@@ -72,44 +103,51 @@ impl Announcement {
                 .map(|port| Listener { address: port.address(), has_tls: settings.tls.is_some() }),
             disks: store.disks.len(),
             capacity,
-            spare_disks: is_alone.then(|| store.devices().survive(form).min(left)),
+            spare_disks,
             root,
-            secret: matches!(root.source, Source::Made(_) if !args.anonymous && !is_journal())
-                .then(|| root.key.secret().expose()),
+            secret: shows_secret.then(|| root.key.secret().expose()),
             region: settings.region.clone().unwrap_or_default(),
         };
-        let text = if args.json { facts.to_json() } else { facts.to_text(args.quiet) };
+        let text = if args.json { facts.to_json() } else { facts.to_text(args) };
         Self { text, status: format!("API: {}", facts.api.url()), warnings: warnings(store, settings, copies) }
     }
 
-    pub(super) fn make(self) {
-        self.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-        // A server whose output nobody reads is of use all the same.
+    pub(super) fn publish(self) {
+        for warning in &self.warnings {
+            tracing::warn!("{warning}");
+        }
+        // The server is useful even if nobody reads its output.
         let _printed = print(&self.text);
         systemd::ready(&self.status);
     }
 }
 
 impl Facts<'_> {
-    fn to_text(&self, is_quiet: bool) -> String {
-        let mut lines = vec![("API:", self.api.to_text()), ("Console:", self.console.to_text())];
-        lines.extend(self.website.as_ref().map(|website| ("Websites:", website.to_text())));
-        if !is_quiet {
-            lines.extend([("Capacity:", self.capacity()), ("Survives:", self.survival())]);
+    fn to_text(&self, args: &ServerArgs) -> String {
+        let line = |name: &str, value: String| format!("{name:<10} {value}\n");
+        let mut text = line("API:", self.api.to_text());
+        text += &line("Console:", self.console.to_text());
+        if let Some(website) = &self.website {
+            text += &line("Websites:", website.to_text());
         }
-        if !is_quiet || matches!(self.root.source, Source::Made(_)) {
-            lines.push(("Root key:", source(self.root)));
+        if !args.quiet {
+            text += &line("Capacity:", self.describe_capacity());
+            text += &line("Survives:", self.describe_fault_tolerance());
         }
-        let mut text: String = lines.iter().map(|(name, value)| format!("{name:<10} {value}\n")).collect();
+        if !args.quiet || self.root.source.is_generated() {
+            text += &line("Root key:", describe_root_key(self.root));
+        }
         if let Some(secret) = self.secret {
-            let (url, region, id) = (self.api.url(), &self.region, self.root.key.access_key());
+            let url = self.api.url();
+            let region = &self.region;
+            let id = self.root.key.access_key();
             text += &format!(
                 "\nThe secret key is shown only once. For S3 clients and the `lode` commands:\n\n  \
                  export AWS_ENDPOINT_URL={url} AWS_DEFAULT_REGION={region}\n  \
                  export AWS_ACCESS_KEY_ID={id} AWS_SECRET_ACCESS_KEY={secret}\n"
             );
             if let Some(file) = self.root.source.file() {
-                text += &format!("  export LODE_KEY_FILE={}\n", in_quotes(&file.to_string_lossy()));
+                text += &format!("  export LODE_KEY_FILE={}\n", shell_quote(&file.to_string_lossy()));
             }
             text.push('\n');
         }
@@ -117,42 +155,42 @@ impl Facts<'_> {
     }
 
     fn to_json(&self) -> String {
-        let told = json!({
-            "message": format!("API: {}", self.api.url()),
-            "api": self.api.url(),
-            "console": self.console.url(),
-            "website": self.website.as_ref().map(Listener::url),
-            "disks": self.disks,
-            "copies": self.capacity.copies,
-            "code": self.capacity.code.map(|code| code.to_string()),
-            "free_bytes": self.capacity.free_bytes,
-            "survives_disks": self.spare_disks,
-            "access_key": self.root.key.access_key(),
-            "secret_key": self.secret,
-            "key_file": self.root.source.file().map(|file| file.to_string_lossy()),
-        });
-        format!("{told}\n")
+        let message = JsonMessage {
+            message: format!("API: {}", self.api.url()),
+            api: self.api.url(),
+            console: self.console.url(),
+            website: self.website.as_ref().map(Listener::url),
+            disks: self.disks,
+            copies: self.capacity.copies,
+            code: self.capacity.code.map(|code| code.to_string()),
+            free_bytes: self.capacity.free_bytes,
+            survives_disks: self.spare_disks,
+            access_key: self.root.key.access_key(),
+            secret_key: self.secret,
+            key_file: self.root.source.file().map(|file| file.to_string_lossy()),
+        };
+        serde_json::to_string(&message).unwrap_or_default() + "\n"
     }
 
-    fn capacity(&self) -> String {
-        let (free, disks) = (size(self.capacity.free_bytes), counted(self.disks, "disk", "disks"));
-        let copies = counted(self.capacity.copies, "copy", "copies");
-        let form = self
-            .capacity
-            .code
-            .map_or_else(|| format!("{copies} of each object"), |code| format!("erasure coding {code}"));
+    fn describe_capacity(&self) -> String {
+        let free = size(self.capacity.free_bytes);
+        let disks = counted(self.disks as u64, "disk", "disks");
+        let form = match self.capacity.code {
+            Some(code) => format!("erasure coding {code}"),
+            None => format!("{} of each object", counted(self.capacity.copies as u64, "copy", "copies")),
+        };
         match self.spare_disks {
             Some(_) => format!("{free} free for objects, with {form} on {disks}"),
             None => format!("this machine adds {free} for objects with {form}, on {disks}"),
         }
     }
 
-    fn survival(&self) -> String {
+    fn describe_fault_tolerance(&self) -> String {
         let copies = self.capacity.copies;
         let machines = self.capacity.code.map_or(copies, Code::total);
         let loss = match self.spare_disks {
             Some(0) => "but not the loss of a disk".to_owned(),
-            Some(spare) => format!("and the loss of any {}", counted(spare, "disk", "disks")),
+            Some(spare) => format!("and the loss of any {}", counted(spare as u64, "disk", "disks")),
             None if copies == 1 => "but not the loss of a disk".to_owned(),
             None => format!("and, with {machines} or more machines, the loss of any {} of them", copies - 1),
         };
@@ -181,22 +219,20 @@ fn warnings(store: &Store, settings: &Settings, copies: usize) -> Vec<String> {
             store.name(disk)
         ));
     }
-    let mut by_device: BTreeMap<_, Vec<String>> = BTreeMap::new();
-    store
-        .disks
-        .iter()
-        .zip(store.hardware())
-        .for_each(|(disk, name)| by_device.entry(name).or_default().push(disk.dir.to_string()));
-    for folders in by_device.values().filter(|folders| folders.len() > 1) {
+    let mut dirs_by_device: BTreeMap<_, Vec<String>> = BTreeMap::new();
+    for (disk, device) in store.disks.iter().zip(store.hardware()) {
+        dirs_by_device.entry(device).or_default().push(disk.dir.to_string());
+    }
+    for dirs in dirs_by_device.values().filter(|dirs| dirs.len() > 1) {
         warnings.push(format!(
             "these directories are on the same file system or disk, so they fail together: {}. Use one directory per disk",
-            folders.join(", ")
+            dirs.join(", ")
         ));
     }
     if !store.set.takes_writes(&store.working()) {
-        let told = "nothing can be written, because more than half of the disks are missing: reconnect them, or run `lode \
+        let message = "nothing can be written, because more than half of the disks are missing: reconnect them, or run `lode \
              forget` for those that are lost";
-        warnings.push(told.to_owned());
+        warnings.push(message.to_owned());
     } else if store.disks.len() <= copies / 2 && settings.cluster.is_none() {
         warnings.push(format!(
             "nothing can be written, because {copies} copies need at least {} working disks",
@@ -214,20 +250,17 @@ fn warnings(store: &Store, settings: &Settings, copies: usize) -> Vec<String> {
     warnings
 }
 
-fn source(root: &Root) -> String {
+fn describe_root_key(root: &ChosenRootKey) -> String {
     match &root.source {
-        Source::Given(place) => format!("{}, from {place}", root.key.access_key()),
-        Source::Kept(file) => format!("{}, stored in {}", root.key.access_key(), file.display()),
-        Source::Made(file) => format!("{}, generated and stored in {}", root.key.access_key(), file.display()),
+        KeySource::Given(place) => format!("{}, from {place}", root.key.access_key()),
+        KeySource::Stored(file) => format!("{}, stored in {}", root.key.access_key(), file.display()),
+        KeySource::Generated(file) => format!("{}, generated and stored in {}", root.key.access_key(), file.display()),
     }
 }
 
-pub(super) fn counted(count: usize, one: &str, many: &str) -> String {
-    format!("{count} {}", if count == 1 { one } else { many })
-}
-
 /// Whether the standard output is systemd's journal, which keeps what it gets, and which other users may read.
-fn is_journal() -> bool {
+fn is_stdout_the_journal() -> bool {
+    // systemd sets this variable to the device and inode of the stream that leads to the journal.
     let output = rustix::fs::fstat(std::io::stdout().as_fd()).map(|found| format!("{}:{}", found.st_dev, found.st_ino));
     output.is_ok_and(|output| std::env::var("JOURNAL_STREAM") == Ok(output))
 }

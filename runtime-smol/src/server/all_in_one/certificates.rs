@@ -1,4 +1,4 @@
-//! Finds the certificates of `lode server`: in two files, or in a folder as MinIO has it.
+//! Finds the TLS certificates of `lode server`, either in two files or in a directory with MinIO's layout.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -14,8 +14,8 @@ use crate::startup::failure::Failure;
 const CERTIFICATE: &str = "public.crt";
 const KEY: &str = "private.key";
 
-/// Where Bitnami's image has them.
-const OF_BITNAMI: &str = "/certs";
+/// Where Bitnami's MinIO image keeps its certificates.
+const BITNAMI_DIR: &str = "/certs";
 
 pub(super) struct Certificates {
     pub(super) files: Arc<TlsFiles>,
@@ -23,7 +23,7 @@ pub(super) struct Certificates {
     pub(super) key: PathBuf,
 }
 
-/// `None` for plain HTTP.
+/// Reads the certificates. Returns `None` if the server is to use plain HTTP.
 ///
 /// # Errors
 /// If the default certificate or its key cannot be used, or only one of them is there.
@@ -31,45 +31,50 @@ pub(super) fn find(args: &ServerArgs, minio: &mut Variables) -> Result<Option<Ce
     if let Some((certificate, key)) = args.tls.certificate.as_ref().zip(args.tls.key.clone()) {
         return Ok(Some(Certificates { files: TlsFiles::read(certificate, &key).map_err(unusable)?, key }));
     }
-    if let Some(folder) = &args.tls.certs_dir {
-        if has_files(folder) {
-            return read(folder, minio).map(Some);
+    if let Some(dir) = &args.tls.certs_dir {
+        if may_have_certificate(dir) {
+            return read_directory(dir, minio).map(Some);
         }
         minio.warn(format!(
             "this server speaks plain HTTP, because {} has no {CERTIFICATE} and {KEY} (--certs-dir): put the default \
              certificate there, and restart",
-            folder.display()
+            dir.display()
         ));
-    } else if minio.environment.get("MINIO_SCHEME") == Some("https") && minio.newer("MINIO_SCHEME").is_some() {
-        return read(OF_BITNAMI.as_ref(), minio).map(Some);
-    } else if let Some(folder) = std::env::home_dir().map(|home| home.join(".minio/certs"))
-        && folder.join(CERTIFICATE).exists()
+    } else if minio.environment.get("MINIO_SCHEME") == Some("https")
+        && minio.take_unless_withheld("MINIO_SCHEME").is_some()
     {
-        minio.warn(format!(
-            "this server speaks plain HTTP: for MinIO's certificate, add --certs-dir {}",
-            folder.display()
-        ));
+        return read_directory(BITNAMI_DIR.as_ref(), minio).map(Some);
+    } else if let Some(dir) = std::env::home_dir().map(|home| home.join(".minio/certs"))
+        && dir.join(CERTIFICATE).exists()
+    {
+        minio
+            .warn(format!("this server speaks plain HTTP: for MinIO's certificate, add --certs-dir {}", dir.display()));
     }
     Ok(None)
 }
 
-fn read(folder: &Path, minio: &mut Variables) -> Result<Certificates, Failure> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    // Kubernetes keeps the files of a secret in folders that begin with two dots.
-    let entries =
-        entries.filter(|entry| entry.file_name() != "CAs" && !entry.file_name().as_encoded_bytes().starts_with(b".."));
-    let mut subfolders: Vec<_> =
-        entries.map(|entry| entry.path()).filter(|path| path.is_dir() && has_files(path)).collect();
-    subfolders.sort();
-    let mut others = Vec::new();
-    for subfolder in subfolders {
-        match TlsFiles::read(&subfolder.join(CERTIFICATE), &subfolder.join(KEY)) {
-            Ok(files) => others.push(files),
-            Err(error) => minio.warn(format!("the certificate in {} is not served: {error}", subfolder.display())),
+/// Reads the default certificate from this directory, and further ones from its subdirectories.
+fn read_directory(dir: &Path, minio: &mut Variables) -> Result<Certificates, Failure> {
+    let mut subdirs = Vec::new();
+    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+        let name = entry.file_name();
+        // `CAs` holds trusted certificates, and Kubernetes keeps the files of a secret in directories that begin with two dots.
+        let is_reserved = name == "CAs" || name.as_encoded_bytes().starts_with(b"..");
+        let path = entry.path();
+        if !is_reserved && path.is_dir() && may_have_certificate(&path) {
+            subdirs.push(path);
         }
     }
-    let key = folder.join(KEY);
-    let files = TlsFiles::read_with_others(&folder.join(CERTIFICATE), &key, others).map_err(|error| {
+    subdirs.sort();
+    let mut others = Vec::new();
+    for subdir in subdirs {
+        match TlsFiles::read(&subdir.join(CERTIFICATE), &subdir.join(KEY)) {
+            Ok(files) => others.push(files),
+            Err(error) => minio.warn(format!("the certificate in {} is not served: {error}", subdir.display())),
+        }
+    }
+    let key = dir.join(KEY);
+    let files = TlsFiles::read_with_others(&dir.join(CERTIFICATE), &key, others).map_err(|error| {
         if matches!(&error, TlsError::Unreadable { error, .. } if error.kind() == ErrorKind::NotFound) {
             Failure::Usage(format!("TLS cannot be used: {error}. The directory needs both {CERTIFICATE} and {KEY}"))
         } else {
@@ -79,10 +84,9 @@ fn read(folder: &Path, minio: &mut Variables) -> Result<Certificates, Failure> {
     Ok(Certificates { files, key })
 }
 
-/// Whether one of the two may be there. A broken link or a forbidden folder is no reason to do without TLS.
-fn has_files(folder: &Path) -> bool {
-    let is_absent =
-        |name| fs::symlink_metadata(folder.join(name)).is_err_and(|error| error.kind() == ErrorKind::NotFound);
+/// Whether the certificate or its key may exist. A broken link or an unreadable directory must not silently turn TLS off.
+fn may_have_certificate(dir: &Path) -> bool {
+    let is_absent = |name| fs::symlink_metadata(dir.join(name)).is_err_and(|error| error.kind() == ErrorKind::NotFound);
     !(is_absent(CERTIFICATE) && is_absent(KEY))
 }
 

@@ -1,4 +1,4 @@
-//! The file `disk.json`, which makes a folder a disk of a store. It is JSON, and only its owner can read it.
+//! The file `disk.json`, which makes a directory a disk of a store. Only its owner can read it, because it holds a key.
 //!
 //! | member         | content                                                                                        |
 //! |----------------|------------------------------------------------------------------------------------------------|
@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 
 const FORMAT: u64 = 1;
 
+/// The content of a `disk.json`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct DiskFile {
     pub(super) disk: DiskId,
@@ -32,82 +33,87 @@ pub(super) struct DiskFile {
 
 /// Why the file cannot be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Unfit {
+pub(super) enum DiskFileError {
+    /// A later release has written it, in a format that this one does not know.
     Newer,
     Damaged,
 }
 
+/// This is read first, because a later format may have changed all other fields.
 #[derive(Deserialize)]
-struct Version {
+struct FormatOnly {
     format: u64,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Text {
+struct DiskJson {
     format: u64,
     disk: String,
     store: String,
     revision: u64,
     settings_key: String,
-    catalog: CatalogText,
-    disks: BTreeMap<String, PlaceText>,
+    catalog: CatalogJson,
+    disks: BTreeMap<String, PlaceJson>,
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum CatalogText {
+enum CatalogJson {
     Shared,
     NotMade,
     Own { generation: u64, disk: String, id: String, partial: bool },
 }
 
 #[derive(Serialize, Deserialize)]
-struct PlaceText {
+struct PlaceJson {
     folder: String,
     mount_point: String,
     replaced: bool,
 }
 
 impl DiskFile {
-    pub(super) fn parse(bytes: &[u8]) -> Result<Self, Unfit> {
-        if serde_json::from_slice::<Version>(bytes).is_ok_and(|version| version.format > FORMAT) {
-            return Err(Unfit::Newer);
+    pub(super) fn parse(bytes: &[u8]) -> Result<Self, DiskFileError> {
+        if serde_json::from_slice::<FormatOnly>(bytes).is_ok_and(|version| version.format > FORMAT) {
+            return Err(DiskFileError::Newer);
         }
-        serde_json::from_slice(bytes).ok().and_then(Self::of_text).ok_or(Unfit::Damaged)
+        serde_json::from_slice(bytes).ok().and_then(Self::from_json).ok_or(DiskFileError::Damaged)
     }
 
-    fn of_text(text: Text) -> Option<Self> {
-        let catalog = match text.catalog {
-            CatalogText::Shared => CatalogHome::Shared,
-            CatalogText::NotMade => CatalogHome::NotMade,
-            CatalogText::Own { generation, disk, id, partial: is_partial } => {
+    fn from_json(json: DiskJson) -> Option<Self> {
+        let catalog = match json.catalog {
+            CatalogJson::Shared => CatalogHome::Shared,
+            CatalogJson::NotMade => CatalogHome::NotMade,
+            CatalogJson::Own { generation, disk, id, partial: is_partial } => {
                 CatalogHome::Own(OwnCatalog { generation, disk: disk.parse().ok()?, id: id.parse().ok()?, is_partial })
             }
         };
-        let store = StoreId(u64::from_str_radix(&text.store, 16).ok()?);
-        let mut set = DiskSet { store, revision: text.revision, disks: [].into(), replaced: [].into(), catalog };
-        for (disk, PlaceText { folder, mount_point, replaced }) in text.disks {
+        let store = StoreId(u64::from_str_radix(&json.store, 16).ok()?);
+        let mut set = DiskSet { store, revision: json.revision, disks: [].into(), replaced: [].into(), catalog };
+        for (disk, PlaceJson { folder, mount_point, replaced }) in json.disks {
             let disk = disk.parse().ok()?;
             set.disks.insert(disk, Place { folder, mount_point });
-            set.replaced.extend(replaced.then_some(disk));
+            if replaced {
+                set.replaced.insert(disk);
+            }
         }
-        let settings_key = SettingsKey(STANDARD.decode(text.settings_key).ok()?.try_into().ok()?);
-        Some(Self { disk: text.disk.parse().ok()?, set, settings_key })
+        let key_bytes = STANDARD.decode(json.settings_key).ok()?;
+        let settings_key = SettingsKey(key_bytes.try_into().ok()?);
+        Some(Self { disk: json.disk.parse().ok()?, set, settings_key })
     }
 
     pub(super) fn to_text(&self) -> String {
         let Self { disk, set, settings_key } = self;
         let catalog = match set.catalog.own() {
             Some(OwnCatalog { generation, disk, id, is_partial: partial }) => {
-                CatalogText::Own { generation, disk: disk.to_string(), id: id.to_string(), partial }
+                CatalogJson::Own { generation, disk: disk.to_string(), id: id.to_string(), partial }
             }
-            None if set.catalog == CatalogHome::Shared => CatalogText::Shared,
-            None => CatalogText::NotMade,
+            None if set.catalog == CatalogHome::Shared => CatalogJson::Shared,
+            None => CatalogJson::NotMade,
         };
         let disks = set.disks.clone().into_iter().map(|(disk, Place { folder, mount_point })| {
-            (disk.to_string(), PlaceText { folder, mount_point, replaced: set.replaced.contains(&disk) })
+            (disk.to_string(), PlaceJson { folder, mount_point, replaced: set.replaced.contains(&disk) })
         });
-        let text = Text {
+        let json = DiskJson {
             format: FORMAT,
             disk: disk.to_string(),
             store: format!("{:016x}", set.store.0),
@@ -116,7 +122,7 @@ impl DiskFile {
             catalog,
             disks: disks.collect(),
         };
-        let Ok(text) = serde_json::to_string_pretty(&text) else { unreachable!("all keys are strings") };
+        let Ok(text) = serde_json::to_string_pretty(&json) else { unreachable!("all keys are strings") };
         text + "\n"
     }
 }
@@ -167,9 +173,9 @@ mod tests {
 
     #[test]
     fn a_later_format_is_told_from_damage() {
-        assert_eq!(DiskFile::parse(br#"{"format": 2}"#), Err(Unfit::Newer));
+        assert_eq!(DiskFile::parse(br#"{"format": 2}"#), Err(DiskFileError::Newer));
         for end in 0..FORMAT_1.len() - 2 {
-            assert_eq!(DiskFile::parse(&FORMAT_1.as_bytes()[..end]), Err(Unfit::Damaged));
+            assert_eq!(DiskFile::parse(&FORMAT_1.as_bytes()[..end]), Err(DiskFileError::Damaged));
         }
     }
 }

@@ -1,4 +1,6 @@
-//! The data servers of `lode server`. They have a thread of their own, because they run before the API server does.
+//! Starts and stops the data servers of `lode server`, one for each disk.
+//!
+//! They have a thread of their own, because a recovery of the catalog needs them before the API server runs.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -14,9 +16,9 @@ use lode_smol::http::client::{ClientLimits, Directory, HttpClient};
 use lode_smol::node::start::StartError;
 use rustix::io::Errno;
 
+use super::folder::cannot_write;
 use super::settings::{Settings, data_config};
 use super::store::Store;
-use super::survey::cannot_write;
 use super::{peers, ports};
 use crate::startup::args::{PortAddress, ServerArgs};
 use crate::startup::failure::Failure;
@@ -24,24 +26,24 @@ use crate::startup::serve::{Process, resolve, start_failed};
 
 const OPTION: &str = "--cluster-address";
 
-/// How long a stop waits for the disks. One that hangs never stops.
-const STOP_WITHIN: Duration = Duration::from_secs(40);
+/// How long a shutdown waits for the disks. It needs a limit, because a disk that hangs never stops.
+const STOP_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// Takes the port of the disks. On one machine, that is any port of the loopback interface.
+/// Binds the port that all data servers share. On one machine, that is any free port of the loopback interface.
 ///
 /// # Errors
-/// If it cannot be had, or other machines would not know how to reach it.
+/// If the port cannot be bound, or other machines would not know how to reach it.
 pub(super) fn bind(args: &ServerArgs, settings: &Settings, process: &Process) -> Result<Disks, Failure> {
-    let given = settings.cluster.as_ref().map(|cluster| resolve(&cluster.address, OPTION)).transpose()?;
-    let address = given.unwrap_or(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
+    let cluster_address = settings.cluster.as_ref().map(|cluster| resolve(&cluster.address, OPTION)).transpose()?;
+    let address = cluster_address.unwrap_or(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
     let mut disks = Disks::builder(address, Arc::clone(&settings.bus), settings.credentials.clone())
         .limits(args.bounds.limits())
         .workers(Arc::clone(&process.workers));
-    let typed = settings.cluster.as_ref().and_then(|cluster| match &cluster.address {
+    let from_cluster_address = settings.cluster.as_ref().and_then(|cluster| match &cluster.address {
         PortAddress::At(address) => address.advertised(),
         PortAddress::Everywhere(_) => None,
     });
-    if let Some(advertised) = args.machines.advertise.clone().or(typed) {
+    if let Some(advertised) = args.machines.advertise.clone().or(from_cluster_address) {
         disks = disks.advertise(advertised);
     }
     if let Some(tls) = settings.cluster.as_ref().and_then(|cluster| cluster.tls.clone()) {
@@ -53,43 +55,53 @@ pub(super) fn bind(args: &ServerArgs, settings: &Settings, process: &Process) ->
     if let Some(machine) = &args.machines.machine {
         disks = disks.machine(machine.clone());
     }
-    disks.bind().map_err(|error| ports::explain(error, OPTION))
+    disks.bind().map_err(|error| ports::explain_listen_error(error, OPTION))
 }
 
 pub(super) struct RunningDisks {
+    /// The network address of each disk. This is not a directory of the file system.
     directory: Directory,
+    /// Lets the API server call the disks without HTTP.
     local: LocalDisks,
+    /// Adds and removes disks while the others run.
     bay: DiskBay,
     client: HttpClient,
     watches: BTreeMap<DiskId, DiskWatch>,
     stop: ShutdownTrigger,
+    /// Nothing is sent on this channel. It closes when the thread ends.
     stopped: mpsc::Receiver<()>,
 }
 
 impl RunningDisks {
-    /// Starts a data server on each disk. One that fails now leaves the working disks of the store.
+    /// Starts a data server on each disk. A disk that fails now is removed from the store's working disks.
     ///
     /// # Errors
-    /// If none works, or if one is new, is in use, or was written by a later release.
+    /// If no disk works, if a new disk fails, or if a disk cannot start for a reason other than a disk failure.
     pub(super) fn start(
         mut disks: Disks,
         store: &mut Store,
         args: &ServerArgs,
         settings: &Settings,
     ) -> Result<Self, Failure> {
-        let (directory, mut watches) = (Directory::default(), BTreeMap::new());
+        let directory = Directory::default();
         if settings.cluster.is_some() {
             peers::recall(&store.dirs(), &directory);
-            store.set.remove(&peers::moved_away(&store.missing(), &store.working(), &directory));
+            let moved_away = peers::moved_away(&store.missing(), &store.working(), &directory);
+            store.set.remove(&moved_away);
         }
-        for (disk, later) in store.disks.iter().zip((0..store.disks.len()).rev()) {
+        let mut watches = BTreeMap::new();
+        for (index, disk) in store.disks.iter().enumerate() {
             disk.check_identity()?;
-            match disks.add(disk.id, disk.dir.data(), disk.dir.path(), data_config(args)(disk.dir.space())) {
+            let another_may_work = !watches.is_empty() || index + 1 < store.disks.len();
+            let config = data_config(args)(disk.dir.space());
+            match disks.add(disk.id, disk.dir.data(), disk.dir.path(), config) {
                 Ok(()) => {
                     directory.insert(disk.id, disks.endpoint().clone());
-                    watches.extend(disks.watch(disk.id).map(|watch| (disk.id, watch)));
+                    if let Some(watch) = disks.watch(disk.id) {
+                        watches.insert(disk.id, watch);
+                    }
                 }
-                Err(error) if is_dead(&error) && !disk.is_new && watches.len() + later > 0 => {
+                Err(error) if is_disk_failure(&error) && !disk.is_new && another_may_work => {
                     tracing::warn!("skipping a directory: {error}");
                 }
                 Err(StartError::Store(StoreError::Io { error: Errno::ACCESS, .. })) => {
@@ -111,11 +123,13 @@ impl RunningDisks {
         if let Some(trust) = &args.tls.ca {
             client = client.tls(trust.clone());
         }
-        let ((stop, shutdown), (tell, stopped)) = (Shutdown::new(), mpsc::channel());
-        let (local, bay) = (disks.local(), disks.bay());
+        let (stop, shutdown) = Shutdown::new();
+        let (running, stopped) = mpsc::channel();
+        let local = disks.local();
+        let bay = disks.bay();
         let run = move || {
             smol::block_on(disks.run(shutdown));
-            drop(tell);
+            drop(running);
         };
         let started = thread::Builder::new().name("lode-disks".to_owned()).spawn(run);
         started.map_err(|error| Failure::Start(format!("cannot start a thread: {error}")))?;
@@ -134,7 +148,7 @@ impl RunningDisks {
         &self.bay
     }
 
-    /// A client that these disks serve.
+    /// Returns a client that has the cluster key of these disks.
     pub(super) const fn client(&self) -> &HttpClient {
         &self.client
     }
@@ -145,18 +159,17 @@ impl RunningDisks {
 
     pub(super) fn stop(self) {
         self.stop.request();
-        if self.stopped.recv_timeout(STOP_WITHIN) == Err(mpsc::RecvTimeoutError::Timeout) {
+        if self.stopped.recv_timeout(STOP_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
             tracing::warn!("a disk does not respond, so the server stops without it");
         }
     }
 }
 
 /// Whether the disk is at fault, and not the way in which the server was started.
-fn is_dead(error: &StartError) -> bool {
+fn is_disk_failure(error: &StartError) -> bool {
     let StartError::Store(error) = error else { return false };
     let is_forbidden = matches!(error, StoreError::Io { error: Errno::ACCESS, .. });
     let is_taken = matches!(error, StoreError::RootLocked { .. } | StoreError::UnknownVersion { .. });
-    !(is_forbidden
-        || is_taken
-        || matches!(error, StoreError::TooManyFiles { .. } | StoreError::DuplicateSegment { .. }))
+    let is_setup_mistake = matches!(error, StoreError::TooManyFiles { .. } | StoreError::DuplicateSegment { .. });
+    !(is_forbidden || is_taken || is_setup_mistake)
 }

@@ -1,34 +1,35 @@
-//! The files in a folder of `lode server`.
+//! The layout of a directory of `lode server`, and durable access to the files in it.
 //!
 //! ```text
-//! DIR/lode.sys/                          locked (flock) while a server uses the folder
+//! DIR/lode.sys/                          locked (flock) while a server uses the directory
 //! DIR/lode.sys/disk.json                 the ids of disk and store; see `disk_file.rs`
-//! DIR/lode.sys/data/                     the folder of this disk's data server
+//! DIR/lode.sys/data/                     the directory of this disk's data server
 //! DIR/lode.sys/catalog/catalog.db        the catalog, on one of the disks
 //! DIR/lode.sys/catalog-unfinished        exists while that catalog is being made
 //! DIR/lode.sys/catalog-unchecked         exists from a start until the catalog was checked, or the server stops cleanly
 //! DIR/lode.sys/catalog-restored          exists until a restored backup was compared with the disks
 //! DIR/lode.sys/catalog-set-aside-TIME/   an older or damaged catalog; nothing reads it
 //! DIR/lode.sys/unfilled                  exists on a new disk of a store until all copies were made
-//! DIR/lode.sys/root.key                  the root key, if the server has made it
-//! DIR/lode.sys/bucket-folders            the folders in DIR that have made their buckets, one in each line
+//! DIR/lode.sys/root.key                  the root key, if the server has generated it
+//! DIR/lode.sys/bucket-folders            the directories in DIR that have created their buckets, one per line
 //! DIR/lode.sys/all-variables             exists once no variable of MinIO is withheld; see `minio.rs`
 //! DIR/lode.sys/encrypts-all              exists if the last run has encrypted all new objects
 //! DIR/lode.sys/peers.json                with several machines: the last known address of each disk
 //! ```
 //!
-//! Everything is in one folder, so that the names of buckets that users create in `DIR` meet none of ours.
+//! Everything is below `lode.sys`, so that the bucket directories that users create in `DIR` cannot collide with our names.
+//! `catalog_dir.rs` manages the files of the catalog.
 
 use std::fs::{self, DirBuilder, File, TryLockError};
-use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
 use lode_core::redundancy::placement::hardware::HardwareName;
 use lode_core::redundancy::space::Space;
-use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::data::disk_of;
+
+use crate::startup::failure::Failure;
 
 pub(super) const SYSTEM: &str = "lode.sys";
 pub(super) const DISK_FILE: &str = "disk.json";
@@ -38,22 +39,18 @@ pub(super) const ALL_VARIABLES: &str = "all-variables";
 pub(super) const ENCRYPTS_ALL: &str = "encrypts-all";
 pub(super) const PEERS: &str = "peers.json";
 pub(super) const UNFILLED: &str = "unfilled";
-pub(super) const UNCHECKED: &str = "catalog-unchecked";
-const CATALOG: &str = "catalog";
-const RESTORED: &str = "catalog-restored";
-const UNFINISHED: &str = "catalog-unfinished";
 
-/// A folder that was given, with its links resolved.
+/// A data directory that the operator has given, with its symbolic links resolved.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Dir(PathBuf);
 
 impl Dir {
-    /// The folder need not exist.
+    /// The directory need not exist.
     pub(super) fn resolve(given: &Path) -> Self {
         Self(lode_smol::disk::resolved(given))
     }
 
-    /// This does not touch the disk.
+    /// Makes the path absolute without accessing the disk, which may hang.
     pub(super) fn unresolved(given: &Path) -> Self {
         Self(std::path::absolute(given).unwrap_or_else(|_| given.to_owned()))
     }
@@ -79,18 +76,14 @@ impl Dir {
         self.data().join("draining").exists()
     }
 
-    pub(super) fn catalog(&self) -> PathBuf {
-        self.file(CATALOG).join("catalog.db")
+    /// The directory itself, or the nearest ancestor that exists.
+    pub(super) fn nearest_existing(&self) -> &Path {
+        self.0.ancestors().find(|ancestor| ancestor.exists()).unwrap_or(&self.0)
     }
 
-    /// The folder itself, or the nearest one above it that exists.
-    pub(super) fn nearest(&self) -> &Path {
-        self.0.ancestors().find(|above| above.exists()).unwrap_or(&self.0)
-    }
-
-    /// The number of its file system.
+    /// The device number of its file system.
     pub(super) fn device(&self) -> Option<u64> {
-        device_of(self.nearest())
+        device_of(self.nearest_existing())
     }
 
     /// The name of its disk, or else the number of its file system.
@@ -100,136 +93,64 @@ impl Dir {
     }
 
     pub(super) fn mount_point(&self) -> &Path {
-        let (nearest, device) = (self.nearest(), self.device());
-        nearest.ancestors().take_while(|above| device_of(above) == device).last().unwrap_or(nearest)
+        let nearest = self.nearest_existing();
+        let device = self.device();
+        nearest.ancestors().take_while(|ancestor| device_of(ancestor) == device).last().unwrap_or(nearest)
     }
 
-    /// No space at all if the system does not tell it.
+    /// Returns the space of its file system, or zero if that cannot be read.
     pub(super) fn space(&self) -> Space {
-        let blocks = rustix::fs::statvfs(&self.0).map(|found| (found.f_frsize, found.f_bavail, found.f_blocks));
-        let (size, free, total) = blocks.unwrap_or_default();
-        Space { free_bytes: free.saturating_mul(size), total_bytes: total.saturating_mul(size) }
+        let Ok(stats) = rustix::fs::statvfs(&self.0) else { return Space { free_bytes: 0, total_bytes: 0 } };
+        Space {
+            free_bytes: stats.f_bavail.saturating_mul(stats.f_frsize),
+            total_bytes: stats.f_blocks.saturating_mul(stats.f_frsize),
+        }
     }
 
-    /// Creates `lode.sys` and the folders above it. Adds each new one to `created`, the outermost first.
+    /// Creates `lode.sys` and the directories above it. Adds each new one to `created`, the outermost first.
     pub(super) fn create(&self, created: &mut Vec<PathBuf>) -> io::Result<()> {
         let system = self.system();
-        let lacking: Vec<&Path> = system.ancestors().take_while(|above| !above.exists()).collect();
-        for folder in lacking.into_iter().rev() {
+        let missing: Vec<&Path> = system.ancestors().take_while(|ancestor| !ancestor.exists()).collect();
+        for folder in missing.into_iter().rev() {
             create_durably(folder, if folder == system { 0o750 } else { 0o755 })?;
             created.push(folder.to_owned());
         }
         Ok(())
     }
 
-    /// Keeps other servers out while the returned file is open. Fails with `WouldBlock` if one is there.
+    /// Keeps other servers out while the returned file is open. Fails with `WouldBlock` if another server holds the lock.
     pub(super) fn lock(&self) -> io::Result<File> {
         let folder = File::open(self.system())?;
         match folder.try_lock() {
             Err(TryLockError::WouldBlock) => Err(ErrorKind::WouldBlock.into()),
-            // NFS locks no folders. The data server locks a file, too.
+            // NFS cannot lock directories. That is tolerable, because the data server also locks a file.
             Ok(()) | Err(TryLockError::Error(_)) => Ok(folder),
         }
     }
 
-    /// Gives a file in `lode.sys` this content, durably and in one step. Only its owner can read it.
+    /// Replaces the content of a file in `lode.sys`, durably and atomically. Only its owner can read it.
     pub(super) fn write(&self, name: &str, text: &str) -> io::Result<()> {
-        let (file, unfinished) = (self.file(name), self.file(&format!("{name}.new")));
-        if fs::read(&file).is_ok_and(|there| there == text.as_bytes()) {
+        let file = self.file(name);
+        let temporary = self.file(&format!("{name}.new"));
+        if fs::read(&file).is_ok_and(|content| content == text.as_bytes()) {
             return Ok(());
         }
         let write = || {
-            let mut into = File::options().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
-            into.write_all(text.as_bytes())?;
-            into.sync_all()?;
-            fs::rename(&unfinished, &file)?;
-            sync(&self.system())
+            let mut output = File::options().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
+            output.write_all(text.as_bytes())?;
+            output.sync_all()?;
+            fs::rename(&temporary, &file)?;
+            sync_directory(&self.system())
         };
-        write().inspect_err(|_| _ = fs::remove_file(&unfinished))
+        write().inspect_err(|_| _ = fs::remove_file(&temporary))
     }
 
     /// Removes a file in `lode.sys`, if it is there.
     pub(super) fn remove(&self, name: &str) -> io::Result<()> {
         match fs::remove_file(self.file(name)) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            removed => removed.and_then(|()| sync(&self.system())),
+            removed => removed.and_then(|()| sync_directory(&self.system())),
         }
-    }
-
-    /// Makes an empty folder for a catalog, which does not count until it is [finished](Self::finish_catalog).
-    pub(super) fn prepare_catalog(&self) -> io::Result<()> {
-        self.set_catalog_aside()?;
-        self.write(UNFINISHED, "")?;
-        create_durably(&self.file(CATALOG), 0o700)
-    }
-
-    pub(super) fn finish_catalog(&self) -> io::Result<()> {
-        self.finish_restore()?;
-        self.remove(UNFINISHED)
-    }
-
-    /// Returns whether the catalog is a restored backup, until [`finish_restore`](Self::finish_restore).
-    ///
-    /// Call this while the catalog is not open: opening makes a backup look like any catalog, and closing the file here would
-    /// release SQLite's locks.
-    pub(super) fn notice_restore(&self) -> bool {
-        if !is_unopened_backup(&self.catalog()) {
-            return self.file(RESTORED).exists();
-        }
-        // The marker matters only if this start is interrupted, and a full disk must start.
-        if let Err(error) = self.write(RESTORED, "") {
-            tracing::warn!(%error, "cannot record that the catalog was restored: restore it again if this start fails");
-        }
-        true
-    }
-
-    /// Records that the catalog was compared with the disks.
-    pub(super) fn finish_restore(&self) -> io::Result<()> {
-        self.remove(RESTORED)
-    }
-
-    /// Whether there is no file of a finished catalog. One that cannot be looked at may be there.
-    pub(super) fn lacks_catalog(&self) -> bool {
-        let is_gone = fs::symlink_metadata(self.catalog()).is_err_and(|error| error.kind() == ErrorKind::NotFound);
-        is_gone || self.file(UNFINISHED).exists()
-    }
-
-    /// Reads the whole catalog, and tells how it is damaged. Blocks.
-    pub(super) fn catalog_damage(&self) -> Option<String> {
-        let damage = SqliteCatalog::damage(&self.catalog());
-        if damage.is_none() {
-            self.spare_next_check();
-        }
-        damage
-    }
-
-    /// Lets the next start use the catalog before it is checked.
-    pub(super) fn spare_next_check(&self) {
-        let _then_it_checks = self.remove(UNCHECKED);
-    }
-
-    pub(super) fn set_damaged_catalog_aside(&self) {
-        if let Err(error) = self.set_catalog_aside() {
-            tracing::warn!(%error, "the damaged catalog cannot be set aside");
-            let _nothing_else_can_be_done = self.write(UNCHECKED, "");
-        }
-    }
-
-    /// Takes a catalog on this disk out of use, and says so in the log.
-    pub(super) fn set_catalog_aside(&self) -> io::Result<()> {
-        let folder = self.file(CATALOG);
-        if !folder.exists() {
-            return Ok(());
-        }
-        if self.lacks_catalog() {
-            // Only a rebuild that was interrupted, or a journal without its catalog.
-            return fs::remove_dir_all(&folder);
-        }
-        let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string().replace(':', "-");
-        let aside = self.file(&format!("{CATALOG}-set-aside-{time}"));
-        fs::rename(&folder, &aside)?;
-        tracing::warn!("a catalog that is no longer used was set aside; you can remove {}", aside.display());
-        sync(&self.system())
     }
 }
 
@@ -239,23 +160,32 @@ impl std::fmt::Display for Dir {
     }
 }
 
-/// A catalog is in WAL mode from its first use, but backups are written with a rollback journal.
-fn is_unopened_backup(catalog: &Path) -> bool {
-    // The "file format write version" in the header of an SQLite file.
-    const WRITE_VERSION_OFFSET: usize = 18;
-    const ROLLBACK_JOURNAL: u8 = 1;
-
-    let mut header = [0; WRITE_VERSION_OFFSET + 1];
-    let read = File::open(catalog).and_then(|mut file| file.read_exact(&mut header));
-    read.is_ok() && header[WRITE_VERSION_OFFSET] == ROLLBACK_JOURNAL
+/// Returns a message that says what to do about a directory that cannot be written.
+pub(super) fn cannot_write(path: &Path, error: &io::Error) -> String {
+    let shown = path.display();
+    let user = rustix::process::geteuid().as_raw();
+    if error.kind() == ErrorKind::PermissionDenied {
+        format!(
+            "user {user} cannot write to {shown}: change the directory's owner (chown -R {user} {shown}), or choose another one"
+        )
+    } else if error.kind() == ErrorKind::ReadOnlyFilesystem {
+        format!("{shown} is on a read-only file system: mount it read-write, or choose another directory")
+    } else {
+        format!("{shown} cannot be used ({error}): check its disk, or choose another directory")
+    }
 }
 
-fn create_durably(folder: &Path, mode: u32) -> io::Result<()> {
+/// Returns a function for `map_err` that fails the start with the message of [`cannot_write`].
+pub(super) fn write_failed(dir: &Dir) -> impl FnOnce(io::Error) -> Failure {
+    |error| Failure::Start(cannot_write(dir.path(), &error))
+}
+
+pub(super) fn create_durably(folder: &Path, mode: u32) -> io::Result<()> {
     DirBuilder::new().mode(mode).create(folder)?;
-    folder.parent().map_or(Ok(()), sync)
+    folder.parent().map_or(Ok(()), sync_directory)
 }
 
-fn sync(folder: &Path) -> io::Result<()> {
+pub(super) fn sync_directory(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 

@@ -1,60 +1,63 @@
-//! Folders with ranges in their names, such as `/mnt/d{1...6}`.
+//! Expands the ranges in the names of data directories, such as `/mnt/d{1...6}`.
 
 use std::path::{Path, PathBuf};
 
 use crate::startup::failure::Failure;
 
 /// No machine has more disks, so a longer list is a mistake.
-const MOST_FOLDERS: usize = 256;
+const MAX_DIRECTORIES: usize = 256;
 
 const NO_URLS: &str = "a URL was given instead of a directory: give each machine only its own directories, and join them \
      with --bus and --catalog, which take one URL each";
 
-/// The folders that these arguments stand for.
+/// Returns the directories that these arguments stand for.
 ///
 /// # Errors
-/// If a range is invalid, if there are too many folders, or if an argument is a URL.
+/// If a range is invalid, if there are too many directories, or if an argument is a URL.
 pub(super) fn expand(arguments: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
     let mut folders = Vec::new();
     for argument in arguments {
         let refused = |reason| Failure::Usage(format!("the directory {} cannot be used: {reason}", argument.display()));
         match argument.to_str() {
-            // It is not repeated: it may be a value of --bus or --catalog, with its password.
+            // The message does not quote the argument, which may be a value of --bus or --catalog with its password.
             Some(text) if text.contains("://") || text.contains("password=") => {
                 return Err(Failure::Usage(NO_URLS.to_owned()));
             }
-            Some(text) => add("", text, &mut folders).map_err(refused)?,
+            Some(text) => expand_into("", text, &mut folders).map_err(refused)?,
             None => folders.push(argument.clone()),
         }
     }
     Ok(folders)
 }
 
-/// Adds `done` followed by each text that `rest` stands for.
-fn add(done: &str, rest: &str, folders: &mut Vec<PathBuf>) -> Result<(), &'static str> {
-    let braces = rest.split_once('{').and_then(|(before, behind)| Some((before, behind.split_once('}')?)));
-    let Some((before, (inside, behind))) = braces else {
-        if folders.len() >= MOST_FOLDERS {
+/// Adds a directory for each expansion of `rest`. Each begins with `prefix`, which is the part that is expanded already.
+fn expand_into(prefix: &str, rest: &str, folders: &mut Vec<PathBuf>) -> Result<(), &'static str> {
+    let braces = rest.split_once('{').and_then(|(before, after)| Some((before, after.split_once('}')?)));
+    let Some((before, (inside, after))) = braces else {
+        if folders.len() >= MAX_DIRECTORIES {
             return Err("a server takes at most 256 directories");
         }
-        folders.push(Path::new(&[done, rest].concat()).to_owned());
+        folders.push(Path::new(&[prefix, rest].concat()).to_owned());
         return Ok(());
     };
-    // Bash expands two dots by itself. Without a shell, they would become one folder with an odd name.
+    // Two dots are Bash's syntax. They are accepted, too, because without a shell they would make one directory with an odd name.
     let Some((first, last)) = inside.split_once("...").or_else(|| inside.split_once("..")) else {
-        return add(&format!("{done}{before}{{{inside}}}"), behind, folders);
+        return expand_into(&format!("{prefix}{before}{{{inside}}}"), after, folders);
     };
-    let range = range(first, last).filter(|range| !range.is_empty());
+    let range = range_items(first, last).filter(|range| !range.is_empty());
     let range = range.ok_or("write a range with two ascending numbers or letters, such as {1...6} or {a...d}")?;
-    range.iter().try_for_each(|item| add(&format!("{done}{before}{item}"), behind, folders))
+    range.iter().try_for_each(|item| expand_into(&format!("{prefix}{before}{item}"), after, folders))
 }
 
-/// Numbers, letters, or hexadecimal numbers as in MinIO. Ends after one too many.
-fn range(first: &str, last: &str) -> Option<Vec<String>> {
+/// Lists a range of letters, decimal numbers or, as in MinIO, hexadecimal numbers. A huge range is cut off one item above the
+/// limit, which is enough for the caller to refuse it.
+fn range_items(first: &str, last: &str) -> Option<Vec<String>> {
+    // A leading zero asks for numbers of equal width.
     let width = if first.len() > 1 && first.starts_with('0') { first.len().max(last.len()) } else { 0 };
     let numbers = |radix| {
-        let (from, to) = (u32::from_str_radix(first, radix).ok()?, u32::from_str_radix(last, radix).ok()?);
-        Some((from..=to).take(MOST_FOLDERS + 1))
+        let from = u32::from_str_radix(first, radix).ok()?;
+        let to = u32::from_str_radix(last, radix).ok()?;
+        Some((from..=to).take(MAX_DIRECTORIES + 1))
     };
     if let ([from @ b'a'..=b'z'], [to @ b'a'..=b'z']) = (first.as_bytes(), last.as_bytes()) {
         Some((*from..=*to).map(|letter| char::from(letter).to_string()).collect())
@@ -106,7 +109,7 @@ mod tests {
     proptest! {
         #[test]
         fn any_text_gives_a_bounded_list(text in r"([{}a/]|\.{2,3}|[0-9]{1,10}){0,20}") {
-            prop_assert!(expand(&[text.into()]).map_or(true, |folders| (1..=MOST_FOLDERS).contains(&folders.len())));
+            prop_assert!(expand(&[text.into()]).map_or(true, |folders| (1..=MAX_DIRECTORIES).contains(&folders.len())));
         }
     }
 }

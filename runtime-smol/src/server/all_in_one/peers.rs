@@ -14,47 +14,74 @@ use super::folder::{Dir, PEERS};
 
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// Adds the addresses that the last of these folders to be written remembers.
-pub(super) fn recall(dirs: &[Dir], directory: &Directory) {
-    let files = dirs.iter().map(|dir| dir.file(PEERS));
-    let latest = files.filter_map(|file| Some((fs::metadata(&file).ok()?.modified().ok()?, file))).max();
-    let peers = latest.and_then(|(_, file)| serde_json::from_slice(&fs::read(file).ok()?).ok());
-    let peers: BTreeMap<String, String> = peers.unwrap_or_default();
-    for (disk, endpoint) in peers.iter().filter_map(|(disk, endpoint)| disk.parse().ok().zip(endpoint.parse().ok())) {
-        directory.insert(disk, endpoint);
+/// The content of the file: the address of each disk, by its ID.
+type PeersJson = BTreeMap<String, String>;
+
+/// Adds the addresses in the newest `peers.json` of these disks to `addresses`. Invalid entries are skipped.
+pub(super) fn recall(dirs: &[Dir], addresses: &Directory) {
+    for (disk, address) in read_newest(dirs).unwrap_or_default() {
+        if let Ok(disk) = disk.parse()
+            && let Ok(address) = address.parse()
+        {
+            addresses.insert(disk, address);
+        }
     }
 }
 
-/// Those of the missing disks that were last heard on another machine than all that are here.
+fn read_newest(dirs: &[Dir]) -> Option<PeersJson> {
+    let files = dirs.iter().map(|dir| dir.file(PEERS));
+    let (_modified, newest) =
+        files.filter_map(|file| Some((fs::metadata(&file).ok()?.modified().ok()?, file))).max()?;
+    serde_json::from_slice(&fs::read(newest).ok()?).ok()
+}
+
+/// Returns the missing disks that have moved to another machine. Their last address is one that no disk in `here` had.
 pub(super) fn moved_away(
     missing: &BTreeSet<DiskId>,
     here: &BTreeSet<DiskId>,
     recalled: &Directory,
 ) -> BTreeSet<DiskId> {
     let entries = recalled.entries();
-    let own: BTreeSet<_> =
-        entries.iter().filter(|(disk, _)| here.contains(disk)).map(|(_, endpoint)| endpoint).collect();
-    let moved = entries.iter().filter(|(disk, endpoint)| missing.contains(disk) && !own.contains(endpoint));
+    let own_addresses: BTreeSet<_> =
+        entries.iter().filter(|(disk, _)| here.contains(disk)).map(|(_, address)| address).collect();
+    let moved = entries.iter().filter(|(disk, address)| missing.contains(disk) && !own_addresses.contains(address));
     moved.map(|(disk, _)| *disk).collect()
 }
 
-/// Writes the addresses to the folders whenever they change. Never returns.
-pub(super) async fn remember(dirs: &[Dir], directory: &Directory) {
-    // Each folder has at most one write in progress, so a frozen disk takes only one thread.
-    let mut folders: Vec<(&Dir, String, Option<smol::Task<()>>)> =
-        dirs.iter().map(|dir| (dir, String::new(), None)).collect();
+/// Writes the addresses to all disks whenever they change. This never returns.
+pub(super) async fn remember(dirs: &[Dir], addresses: &Directory) {
+    let mut files: Vec<_> =
+        dirs.iter().map(|dir| PeersFile { dir, last_text: String::new(), last_write: None }).collect();
     loop {
-        let entries = directory.entries().into_iter().map(|(disk, endpoint)| (disk.to_string(), endpoint.to_string()));
-        let text = format!("{:#}\n", serde_json::json!(entries.collect::<BTreeMap<_, _>>()));
-        for (dir, written, writing) in &mut folders {
-            if *written != text && writing.as_ref().is_none_or(smol::Task::is_finished) {
-                written.clone_from(&text);
-                let (dir, text) = (dir.clone(), text.clone());
-                // A disk that fails or hangs is reported by its data server.
-                *writing = Some(smol::unblock(move || _ = dir.write(PEERS, &text)));
-            }
+        let entries = addresses.entries().into_iter();
+        let peers: PeersJson = entries.map(|(disk, address)| (disk.to_string(), address.to_string())).collect();
+        let text = serde_json::to_string_pretty(&peers).unwrap_or_default() + "\n";
+        for file in &mut files {
+            file.update(&text);
         }
         Timer::after(PERIOD).await;
+    }
+}
+
+/// The `peers.json` of one disk.
+struct PeersFile<'a> {
+    dir: &'a Dir,
+    last_text: String,
+    last_write: Option<smol::Task<()>>,
+}
+
+impl PeersFile<'_> {
+    /// Begins to write the text if it has changed. Only one write is in progress at a time, so a frozen disk takes only one thread.
+    fn update(&mut self, text: &str) {
+        let is_writing = self.last_write.as_ref().is_some_and(|write| !write.is_finished());
+        if is_writing || self.last_text == text {
+            return;
+        }
+        text.clone_into(&mut self.last_text);
+        let dir = self.dir.clone();
+        let text = text.to_owned();
+        // An error is ignored, because the data server reports a disk that fails or hangs.
+        self.last_write = Some(smol::unblock(move || _ = dir.write(PEERS, &text)));
     }
 }
 
@@ -64,7 +91,8 @@ mod tests {
 
     #[test]
     fn a_disk_that_another_machine_serves_is_not_missing() {
-        let (directory, [here, dead, moved, unheard]) = (Directory::default(), [1, 2, 3, 4].map(DiskId::new));
+        let directory = Directory::default();
+        let [here, dead, moved, unheard] = [1, 2, 3, 4].map(DiskId::new);
         for (disk, endpoint) in [(here, "a:1"), (dead, "a:1"), (moved, "b:1")] {
             directory.insert(disk, endpoint.parse().unwrap());
         }

@@ -1,4 +1,4 @@
-//! The ports of `lode server`. They are taken first, so that a start that cannot have them changes nothing.
+//! Reserves the ports of `lode server`. That comes first, so that a start which cannot have its ports changes nothing.
 
 use std::io::ErrorKind;
 use std::thread;
@@ -20,7 +20,7 @@ const CONSOLE_PORT: u16 = 9001;
 
 /// Early clients wait this long, because set-up scripts take a live server for a ready one and do not try again. Then they are
 /// told to come back later: Kubernetes kills a server that has not answered for 30 s.
-const TIMEOUT: Duration = Duration::from_secs(15);
+const EARLY_CLIENTS_WAIT: Duration = Duration::from_secs(15);
 
 const STARTING: &str = "The server is opening its disks or recovering its catalog. Its log shows the progress.";
 
@@ -32,10 +32,11 @@ pub(super) struct Ports {
 
 impl Ports {
     /// # Errors
-    /// If one of them cannot be had.
+    /// If a port cannot be bound, or two options have the same address.
     pub(super) fn reserve(settings: &Settings) -> Result<Self, Failure> {
-        let reserve =
-            |address, option| ReservedPort::bind(resolve(address, option)?).map_err(|error| explain(error, option));
+        let reserve = |address, option| {
+            ReservedPort::bind(resolve(address, option)?).map_err(|error| explain_listen_error(error, option))
+        };
         let s3 = reserve(&settings.address, "--address")?;
         let console = match &settings.console_address {
             Some(address) if resolve(address, "--console-address")? == s3.address() => {
@@ -44,7 +45,8 @@ impl Ports {
                 ));
             }
             Some(address) => reserve(address, "--console-address")?,
-            None => usual_console(CONSOLE_PORT + u16::from(s3.address().port() == CONSOLE_PORT))?,
+            None if s3.address().port() == CONSOLE_PORT => reserve_default_console(CONSOLE_PORT + 1)?,
+            None => reserve_default_console(CONSOLE_PORT)?,
         };
         let website = settings.website_address.as_ref();
         if let Some(website) = website
@@ -54,23 +56,31 @@ impl Ports {
                 "--website-address is the same as the S3 or console address: give it a port of its own".to_owned(),
             ));
         }
-        Ok(Self { s3, console, website: website.map(|address| reserve(address, "--website-address")).transpose()? })
+        let website = website.map(|address| reserve(address, "--website-address")).transpose()?;
+        Ok(Self { s3, console, website })
     }
 
-    /// Where a browser at the address of S3 is led.
+    /// Returns where to redirect a browser that opens the S3 address, or `None` for no redirect.
     pub(super) fn console_place(&self, settings: &Settings) -> Option<ConsolePlace> {
-        let (console, has_tls) = (self.console.address(), settings.console_tls.is_some());
+        if !settings.redirects_browsers {
+            return None;
+        }
+        if settings.console_url.is_some() {
+            return settings.console_url.clone();
+        }
+        let console = self.console.address();
         // A console on another interface is not meant for these browsers.
-        let is_beside = console.ip().is_unspecified() || console.ip() == self.s3.address().ip();
-        let beside = is_beside.then_some(ConsolePlace::Port { port: console.port(), has_tls });
-        settings.console_url.clone().or(beside).filter(|_| settings.leads_browsers)
+        let is_on_same_interface = console.ip().is_unspecified() || console.ip() == self.s3.address().ip();
+        is_on_same_interface
+            .then_some(ConsolePlace::Port { port: console.port(), has_tls: settings.console_tls.is_some() })
     }
 
-    /// Does the work, and answers clients if it takes long. Otherwise a supervisor would kill a server that recovers.
+    /// Does the work, and tells clients to come back later if it takes long. Otherwise a supervisor would kill a server that is
+    /// recovering its catalog.
     pub(super) fn while_starting<T>(&self, settings: &Settings, work: impl FnOnce() -> T) -> T {
         let (finish, finished) = Shutdown::new();
         let serve_unavailable = async {
-            Timer::after(TIMEOUT).await;
+            Timer::after(EARLY_CLIENTS_WAIT).await;
             let s3 = self.s3.serve_unavailable(STARTING, settings.tls.clone());
             join(s3, self.console.serve_unavailable(STARTING, settings.console_tls.clone())).await;
         };
@@ -83,8 +93,9 @@ impl Ports {
     }
 }
 
-/// This port, or else any: MinIO takes any, so two instances often differ only in `--address`.
-fn usual_console(port: u16) -> Result<ReservedPort, Failure> {
+/// Reserves this port, or any free one if it is in use. MinIO's console takes any free port, so the command lines of two
+/// instances often differ only in `--address`.
+fn reserve_default_console(port: u16) -> Result<ReservedPort, Failure> {
     const OPTION: &str = "--console-address";
     let bind = |port| resolve(&PortAddress::Everywhere(port), OPTION).map(ReservedPort::bind);
     let reserved = match bind(port)? {
@@ -97,14 +108,17 @@ fn usual_console(port: u16) -> Result<ReservedPort, Failure> {
         }),
         reserved => reserved,
     };
-    reserved.map_err(|error| explain(error, OPTION))
+    reserved.map_err(|error| explain_listen_error(error, OPTION))
 }
 
 /// Says what to do about an address that cannot be used.
-pub(super) fn explain(error: StartError, option: &str) -> Failure {
+pub(super) fn explain_listen_error(error: StartError, option: &str) -> Failure {
     let StartError::Listen { address, error: cause } = &error else { return start_failed(error) };
-    let (host, port, kind) = (address.ip(), address.port(), cause.kind());
-    Failure::Start(if kind == ErrorKind::AddrInUse && option == "--address" && matches!(port, 9001 | 9002) {
+    let host = address.ip();
+    let port = address.port();
+    let kind = cause.kind();
+    let may_be_other_console = option == "--address" && matches!(port, 9001 | 9002);
+    Failure::Start(if kind == ErrorKind::AddrInUse && may_be_other_console {
         format!(
             "port {port} is in use, perhaps by the console of another `lode server`: move that with --console-address :PORT, or \
              choose another port with {option} :PORT"

@@ -1,166 +1,193 @@
-//! Makes the catalog of one machine fit its disks, before any client is served.
+//! Brings the catalog of a one-machine store in line with its disks, before any client is served.
 //!
-//! [`recover`] does that. All blobs on the disks belong to this store, and no API server runs yet. So it needs none of
-//! the choices and waits of `lode catalog recover`. It can be interrupted at any time.
+//! [`recover`] opens the catalog, and lets the core decide whether to use it, to compare it with the disks, or to rebuild it.
+//! `recovery/repair.rs` does the last two. All blobs on the disks belong to this store, and no API server runs yet, so this needs
+//! none of the choices and waits of `lode catalog recover`. It can be interrupted at any time.
 
-use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+mod placement;
+mod progress;
+mod repair;
+
+use std::sync::Arc;
 
 use async_io::Timer;
-use lode_core::base::address::{DiskId, ServerAddress};
-use lode_core::catalog::interface::{RecoveryRequest, Request};
-use lode_core::catalog::settings_copy::FoundSettings;
 use lode_core::catalog::stale::{CatalogId, CatalogStatus};
 use lode_core::data_server::disk_set::{CatalogFile, CatalogLoss, CatalogStart, CatalogStep, OwnCatalog};
-use lode_core::object::Bucket;
-use lode_core::recovery::{Choices, Event, Options, Recovery, SettingsSource};
 use lode_core::redundancy::copies::Copies;
 use lode_smol::catalog::Catalog;
 use lode_smol::catalog::sqlite::{OpenError, SqliteCatalog};
 use lode_smol::http::client::HttpClient;
 use lode_smol::recovery;
-use lode_smol::recovery::{AskError, Recoverer, new_id};
 
-use super::announcement::counted;
-use super::buckets::{self, Wanted};
-use super::folder::{Dir, UNCHECKED};
-use super::redundancy::{self, Wish};
-use super::store::{Disk, Store};
-use super::survey::cannot_write;
-use super::systemd;
+pub(super) use self::placement::move_catalog_off_drained_disk;
+use self::placement::{begin_catalog, finish_catalog, open_failed};
+use self::progress::{Progress, REPORT_EVERY};
+use super::buckets::{self, BucketSpec};
+use super::redundancy::RequestedRedundancy;
+use super::store::{MissingDisks, Store};
 use crate::startup::failure::Failure;
-use crate::startup::recovery_report::{Report, Reporter, listed, versions};
-use crate::startup::settings_copy::source_of;
 
-/// How often long work is reported.
-const REPORT_EVERY: Duration = Duration::from_secs(5);
-
-/// What the operator has asked for.
+/// What the operator has asked of this start.
 #[derive(Clone, Copy)]
-pub(super) struct Terms {
+pub(super) struct StartOptions {
+    /// How many copies an object gets if the catalog has no setting.
     pub(super) copies: Copies,
-    pub(super) wish: Wish,
-    pub(super) may_lack_objects: bool,
+    pub(super) redundancy: RequestedRedundancy,
+    pub(super) missing_disks: MissingDisks,
 }
 
-/// Returns a catalog that knows all that the working disks hold, with the wanted buckets. Says in the log what that took.
+/// The outcome of looking for the store's catalog.
+enum FoundCatalog {
+    /// The status says how the catalog compares with what the disks remember.
+    Opened {
+        catalog: SqliteCatalog,
+        status: CatalogStatus,
+    },
+    Lost(CatalogLoss),
+}
+
+/// Returns a catalog that lists all that the working disks hold, and that has the requested buckets. It logs any repair.
 ///
 /// # Errors
-/// If that is not possible, or if too many disks are absent and `may_lack_objects` is not set.
+/// If that is not possible, or if too many disks are absent and the operator has not given them up.
 pub(super) async fn recover(
     store: &mut Store,
     client: &HttpClient,
-    terms: Terms,
-    wanted: &[Wanted],
+    options: StartOptions,
+    buckets: &[BucketSpec],
 ) -> Result<Arc<SqliteCatalog>, Failure> {
     let mut start = CatalogStart::default();
-    if store.home().is_some_and(|home| home.dir.file(UNCHECKED).exists()) {
-        check(store, &mut start).await;
+    if store.catalog_disk().is_some_and(|disk| disk.dir.is_check_required()) {
+        check_for_damage(store, &mut start).await;
     }
+    // Damage in the catalog may be the cause of any failure here. If a check finds some, the loop runs once more and rebuilds it.
     loop {
-        expect_check(store);
-        let catalog = match fit(store, client, terms, &mut start).await {
+        require_check_at_next_start(store);
+        let catalog = match open_or_repair(store, client, options, &mut start).await {
             Ok(catalog) => catalog,
-            Err(_) if check(store, &mut start).await => continue,
+            Err(_) if check_for_damage(store, &mut start).await => continue,
             Err(failure) => return Err(failure),
         };
-        if let Err(error) = buckets::create(&catalog, wanted).await {
-            if check(store, &mut start).await {
+        if let Err(error) = buckets::create(&catalog, buckets).await {
+            if check_for_damage(store, &mut start).await {
                 continue;
             }
             // A store that is full must start, so that objects can be deleted.
             tracing::error!(%error, "not all buckets were created");
         }
-        expect_check(store);
+        // The catalog may be on another disk now, and a check may have removed the marker.
+        require_check_at_next_start(store);
         return Ok(Arc::new(catalog));
     }
 }
 
-/// Has the next start check the catalog first, if this run fails before it has done so.
-fn expect_check(store: &Store) {
-    let _a_full_disk_must_start = store.home().map(|home| home.dir.write(UNCHECKED, ""));
+/// Makes the next start check the catalog first, unless this run checks it or stops cleanly.
+fn require_check_at_next_start(store: &Store) {
+    if let Some(disk) = store.catalog_disk() {
+        disk.dir.require_check_at_next_start();
+    }
 }
 
-/// Checks the whole catalog, and sets it aside if it is damaged. Returns whether the start begins again.
-async fn check(store: &Store, start: &mut CatalogStart) -> bool {
-    let Some(dir) = store.home().map(|home| home.dir.clone()).filter(|dir| !dir.lacks_catalog()) else { return false };
-    let damage = smol::unblock(move || dir.catalog_damage().inspect(|_| dir.set_damaged_catalog_aside()));
-    let telling = async {
+/// Checks the whole catalog, and sets it aside if it is damaged. Returns whether the caller should begin again, which is true
+/// only for the first damage that this start finds.
+async fn check_for_damage(store: &Store, start: &mut CatalogStart) -> bool {
+    let Some(disk) = store.catalog_disk().filter(|disk| !disk.dir.lacks_catalog()) else { return false };
+    let dir = disk.dir.clone();
+    let checking = smol::unblock(move || {
+        let damage = dir.check_catalog();
+        if damage.is_some() {
+            dir.set_damaged_catalog_aside();
+        }
+        damage
+    });
+    let reporting = async {
         let mut progress = Progress::new();
         loop {
             Timer::after(REPORT_EVERY).await;
             progress.report(|| "checking the catalog".to_owned());
         }
     };
-    start.checked(smol::future::or(damage, telling).await)
+    let damage = smol::future::or(checking, reporting).await;
+    start.checked(damage)
 }
 
-async fn fit(
+/// Takes the steps that the core asks for, until the catalog can be used.
+async fn open_or_repair(
     store: &mut Store,
     client: &HttpClient,
-    terms: Terms,
+    options: StartOptions,
     start: &mut CatalogStart,
 ) -> Result<SqliteCatalog, Failure> {
-    let Some(own) = store.set.catalog.own() else { return create(store, terms.wish).await };
-    let is_restored = store.home().is_some_and(|home| home.dir.notice_restore());
+    let Some(own) = store.set.catalog.own() else { return create_first_catalog(store, options.redundancy).await };
+    let is_restored = store.catalog_disk().is_some_and(|disk| disk.dir.detect_restore());
     loop {
-        let opened = match start.loss() {
-            Some(loss) => Err(loss.clone()),
+        let found = match start.loss() {
+            Some(loss) => FoundCatalog::Lost(loss.clone()),
             None => open(store, own, client).await?,
         };
-        let file = match &opened {
-            Ok(_) if is_restored => CatalogFile::Restored,
-            Ok((_, status)) => CatalogFile::Found(*status),
-            Err(_) => CatalogFile::Lost,
+        let file = match &found {
+            FoundCatalog::Opened { .. } if is_restored => CatalogFile::Restored,
+            FoundCatalog::Opened { status, .. } => CatalogFile::Found(*status),
+            FoundCatalog::Lost(_) => CatalogFile::Lost,
         };
-        let step = store.set.next_step(file, terms.copies, &store.attendance(terms.may_lack_objects));
-        if start.checks_before(step) && check(store, start).await {
+        let step = store.set.next_step(file, options.copies, &store.attendance(options.missing_disks));
+        if start.checks_before(step) && check_for_damage(store, start).await {
             continue;
         }
-        let (opened, disks) = (opened.map(|(catalog, _)| catalog), store.disks.len());
-        let opened = match (step, opened) {
-            (CatalogStep::Use, Ok(catalog)) => return Ok(catalog),
-            (CatalogStep::Wait, Err(loss)) => return Err(too_many_absent(store, &loss)),
-            (_, opened) => opened,
+        let disks = store.disks.len();
+        let repaired = match found {
+            FoundCatalog::Opened { catalog, .. } if step == CatalogStep::Use => return Ok(catalog),
+            FoundCatalog::Lost(loss) if step == CatalogStep::Wait => return Err(too_many_absent(store, &loss)),
+            FoundCatalog::Opened { catalog, .. } => {
+                tracing::warn!("the catalog may be out of date: comparing it with {disks} disks");
+                repair::reconcile(store, client, catalog, options).await?
+            }
+            FoundCatalog::Lost(loss) => {
+                tracing::warn!("the catalog is lost, because {loss}: rebuilding it from {disks} disks");
+                repair::rebuild(store, client, &loss, options).await?
+            }
         };
-        match &opened {
-            Ok(_) => tracing::warn!("the catalog may be out of date: comparing it with {disks} disks"),
-            Err(loss) => tracing::warn!("the catalog is lost, because {loss}: rebuilding it from {disks} disks"),
-        }
-        if let Some(catalog) = mend(store, client, opened, terms).await? {
+        // Without a result, some disks could not be read. They count as missing now, so the core has to decide again.
+        if let Some(catalog) = repaired {
             return Ok(catalog);
         }
     }
 }
 
-/// Moves the catalog off a disk that is being drained, so that the next start can do without it. Call it once the catalog is
-/// closed.
-///
-/// # Errors
-/// If it cannot be copied. It then stays where it is.
-pub(super) fn leave_drained_disk(store: &mut Store) -> Result<(), Failure> {
-    let from = store.home().map(|home| home.dir.clone()).filter(Dir::is_draining);
-    let (Some(own), Some(from)) = (store.set.catalog.own(), from) else { return Ok(()) };
-    let Some(target) = roomy_disk(store) else { return Ok(()) };
-    target.check_identity()?;
-    let disk = target.id;
-    let to = target.dir.clone();
-    to.prepare_catalog().map_err(not_written(&to))?;
-    SqliteCatalog::backup(&from.catalog(), &to.catalog()).map_err(not_opened)?;
-    // Otherwise the next start would take the copy for a restored backup, and read all disks.
-    drop(SqliteCatalog::open(&to.catalog()).map_err(not_opened)?);
-    to.finish_catalog().map_err(not_written(&to))?;
-    store.set.rebuilt(disk, own.id, &store.working());
-    tracing::info!("the catalog was moved from the drained {from} to {to}");
-    store.save()
+/// Opens the catalog, and compares it with what the disks remember.
+async fn open(store: &Store, own: OwnCatalog, client: &HttpClient) -> Result<FoundCatalog, Failure> {
+    let Some(disk) = store.catalog_disk() else { return Ok(FoundCatalog::Lost(CatalogLoss::DiskGone)) };
+    if disk.dir.lacks_catalog() {
+        return Ok(FoundCatalog::Lost(CatalogLoss::FileGone));
+    }
+    let catalog = match SqliteCatalog::open(&disk.dir.catalog()) {
+        Err(OpenError::NotACatalog { .. }) => {
+            return Ok(FoundCatalog::Lost(CatalogLoss::Damaged("it is not a Lode catalog".to_owned())));
+        }
+        opened => opened.map_err(open_failed)?,
+    };
+    let id = recovery::catalog_status(&catalog, None, &[]).await?.id;
+    let (memory, _) = recovery::memory_of_some(client, &store.servers(), id).await;
+    let status = recovery::catalog_status(&catalog, Some(id), &memory.commits).await?;
+    let is_empty = recovery::assert_new(&catalog).await.is_ok();
+    Ok(match own.loss(status, is_empty) {
+        Some(loss) => FoundCatalog::Lost(loss),
+        None => FoundCatalog::Opened { catalog, status },
+    })
 }
 
-/// Checks that the catalog with this id was moved to that database, before the disks join the cluster for good.
+async fn create_first_catalog(store: &mut Store, redundancy: RequestedRedundancy) -> Result<SqliteCatalog, Failure> {
+    let new = begin_catalog(store)?;
+    redundancy.apply_if_empty(store, &new.catalog).await?;
+    finish_catalog(store, &new).await?;
+    Ok(new.catalog)
+}
+
+/// Checks that the catalog with this id was moved to that database, before the disks join the cluster permanently.
 ///
 /// # Errors
-/// If it has another catalog, or does not answer.
-pub(super) async fn assert_moved_to(catalog: &dyn Catalog, id: CatalogId) -> Result<(), Failure> {
+/// If the database has another catalog, or does not answer.
+pub(super) async fn check_moved_to(catalog: &dyn Catalog, id: CatalogId) -> Result<(), Failure> {
     if recovery::catalog_status(catalog, None, &[]).await?.id == id {
         return Ok(());
     }
@@ -175,213 +202,6 @@ fn too_many_absent(store: &Store, loss: &CatalogLoss) -> Failure {
     Failure::Start(format!(
         "the catalog is lost, because {loss}, and objects may have all their copies on the missing disks {}: reconnect \
          them, or add --recover-without-missing-disks",
-        store.absent()
+        store.absent_names()
     ))
-}
-
-/// Opens the catalog, and compares it with what the disks remember.
-async fn open(
-    store: &Store,
-    own: OwnCatalog,
-    client: &HttpClient,
-) -> Result<Result<(SqliteCatalog, CatalogStatus), CatalogLoss>, Failure> {
-    let catalog = match store.home() {
-        None => return Ok(Err(CatalogLoss::DiskGone)),
-        Some(home) if home.dir.lacks_catalog() => return Ok(Err(CatalogLoss::FileGone)),
-        Some(home) => match SqliteCatalog::open(&home.dir.catalog()) {
-            Err(OpenError::NotACatalog { .. }) => {
-                return Ok(Err(CatalogLoss::Damaged("it is not a Lode catalog".to_owned())));
-            }
-            opened => opened.map_err(not_opened)?,
-        },
-    };
-    let id = recovery::catalog_status(&catalog, None, &[]).await?.id;
-    let (memory, _) = recovery::memory_of_some(client, &store.servers(), id).await;
-    let status = recovery::catalog_status(&catalog, Some(id), &memory.commits).await?;
-    let loss = own.loss(status, recovery::assert_new(&catalog).await.is_ok());
-    Ok(loss.map_or(Ok((catalog, status)), Err))
-}
-
-/// Makes the first catalog of a store.
-async fn create(store: &mut Store, wish: Wish) -> Result<SqliteCatalog, Failure> {
-    let (catalog, disk, dir) = begin(store)?;
-    wish.apply(store, &catalog).await?;
-    finish(store, &catalog, disk, &dir).await.map(|()| catalog)
-}
-
-/// Brings the catalog up to date, or makes the next generation of a lost one. `None` if some disks cannot be read: these then
-/// count as missing.
-async fn mend(
-    store: &mut Store,
-    client: &HttpClient,
-    opened: Result<SqliteCatalog, CatalogLoss>,
-    terms: Terms,
-) -> Result<Option<SqliteCatalog>, Failure> {
-    let (catalog, new) = match opened {
-        Ok(catalog) => (catalog, None),
-        Err(lost) => begin(store).map(|(catalog, disk, dir)| (catalog, Some((disk, dir, lost))))?,
-    };
-    let progress = Mutex::new(Progress::new());
-    let tell = |what: &'static str, done: u64| {
-        progress
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .report(|| format!("recovering the catalog, {what}: {done}"));
-    };
-    let reporter = Reporter::new(false, &tell);
-    let note = |event: Event<'_>| reporter.note(event);
-    let folder = roomy_disk(store).or(store.disks.first()).map(|disk| disk.dir.path().to_owned()).unwrap_or_default();
-    let driver = Recoverer::new(&catalog, client, &folder, &note)?.with_settings_key(store.settings_key.clone());
-
-    let mut options = Options::new(store.servers().into_iter().collect());
-    (options.lacks_servers, options.is_of_one_server) = (!store.missing().is_empty(), true);
-    // Nothing brings back a batch that is damaged on all disks, and the objects should be served.
-    options.skips_damaged_log = true;
-    let mut recovery = Recovery::begin(&driver, options).await?;
-    let failed =
-        driver.read_servers(&mut recovery, &store.servers(), |copies| tell("reading the disks", copies)).await?;
-    if !failed.is_empty() {
-        return leave_out(store, &failed).map(|()| None);
-    }
-    let source = read_settings(store, client, &recovery.later_settings()).await;
-    let mut choices = Choices::default();
-    // Nobody is there to ask, so in doubt an object comes back.
-    choices.keeps_earlier_buckets = true;
-    let id = new_id();
-    recovery.survey(source).await?.mend(choices, id).await?;
-
-    let report = reporter.take();
-    // Only now is it known whether a setting gave objects fewer copies.
-    let copies = redundancy::read(&catalog).await?.fewest_copies(terms.copies);
-    let is_in_doubt = store.has_dropped_disks || report.damage().into_iter().next().is_some();
-    if !is_in_doubt && store.set.has_all_writes(copies, &store.attendance(false)) {
-        catalog
-            .execute(Request::Recovery(RecoveryRequest::HoldParts { hold: false }))
-            .await
-            .map_err(recovery::ReconcileError::from)?;
-    }
-    if let Some((disk, dir, lost)) = new {
-        let step = store.set.next_step(CatalogFile::Lost, copies, &store.attendance(terms.may_lack_objects));
-        if step == CatalogStep::Wait {
-            return Err(too_many_absent(store, &lost));
-        }
-        // The first start may have ended just before its catalog was finished.
-        if store.missing().is_empty() {
-            terms.wish.apply(store, &catalog).await?;
-        }
-        finish(store, &catalog, disk, &dir).await?;
-        let generation = store.set.catalog.own().map_or(0, |own| own.generation);
-        tracing::warn!(
-            "the catalog was rebuilt in {dir} (generation {generation}), with {}, {}",
-            versions(report.of_clients),
-            describe(&report),
-        );
-    } else {
-        store.set.reconciled(id, &store.working());
-        store.save()?;
-        if let Some(home) = store.home() {
-            home.dir.finish_restore().map_err(not_written(&home.dir))?;
-        }
-        tracing::warn!(
-            "the catalog is now up to date: {} added, {} removed as overwritten, {} without a copy; restored {}",
-            versions(report.of_clients),
-            report.removed.count,
-            report.without_copy.count,
-            describe(&report),
-        );
-    }
-    report.damage().into_iter().chain(report.guesses()).for_each(|warning| tracing::warn!("{warning}"));
-    if report.without_copy.count > 0 {
-        tracing::warn!("{} cannot be read; `lode unreadable` lists the objects", versions(report.without_copy.count));
-    }
-    if !report.unknown_buckets.is_empty() {
-        let buckets = listed(&report.unknown_buckets);
-        tracing::warn!(
-            "no settings were found for {buckets}: buckets with old versions keep all of them until you run `lode bucket set`"
-        );
-    }
-    drop(driver);
-    Ok(Some(catalog))
-}
-
-fn leave_out(store: &mut Store, failed: &[(ServerAddress, AskError)]) -> Result<(), Failure> {
-    for (server, error) in failed {
-        let trouble = format!("{} cannot be read ({error})", store.names(server.disk()));
-        store.disks.retain(|disk| Some(disk.id) != server.disk());
-        if store.disks.is_empty() {
-            return Err(Failure::Start(format!("{trouble}: check that disk")));
-        }
-        tracing::warn!("skipping a directory: {trouble}");
-    }
-    Ok(())
-}
-
-/// The latest of these copies of the settings that can be read.
-async fn read_settings(store: &Store, client: &HttpClient, found: &[FoundSettings]) -> SettingsSource {
-    for copy in found.iter().rev() {
-        match recovery::read_settings_with(client, copy, &store.settings_key).await {
-            Ok(settings) => return source_of(copy.series, &settings),
-            Err(error) => tracing::error!("skipping a copy of the access keys and settings, because {error}"),
-        }
-    }
-    SettingsSource::Log
-}
-
-fn describe(report: &Report) -> String {
-    let buckets = report.buckets.iter().filter(|bucket| **bucket != Bucket::objects());
-    let buckets = counted(buckets.count(), "bucket", "buckets");
-    let access_keys = counted(report.access_keys.len(), "user or access key", "users or access keys");
-    format!("{access_keys} and the settings of {buckets}")
-}
-
-/// The disk for a new catalog: the first one that has at least half as much free space as any other. So an operator can put
-/// the fastest disk first. `None` if all are being drained.
-fn roomy_disk(store: &Store) -> Option<&Disk> {
-    let staying = store.disks.iter().filter(|disk| !disk.dir.is_draining());
-    let free: Vec<_> = staying.map(|disk| (disk, disk.dir.space().free_bytes)).collect();
-    let most = free.iter().map(|(_, free)| *free).max()?;
-    free.into_iter().find_map(|(disk, free)| (free >= most / 2).then_some(disk))
-}
-
-/// Makes an empty catalog.
-fn begin(store: &Store) -> Result<(SqliteCatalog, DiskId, Dir), Failure> {
-    let Some(disk @ Disk { id, dir, .. }) = roomy_disk(store).or(store.disks.first()) else {
-        unreachable!("a server starts only if one of its disks works")
-    };
-    disk.check_identity()?;
-    dir.prepare_catalog().map_err(not_written(dir))?;
-    Ok((SqliteCatalog::open(&dir.catalog()).map_err(not_opened)?, *id, dir.clone()))
-}
-
-/// Makes it the store's catalog. If the process dies before the last step, the next start makes another one.
-async fn finish(store: &mut Store, catalog: &SqliteCatalog, disk: DiskId, dir: &Dir) -> Result<(), Failure> {
-    store.set.rebuilt(disk, recovery::catalog_status(catalog, None, &[]).await?.id, &store.working());
-    store.save()?;
-    dir.finish_catalog().map_err(not_written(dir))
-}
-
-fn not_written(dir: &Dir) -> impl FnOnce(io::Error) -> Failure {
-    |error| Failure::Start(cannot_write(dir.path(), &error))
-}
-
-fn not_opened(error: OpenError) -> Failure {
-    Failure::Start(error.to_string())
-}
-
-/// Tells the log and systemd how far long work is.
-struct Progress(Instant);
-
-impl Progress {
-    fn new() -> Self {
-        Self(Instant::now())
-    }
-
-    fn report(&mut self, text: impl FnOnce() -> String) {
-        if self.0.elapsed() >= REPORT_EVERY {
-            let text = text();
-            tracing::info!("{text}");
-            systemd::still_starting(&text);
-            self.0 = Instant::now();
-        }
-    }
 }

@@ -1,4 +1,4 @@
-//! The redundancy that a new store begins with. Later, only `lode redundancy set` changes it.
+//! Gives a new store the redundancy that its options ask for. Later, only `lode redundancy set` changes it.
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -16,21 +16,23 @@ use super::store::Store;
 use crate::startup::args::ServerArgs;
 use crate::startup::failure::Failure;
 
-/// A server starts also while its shared catalog does not answer.
+/// How long to wait for the setting. A server must start even while its shared catalog does not answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-const CLASS: &str = "MINIO_STORAGE_CLASS_STANDARD";
+const STORAGE_CLASS: &str = "MINIO_STORAGE_CLASS_STANDARD";
 
 /// What the options and variables ask for.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Wish {
-    /// `--copies`, which holds while the catalog has no setting.
+pub(super) enum RequestedRedundancy {
+    /// `--copies`, which applies as long as the catalog has no setting.
     Copies(usize),
+    /// `--redundancy`, which becomes the first setting in the catalog.
     Setting(Redundancy),
+    /// The first setting depends on the number of disks, and on the parity if MinIO's variable gives one.
     ByDisks(Option<Parity>),
 }
 
-/// MinIO's `EC:N`.
+/// The number of parity shards, from MinIO's `EC:N`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Parity(usize);
 
@@ -43,27 +45,37 @@ impl FromStr for Parity {
     }
 }
 
-impl Wish {
+impl RequestedRedundancy {
     /// # Errors
     /// If MinIO's variable is invalid, or one of several machines is to choose for all.
-    pub(super) fn of(args: &ServerArgs, minio: &mut Variables, folders: usize) -> Result<Self, Failure> {
-        match (args.disks.redundancy, args.disks.copies, args.machines.catalog.is_some()) {
-            (Some(setting), _, true) => Err(Failure::Usage(format!(
-                "--redundancy is for one machine: leave it out, and run `lode redundancy set {setting}` once all machines \
-                 have joined"
-            ))),
-            (Some(setting), _, false) => Ok(Self::Setting(setting)),
-            (None, Some(copies), _) => Ok(Self::Copies(copies)),
-            (None, None, true) => Ok(Self::ByDisks(None)),
-            // MinIO starts with any value here, and one disk has no parity to lose.
-            (None, None, false) if folders == 1 => Ok(Self::ByDisks(minio.if_valid(&[CLASS], str::parse))),
-            (None, None, false) => minio.or(None, &[CLASS]).map(Self::ByDisks),
+    pub(super) fn read(args: &ServerArgs, minio: &mut Variables, disk_count: usize) -> Result<Self, Failure> {
+        let has_several_machines = args.machines.catalog.is_some();
+        if let Some(setting) = args.disks.redundancy {
+            if has_several_machines {
+                return Err(Failure::Usage(format!(
+                    "--redundancy is for one machine: leave it out, and run `lode redundancy set {setting}` once all machines \
+                     have joined"
+                )));
+            }
+            return Ok(Self::Setting(setting));
         }
+        if let Some(copies) = args.disks.copies {
+            return Ok(Self::Copies(copies));
+        }
+        let parity = if has_several_machines {
+            None
+        } else if disk_count == 1 {
+            // MinIO starts with any value here, and one disk has no parity to lose.
+            minio.first_valid(&[STORAGE_CLASS], str::parse)
+        } else {
+            minio.parse(STORAGE_CLASS)?
+        };
+        Ok(Self::ByDisks(parity))
     }
 
     /// # Errors
     /// If the store is new, and has too few disks for it.
-    pub(super) fn check(self, store: &Store) -> Result<(), Failure> {
+    pub(super) fn check_disk_count(self, store: &Store) -> Result<(), Failure> {
         let servers = store.disks.len();
         match self {
             Self::Setting(to) if store.is_new && to.servers() > servers => {
@@ -73,11 +85,11 @@ impl Wish {
         }
     }
 
-    /// Gives a catalog its first setting, if it knows of nothing that was ever stored.
+    /// Gives a catalog its first setting, unless it lists any blob.
     ///
     /// # Errors
     /// If the catalog fails.
-    pub(super) async fn apply(self, store: &Store, catalog: &dyn Catalog) -> Result<(), Failure> {
+    pub(super) async fn apply_if_empty(self, store: &Store, catalog: &dyn Catalog) -> Result<(), Failure> {
         let setting = match self {
             Self::Copies(_) => None,
             Self::Setting(setting) => Some(setting),
@@ -86,46 +98,53 @@ impl Wish {
         let blobs = catalog
             .execute(Request::Blob(BlobRequest::List { on: None, after: None, limit: 1 }))
             .await
-            .map_err(failed)?;
+            .map_err(catalog_failed)?;
         if setting.is_some() && matches!(blobs, Answer::Blob(BlobAnswer::Listed(blobs)) if blobs.is_empty()) {
-            catalog.execute(Change::new(None, setting).storing_request()).await.map_err(failed)?;
+            catalog.execute(Change::new(None, setting).storing_request()).await.map_err(catalog_failed)?;
         }
         Ok(())
     }
 
-    /// Returns the setting of the store, and warns if it is not what was asked for.
-    pub(super) async fn compare(self, store: &Store, catalog: &dyn Catalog) -> Option<Redundancy> {
-        let told = smol::future::or(read(catalog).map(Result::ok), Timer::after(TIMEOUT).map(|_| None));
-        let setting = told.await?.cluster;
-        let (source, asked) = match self {
-            Self::Copies(copies) => ("--copies", setting.and(Some(Redundancy::Copies(copies)))),
-            Self::Setting(asked) => ("--redundancy", Some(asked)),
-            Self::ByDisks(parity) => {
-                let differs = parity.filter(|parity| Some(parity.0) != setting.map(Redundancy::survives));
-                (CLASS, differs.and_then(|parity| store.devices().first_setting(Some(parity.0))))
+    /// Returns the setting of the store, and warns if it is not what was requested for.
+    pub(super) async fn read_and_compare(self, store: &Store, catalog: &dyn Catalog) -> Option<Redundancy> {
+        let timeout = Timer::after(TIMEOUT).map(|_| None);
+        let setting = smol::future::or(read_settings(catalog).map(Result::ok), timeout).await?.cluster;
+        let requested = match self {
+            // Without a setting, `--copies` does apply.
+            Self::Copies(_) if setting.is_none() => None,
+            Self::Copies(copies) => Some(Redundancy::Copies(copies)),
+            Self::Setting(requested) => Some(requested),
+            Self::ByDisks(Some(Parity(parity))) if setting.map(Redundancy::survives) != Some(parity) => {
+                store.devices().first_setting(Some(parity))
             }
+            Self::ByDisks(_) => None,
         };
-        if let Some(asked) = asked.filter(|asked| Some(*asked) != setting) {
+        let source = match self {
+            Self::Copies(_) => "--copies",
+            Self::Setting(_) => "--redundancy",
+            Self::ByDisks(_) => STORAGE_CLASS,
+        };
+        if let Some(requested) = requested.filter(|requested| Some(*requested) != setting) {
             tracing::warn!(
-                "{source} does not change the redundancy of this store: to change it, run `lode redundancy set {asked}`"
+                "{source} does not change the redundancy of this store: to change it, run `lode redundancy set {requested}`"
             );
         }
         setting
     }
 }
 
-/// Reads all settings.
+/// Reads the redundancy settings of the store and its buckets.
 ///
 /// # Errors
 /// If the catalog fails.
-pub(super) async fn read(catalog: &dyn Catalog) -> Result<Settings, Failure> {
-    let answer = catalog.execute(Request::Bucket(BucketRequest::Redundancy)).await.map_err(failed)?;
+pub(super) async fn read_settings(catalog: &dyn Catalog) -> Result<Settings, Failure> {
+    let answer = catalog.execute(Request::Bucket(BucketRequest::Redundancy)).await.map_err(catalog_failed)?;
     let Answer::Bucket(BucketAnswer::Redundancy(settings)) = answer else {
         unreachable!("the answer of the catalog fits the request")
     };
     Ok(settings)
 }
 
-fn failed(failure: CatalogFailure) -> Failure {
+fn catalog_failed(failure: CatalogFailure) -> Failure {
     Failure::Start(format!("the catalog has failed: {}", failure.into_reason()))
 }

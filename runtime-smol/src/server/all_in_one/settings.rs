@@ -1,85 +1,97 @@
-//! The settings of `lode server`, from its arguments, its variables and those of MinIO. Reading them changes nothing.
+//! Reads the settings of `lode server` from its arguments, its variables and MinIO's variables. This changes nothing on the disks.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lode_core::auth::openid::Provider;
+use lode_core::auth::target::Target;
 use lode_core::cluster::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
-use lode_core::cluster::config::{ApiConfig, DataConfig};
+use lode_core::cluster::config::{ApiConfig, ConfigError, DataConfig};
 use lode_core::redundancy::copies::Copies;
 use lode_core::redundancy::space::Space;
 use lode_core::routes::console::{ConsolePlace, S3Url};
 use lode_core::s3::cors::CorsOrigin;
+use lode_core::s3::declared::Declared;
 use lode_core::s3::encryption::OperatorKeys;
 use lode_smol::api::s3::Region;
 use lode_smol::base::machine::Machine;
 use lode_smol::bus::{Bus, EmbeddedBus};
 use lode_smol::catalog::CatalogUrl;
-use lode_smol::catalog::root_key::RootKey;
 use lode_smol::http::cluster_key::{Credentials, random_secret};
 use lode_smol::tls::ServerTls;
 
-use super::buckets::Wanted;
+use super::buckets::BucketSpec;
 use super::certificates;
-use super::minio::{Leftovers, Variables};
-use super::redundancy::Wish;
-use super::store::Store;
-use crate::server::api;
+use super::kept_key::GivenRootKey;
+use super::minio::{AddressVariables, MinioReport, Variables};
+use super::redundancy::RequestedRedundancy;
+use super::store::{CatalogKind, Store};
+use crate::server::shared::{scrub_period, upkeep_config};
 use crate::startup::args::minio::is_on;
 use crate::startup::args::{DiskArgs, Interfaces, PortAddress, ServerArgs};
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
 use crate::startup::serve::{rabbit, warn_of_low_rates};
-use crate::startup::{cluster_key, encryption_key, root_key, secret_file, tls};
-use crate::startup::{declared_file, providers};
-use lode_core::auth::openid::Provider;
-use lode_core::auth::target::Target;
-use lode_core::s3::declared::Declared;
+use crate::startup::{cluster_key, declared_file, encryption_key, providers, root_key, secret_file, tls};
 
 const S3_PORT: u16 = 9000;
 
-/// The smallest and the largest reserve of a disk, unless one is given.
-const RESERVE_BYTES: (u64, u64) = (1 << 20, 1 << 30);
+/// Without `--reserve`, each disk keeps a hundredth of its size free, within these limits.
+const MIN_RESERVE_BYTES: u64 = 1 << 20;
+const MAX_RESERVE_BYTES: u64 = 1 << 30;
+
+const S3_ADDRESS: AddressVariables =
+    AddressVariables { minio_address: "MINIO_ADDRESS", bitnami_port: "MINIO_API_PORT_NUMBER" };
+const CONSOLE_ADDRESS: AddressVariables =
+    AddressVariables { minio_address: "MINIO_CONSOLE_ADDRESS", bitnami_port: "MINIO_CONSOLE_PORT_NUMBER" };
 
 pub(super) struct Settings {
     pub(super) folders: Vec<PathBuf>,
+    /// The address for S3.
     pub(super) address: PortAddress,
     pub(super) console_address: Option<PortAddress>,
     pub(super) has_console: bool,
-    /// Whether a browser at the address of S3 is led to the console.
-    pub(super) leads_browsers: bool,
+    /// Whether a browser that opens the S3 address is redirected to the console.
+    pub(super) redirects_browsers: bool,
     /// Where browsers find the console, if the operator has said so.
     pub(super) console_url: Option<ConsolePlace>,
     pub(super) website_address: Option<PortAddress>,
     pub(super) s3_url: Option<S3Url>,
-    /// The root key if one is given, and where it comes from.
-    pub(super) root: Option<(RootKey, String)>,
+    pub(super) root: Option<GivenRootKey>,
     pub(super) region: Option<Region>,
     pub(super) domains: Vec<String>,
-    pub(super) buckets: Vec<Wanted>,
-    pub(super) default_undo: std::time::Duration,
+    pub(super) buckets: Vec<BucketSpec>,
+    pub(super) default_undo: Duration,
+    /// The content of the `--apply` file.
     pub(super) declared: Option<Declared>,
+    /// The identity providers for single sign-on.
     pub(super) providers: Vec<Provider>,
+    /// The event targets in the variables, or why one is invalid.
     pub(super) targets: Vec<Result<Target, String>>,
     pub(super) cors: Vec<CorsOrigin>,
+    /// This applies to S3 and to websites.
     pub(super) tls: Option<ServerTls>,
     pub(super) console_tls: Option<ServerTls>,
     pub(super) encryption_keys: Option<Arc<OperatorKeys>>,
     pub(super) config: ApiConfig,
-    pub(super) redundancy: Wish,
+    pub(super) redundancy: RequestedRedundancy,
     pub(super) bus: Arc<dyn Bus>,
-    /// On one machine this is a random key, which never leaves the process.
+    /// The cluster key. On one machine this is a random key, which never leaves the process.
     pub(super) credentials: Credentials,
-    /// `None` on one machine.
+    /// This is `None` on one machine.
     pub(super) cluster: Option<Cluster>,
-    is_cors_of_minio: bool,
+    /// Whether all origins are allowed only because MinIO's variables are in use.
+    has_minio_cors_default: bool,
+    /// The file with the private key of the certificate.
     tls_key: Option<PathBuf>,
-    pub(super) leftovers: Leftovers,
+    pub(super) minio_report: MinioReport,
 }
 
-/// What several machines need besides the bus and the key.
+/// What several machines need besides the bus and the cluster key.
 pub(super) struct Cluster {
     pub(super) catalog: CatalogUrl,
+    /// Where the data servers of this machine listen.
     pub(super) address: PortAddress,
     pub(super) tls: Option<ServerTls>,
 }
@@ -87,97 +99,107 @@ pub(super) struct Cluster {
 impl Settings {
     /// # Errors
     /// If a setting is invalid, or lacks another one.
-    pub(super) fn of(args: &ServerArgs) -> Result<Self, Failure> {
-        let mut minio = Variables::of(args)?;
+    pub(super) fn read(args: &ServerArgs) -> Result<Self, Failure> {
+        let mut minio = Variables::read(args)?;
         let folders = minio.folders()?;
         let root = given_root_key(args, &mut minio)?;
-        let address = minio.address(args.address.clone(), ["MINIO_ADDRESS", "MINIO_API_PORT_NUMBER"])?;
+        let address = minio.address(args.address.clone(), &S3_ADDRESS)?;
         let address = address.unwrap_or(PortAddress::Everywhere(S3_PORT));
-        let console_address =
-            minio.address(args.console_address.clone(), ["MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER"])?;
-        let browser = minio.if_valid(&["MINIO_BROWSER"], |text| is_on(text).ok_or("write on or off"));
+        let console_address = minio.address(args.console_address.clone(), &CONSOLE_ADDRESS)?;
+        let browser = minio.first_valid(&["MINIO_BROWSER"], |text| is_on(text).ok_or("write on or off"));
         let has_console = !args.no_console && browser != Some(false);
-        let leads_browsers =
-            has_console && minio.aside("MINIO_BROWSER_REDIRECT").is_none_or(|text| is_on(&text) == Some(true));
+        let redirects_browsers = has_console
+            && minio.take_keeping_cors_default("MINIO_BROWSER_REDIRECT").is_none_or(|text| is_on(&text) == Some(true));
         let console_url = console_url(&mut minio);
-        let s3_url = args.s3.url.clone().or_else(|| minio.if_valid(&["MINIO_SERVER_URL"], S3Url::without_path));
+        let s3_url = args.s3.url.clone().or_else(|| minio.first_valid(&["MINIO_SERVER_URL"], S3Url::without_path));
         let regions = ["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"];
-        let region = args.s3.region.clone().or_else(|| minio.if_valid(&regions, Region::of_minio));
-        let domains = minio.or_list(args.s3.domains.clone(), "MINIO_DOMAIN")?;
+        let region = args.s3.region.clone().or_else(|| minio.first_valid(&regions, Region::of_minio));
+        let domains = minio.own_or_list(args.s3.domains.clone(), "MINIO_DOMAIN")?;
         let buckets =
-            minio.or_list(args.buckets.iter().cloned().map(Wanted::from).collect(), "MINIO_DEFAULT_BUCKETS")?;
-        let redundancy = Wish::of(args, &mut minio, folders.len())?;
-        let cors = Some(args.cors.origins.clone()).filter(|own| !own.is_empty()).or_else(|| minio.origins());
-        let is_cors_of_minio = cors.is_none() && minio.is_any_read();
-        let mut cors = cors.unwrap_or_default();
-        if is_cors_of_minio {
-            cors.extend("*".parse::<CorsOrigin>());
+            minio.own_or_list(args.buckets.iter().cloned().map(BucketSpec::from).collect(), "MINIO_DEFAULT_BUCKETS")?;
+        let redundancy = RequestedRedundancy::read(args, &mut minio, folders.len())?;
+
+        let given_origins =
+            if args.cors.origins.is_empty() { minio.cors_origins() } else { Some(args.cors.origins.clone()) };
+        // This depends on the variables that were read above.
+        let has_minio_cors_default = given_origins.is_none() && minio.is_any_read();
+        let mut cors = given_origins.unwrap_or_default();
+        if has_minio_cors_default && let Ok(any_origin) = "*".parse() {
+            cors.push(any_origin);
         }
+
         let providers = providers::of(&minio.environment)?;
         let certificates = certificates::find(args, &mut minio)?;
         let tls = || certificates.as_ref().map(|found| args.tls.mode.server(Arc::clone(&found.files)));
-        let given_key = cluster_key::of_server(&args.cluster_key)?;
-        let cluster = cluster(args, given_key.is_some(), root.is_some(), tls())?;
-        let (bus, credentials): (Arc<dyn Bus>, _) = match given_key.filter(|_| cluster.is_some()) {
-            Some(credentials) => (rabbit(args.machines.bus.as_deref())?.0, credentials),
-            None => (Arc::new(EmbeddedBus::new()), private_credentials()?),
+        let given_cluster_key = cluster_key::of_server(&args.cluster_key)?;
+        let cluster = read_cluster(args, given_cluster_key.as_ref(), root.as_ref(), tls())?;
+        let (bus, credentials): (Arc<dyn Bus>, _) = match given_cluster_key {
+            Some(credentials) if cluster.is_some() => {
+                let (bus, _url) = rabbit(args.machines.bus.as_deref())?;
+                (bus, credentials)
+            }
+            Some(_) | None => (Arc::new(EmbeddedBus::new()), random_cluster_key()?),
         };
         let encryption_keys = minio.encryption_keys(encryption_key::of_server(&args.encryption_key)?)?;
         encryption_key::assert_separate(encryption_keys.as_deref(), Some(&credentials))?;
+        let targets = Target::from_variables(minio.environment.iter());
+        let minio_report = minio.finish(&providers, encryption_keys.as_deref());
         Ok(Self {
             folders,
             address,
             console_address,
             website_address: args.website_address.clone(),
             has_console,
-            leads_browsers,
+            redirects_browsers,
             console_url,
             s3_url,
             root,
             region,
             domains,
-            buckets: buckets.into_iter().map(|wanted| wanted.with_undo(args.undo.default_undo)).collect(),
+            buckets: buckets.into_iter().map(|spec| spec.with_undo(args.undo.default_undo)).collect(),
             default_undo: args.undo.default_undo,
             declared: args.apply.as_deref().map(declared_file::read).transpose()?.map(|file| file.declared),
             cors,
             tls: tls(),
-            console_tls: tls().filter(|_| args.tls.interfaces == Interfaces::All),
+            console_tls: if args.tls.interfaces == Interfaces::All { tls() } else { None },
             encryption_keys,
-            config: config(args)?,
+            config: api_config(args)?,
             redundancy,
             bus,
             credentials,
             cluster,
-            is_cors_of_minio,
+            has_minio_cors_default,
             tls_key: certificates.map(|found| found.key),
-            targets: Target::from_variables(minio.environment.iter()),
-            leftovers: minio.finish(!providers.is_empty()),
+            targets,
+            minio_report,
             providers,
         })
     }
 
-    /// The copies of each object without a setting in the catalog: as many as were asked for, or as suit the disks.
+    /// Returns how many copies an object gets if the catalog has no setting: `--copies`, or else what suits the disks.
     pub(super) fn copies(&self, store: &Store) -> Copies {
         if self.config.copies == Copies::default() { store.set.copies() } else { self.config.copies }
     }
 
-    pub(super) fn encrypts_all(&self) -> bool {
-        self.encryption_keys.as_ref().is_some_and(|keys| keys.are_for_all_objects())
+    pub(super) const fn catalog_kind(&self) -> CatalogKind {
+        if self.cluster.is_some() { CatalogKind::Shared } else { CatalogKind::Own }
     }
 
     /// Logs what the operator should know about these settings.
     pub(super) fn log(&self, args: &ServerArgs) {
-        self.leftovers.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-        if self.encrypts_all() {
+        for warning in &self.minio_report.warnings {
+            tracing::warn!("{warning}");
+        }
+        if self.minio_report.encrypts_all {
             tracing::info!("all new objects are encrypted; older objects and unfinished uploads stay as they are");
         }
-        if self.is_cors_of_minio {
+        if self.has_minio_cors_default {
             tracing::info!(
                 "as with MinIO, web pages from any origin may send requests to buckets without CORS rules: restrict this \
                  with --cors-origin"
             );
         }
-        if self.root.as_ref().is_some_and(|(key, _)| key.secret().expose() == "minioadmin") {
+        if self.root.as_ref().is_some_and(|root| root.key.secret().expose() == "minioadmin") {
             tracing::warn!(
                 "the password minioadmin is a well-known default: choose another one, unless this is only a test"
             );
@@ -195,16 +217,17 @@ impl Settings {
     }
 }
 
-/// The settings of the data server on a disk of this size.
+/// Returns a function that gives the settings of a data server from the size of its disk.
 pub(super) fn data_config(args: &ServerArgs) -> impl Fn(Space) -> DataConfig + use<> {
     let DiskArgs { reserve, scrub_every, scrub_rate, .. } = args.disks;
-    let (max_requests, zone) = (args.bounds.max_requests(Machine::this()), args.machines.zone.clone());
+    let max_requests = args.bounds.max_requests(Machine::this());
+    let zone = args.machines.zone.clone();
     move |space| {
-        let usual_reserve = (space.total_bytes / 100).clamp(RESERVE_BYTES.0, RESERVE_BYTES.1);
+        let default_reserve = (space.total_bytes / 100).clamp(MIN_RESERVE_BYTES, MAX_RESERVE_BYTES);
         DataConfig {
             max_requests,
-            reserve_bytes: reserve.map_or(usual_reserve, |reserve| reserve.as_u64()),
-            scrub_every: Some(*scrub_every).filter(|every| !every.is_zero()),
+            reserve_bytes: reserve.map_or(default_reserve, |reserve| reserve.as_u64()),
+            scrub_every: scrub_period(*scrub_every),
             scrub_rate_bytes: scrub_rate.map_or(DataConfig::NO_SCRUB_RATE, |rate| rate.as_u64()),
             zone: zone.clone(),
             ..DataConfig::default()
@@ -212,9 +235,10 @@ pub(super) fn data_config(args: &ServerArgs) -> impl Fn(Space) -> DataConfig + u
     }
 }
 
-fn config(args: &ServerArgs) -> Result<ApiConfig, Failure> {
-    let mut upkeep = api::upkeep(&args.upkeep);
-    // After a crash, repairs wait for the claims of the run before. A running server renews its own.
+fn api_config(args: &ServerArgs) -> Result<ApiConfig, Failure> {
+    let mut upkeep = upkeep_config(&args.upkeep);
+    // After a crash, repairs must wait until the claims of the previous run have expired. Short claims do no harm, because a
+    // running server renews its own.
     upkeep.claim_lasts = upkeep.claim_lasts.min(Duration::from_secs(20));
     let config = ApiConfig {
         max_requests: args.bounds.max_requests(Machine::this()),
@@ -222,25 +246,33 @@ fn config(args: &ServerArgs) -> Result<ApiConfig, Failure> {
         upkeep: Some(upkeep),
         ..ApiConfig::default()
     };
-    let checked = config.check().and_then(|()| data_config(args)(Space { free_bytes: 0, total_bytes: 0 }).check());
-    checked.map(|()| config).map_err(|error| Failure::Usage(error.to_string()))
+    let refused = |error: ConfigError| Failure::Usage(error.to_string());
+    config.check().map_err(refused)?;
+    // The disks are not known yet, but invalid options for their data servers should fail the start now.
+    data_config(args)(Space { free_bytes: 0, total_bytes: 0 }).check().map_err(refused)?;
+    Ok(config)
 }
 
-/// Our variables come first, then the file, and then MinIO's variables.
-fn given_root_key(args: &ServerArgs, minio: &mut Variables) -> Result<Option<(RootKey, String)>, Failure> {
+/// Lode's own variables take precedence over the key file, and the file over MinIO's variables.
+fn given_root_key(args: &ServerArgs, minio: &mut Variables) -> Result<Option<GivenRootKey>, Failure> {
     if let Some(file) = args.s3.key_file.as_deref()
         && root_key::of_environment()?.is_none()
     {
-        return Ok(Some((root_key::of_file(file, root_key::LINES)?, file.display().to_string())));
+        let key = root_key::of_file(file, root_key::LINES)?;
+        return Ok(Some(GivenRootKey { key, origin: file.display().to_string() }));
     }
-    let given = root_key::of_server(&minio.environment)?;
-    Ok(given.inspect(|(_, name)| minio.note_root_key(name)).map(|(key, name)| (key, name.to_owned())))
+    let Some((key, variable)) = root_key::of_server(&minio.environment)? else { return Ok(None) };
+    minio.note_root_key(variable);
+    Ok(Some(GivenRootKey { key, origin: variable.to_owned() }))
 }
 
 fn console_url(minio: &mut Variables) -> Option<ConsolePlace> {
-    let (ours, of_minio) = ("LODE_CONSOLE_URL", "MINIO_BROWSER_REDIRECT_URL");
-    let given = minio.environment.get(ours).map(|url| (ours, url.trim().to_owned()));
-    let (name, url) = given.or_else(|| Some((of_minio, minio.aside(of_minio)?)))?;
+    const OWN: &str = "LODE_CONSOLE_URL";
+    const MINIO: &str = "MINIO_BROWSER_REDIRECT_URL";
+    let (name, url) = match minio.environment.get(OWN) {
+        Some(url) => (OWN, url.trim().to_owned()),
+        None => (MINIO, minio.take_keeping_cors_default(MINIO)?),
+    };
     let place = ConsolePlace::at(&url);
     if place.is_none() {
         minio.warn(format!("{name} is ignored: write it like https://console.example.org"));
@@ -248,32 +280,33 @@ fn console_url(minio: &mut Variables) -> Option<ConsolePlace> {
     place
 }
 
-fn cluster(
+/// Returns the settings for several machines, or `None` if no option asks for that.
+fn read_cluster(
     args: &ServerArgs,
-    has_key: bool,
-    has_root: bool,
+    cluster_key: Option<&Credentials>,
+    root: Option<&GivenRootKey>,
     tls: Option<ServerTls>,
 ) -> Result<Option<Cluster>, Failure> {
     let machines = &args.machines;
-    let needs = [
-        (machines.bus.is_some(), "--bus amqp://… (RABBITMQ_SERVER)"),
-        (machines.catalog.is_some(), "--catalog postgres://… (LODE_CATALOG)"),
-        (machines.cluster_address.is_some(), "--cluster-address HOST:PORT"),
-        (has_key, "--cluster-key FILE, created with `lode cluster-key`"),
-        (has_root, "the same LODE_ROOT_KEY and LODE_ROOT_SECRET on each"),
-    ];
-    let (given, lacking): (Vec<_>, Vec<_>) = needs.into_iter().partition(|(is_given, _)| *is_given);
     if machines.bus.is_none() && machines.catalog.is_none() && machines.cluster_address.is_none() {
         return Ok(None);
     }
     if machines.catalog.as_ref().is_some_and(|catalog| !matches!(catalog, CatalogUrl::Postgres(_))) {
-        let told = "--catalog (LODE_CATALOG) is for several machines, and must be postgres://…: leave it out on one \
+        let message = "--catalog (LODE_CATALOG) is for several machines, and must be postgres://…: leave it out on one \
              machine, which keeps its catalog in its directories";
-        return Err(Failure::Usage(told.to_owned()));
+        return Err(Failure::Usage(message.to_owned()));
     }
+    let mut given = Vec::new();
+    let mut lacking = Vec::new();
+    let mut require =
+        |is_given: bool, option: &'static str| if is_given { given.push(option) } else { lacking.push(option) };
+    require(machines.bus.is_some(), "--bus amqp://… (RABBITMQ_SERVER)");
+    require(machines.catalog.is_some(), "--catalog postgres://… (LODE_CATALOG)");
+    require(machines.cluster_address.is_some(), "--cluster-address HOST:PORT");
+    require(cluster_key.is_some(), "--cluster-key FILE, created with `lode cluster-key`");
+    require(root.is_some(), "the same LODE_ROOT_KEY and LODE_ROOT_SECRET on each");
     let (Some(catalog), Some(address), []) = (&machines.catalog, &machines.cluster_address, &lacking[..]) else {
-        let lacking: Vec<_> = lacking.iter().map(|(_, option)| *option).collect();
-        let first = given.first().map_or("", |(_, option)| option);
+        let first = given.first().copied().unwrap_or_default();
         return Err(Failure::Usage(format!(
             "{first} is for several machines, which also need: {}",
             lacking.join("; ")
@@ -284,11 +317,14 @@ fn cluster(
             "--tls-ca needs a certificate for this machine: add --tls-cert and --tls-key".to_owned(),
         ));
     }
-    Ok(Some(Cluster { catalog: catalog.clone(), address: address.clone(), tls: tls.filter(|_| args.tls.ca.is_some()) }))
+    // API servers use TLS with data servers only if `--tls-ca` says which certificates to trust.
+    let tls = if args.tls.ca.is_some() { tls } else { None };
+    Ok(Some(Cluster { catalog: catalog.clone(), address: address.clone(), tls }))
 }
 
-fn private_credentials() -> Result<Credentials, Failure> {
-    let keys = ClusterKeys::new(ClusterKey::new(random_secret().map_err(cluster_key::no_random_bytes)?), None);
+fn random_cluster_key() -> Result<Credentials, Failure> {
+    let secret = random_secret().map_err(cluster_key::no_random_bytes)?;
+    let keys = ClusterKeys::new(ClusterKey::new(secret), None);
     Credentials::new(ClusterGuard::new(keys, KeyMode::Require)).map_err(cluster_key::no_random_bytes)
 }
 
@@ -303,7 +339,7 @@ mod tests {
     fn the_claims_of_a_crashed_run_hold_up_repairs_for_20_seconds_at_most() {
         for (line, seconds) in [("lode server d", 20), ("lode server d --repair-after 3s", 3)] {
             let Command::Server(args) = Cli::try_parse_from(line.split(' ')).unwrap().command else { panic!("{line}") };
-            assert_eq!(config(&args).unwrap().upkeep.unwrap().claim_lasts.as_secs(), seconds, "{line}");
+            assert_eq!(api_config(&args).unwrap().upkeep.unwrap().claim_lasts.as_secs(), seconds, "{line}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Tells systemd how the server is, if it has started it (`Type=notify`). See sd_notify(3).
+//! Reports the server's state to systemd, if that has started it with `Type=notify`. See sd_notify(3).
 
 use std::ffi::OsStr;
 use std::io;
@@ -6,22 +6,22 @@ use std::io;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
-/// How much more time each report of progress asks for, in microseconds.
-const MORE_TIME: u32 = 300_000_000;
+/// Each report of progress extends systemd's start timeout to this.
+const TIMEOUT_EXTENSION_MICROS: u32 = 300_000_000;
 
 pub(super) fn still_starting(progress: &str) {
-    tell(&format!("STATUS={progress}\nEXTEND_TIMEOUT_USEC={MORE_TIME}\n"));
+    notify(&format!("STATUS={progress}\nEXTEND_TIMEOUT_USEC={TIMEOUT_EXTENSION_MICROS}\n"));
 }
 
 pub(super) fn ready(status: &str) {
-    tell(&format!("READY=1\nSTATUS={status}\n"));
+    notify(&format!("READY=1\nSTATUS={status}\n"));
 }
 
 pub(super) fn stopping() {
-    tell("STOPPING=1\n");
+    notify("STOPPING=1\n");
 }
 
-fn tell(message: &str) {
+fn notify(message: &str) {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET").filter(|socket| !socket.is_empty()) else { return };
     if let Err(error) = send(&socket, message) {
         tracing::warn!(%error, "systemd cannot be reached at NOTIFY_SOCKET");

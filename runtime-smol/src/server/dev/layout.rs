@@ -1,4 +1,4 @@
-//! Addresses and folders of the servers of `lode dev`, and the text that it prints.
+//! Assigns addresses and directories to the servers of `lode dev`, and describes them in the text that it prints.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -8,19 +8,26 @@ use lode_smol::catalog::CatalogUrl;
 
 use crate::startup::args::DevArgs;
 
-/// The first API server gets the next port, which is the default of clients.
+/// The API servers listen on the ports that follow the port base. With this base, the first one gets the port that clients use
+/// by default.
 const DEFAULT_PORT_BASE: u16 = 7400;
 
-/// The first data server gets the next port after the port base and this.
+/// Data server number N listens on the port base plus this offset plus N.
 const DATA_OFFSET: u16 = 100;
 
-/// S3 at the first API server gets the next port after the port base and this.
+/// API server number N serves S3 on the port base plus this offset plus N.
 const S3_OFFSET: u16 = 200;
 
-/// The servers of the cluster with their addresses and folders.
+/// Where a data server listens, and where it stores its blobs.
+pub(super) struct DataServerPlace {
+    pub(super) address: SocketAddr,
+    pub(super) root: PathBuf,
+}
+
+/// The servers of the cluster with their addresses and directories.
 pub(super) struct Layout {
-    apis: u16,
-    datas: u16,
+    api_count: u16,
+    data_count: u16,
     port_base: u16,
     root: PathBuf,
     catalog: CatalogUrl,
@@ -29,64 +36,66 @@ pub(super) struct Layout {
 impl Layout {
     pub(super) fn new(args: &DevArgs) -> Self {
         let root = args.root.clone();
-        let catalog = args.catalog.clone().unwrap_or_else(|| CatalogUrl::Sqlite(own_catalog(&root)));
-        Self { apis: args.api, datas: args.data, port_base: args.port_base, root, catalog }
+        let catalog = args.catalog.clone().unwrap_or_else(|| CatalogUrl::Sqlite(default_catalog(&root)));
+        Self { api_count: args.api, data_count: args.data, port_base: args.port_base, root, catalog }
     }
 
-    /// The folder that contains everything.
+    /// The directory that contains everything.
     pub(super) fn root(&self) -> &Path {
         &self.root
     }
 
-    /// The catalog with the names and versions.
     pub(super) const fn catalog(&self) -> &CatalogUrl {
         &self.catalog
     }
 
-    /// The addresses of the API servers.
-    pub(super) fn apis(&self) -> impl Iterator<Item = SocketAddr> {
-        addresses(self.port_base, self.apis)
+    pub(super) fn api_addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        addresses(self.port_base, self.api_count)
     }
 
-    /// The addresses at which the API servers serve S3. Empty without a catalog. Ports above 65535 are left out.
-    pub(super) fn s3(&self) -> impl Iterator<Item = SocketAddr> {
+    /// The addresses at which the API servers serve S3. There are none without a catalog. Ports above 65535 are left out.
+    pub(super) fn s3_addresses(&self) -> impl Iterator<Item = SocketAddr> {
         let base = self.port_base.saturating_add(S3_OFFSET);
-        let count = if self.catalog == CatalogUrl::None { 0 } else { self.apis.min(u16::MAX - base) };
+        let count = if self.catalog == CatalogUrl::None { 0 } else { self.api_count.min(u16::MAX - base) };
         addresses(base, count)
     }
 
     /// The address of the first API server's console.
-    pub(super) fn console(&self) -> SocketAddr {
+    pub(super) fn console_address(&self) -> SocketAddr {
         SocketAddr::from(([127, 0, 0, 1], self.port_base))
     }
 
-    /// The addresses and folders of the data servers.
-    pub(super) fn datas(&self) -> impl Iterator<Item = (SocketAddr, PathBuf)> {
-        let roots = (1..=self.datas).map(|number| self.root.join(format!("data-{number}")));
-        addresses(self.port_base.saturating_add(DATA_OFFSET), self.datas).zip(roots)
+    pub(super) fn data_servers(&self) -> impl Iterator<Item = DataServerPlace> {
+        let roots = (1..=self.data_count).map(|number| self.root.join(format!("data-{number}")));
+        let addresses = addresses(self.port_base.saturating_add(DATA_OFFSET), self.data_count);
+        addresses.zip(roots).map(|(address, root)| DataServerPlace { address, root })
     }
 
-    /// The introduction: addresses, and commands to try. Call this before the folders are created.
+    /// Lists the addresses, and commands to try. Call this before the directories are created, or the notes are wrong.
     pub(super) fn introduction(&self, bus: &str) -> String {
-        let mut text = format!("API servers   {}\n", listed(self.apis()));
+        let mut text = format!("API servers   {}\n", format_addresses(self.api_addresses()));
         // Writing to a string cannot fail.
         let _written = write!(
             text,
             "data servers  {}\nobjects in    {}\ncatalog       {}\nmessage bus   {bus}\n\nTry:\n",
-            listed(self.datas().map(|(address, _)| address)),
+            format_addresses(self.data_servers().map(|place| place.address)),
             self.root.display(),
             self.catalog,
         );
-        self.commands().iter().for_each(|command| text += &format!("  {command}\n"));
+        for command in self.commands() {
+            text += &format!("  {command}\n");
+        }
         text.push('\n');
-        self.notes().iter().for_each(|note| text += &format!("Note: {note}\n\n"));
+        for note in self.notes() {
+            text += &format!("Note: {note}\n\n");
+        }
         text
     }
 
     /// Commands for the user to try.
     fn commands(&self) -> Vec<String> {
         let first = self.port_base.saturating_add(1);
-        let last = self.port_base.saturating_add(self.apis);
+        let last = self.port_base.saturating_add(self.api_count);
         let program = std::env::args().next().unwrap_or_else(|| "lode".to_owned());
         let server = if self.port_base == DEFAULT_PORT_BASE { String::new() } else { format!(" -s 127.0.0.1:{first}") };
         let mut commands = vec![
@@ -106,7 +115,7 @@ impl Layout {
     /// Notes about stored objects that this cluster will not serve.
     fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
-        let left_out = self.root.join(format!("data-{}", self.datas + 1));
+        let left_out = self.root.join(format!("data-{}", self.data_count + 1));
         if left_out.exists() {
             let left_out = left_out.display();
             notes.push(format!(
@@ -115,9 +124,9 @@ impl Layout {
             ));
         }
         match &self.catalog {
-            CatalogUrl::None if own_catalog(&self.root).exists() => notes.push(format!(
+            CatalogUrl::None if default_catalog(&self.root).exists() => notes.push(format!(
                 "objects that were stored with the catalog {} are not served without it. See --catalog.",
-                own_catalog(&self.root).display()
+                default_catalog(&self.root).display()
             )),
             CatalogUrl::Sqlite(file) if !file.exists() && self.root.join("data-1").exists() => notes.push(format!(
                 "the catalog {} is new: objects that were stored in {} before are not in it and are not served. See \
@@ -131,8 +140,7 @@ impl Layout {
     }
 }
 
-/// Default catalog.
-fn own_catalog(root: &Path) -> PathBuf {
+fn default_catalog(root: &Path) -> PathBuf {
     root.join("catalog.db")
 }
 
@@ -141,7 +149,7 @@ fn addresses(base: u16, count: u16) -> impl Iterator<Item = SocketAddr> {
 }
 
 /// Formats the addresses, four per line.
-fn listed(addresses: impl Iterator<Item = SocketAddr>) -> String {
+fn format_addresses(addresses: impl Iterator<Item = SocketAddr>) -> String {
     let all: Vec<String> = addresses.map(|address| address.to_string()).collect();
     let lines: Vec<String> = all.chunks(4).map(|few| few.join("  ")).collect();
     lines.join("\n              ")
@@ -163,20 +171,20 @@ mod tests {
     #[test]
     fn servers_are_where_the_help_says() {
         let layout = layout("lode dev --api 3 --data 2 --port-base 9000 --root /r");
-        let apis: Vec<String> = layout.apis().map(|address| address.to_string()).collect();
+        let apis: Vec<String> = layout.api_addresses().map(|address| address.to_string()).collect();
         assert_eq!(apis, ["127.0.0.1:9001", "127.0.0.1:9002", "127.0.0.1:9003"]);
         let datas: Vec<String> =
-            layout.datas().map(|(address, root)| format!("{address} {}", root.display())).collect();
+            layout.data_servers().map(|place| format!("{} {}", place.address, place.root.display())).collect();
         assert_eq!(datas, ["127.0.0.1:9101 /r/data-1", "127.0.0.1:9102 /r/data-2"]);
-        let s3: Vec<String> = layout.s3().map(|address| address.to_string()).collect();
+        let s3: Vec<String> = layout.s3_addresses().map(|address| address.to_string()).collect();
         assert_eq!(s3, ["127.0.0.1:9201", "127.0.0.1:9202", "127.0.0.1:9203"]);
     }
 
     #[test]
     fn the_last_ports_are_not_beyond_the_last_there_is() {
         let layout = layout("lode dev --api 100 --data 100 --port-base 65335");
-        assert_eq!(layout.datas().last().unwrap().0.port(), u16::MAX);
-        assert_eq!(layout.s3().count(), 0);
+        assert_eq!(layout.data_servers().last().unwrap().address.port(), u16::MAX);
+        assert_eq!(layout.s3_addresses().count(), 0);
     }
 
     #[test]
@@ -184,7 +192,10 @@ mod tests {
         let other = layout("lode dev --port-base 9000");
         let text = other.introduction("here");
         assert!(
-            other.apis().chain(other.datas().map(|data| data.0)).all(|at| text.contains(&at.to_string())),
+            other
+                .api_addresses()
+                .chain(other.data_servers().map(|data| data.address))
+                .all(|at| text.contains(&at.to_string())),
             "{text}"
         );
         assert!(text.contains("status -s 127.0.0.1:9001\n"), "{text}");

@@ -1,4 +1,4 @@
-//! S3 and the console in `lode dev`: their addresses, their key, and the initial buckets.
+//! Sets up what `lode dev` offers only with a catalog: S3, the console, websites, the root key and the initial buckets.
 
 use std::fmt::Write as _;
 use std::net::{SocketAddr, TcpListener};
@@ -9,17 +9,18 @@ use lode_core::object::Bucket;
 use lode_core::s3::cors::CorsOrigin;
 use lode_core::s3::encryption::OperatorKeys;
 use lode_smol::api::s3::{Region, S3Endpoint};
-use lode_smol::api::{ConsoleEndpoint, WebsiteEndpoint};
+use lode_smol::api::{ApiServerBuilder, ConsoleEndpoint};
 use lode_smol::catalog::Catalog;
 use lode_smol::catalog::root_key::RootKey;
 use lode_smol::tls::{ServerTls, TlsFiles, TlsMode};
 
-use super::super::api::website_endpoint;
 use super::layout::Layout;
+use crate::server::shared::website_endpoint;
+use crate::startup::args::DevArgs;
 use crate::startup::failure::Failure;
 use crate::startup::root_key;
 
-/// The file in the folder of the cluster that keeps the key.
+/// This file in the cluster's directory keeps the root key.
 const KEY_FILE: &str = "s3-root-key";
 
 /// Creates the buckets that do not exist yet.
@@ -34,13 +35,14 @@ pub(super) async fn create_buckets(catalog: &dyn Catalog, buckets: &[Bucket]) ->
     Ok(())
 }
 
-/// Where S3 is served.
+/// The settings of S3, the console and websites.
 pub(super) struct S3 {
     key: RootKey,
+    /// The S3 addresses whose ports are free.
     addresses: Vec<SocketAddr>,
+    /// The S3 addresses whose ports another program uses.
     taken: Vec<SocketAddr>,
-    /// The error is an address that is in use.
-    console: Result<SocketAddr, SocketAddr>,
+    console: ConsolePort,
     pub(super) website_address: Option<SocketAddr>,
     tls: Option<Arc<TlsFiles>>,
     region: Region,
@@ -48,63 +50,82 @@ pub(super) struct S3 {
     encryption_keys: Option<Arc<OperatorKeys>>,
 }
 
+enum ConsolePort {
+    Free(SocketAddr),
+    Taken(u16),
+}
+
 impl S3 {
-    /// Reads or creates the key, and checks which ports are free. The folder of the cluster must exist.
+    /// Reads or creates the key, and checks which ports are free. The directory of the cluster must exist.
     ///
     /// # Errors
     /// If the key cannot be read or saved.
     pub(super) fn prepare(
         layout: &Layout,
+        args: &DevArgs,
         tls: Option<Arc<TlsFiles>>,
-        region: Region,
-        cors_origins: Vec<CorsOrigin>,
         encryption_keys: Option<Arc<OperatorKeys>>,
     ) -> Result<Self, Failure> {
         let key = root_key::kept_in(&layout.root().join(KEY_FILE))?;
         // Another program that uses such a port does not keep the cluster from starting: earlier releases did not need
         // it.
-        let (addresses, taken) = layout.s3().partition(|address| TcpListener::bind(address).is_ok());
-        let console =
-            TcpListener::bind(layout.console()).and_then(|free| free.local_addr()).map_err(|_| layout.console());
-        Ok(Self { key, addresses, taken, console, website_address: None, tls, region, cors_origins, encryption_keys })
-    }
-
-    /// Where the first API server serves websites.
-    pub(super) fn website(&self) -> Option<WebsiteEndpoint> {
-        let tls = self.tls.clone().map(|files| ServerTls::new(files, TlsMode::Require));
-        Some(website_endpoint(self.website_address?, tls))
-    }
-
-    /// The console, if its port is free, and the key for it.
-    pub(super) fn console(&self) -> Option<(ConsoleEndpoint, RootKey)> {
-        Some((ConsoleEndpoint::new(self.console.ok()?), self.key.clone()))
-    }
-
-    /// The keys to encrypt objects with, if there are any.
-    pub(super) fn encryption_keys(&self) -> Option<Arc<OperatorKeys>> {
-        self.encryption_keys.clone()
-    }
-
-    /// The endpoint at this address, if it is free.
-    pub(super) fn endpoint(&self, address: SocketAddr) -> Option<S3Endpoint> {
-        let endpoint = self.addresses.contains(&address).then(|| S3Endpoint::new(address, self.key.clone()))?;
-        let endpoint = endpoint.region(self.region.clone()).cors_origins(self.cors_origins.clone());
-        Some(match &self.tls {
-            Some(files) => endpoint.tls(Arc::clone(files)),
-            None => endpoint,
+        let (addresses, taken) = layout.s3_addresses().partition(|address| TcpListener::bind(address).is_ok());
+        let console = match TcpListener::bind(layout.console_address()).and_then(|free| free.local_addr()) {
+            Ok(address) => ConsolePort::Free(address),
+            Err(_) => ConsolePort::Taken(layout.console_address().port()),
+        };
+        Ok(Self {
+            key,
+            addresses,
+            taken,
+            console,
+            website_address: None,
+            tls,
+            region: args.s3_region.clone(),
+            cors_origins: args.cors.origins.clone(),
+            encryption_keys,
         })
     }
 
-    /// The addresses, the key, and the settings for the most common clients.
+    /// Lets this server serve the console if its port is free, and websites if they have an address.
+    pub(super) fn add_console_and_websites(&self, mut server: ApiServerBuilder) -> ApiServerBuilder {
+        if let ConsolePort::Free(address) = self.console {
+            server = server.console(ConsoleEndpoint::new(address)).root_key(self.key.clone());
+        }
+        if let Some(address) = self.website_address {
+            let tls = self.tls.clone().map(|files| ServerTls::new(files, TlsMode::Require));
+            server = server.website(website_endpoint(address, tls));
+        }
+        server
+    }
+
+    /// Gives this server the encryption keys, and lets it serve S3 at the address if that is free.
+    pub(super) fn add_s3(&self, mut server: ApiServerBuilder, address: Option<SocketAddr>) -> ApiServerBuilder {
+        if let Some(keys) = &self.encryption_keys {
+            server = server.encryption_keys(Arc::clone(keys));
+        }
+        let Some(address) = address.filter(|address| self.addresses.contains(address)) else { return server };
+        let mut endpoint = S3Endpoint::new(address, self.key.clone())
+            .region(self.region.clone())
+            .cors_origins(self.cors_origins.clone());
+        if let Some(files) = &self.tls {
+            endpoint = endpoint.tls(Arc::clone(files));
+        }
+        server.s3(endpoint)
+    }
+
+    /// Lists the addresses, the root key, and the settings for the most common clients.
     pub(super) fn introduction(&self) -> String {
         let mut text = match self.console {
-            Ok(address) => format!("console       http://{address}\n"),
-            Err(address) => format!("Note: port {} is in use, so there is no console.\n\n", address.port()),
+            ConsolePort::Free(address) => format!("console       http://{address}\n"),
+            ConsolePort::Taken(port) => format!("Note: port {port} is in use, so there is no console.\n\n"),
         };
         if let Some(first) = self.addresses.first() {
             let scheme = if self.tls.is_some() { "https" } else { "http" };
             let urls: Vec<String> = self.addresses.iter().map(|address| format!("{scheme}://{address}")).collect();
-            let (id, secret, region) = (self.key.access_key(), self.key.secret().expose(), &self.region);
+            let id = self.key.access_key();
+            let secret = self.key.secret().expose();
+            let region = &self.region;
             let in_quotes = secret.replace('\'', r"'\''");
             // Writing to a string cannot fail.
             let _written = write!(

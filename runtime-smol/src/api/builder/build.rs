@@ -1,0 +1,135 @@
+//! Assembles an API server from the options of its builder: the core's state machine, the sockets, and the client for data servers.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+
+use lode_core::api_server::ApiServer as Machine;
+use lode_core::cluster::config::ApiConfig;
+use lode_core::redundancy::erasure::MAX_SHARDS;
+
+use super::ApiServerBuilder;
+use crate::api::auth::Auth;
+use crate::api::bucket_figures::BucketFigures;
+use crate::api::buffered::{self, BufferMemory};
+use crate::api::console::Traffic;
+use crate::api::listeners::Listeners;
+use crate::api::node::Node;
+use crate::api::s3::S3Endpoint;
+use crate::api::slots::{self, Slots};
+use crate::api::{ApiServer, targets};
+use crate::catalog::root_key::RootKey;
+use crate::catalog::settings::{KeySealer, Secret};
+use crate::http::client::{ClientLimits, HttpClient};
+use crate::node::engine::Engine;
+use crate::node::start::{StartError, fresh_incarnation};
+
+/// The limit of open connections to data servers is at least this. It is higher if the requests need more: each may stream
+/// all of its copies and read from one more server, and slow uploads must not take the last connection.
+const MIN_CONNECTIONS: usize = 8192;
+
+/// How many idle connections to keep per data server. Requests come and go in batches, because they share syncs. With
+/// fewer idle connections than clients, many requests would have to reconnect.
+const MAX_IDLE_CONNECTIONS: usize = 512;
+
+impl ApiServerBuilder {
+    /// Starts listening on the address, without serving requests yet.
+    ///
+    /// # Errors
+    /// If the settings are invalid, or if it is not possible to listen on the address.
+    pub fn build(self) -> Result<ApiServer, StartError> {
+        let max_requests = self.config.max_requests;
+        let max_connections = self.limits.connections_max;
+
+        // Background maintenance needs a catalog, and is always on with one.
+        let upkeep = self.catalog.is_some().then(|| self.config.upkeep.unwrap_or_default());
+        let mut machine = Machine::new(ApiConfig { upkeep, ..self.config }, fresh_incarnation())?
+            .with_headroom(slots::headroom(max_requests, max_connections));
+        for (disk, folder) in self.expected_disks {
+            machine = machine.expecting(disk, folder);
+        }
+        if let Some(set) = &self.disk_set {
+            machine = machine.on_disks(set);
+        }
+        if self.is_alone {
+            machine = machine.alone();
+        }
+
+        let listeners = Listeners::bind(self.reserved, self.listen, self.s3, self.console, self.website)?;
+        let root = self.root.or_else(|| listeners.s3.as_ref().map(|s3| s3.endpoint.root().clone()));
+        let secret = self.settings_key.map(Secret::Random).or_else(|| root.clone().map(Secret::Root));
+
+        let mut client = HttpClient::new(client_limits(max_requests)).directory(self.directory);
+        if let Some(trust) = self.trust {
+            client = client.tls(trust);
+        }
+        if let Some(credentials) = self.credentials {
+            machine = machine.guarded(credentials.guard().clone());
+            client = client.proving(credentials);
+        }
+
+        let node = Node {
+            // The receivers of events may call this URL, so it never comes from a client's `Host` header.
+            own_url: listeners.s3_url().unwrap_or_default(),
+            client,
+            local: self.local,
+            catalog: self.catalog,
+            catalog_scrub: self.catalog_scrub,
+            replace_disk: self.replace_disk,
+            catalog_reads: 0.into(),
+            held: BufferMemory::new(self.held_memory_bytes),
+            decoding: BufferMemory::new(buffered::decoding_bytes(self.held_memory_bytes)),
+            slots: Slots::new(max_requests, max_connections),
+            state: Mutex::default(),
+            bucket_figures: BucketFigures::default(),
+            traffic: Traffic::default(),
+            audit: self.audit,
+            proxies: self.proxies,
+            encryption: self.encryption,
+            settings_have_changed: false.into(),
+            copy_needs_other_secret: false.into(),
+            sealer: secret.clone().map(KeySealer::new),
+            external_cas: self.external_cas,
+            providers: self.providers,
+            targets: self.targets,
+            links: targets::Links::default(),
+            default_undo: self.default_undo,
+            admin_turn: Arc::default(),
+        };
+        let (engine, bus_work) = Engine::new(machine, node, Arc::clone(&self.executor), &*self.bus);
+
+        // The console's address always requires an access key.
+        let is_key_required = self.is_key_required || listeners.is_shared_with_console();
+        let auth = Arc::new(Auth::new(Arc::clone(&engine), root.clone(), is_key_required));
+        let unlisted = if listeners.s3.is_none() { unlisted_endpoint(listeners.address, root) } else { None };
+        Ok(ApiServer {
+            engine,
+            listener: listeners.http_api,
+            address: listeners.address,
+            unlisted,
+            s3: listeners.s3,
+            console: listeners.console,
+            website: listeners.website,
+            auth,
+            secret,
+            clients_wait: self.clients_wait,
+            applied: None,
+            tls: self.tls,
+            limits: self.limits,
+            executor: self.executor,
+            workers: self.workers,
+            bus_work,
+        })
+    }
+}
+
+fn client_limits(max_requests: usize) -> ClientLimits {
+    // A setting in the catalog may ask for the widest erasure code at any time.
+    let open_connections = max_requests.saturating_mul(MAX_SHARDS + 1).max(MIN_CONNECTIONS);
+    ClientLimits { open_connections, idle_connections_per_server: MAX_IDLE_CONNECTIONS, ..ClientLimits::default() }
+}
+
+/// Makes an S3 endpoint that has no socket. If the server has no root key, the endpoint gets one that nobody knows.
+fn unlisted_endpoint(address: SocketAddr, root: Option<RootKey>) -> Option<S3Endpoint> {
+    let root = root.or_else(|| RootKey::random().ok())?;
+    Some(S3Endpoint::new(address, root))
+}

@@ -1,0 +1,102 @@
+//! Configures the API server of `lode server`, from its settings and the store that has been started.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use lode_core::cluster::config::ApiConfig;
+use lode_smol::api::s3::S3Endpoint;
+use lode_smol::api::{ApiServer, ApiServerBuilder};
+use lode_smol::catalog::root_key::RootKey;
+
+use super::ports::Ports;
+use super::settings::Settings;
+use super::start::Started;
+use crate::server::shared::{console_endpoint, website_endpoint};
+use crate::startup::args::ServerArgs;
+use crate::startup::serve::Process;
+use crate::startup::targets;
+
+/// How long the first clients may have to wait. Scripts begin as soon as a health check answers, so none may answer before
+/// requests succeed.
+const CLIENTS_WAIT: Duration = Duration::from_secs(10);
+
+pub(super) fn builder(
+    args: &ServerArgs,
+    settings: &Settings,
+    ports: Ports,
+    started: &Started,
+    process: &Process,
+) -> ApiServerBuilder {
+    let Started { store, disks, catalog, watchdog, root, audit, .. } = started;
+    // The HTTP API has no address of its own, and is served at the console's.
+    let console_address = ports.console.address();
+    let mut server = ApiServer::builder(console_address, Arc::clone(&settings.bus))
+        .config(ApiConfig { copies: settings.copies(store), ..settings.config.clone() })
+        .limits(args.bounds.limits())
+        .workers(Arc::clone(&process.workers))
+        .trusted_proxies(args.proxies.trusted())
+        .cluster_key(settings.credentials.clone())
+        .directory(disks.directory().clone())
+        .local_disks(disks.local().clone())
+        .disk_set(store.set.clone())
+        .external_cas(args.tls.certs_dir.as_ref().map(|directory| directory.join("CAs")))
+        .providers(settings.providers.clone())
+        .targets(targets::logged(&settings.targets))
+        .default_undo(settings.default_undo)
+        .require_key()
+        .let_clients_wait(CLIENTS_WAIT)
+        .s3(s3_endpoint(settings, &ports, &root.key))
+        .reserved_port(ports.s3)
+        .reserved_port(ports.console);
+    if let Some(memory) = args.held_memory {
+        server = server.held_memory(memory.as_u64());
+    }
+    for (disk, place) in store.set.disks.iter().filter(|(disk, _)| !store.set.replaced.contains(disk)) {
+        server = server.expect_disk(*disk, place.folder.as_ref());
+    }
+    if let Some(port) = ports.website {
+        server = server.website(website_endpoint(port.address(), settings.tls.clone())).reserved_port(port);
+    }
+    if settings.has_console {
+        server = server.console(console_endpoint(console_address, settings.s3_url.clone()));
+    }
+    if settings.cluster.is_none() {
+        server = server.settings_key(store.settings_key.clone()).alone();
+    }
+    if let Some(catalog) = &catalog.catalog {
+        server = server.catalog(Arc::clone(catalog));
+    }
+    if let Some(watchdog) = watchdog.clone() {
+        server = server.catalog_scrub(move |begins| watchdog.scrub(begins));
+    }
+    if let Some(tls) = &settings.console_tls {
+        server = server.tls(tls.clone());
+    }
+    if let Some(trust) = &args.tls.ca {
+        server = server.data_servers_with_tls(trust.clone());
+    }
+    if let Some(keys) = &settings.encryption_keys {
+        server = server.encryption_keys(Arc::clone(keys));
+    }
+    if let Some(audit) = audit {
+        server = server.audit_log(Arc::clone(audit));
+    }
+    server
+}
+
+fn s3_endpoint(settings: &Settings, ports: &Ports, root: &RootKey) -> S3Endpoint {
+    let mut endpoint = S3Endpoint::new(ports.s3.address(), root.clone())
+        .cors_origins(settings.cors.clone())
+        .lead_browsers_to(ports.console_place(settings))
+        .hide_unused_objects_bucket();
+    if let Some(tls) = &settings.tls {
+        endpoint = endpoint.speaking(tls.clone());
+    }
+    if let Some(region) = &settings.region {
+        endpoint = endpoint.region(region.clone());
+    }
+    for domain in &settings.domains {
+        endpoint = endpoint.domain(domain);
+    }
+    endpoint
+}

@@ -1,0 +1,90 @@
+//! The tasks that `lode server` runs beside its API server, including the announcement that it is ready.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_io::Timer;
+use futures::FutureExt as _;
+use futures::future::{join, join5};
+use lode_smol::api::Readiness;
+use lode_smol::catalog::Catalog;
+use smol::future::or;
+
+use super::announcement::Announcement;
+use super::bucket_folders::BucketFolders;
+use super::disks::RunningDisks;
+use super::folder::Dir;
+use super::replacer::Replacer;
+use super::settings::Settings;
+use super::watchdog::Watchdog;
+use super::{buckets, peers};
+
+/// How long the announcement waits for the server to accept objects. A server that is full, or alone in its cluster, never does.
+const READY_TIMEOUT: Duration = Duration::from_secs(5);
+const READY_POLL_PERIOD: Duration = Duration::from_millis(5);
+
+const CREATE_BUCKETS_RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+pub(super) struct BackgroundTasks<'a> {
+    pub(super) settings: &'a Settings,
+    pub(super) readiness: &'a Readiness,
+    pub(super) catalog: Option<&'a Arc<dyn Catalog>>,
+    /// The directories of the disks that worked at the start.
+    pub(super) dirs: &'a [Dir],
+    pub(super) disks: &'a RunningDisks,
+    pub(super) bucket_folders: &'a Arc<BucketFolders>,
+    pub(super) replacer: &'a Replacer,
+    pub(super) watchdog: Option<&'a Watchdog>,
+}
+
+impl BackgroundTasks<'_> {
+    /// Runs all tasks, and never returns. `applied` ends when the work on the `--apply` file has ended.
+    pub(super) async fn run(&self, announcement: Announcement, applied: impl Future<Output = ()>) {
+        // The announcement waits for the buckets only for a while, but their creation continues after that.
+        let buckets_created = self.create_buckets_in_shared_catalog().shared();
+        let announce = async {
+            let ready = async {
+                join(buckets_created.clone(), applied).await;
+                self.wait_until_ready().await;
+            };
+            or(ready, Timer::after(READY_TIMEOUT).map(drop)).await;
+            if let Some(catalog) = self.catalog {
+                self.bucket_folders.watch(catalog, self.readiness);
+            }
+            announcement.publish();
+        };
+        let remember_peers = async {
+            match self.shared_catalog() {
+                Some(_) => peers::remember(self.dirs, self.disks.directory()).await,
+                None => pending().await,
+            }
+        };
+        let record_filled_disks = self.replacer.record_filled_disks(self.readiness);
+        let report_catalog_damage = async {
+            if let Some(watchdog) = self.watchdog {
+                watchdog.await_contradiction(self.readiness).await;
+            }
+        };
+        join5(buckets_created.clone(), announce, remember_peers, record_filled_disks, report_catalog_damage).await;
+    }
+
+    /// Returns the catalog if several machines share it.
+    fn shared_catalog(&self) -> Option<&Arc<dyn Catalog>> {
+        if self.settings.cluster.is_some() { self.catalog } else { None }
+    }
+
+    /// A shared catalog may be unreachable at the start, so this retries. A store's own catalog has got its buckets already.
+    async fn create_buckets_in_shared_catalog(&self) {
+        let Some(catalog) = self.shared_catalog() else { return };
+        while buckets::create(&**catalog, &self.settings.buckets).await.is_err() {
+            Timer::after(CREATE_BUCKETS_RETRY_PAUSE).await;
+        }
+    }
+
+    async fn wait_until_ready(&self) {
+        while !(self.readiness.is_ready() && self.readiness.data_servers() >= self.dirs.len()) {
+            Timer::after(READY_POLL_PERIOD).await;
+        }
+    }
+}

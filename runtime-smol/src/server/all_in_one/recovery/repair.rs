@@ -1,0 +1,198 @@
+//! Reads all disks to bring an outdated catalog up to date, or to rebuild a lost one, and logs the outcome.
+
+use std::sync::{Mutex, PoisonError};
+
+use lode_core::base::address::ServerAddress;
+use lode_core::catalog::interface::{RecoveryRequest, Request};
+use lode_core::catalog::settings_copy::FoundSettings;
+use lode_core::catalog::stale::CatalogId;
+use lode_core::data_server::disk_set::{CatalogFile, CatalogLoss, CatalogStep};
+use lode_core::object::Bucket;
+use lode_core::recovery::{Choices, Event, Options, Recovery, SettingsSource};
+use lode_core::redundancy::copies::Copies;
+use lode_smol::catalog::Catalog as _;
+use lode_smol::catalog::sqlite::SqliteCatalog;
+use lode_smol::http::client::HttpClient;
+use lode_smol::recovery::{self, AskError, Recoverer, new_id};
+
+use super::placement::{begin_catalog, best_disk, finish_catalog};
+use super::progress::Progress;
+use super::{StartOptions, too_many_absent};
+use crate::server::all_in_one::folder::write_failed;
+use crate::server::all_in_one::redundancy;
+use crate::server::all_in_one::store::{MissingDisks, Store};
+use crate::startup::failure::Failure;
+use crate::startup::progress::counted;
+use crate::startup::recovery_report::{Report, Reporter, listed, versions};
+use crate::startup::settings_copy::source_of;
+
+/// The result of reading all disks into a catalog.
+struct Recovered {
+    /// The ID that the recovery has given the catalog.
+    id: CatalogId,
+    /// The fewest copies that any setting gives an object.
+    fewest_copies: Copies,
+    report: Report,
+}
+
+/// Brings the catalog up to date. Returns `None` if some disks cannot be read, which then count as missing.
+pub(super) async fn reconcile(
+    store: &mut Store,
+    client: &HttpClient,
+    catalog: SqliteCatalog,
+    options: StartOptions,
+) -> Result<Option<SqliteCatalog>, Failure> {
+    let Some(Recovered { id, report, .. }) = recover_from_disks(store, client, &catalog, options).await? else {
+        return Ok(None);
+    };
+    store.set.reconciled(id, &store.working());
+    store.save()?;
+    if let Some(disk) = store.catalog_disk() {
+        disk.dir.finish_restore().map_err(write_failed(&disk.dir))?;
+    }
+    tracing::warn!(
+        "the catalog is now up to date: {} added, {} removed as overwritten, {} without a copy; restored {}",
+        versions(report.of_clients),
+        report.removed.count,
+        report.without_copy.count,
+        describe_settings(&report),
+    );
+    log_warnings(&report);
+    Ok(Some(catalog))
+}
+
+/// Makes the next generation of a lost catalog. Returns `None` if some disks cannot be read, which then count as missing.
+pub(super) async fn rebuild(
+    store: &mut Store,
+    client: &HttpClient,
+    loss: &CatalogLoss,
+    options: StartOptions,
+) -> Result<Option<SqliteCatalog>, Failure> {
+    let new = begin_catalog(store)?;
+    let Some(Recovered { fewest_copies, report, .. }) =
+        recover_from_disks(store, client, &new.catalog, options).await?
+    else {
+        return Ok(None);
+    };
+    // The decision to rebuild was made without the settings. With fewer copies, the same missing disks may be too many.
+    let step = store.set.next_step(CatalogFile::Lost, fewest_copies, &store.attendance(options.missing_disks));
+    if step == CatalogStep::Wait {
+        return Err(too_many_absent(store, loss));
+    }
+    // The first start may have ended just before its catalog was finished, so the store may still lack its first setting.
+    if store.missing().is_empty() {
+        options.redundancy.apply_if_empty(store, &new.catalog).await?;
+    }
+    finish_catalog(store, &new).await?;
+    let generation = store.set.catalog.own().map_or(0, |own| own.generation);
+    tracing::warn!(
+        "the catalog was rebuilt in {} (generation {generation}), with {}, {}",
+        new.dir,
+        versions(report.of_clients),
+        describe_settings(&report),
+    );
+    log_warnings(&report);
+    Ok(Some(new.catalog))
+}
+
+/// Runs the core's recovery on the working disks. Returns `None` if some cannot be read, and removes these from the store.
+async fn recover_from_disks(
+    store: &mut Store,
+    client: &HttpClient,
+    catalog: &SqliteCatalog,
+    options: StartOptions,
+) -> Result<Option<Recovered>, Failure> {
+    let progress = Mutex::new(Progress::new());
+    let report_progress = |pass: &'static str, done: u64| {
+        let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
+        progress.report(|| format!("recovering the catalog, {pass}: {done}"));
+    };
+    let reporter = Reporter::new(false, &report_progress);
+    let note_event = |event: Event<'_>| reporter.note(event);
+    let temporary_dir = best_disk(store).dir.path().to_owned();
+    let driver =
+        Recoverer::new(catalog, client, &temporary_dir, &note_event)?.with_settings_key(store.settings_key.clone());
+
+    let mut recovery = Recovery::begin(&driver, recovery_options(store)).await?;
+    let failed = driver
+        .read_servers(&mut recovery, &store.servers(), |copies| report_progress("reading the disks", copies))
+        .await?;
+    if !failed.is_empty() {
+        skip_unreadable_disks(store, &failed)?;
+        return Ok(None);
+    }
+    let source = newest_readable_settings(store, client, &recovery.later_settings()).await;
+    let mut choices = Choices::default();
+    // There is no operator to ask, so in case of doubt an object comes back.
+    choices.keeps_earlier_buckets = true;
+    let id = new_id();
+    recovery.survey(source).await?.mend(choices, id).await?;
+
+    let report = reporter.take();
+    // Only now is it known whether a setting gave objects fewer copies.
+    let fewest_copies = redundancy::read_settings(catalog).await?.fewest_copies(options.copies);
+    // While the catalog may lack objects, it keeps all parts of uploads, because a missing object may need them.
+    let is_in_doubt = store.has_dropped_disks || report.damage().is_some();
+    if !is_in_doubt && store.set.has_all_writes(fewest_copies, &store.attendance(MissingDisks::Wait)) {
+        catalog
+            .execute(Request::Recovery(RecoveryRequest::HoldParts { hold: false }))
+            .await
+            .map_err(recovery::ReconcileError::from)?;
+    }
+    Ok(Some(Recovered { id, fewest_copies, report }))
+}
+
+fn recovery_options(store: &Store) -> Options {
+    let mut options = Options::new(store.servers().into_iter().collect());
+    options.lacks_servers = !store.missing().is_empty();
+    options.is_of_one_server = true;
+    // Nothing brings back a batch of the change log that is damaged on all disks, and the objects should still be served.
+    options.skips_damaged_log = true;
+    options
+}
+
+fn log_warnings(report: &Report) {
+    for warning in [report.damage(), report.guesses()].into_iter().flatten() {
+        tracing::warn!("{warning}");
+    }
+    if report.without_copy.count > 0 {
+        tracing::warn!("{} cannot be read; `lode unreadable` lists the objects", versions(report.without_copy.count));
+    }
+    if !report.unknown_buckets.is_empty() {
+        let buckets = listed(&report.unknown_buckets);
+        tracing::warn!(
+            "no settings were found for {buckets}: buckets with old versions keep all of them until you run `lode bucket set`"
+        );
+    }
+}
+
+/// Removes these disks from the working ones, and fails if none is left.
+fn skip_unreadable_disks(store: &mut Store, failed: &[(ServerAddress, AskError)]) -> Result<(), Failure> {
+    for (server, error) in failed {
+        let problem = format!("{} cannot be read ({error})", store.names(server.disk()));
+        store.disks.retain(|disk| Some(disk.id) != server.disk());
+        if store.disks.is_empty() {
+            return Err(Failure::Start(format!("{problem}: check that disk")));
+        }
+        tracing::warn!("skipping a directory: {problem}");
+    }
+    Ok(())
+}
+
+/// Returns the newest of these copies of the settings that can be read. Without one, the settings come from the change log.
+async fn newest_readable_settings(store: &Store, client: &HttpClient, found: &[FoundSettings]) -> SettingsSource {
+    for copy in found.iter().rev() {
+        match recovery::read_settings_with(client, copy, &store.settings_key).await {
+            Ok(settings) => return source_of(copy.series, &settings),
+            Err(error) => tracing::error!("skipping a copy of the access keys and settings, because {error}"),
+        }
+    }
+    SettingsSource::Log
+}
+
+fn describe_settings(report: &Report) -> String {
+    let buckets = report.buckets.iter().filter(|bucket| **bucket != Bucket::objects());
+    let buckets = counted(buckets.count() as u64, "bucket", "buckets");
+    let access_keys = counted(report.access_keys.len() as u64, "user or access key", "users or access keys");
+    format!("{access_keys} and the settings of {buckets}")
+}

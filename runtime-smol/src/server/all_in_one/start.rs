@@ -1,0 +1,135 @@
+//! Starts the store of `lode server`: turns its directories into running disks, and opens a catalog that matches them.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use lode_core::cluster::wire::DiskOwner;
+use lode_core::redundancy::erasure::Redundancy;
+use lode_smol::catalog::sqlite::SqliteCatalog;
+use lode_smol::data::Disks;
+use lode_smol::node::audit::AuditLog;
+use lode_smol::recovery::owner_of_new_disks;
+use smol::future::or;
+
+use super::bucket_folders::BucketFolders;
+use super::disks::RunningDisks;
+use super::kept_key::{self, ChosenRootKey};
+use super::recovery::{self, StartOptions};
+use super::settings::{Settings, data_config};
+use super::store::{MissingDisks, Store};
+use super::watchdog::{Watchdog, WatchedDisk};
+use super::{new_disks, survey};
+use crate::server::shared::open_audit_log;
+use crate::startup::args::ServerArgs;
+use crate::startup::failure::Failure;
+use crate::startup::open_catalog::{self, Opened};
+use crate::startup::serve::Process;
+
+/// A store whose disks run, and whose catalog matches them.
+pub(super) struct Started {
+    pub(super) store: Store,
+    pub(super) disks: RunningDisks,
+    pub(super) catalog: Opened,
+    /// This is `None` if several machines share the catalog.
+    pub(super) watchdog: Option<Arc<Watchdog>>,
+    /// The redundancy setting of the whole store. It is `None` if the catalog has none, or has not answered.
+    pub(super) redundancy: Option<Redundancy>,
+    pub(super) root: ChosenRootKey,
+    pub(super) bucket_folders: Arc<BucketFolders>,
+    pub(super) audit: Option<Arc<AuditLog>>,
+}
+
+/// Starts the store. Returns `None` if a signal has interrupted the recovery of the catalog.
+pub(super) fn start(
+    args: &ServerArgs,
+    settings: &Settings,
+    mut disks: Disks,
+    process: &Process,
+) -> Result<Option<Started>, Failure> {
+    // These checks come before any directory becomes a disk, so that a refused start creates nothing.
+    let mut store = Store::plan(survey::survey_all(&settings.folders)?, settings.catalog_kind())?;
+    settings.redundancy.check_disk_count(&store)?;
+    settings.minio_report.check_encryption_continues(&store.dirs())?;
+    new_disks::check_allowed(&store, start_options(args, settings, &store))?;
+    let shared_catalog = open_shared_catalog(settings, &store, &mut disks)?;
+    let audit = args.audit_log.as_deref().map(open_audit_log).transpose()?;
+
+    store.create_disks()?;
+    settings.minio_report.write_markers(&store.dirs());
+    let bucket_folders = BucketFolders::load(&store, settings.default_undo);
+    settings.log(args);
+    let disks = RunningDisks::start(disks, &mut store, args, settings)?;
+    smol::block_on(store.drop_forgotten_disks(disks.client()));
+
+    let mut watchdog = None;
+    let opened = match shared_catalog {
+        Some(opened) => opened,
+        None => {
+            let options = start_options(args, settings, &store);
+            let recovering = recovery::recover(&mut store, disks.client(), options, &settings.buckets);
+            let interrupted = process.shutdown.requested().map(|()| None);
+            let Some(recovered) = smol::block_on(or(interrupted, recovering.map(Some))) else { return Ok(None) };
+            let catalog = recovered?;
+            watchdog = start_watchdog(args, &store, &disks, &catalog, process);
+            Opened::of(catalog)
+        }
+    };
+    let catalog = opened.catalog.as_deref();
+    if let Some(catalog) = catalog
+        && settings.cluster.is_none()
+        && store.set.takes_writes(&store.working())
+    {
+        smol::block_on(bucket_folders.create_buckets(catalog));
+    }
+
+    // A recovery of the catalog may have taken hours, in which somebody may have swapped a disk.
+    store.check_identities()?;
+    let root = kept_key::choose_and_save(&mut store, settings.root.clone())?;
+    let redundancy = catalog.and_then(|catalog| smol::block_on(settings.redundancy.read_and_compare(&store, catalog)));
+    Ok(Some(Started { store, disks, catalog: opened, watchdog, redundancy, root, bucket_folders, audit }))
+}
+
+/// Opens the catalog that several machines share, and tells the disks which store they belong to. Returns `None` on one machine.
+fn open_shared_catalog(settings: &Settings, store: &Store, disks: &mut Disks) -> Result<Option<Opened>, Failure> {
+    let Some(cluster) = &settings.cluster else { return Ok(None) };
+    let opened = open_catalog::open_or_await(&cluster.catalog)?;
+    if let Some(catalog) = opened.catalog.as_deref() {
+        if let Some(id) = store.moved_catalog {
+            smol::block_on(recovery::check_moved_to(catalog, id))?;
+        }
+        // New disks get their owner now, so that no other store on the bus has a chance to claim them.
+        let owner = smol::block_on(owner_of_new_disks(catalog));
+        disks.set_owner(owner.map_or(DiskOwner::Nobody, DiskOwner::Store));
+    }
+    Ok(Some(opened))
+}
+
+/// Starts the thread that watches the store's own catalog and its disk.
+fn start_watchdog(
+    args: &ServerArgs,
+    store: &Store,
+    disks: &RunningDisks,
+    catalog: &Arc<SqliteCatalog>,
+    process: &Process,
+) -> Option<Arc<Watchdog>> {
+    let disk = store.catalog_disk()?;
+    let watched = WatchedDisk {
+        dir: disk.dir.clone(),
+        health: disks.watch(disk.id),
+        scrub_every: data_config(args)(disk.dir.space()).scrub_every,
+        has_other_disks: store.disks.len() > 1,
+    };
+    let watchdog = Arc::new(Watchdog::new(Arc::clone(catalog), watched));
+    let in_thread = Arc::clone(&watchdog);
+    let shutdown = process.shutdown.clone();
+    std::thread::spawn(move || in_thread.run(&shutdown));
+    Some(watchdog)
+}
+
+fn start_options(args: &ServerArgs, settings: &Settings, store: &Store) -> StartOptions {
+    StartOptions {
+        copies: settings.copies(store),
+        redundancy: settings.redundancy,
+        missing_disks: if args.disks.recover_without_missing_disks { MissingDisks::GiveUp } else { MissingDisks::Wait },
+    }
+}
