@@ -76,6 +76,8 @@ pub mod origins;
 pub mod outbox;
 mod outcome;
 #[doc(hidden)]
+pub mod postgres;
+#[doc(hidden)]
 pub mod profile;
 pub mod query;
 mod quota;

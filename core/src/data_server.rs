@@ -19,6 +19,8 @@ pub mod admission;
 mod bus;
 pub mod damaged;
 mod disk;
+#[doc(hidden)]
+pub mod disk_error;
 pub mod disk_set;
 mod draining;
 pub mod holdings;

@@ -6,11 +6,11 @@
 //! *Why this meets the contract of [`lode_core::catalog`],* on a single primary with `fsync` on:
 //!
 //! - Each write takes effect in one transaction, and each answer is read from one snapshot. PostgreSQL makes a commit
-//!   visible after syncing it (`synchronous_commit` is on, see `session.rs`) and before answering it. A snapshot
+//!   visible after syncing it (`synchronous_commit` is on, see `session/setup.rs`) and before answering it. A snapshot
 //!   contains exactly the commits that were visible when it was taken. So a request that begins after another one was
 //!   answered sees all of its effects. READ COMMITTED, which takes a snapshot per statement, is enough: when a request
 //!   uses the result of one statement in another, it checks that nothing has changed (`commit.rs`) or uses one snapshot
-//!   for both (`list.rs`).
+//!   for both (`read.rs`).
 //! - Two writes of the same key conflict on the row of that key: the upsert waits for the other write and then checks
 //!   the revision that it left. Two requests that commit or settle the same blob conflict on its unique ID. So version
 //!   numbers increase, and `If-None-Match: *` has exactly one winner, however many API servers there are.
@@ -23,7 +23,8 @@
 //!   of such a note, with the same outcome.
 //!
 //! If a replica takes over, answered writes survive only if `synchronous_standby_names` names that replica. `primary.rs`
-//! finds the new primary, and `run.rs` notices the change. A pooler that reassigns connections between transactions (PgBouncer in `transaction` mode) cannot be used in between.
+//! finds the new primary, and `run.rs` notices the change. Lode refuses to work through a pooler that reassigns connections
+//! between transactions, such as PgBouncer in `transaction` mode (`pool/sharing.rs`).
 
 mod admission;
 mod ask;
@@ -35,6 +36,7 @@ mod clearing;
 mod commit;
 mod copies;
 mod deletions;
+mod dispatch;
 mod error;
 mod garbage;
 mod history;
@@ -47,8 +49,6 @@ mod outage;
 mod outbox;
 mod pool;
 mod primary;
-
-mod dispatch;
 mod read;
 mod records;
 mod remove;
@@ -58,6 +58,7 @@ mod row;
 mod run;
 mod runs;
 mod schema;
+mod semaphore;
 mod session;
 mod settings;
 mod settle;
@@ -65,7 +66,6 @@ mod share;
 mod sizes;
 mod tls;
 mod tombstones;
-mod turns;
 mod upload_table;
 mod uploads;
 mod url;
@@ -126,8 +126,8 @@ impl PostgresCatalog {
     }
 
     /// Connects, and creates the schema `lode` or migrates it to the latest version. Several servers may do this at the
-    /// same time. While a backup is being restored, the catalog counts as unreachable. So does a database without one,
-    /// if other servers still expect one there; [`connect`](Self::connect) creates it then.
+    /// same time. While a backup is being restored, the catalog counts as unreachable. So does a database without a
+    /// catalog, if other servers still expect one there. In that case only [`connect`](Self::connect) creates it.
     ///
     /// # Errors
     /// If PostgreSQL cannot be reached within 2 s, or if the database cannot hold a catalog or holds one that this
@@ -137,14 +137,14 @@ impl PostgresCatalog {
     }
 
     async fn open_as(&self, opener: Opener) -> Result<(), PostgresError> {
-        let mut lease = self.pool.lease_for_opening().await.map_err(|error| self.not_opened(error))?;
+        let mut lease = self.pool.lease_for_opening().await.map_err(|error| self.opening_error(error))?;
         if !lease.session.survives_power_cuts() {
             tracing::warn!(catalog = %self.url, "fsync or full_page_writes is off in PostgreSQL: a power failure can \
                                                  destroy the catalog");
         }
         match schema::migrate(&mut lease.session, opener).await {
             Ok(()) => {
-                self.pool.admission.found_whole(lease.session.run());
+                self.pool.admission.found_complete(lease.session.run());
                 lease.give_back();
             }
             Err(SchemaError::Newer { found, known }) => {
@@ -153,11 +153,11 @@ impl PostgresCatalog {
             Err(SchemaError::Foreign) => return Err(PostgresError::Foreign { url: self.url.clone() }),
             Err(SchemaError::Awaited(reason)) => {
                 if opener == Opener::Server {
-                    self.pool.admission.hindered(&reason);
+                    self.pool.admission.note_unavailable(&reason);
                 }
                 return Err(PostgresError::Unreachable { url: self.url.clone(), reason });
             }
-            Err(SchemaError::DbError(error)) => return Err(self.not_opened(error)),
+            Err(SchemaError::DbError(error)) => return Err(self.opening_error(error)),
         }
         self.is_open.store(true, Ordering::Release);
         Ok(())
@@ -195,7 +195,7 @@ impl PostgresCatalog {
     async fn ask_if_open(&self, request: CatalogRequest, only_in: Option<u64>) -> Asked {
         if !self.is_open.load(Ordering::Acquire) {
             let unreached = || "PostgreSQL has not been reached since this server was started".to_owned();
-            let reason = self.pool.admission.hindrance().unwrap_or_else(unreached);
+            let reason = self.pool.admission.unavailable_reason().unwrap_or_else(unreached);
             return Asked::Outcome(Err(CatalogFailure::Unavailable { reason }));
         }
         match self.deletions.ask(&self.pool, request.into(), only_in).await {
@@ -204,7 +204,7 @@ impl PostgresCatalog {
         }
     }
 
-    fn not_opened(&self, error: DbError) -> PostgresError {
+    fn opening_error(&self, error: DbError) -> PostgresError {
         let url = self.url.clone();
         match error {
             DbError::Refused(reason) | DbError::Full(reason) => PostgresError::Refused { url, reason },

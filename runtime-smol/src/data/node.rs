@@ -75,7 +75,7 @@ impl Kind for Node {
                 let measured =
                     engine.own.store.unblock(|store| Ok((store.writable_space()?, store.lacks_inodes()))).await;
                 engine.driver.note(|machine| machine.note_inodes(matches!(measured, Ok((_, true)))));
-                let outcome = measured.map(|(space, _)| space).map_err(|error| error.of_folder());
+                let outcome = measured.map(|(space, _)| space).map_err(|error| error.in_directory_check());
                 engine.feed(DataInput::DeadBytesCounted { bytes: engine.own.store.dead_bytes() });
                 engine.feed(DataInput::SpaceMeasured { measurement, outcome });
                 engine.keep_owner().await;

@@ -1,9 +1,11 @@
-//! Errors of the disk, in the categories that a data server acts on.
+//! The errors of a blob store, with their messages for the operator. This file also translates the error codes of the operating
+//! system for [`lode_core::data_server::disk_error`], which decides whether an error fails the disk.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 
 use lode_core::base::name::ObjectName;
+use lode_core::data_server::disk_error::{DiskError, SystemCall};
 use lode_core::data_server::messages::DiskFailure;
 use rustix::io::Errno;
 
@@ -165,6 +167,16 @@ pub enum Doing {
     Removing,
 }
 
+impl Doing {
+    const fn system_call(self) -> SystemCall {
+        match self {
+            Self::Opening | Self::Reading => SystemCall::Read,
+            Self::Creating | Self::Renaming | Self::Removing => SystemCall::ChangeDirectory,
+            Self::Writing | Self::Syncing => SystemCall::Write,
+        }
+    }
+}
+
 impl fmt::Display for Doing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -217,7 +229,7 @@ pub enum Damage {
 /// All other errors are permanent for the file. On ext4, XFS, btrfs and ZFS, a bad sector or a wrong checksum in the
 /// data of a file gives EIO. Damaged metadata gives EUCLEAN or EBADMSG on ext4 and XFS, EUCLEAN on btrfs, and EBADE on
 /// ZFS. Errors that the disk itself reported for a sector are ENODATA, EILSEQ and EREMOTEIO.
-pub(super) const fn passes(error: Errno) -> bool {
+pub(super) const fn is_temporary(error: Errno) -> bool {
     matches!(
         error,
         Errno::MFILE
@@ -231,7 +243,7 @@ pub(super) const fn passes(error: Errno) -> bool {
     )
 }
 
-/// Whether an error is one of those that [`passes`] names for damage.
+/// Whether this is one of the errors by which a disk or a file system reports damage. They are listed at [`is_temporary`].
 pub(super) fn is_damage(error: Errno) -> bool {
     system::DAMAGE.contains(&error)
 }
@@ -253,30 +265,35 @@ impl StoreError {
         if matches!(self, Self::NoSpace { .. }) { Self::NoSpaceToUpgrade { root: root.to_path_buf() } } else { self }
     }
 
-    /// What this error means for the whole store if it came from checking the folder and not from a single blob. Any
-    /// error that is not temporary then means that no more writes are possible.
-    pub(crate) fn of_folder(&self) -> DiskFailure {
-        let lasts = match self {
-            Self::Io { error, .. } => !passes(*error),
-            Self::Unreadable { .. } | Self::Vanished { .. } => true,
-            Self::NoSpace { .. }
-            | Self::ReadOnly { .. }
-            | Self::TooManyFiles { .. }
-            | Self::Corrupt { .. }
+    /// Converts `error`, which occurred while `doing` something to `path`.
+    pub(crate) fn from_io(doing: Doing, path: &Path, error: &std::io::Error) -> Self {
+        Self::from_errno(doing, path, Errno::from_io_error(error).unwrap_or(Errno::IO))
+    }
+
+    /// What this error means for the disk if it came from checking the data directory, and not from a single blob.
+    pub(crate) fn in_directory_check(&self) -> DiskFailure {
+        self.disk_error().in_directory_check(self.to_string())
+    }
+
+    /// Describes this error in the terms of the core.
+    const fn disk_error(&self) -> DiskError {
+        match self {
+            Self::NoSpace { .. } | Self::NoSpaceToUpgrade { .. } => DiskError::NoSpace,
+            Self::Corrupt { .. } => DiskError::Corrupt,
+            Self::ReadOnly { .. } => DiskError::ReadOnly,
+            Self::Vanished { .. } => DiskError::Vanished,
+            Self::Failing => DiskError::SyncFailed,
+            Self::Unreadable { .. } => DiskError::Unreadable,
+            Self::Io { doing, error, .. } => {
+                DiskError::System { call: doing.system_call(), is_temporary: is_temporary(*error) }
+            }
+            Self::TooManyFiles { .. }
             | Self::UnknownVersion { .. }
             | Self::RootLocked { .. }
             | Self::NotAStore { .. }
             | Self::DuplicateSegment { .. }
-            | Self::NoSpaceToUpgrade { .. }
-            | Self::Overloaded
-            | Self::Failing => false,
-        };
-        if lasts { DiskFailure::Write { reason: self.to_string() } } else { self.into() }
-    }
-
-    /// Converts `error`, which occurred while `doing` something to `path`.
-    pub(crate) fn from_io(doing: Doing, path: &Path, error: &std::io::Error) -> Self {
-        Self::from_errno(doing, path, Errno::from_io_error(error).unwrap_or(Errno::IO))
+            | Self::Overloaded => DiskError::Unrelated,
+        }
     }
 }
 
@@ -284,27 +301,7 @@ impl StoreError {
 /// is temporary.
 impl From<&StoreError> for DiskFailure {
     fn from(error: &StoreError) -> Self {
-        let reason = error.to_string();
-        match error {
-            StoreError::NoSpace { .. } | StoreError::NoSpaceToUpgrade { .. } => Self::Full,
-            StoreError::Corrupt { .. } => Self::Corrupt { reason },
-            StoreError::ReadOnly { .. } | StoreError::Vanished { .. } | StoreError::Failing => Self::Write { reason },
-            StoreError::Io { doing, error, .. } => match doing {
-                Doing::Opening | Doing::Reading => Self::Read { reason },
-                // These steps happen whole or not at all. A failed write or sync leaves a file in an unknown state.
-                Doing::Creating | Doing::Renaming | Doing::Removing if passes(*error) => Self::Read { reason },
-                Doing::Creating | Doing::Writing | Doing::Syncing | Doing::Renaming | Doing::Removing => {
-                    Self::Write { reason }
-                }
-            },
-            StoreError::TooManyFiles { .. }
-            | StoreError::UnknownVersion { .. }
-            | StoreError::RootLocked { .. }
-            | StoreError::NotAStore { .. }
-            | StoreError::DuplicateSegment { .. }
-            | StoreError::Overloaded
-            | StoreError::Unreadable { .. } => Self::Read { reason },
-        }
+        error.disk_error().in_operation(error.to_string())
     }
 }
 
@@ -330,15 +327,15 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_that_cannot_be_looked_at_is_the_end_of_writing_unless_that_passes() {
+    fn an_unreadable_directory_fails_the_disk_unless_the_error_is_temporary() {
         let root = PathBuf::from("/data");
-        let ends = |error: &StoreError| matches!(error.of_folder(), DiskFailure::Write { .. });
-        assert!(ends(&StoreError::Vanished { root: root.clone() }));
-        assert!(ends(&StoreError::Unreadable { root: root.clone(), error: Errno::IO }));
-        for (errno, is_the_end) in
+        let fails_disk = |error: &StoreError| matches!(error.in_directory_check(), DiskFailure::Write { .. });
+        assert!(fails_disk(&StoreError::Vanished { root: root.clone() }));
+        assert!(fails_disk(&StoreError::Unreadable { root: root.clone(), error: Errno::IO }));
+        for (errno, is_permanent) in
             [(Errno::IO, true), (Errno::NOTCONN, true), (Errno::NOMEM, false), (Errno::MFILE, false)]
         {
-            assert_eq!(ends(&StoreError::from_errno(Doing::Reading, &root, errno)), is_the_end, "{errno}");
+            assert_eq!(fails_disk(&StoreError::from_errno(Doing::Reading, &root, errno)), is_permanent, "{errno}");
         }
     }
 }

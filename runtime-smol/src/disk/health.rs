@@ -13,12 +13,12 @@ use lode_core::data_server::unreadable::{Trial, Unreadable};
 use rustix::fs::{Dir, Mode, OFlags};
 use rustix::io::Errno;
 
-use super::error::{Damage, Doing, StoreError, passes};
+use super::error::{Damage, Doing, StoreError, is_temporary};
 use super::layout::{BlobPath, FolderId, Layout, SEGMENTS, Tree};
 use super::pool::Pool;
 use crate::base::system;
 
-/// How long we wait before we try a broken disk again. Each file may take it half a minute.
+/// How long a disk counts as broken before its files are tried again. A broken disk may take half a minute for each file.
 const BROKEN_FOR: Duration = if cfg!(test) { Duration::from_millis(20) } else { Duration::from_secs(5) };
 
 /// How much of a file we read to see whether it is readable.
@@ -27,8 +27,11 @@ const TRIED_BYTES: usize = 4096;
 /// What we know about the disk of one store.
 pub(super) struct Health {
     root: Arc<Path>,
-    /// The folders of objects and of blobs.
-    trees: [OwnedFd; 2],
+    /// The open folder of [`Tree::Objects`].
+    objects: OwnedFd,
+    /// The open folder of [`Tree::Blobs`].
+    blobs: OwnedFd,
+    /// This is set if no file could be read at the last attempt.
     broken: Mutex<Option<Broken>>,
     /// For reads and checks. Work on the other pools may wait for these, so they have threads of their own.
     pub(super) pool: Pool,
@@ -40,8 +43,8 @@ struct Broken {
     error: Errno,
 }
 
-/// A file that was to be read.
-pub(super) struct Asked<'a> {
+/// A file that could not be opened or read.
+pub(super) struct FailedRead<'a> {
     pub(super) name: &'a ObjectName,
     pub(super) path: &'a BlobPath,
     pub(super) doing: Doing,
@@ -49,9 +52,9 @@ pub(super) struct Asked<'a> {
     pub(super) at: u64,
 }
 
-impl<'a> Asked<'a> {
-    /// A file that was to be opened.
-    pub(super) const fn to_open(name: &'a ObjectName, path: &'a BlobPath) -> Self {
+impl<'a> FailedRead<'a> {
+    /// A file that could not be opened.
+    pub(super) const fn opening(name: &'a ObjectName, path: &'a BlobPath) -> Self {
         Self { name, path, doing: Doing::Opening, at: 0 }
     }
 }
@@ -59,12 +62,13 @@ impl<'a> Asked<'a> {
 impl Health {
     /// Starts without any known error.
     pub(super) fn new(layout: &Layout) -> Result<Self, StoreError> {
-        let held = |tree| {
+        let open_tree = |tree| {
             let folder = layout.tree(tree).try_clone_to_owned();
             folder.map_err(|error| StoreError::from_io(Doing::Opening, layout.root(), &error))
         };
-        let trees = [held(Tree::Objects)?, held(Tree::Blobs)?];
-        Ok(Self { root: Arc::clone(layout.root()), trees, broken: Mutex::new(None), pool: Pool::default() })
+        let objects = open_tree(Tree::Objects)?;
+        let blobs = open_tree(Tree::Blobs)?;
+        Ok(Self { root: Arc::clone(layout.root()), objects, blobs, broken: Mutex::new(None), pool: Pool::default() })
     }
 
     /// The folder of the data server.
@@ -79,19 +83,23 @@ impl Health {
     }
 
     /// Finds out what it means that this file could not be opened or read. Tries to read other files if necessary.
-    pub(super) async fn explain(self: &Arc<Self>, asked: Asked<'_>, error: Errno) -> StoreError {
-        let Asked { name, path, doing, at } = asked;
-        let (health, file) = (Arc::clone(self), path.below(&self.root));
+    pub(super) async fn explain(self: &Arc<Self>, read: FailedRead<'_>, error: Errno) -> StoreError {
+        let FailedRead { name, path, doing, at } = read;
+        let health = Arc::clone(self);
+        let file = path.below(&self.root);
         let blamed = self.pool.run(move || health.blame_file(doing, &file, error)).await;
-        blamed.err().unwrap_or(StoreError::Corrupt { name: name.clone(), at, damage: Damage::Unreadable { error } })
+        match blamed {
+            Ok(()) => StoreError::Corrupt { name: name.clone(), at, damage: Damage::Unreadable { error } },
+            Err(other_cause) => other_cause,
+        }
     }
 
     /// Succeeds if `error` means that this file is damaged. Otherwise returns what it means. Blocks.
     pub(super) fn blame_file(&self, doing: Doing, file: &Path, error: Errno) -> Result<(), StoreError> {
-        if passes(error) {
+        if is_temporary(error) {
             return Err(StoreError::from_errno(doing, file, error));
         }
-        match self.what_is_unreadable(&file.file_name().unwrap_or_default().to_string_lossy(), error) {
+        match self.diagnose(&file.file_name().unwrap_or_default().to_string_lossy(), error) {
             Unreadable::File => Ok(()),
             Unreadable::Disk => Err(self.unreadable(error)),
         }
@@ -101,13 +109,14 @@ impl Health {
         StoreError::Unreadable { root: self.root.to_path_buf(), error }
     }
 
-    fn what_is_unreadable(&self, file: &str, error: Errno) -> Unreadable {
+    /// Decides whether only the file with this name is unreadable, or the whole disk. Blocks.
+    fn diagnose(&self, file: &str, error: Errno) -> Unreadable {
         // Keep the lock while we try other files: one answer is enough for all callers that arrive in the meantime.
         let mut broken = self.broken.lock().unwrap_or_else(PoisonError::into_inner);
         if broken.is_some_and(|broken| broken.seen_at.elapsed() < BROKEN_FOR) {
             return Unreadable::Disk;
         }
-        let unreadable = self.try_others(file);
+        let unreadable = self.try_other_files(file);
         *broken = match unreadable {
             Unreadable::File => None,
             Unreadable::Disk => Some(Broken { seen_at: Instant::now(), error }),
@@ -116,7 +125,7 @@ impl Health {
     }
 
     /// Tries the first file of each folder, starting with a random folder, and then the segments.
-    fn try_others(&self, file: &str) -> Unreadable {
+    fn try_other_files(&self, file: &str) -> Unreadable {
         let mut trial = Trial::default();
         let first = fastrand::usize(..FolderId::COUNT);
         let folders = (first..FolderId::COUNT).chain(0..first).filter_map(FolderId::of_index);
@@ -125,7 +134,7 @@ impl Health {
         let segments = segments.filter(|entry| entry.file_name().to_str().is_some_and(is_other));
         // An empty file can be read without the disk.
         let segments = segments.filter(|entry| !entry.metadata().is_ok_and(|metadata| metadata.len() == 0));
-        let files = folders.filter_map(|folder| self.can_read_one_of(folder, file));
+        let files = folders.filter_map(|folder| self.can_read_a_file_in(folder, file));
         for can_be_read in files.chain(segments.map(|entry| can_read(&entry.path()))) {
             if let Some(unreadable) = trial.tried(can_be_read) {
                 return unreadable;
@@ -135,33 +144,31 @@ impl Health {
     }
 
     /// Whether we can read the first file in this folder other than `except`. Returns `None` if there is no other file.
-    fn can_read_one_of(&self, folder: FolderId, except: &str) -> Option<bool> {
-        let [objects, blobs] = &self.trees;
+    /// A temporary error says nothing against the disk, so it counts as a successful read.
+    fn can_read_a_file_in(&self, folder: FolderId, except: &str) -> Option<bool> {
         let tree = match folder.tree {
-            Tree::Objects => objects,
-            Tree::Blobs => blobs,
+            Tree::Objects => &self.objects,
+            Tree::Blobs => &self.blobs,
         };
         let flags = OFlags::RDONLY | OFlags::CLOEXEC;
         let opened = match rustix::fs::openat(tree, folder.name(), flags | OFlags::DIRECTORY, Mode::empty()) {
             Ok(opened) => opened,
             Err(Errno::NOENT) => return None,
-            Err(error) => return Some(passes(error)),
+            Err(error) => return Some(is_temporary(error)),
         };
         let Ok(mut entries) = Dir::read_from(&opened) else { return Some(false) };
-        let other = entries.find_map(|entry| {
-            let entry = match entry {
-                Ok(entry) => entry,
-                Err(_) => return Some(None),
-            };
+        let other = loop {
+            let Ok(entry) = entries.next()? else { return Some(false) };
             let name = entry.file_name().to_bytes();
-            (!name.starts_with(b".") && name != except.as_bytes()).then(|| Some(entry.file_name().to_owned()))
-        });
-        let Some(other) = other? else { return Some(false) };
+            if !name.starts_with(b".") && name != except.as_bytes() {
+                break entry.file_name().to_owned();
+            }
+        };
         match rustix::fs::openat(&opened, other, flags, Mode::empty()).and_then(|file| read_from_disk(&file)) {
             Ok(()) => Some(true),
             // The file was removed just now.
             Err(Errno::NOENT) => None,
-            Err(error) => Some(passes(error)),
+            Err(error) => Some(is_temporary(error)),
         }
     }
 }

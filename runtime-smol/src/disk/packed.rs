@@ -10,7 +10,7 @@ mod folder;
 mod long;
 mod long_writes;
 mod migration;
-mod window;
+mod scrub;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -50,7 +50,7 @@ pub(super) struct Packed {
     open: Mutex<LruCache<(SegmentId, Way), Descriptor>>,
     /// Each [`Blockwise`] has a clone of the value for its segment.
     readers: Mutex<BTreeMap<SegmentId, Arc<()>>>,
-    pub(super) window: Mutex<Option<window::Window>>,
+    pub(super) scrub_window: Mutex<Option<scrub::Window>>,
     /// As of a few seconds ago.
     pub(super) dead_bytes: AtomicU64,
     /// The bytes that uploads leave free for the next checkpoint.
@@ -112,7 +112,7 @@ impl Packed {
             index: Mutex::default(),
             open,
             readers: Mutex::default(),
-            window: Mutex::default(),
+            scrub_window: Mutex::default(),
             dead_bytes: AtomicU64::new(0),
             checkpoint_room: AtomicU64::new(0),
             bypassed_at_ms: AtomicU64::new(0),

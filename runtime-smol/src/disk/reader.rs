@@ -3,7 +3,7 @@
 //! Each read checks its own copy. The page cache proves nothing: another program may have filled it again from a disk that rots.
 
 mod lent;
-mod uncached;
+mod scrub;
 
 use std::ops::{DerefMut, Range};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -18,11 +18,11 @@ use rustix::fs::{Dev, Stat};
 use rustix::io::Errno;
 
 pub(crate) use self::lent::LentRange;
-pub(super) use self::uncached::check_part;
+pub(super) use self::scrub::check_part;
 use super::checksums::TablePart;
 use super::error::{Damage, Doing, StoreError};
 use super::format::{BLOCK_BYTES, ENTRY_BYTES, Tail, TailError, VERSION, decode_tail, encode_label, table_bytes};
-use super::health::{Asked, Health};
+use super::health::{FailedRead, Health};
 use super::layout::{Access, BlobPath};
 use super::packed::{Blockwise, Descriptor, Whole};
 use super::pool::DroppedOnPool;
@@ -542,7 +542,7 @@ impl Source {
                     return Ok(Some(Self { file, access, name, path, health, is_uncached: false }));
                 }
                 Ok(None) => {}
-                Err(error) => return Err(shared.health.explain(Asked::to_open(name, &path), error).await),
+                Err(error) => return Err(shared.health.explain(FailedRead::opening(name, &path), error).await),
             }
         }
         Ok(None)
@@ -577,8 +577,8 @@ impl Source {
     }
 
     async fn explain(&self, at: u64, error: Errno) -> StoreError {
-        let asked = Asked { name: &self.name, path: &self.path, doing: Doing::Reading, at };
-        self.health.explain(asked, error).await
+        let read = FailedRead { name: &self.name, path: &self.path, doing: Doing::Reading, at };
+        self.health.explain(read, error).await
     }
 }
 

@@ -9,7 +9,7 @@ use lode_core::data_server::scrub::{SCRUB_PACKED, ScrubPart, ScrubPlace, ScrubRe
 use rustix::fs::Dir;
 use rustix::io::Errno;
 
-use super::error::{Damage, Doing, StoreError, passes};
+use super::error::{Damage, Doing, StoreError, is_temporary};
 use super::layout::{BlobPath, FolderId, Layout};
 use super::{BlobStore, locked, reader};
 
@@ -24,7 +24,7 @@ impl BlobStore {
     /// If the disk fails.
     pub async fn find_files(&self, after: Option<ScrubPlace>, limit: usize) -> Result<Vec<ScrubPlace>, StoreError> {
         // A scrub begins and ends here, and must not see what an earlier one has read.
-        *locked(&self.shared.packed.window) = None;
+        *locked(&self.shared.packed.scrub_window) = None;
         let after_blob =
             after.as_ref().filter(|after| after.folder == SCRUB_PACKED).and_then(|at| at.file.parse().ok());
         let mut found = self.shared.on_pool(move |shared| find(&shared.layout, after.as_ref(), limit)).await?;
@@ -91,7 +91,7 @@ fn find(layout: &Layout, after: Option<&ScrubPlace>, limit: usize) -> Result<Vec
         // An error of a folder is reported when its files would be read. The files of all other folders must still be
         // found.
         let files = match first_files(layout, folder, after, limit - found.len()) {
-            Err(StoreError::Io { error, .. }) if !passes(error) => BTreeSet::from([WHOLE_FOLDER.to_owned()]),
+            Err(StoreError::Io { error, .. }) if !is_temporary(error) => BTreeSet::from([WHOLE_FOLDER.to_owned()]),
             files => files?,
         };
         found.extend(files.into_iter().map(|file| ScrubPlace { folder: number, file }));

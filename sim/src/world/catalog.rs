@@ -44,11 +44,11 @@ use crate::history::{NameId, SHARD_SHIFT};
 use crate::plan::{CatalogSetup, Plan};
 
 /// How long an API server waits for the catalog. Same as `REQUEST_LIMIT` of
-/// `runtime-smol/src/catalog/postgres/limits.rs`.
+/// `core/src/catalog/postgres/retry.rs`.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(6);
 
 /// A request may still be carried out this long after its API server got an error for the broken connection. This is
-/// the time limit of the catalog for one statement (`STATEMENT_LIMIT_MS` in the same file).
+/// the time limit of the catalog for one statement (`STATEMENT_LIMIT_MS` in `runtime-smol/src/catalog/postgres/limits.rs`).
 const LATEST_US: u64 = 3_000_000;
 
 /// The time that the catalog's clock shows at the beginning of a run. It is far from both ends of the time range, so

@@ -1,7 +1,7 @@
 //! Lets deletions that wait at the same time share a transaction, and keeps some connections free of them.
 //!
-//! A deletion that gets a turn takes others of its bucket along, as its [`Followers`]. It locks all their keys in order, so that
-//! two groups do not deadlock. Then each runs as it would alone, with a savepoint in the place of its transaction.
+//! A deletion that gets a permit takes the waiting deletions of its bucket along, as its [`Followers`]. It locks all their keys in
+//! order, so that two groups do not deadlock. Then each runs as it would alone, with a savepoint in place of its transaction.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -11,16 +11,17 @@ use std::time::{Duration, Instant};
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use lode_core::catalog::interface::{Answer, Request, VersionRequest};
+use lode_core::catalog::postgres::retry::REQUEST_LIMIT;
 use lode_core::catalog::{CatalogFailure, LifecycleRequest, LockRequest, State};
 use lode_core::object::ObjectPath;
 
-use super::ask::Ended;
+use super::ask::{self, Arrival, Ended};
+use super::change_log;
 use super::error::DbError;
-use super::limits::{DELETING_CONNECTIONS, REQUEST_LIMIT};
+use super::limits::DELETING_CONNECTIONS;
 use super::pool::Pool;
+use super::semaphore::Semaphore;
 use super::session::Session;
-use super::turns::Turns;
-use super::{ask, change_log};
 use crate::base::clock::within;
 
 /// With more than 64 savepoints in a transaction, PostgreSQL gets slower for everybody.
@@ -34,87 +35,97 @@ const LOCK_KEYS: &str = "SELECT lode.lock_key($1, key) FROM unnest($2::text[]) k
 /// The deletions of one catalog.
 #[derive(Debug)]
 pub(super) struct Deletions {
-    turns: Arc<Turns>,
+    permits: Arc<Semaphore>,
     waiting: Mutex<Vec<Waiting>>,
 }
 
+/// A deletion that waits for a permit, or to become a follower.
 #[derive(Debug)]
 struct Waiting {
     request: Request,
     only_in: Option<u64>,
-    told: oneshot::Sender<Told>,
+    sender: oneshot::Sender<GroupOutcome>,
 }
 
+/// What a follower learns when the attempt of its group has ended.
 #[derive(Debug, Clone)]
-enum Told {
-    Outcome(Result<Answer, CatalogFailure>),
-    /// It may have been done. Each tries to learn that alone.
+enum GroupOutcome {
+    /// The deletion has ended with this result.
+    Final(Result<Answer, CatalogFailure>),
+    /// The deletion may have been done. Each follower tries to find that out on its own.
     Unanswered(String),
-    /// Nothing was done. If the group has failed, each goes on alone, so that one bad write does not affect the others.
-    NotDone {
-        may_join: bool,
-    },
+    /// Nothing was done. If a write of the group has failed, each follower continues alone, so that one bad write does not affect
+    /// the others.
+    NotDone { may_join: bool },
 }
 
 /// The deletions that go with one attempt of another. If this is dropped, their outcome is unknown.
 #[derive(Default)]
 pub(super) struct Followers {
     all: Vec<Waiting>,
-    /// Those of the first ones. They count only after the commit.
+    /// The answers of the followers that were carried out, in the order of `all`. They count only after the commit.
     answers: Vec<Answer>,
 }
 
 impl Deletions {
     pub(super) fn new() -> Self {
-        Self { turns: Turns::new(DELETING_CONNECTIONS), waiting: Mutex::default() }
+        Self { permits: Semaphore::new(DELETING_CONNECTIONS), waiting: Mutex::default() }
     }
 
     /// Carries out any request. With `only_in`, nothing is sent unless the pool is in that generation.
     pub(super) async fn ask(&self, pool: &Pool, request: Request, only_in: Option<u64>) -> Ended {
-        let (began, mut followers, mut may_join) = (Instant::now(), Followers::default(), true);
-        let mut unanswered = None;
-        let _turn = loop {
+        let mut arrival = Arrival { began: Instant::now(), followers: Followers::default(), unanswered: None };
+        let mut may_join = true;
+        let _permit = loop {
             let Some(path) = deleted_by(&request) else { break None };
-            let turn = within(REQUEST_LIMIT.saturating_sub(began.elapsed()), self.turns.take());
-            let turn = match if may_join { self.wait(&request, only_in, turn).await } else { Ok(turn.await) } {
-                Ok(Some(turn)) => turn,
+            let acquiring = within(REQUEST_LIMIT.saturating_sub(arrival.began.elapsed()), self.permits.acquire());
+            let waited = if may_join { self.wait(&request, only_in, acquiring).await } else { Ok(acquiring.await) };
+            let permit = match waited {
+                Ok(Some(permit)) => permit,
                 Ok(None) => {
                     let reason = format!("all {DELETING_CONNECTIONS} connections for deletions are in use");
                     return Ended::Outcome(Err(CatalogFailure::Unavailable { reason }));
                 }
-                Err(Told::Outcome(outcome)) => return Ended::Outcome(outcome),
-                Err(Told::Unanswered(reason)) => {
-                    unanswered = Some(reason);
+                Err(GroupOutcome::Final(outcome)) => return Ended::Outcome(outcome),
+                Err(GroupOutcome::Unanswered(reason)) => {
+                    arrival.unanswered = Some(reason);
                     break None;
                 }
-                Err(Told::NotDone { may_join: again }) => {
-                    may_join = again;
+                Err(GroupOutcome::NotDone { may_join: may_join_again }) => {
+                    may_join = may_join_again;
                     continue;
                 }
             };
             if may_join {
-                followers.all = self.take_followers(path, only_in);
+                arrival.followers.all = self.take_followers(path, only_in);
             }
-            break Some(turn);
+            break Some(permit);
         };
-        ask::ask(pool, request, only_in, (began, followers), unanswered).await
+        ask::ask(pool, request, only_in, arrival).await
     }
 
-    /// Waits for `turn`, unless another deletion takes this one along.
-    async fn wait<T>(&self, request: &Request, only_in: Option<u64>, turn: impl Future<Output = T>) -> Result<T, Told> {
-        let (told, mut heard) = oneshot::channel();
-        self.waiting().push(Waiting { request: request.clone(), only_in, told });
-        let heard = match select(&mut heard, pin!(turn)).await {
-            Either::Left((heard, _)) => heard,
-            Either::Right((turn, heard)) => {
-                if self.waiting().extract_if(.., |other| other.told.is_connected_to(heard)).count() > 0 {
-                    return Ok(turn);
+    /// Waits for `acquiring`. If another deletion takes this one along first, the error is what became of it in that group.
+    async fn wait<T>(
+        &self,
+        request: &Request,
+        only_in: Option<u64>,
+        acquiring: impl Future<Output = T>,
+    ) -> Result<T, GroupOutcome> {
+        let (sender, mut receiver) = oneshot::channel();
+        self.waiting().push(Waiting { request: request.clone(), only_in, sender });
+        let received = match select(&mut receiver, pin!(acquiring)).await {
+            Either::Left((received, _)) => received,
+            Either::Right((permit, receiver)) => {
+                let removed = self.waiting().extract_if(.., |other| other.sender.is_connected_to(receiver)).count();
+                if removed > 0 {
+                    return Ok(permit);
                 }
-                drop(turn);
-                heard.await
+                // This deletion is no longer in the list, so it has already become a follower.
+                drop(permit);
+                receiver.await
             }
         };
-        Err(heard.unwrap_or_else(|_| Told::Unanswered("its transaction was abandoned".to_owned())))
+        Err(received.unwrap_or_else(|_| GroupOutcome::Unanswered("its transaction was abandoned".to_owned())))
     }
 
     fn take_followers(&self, path: &ObjectPath, only_in: Option<u64>) -> Vec<Waiting> {
@@ -124,10 +135,10 @@ impl Deletions {
         self.waiting().extract_if(.., fits).take(MOST_FOLLOWERS).collect()
     }
 
-    /// Those whose callers still wait, the oldest first.
+    /// The deletions whose callers still wait, the oldest first.
     fn waiting(&self) -> MutexGuard<'_, Vec<Waiting>> {
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
-        waiting.retain(|waiting| !waiting.told.is_canceled());
+        waiting.retain(|waiting| !waiting.sender.is_canceled());
         waiting
     }
 }
@@ -144,16 +155,17 @@ impl Followers {
         request: &Request,
         locked: bool,
     ) -> Result<Answer, DbError> {
-        let Some(path) = deleted_by(request).filter(|_| !self.all.is_empty()) else {
-            return change_log::carry_out(session, request, locked).await;
+        let path = match deleted_by(request) {
+            Some(path) if !self.is_empty() => path,
+            Some(_) | None => return change_log::carry_out(session, request, locked).await,
         };
         let paths = self.all.iter().filter_map(|follower| deleted_by(&follower.request)).chain([path]);
         let keys = Vec::from_iter(BTreeSet::from_iter(paths.map(|path| path.key.as_str())));
         session.begin().await?;
         session.rows(sqlx::query(LOCK_KEYS).bind(path.bucket.as_str()).bind(keys)).await?;
-        session.group(true);
+        session.enter_group();
         let answer = Box::pin(self.carry_out_each(session, request)).await;
-        session.group(false);
+        session.leave_group();
         let answer = answer?;
         session.commit().await.map(|()| answer)
     }
@@ -161,24 +173,30 @@ impl Followers {
     async fn carry_out_each(&mut self, session: &mut Session, first: &Request) -> Result<Answer, DbError> {
         let began = Instant::now();
         let answer = change_log::carry_out(session, first, false).await?;
-        while let Some(next) = self.all.get(self.answers.len()).filter(|_| began.elapsed() < GROUP_LIMIT) {
+        while let Some(next) = self.all.get(self.answers.len())
+            && began.elapsed() < GROUP_LIMIT
+        {
             self.answers.push(change_log::carry_out(session, &next.request, false).await?);
         }
         Ok(answer)
     }
 
-    /// The attempt has ended, with this error or without one. Later attempts have no followers.
-    pub(super) fn tell(&mut self, error: Option<&DbError>) {
-        let of_all = error.map(|error| match error {
-            DbError::Unanswered(reason) => Told::Unanswered(reason.clone()),
-            DbError::Unreachable(reason) => Told::Outcome(Err(CatalogFailure::Unavailable { reason: reason.clone() })),
-            DbError::Lost(_) => Told::NotDone { may_join: true },
-            DbError::Overtaken(_) | DbError::Refused(_) | DbError::Full(_) => Told::NotDone { may_join: false },
+    /// Tells the followers that the attempt has ended, with this error or without one. Later attempts have no followers.
+    pub(super) fn notify(&mut self, error: Option<&DbError>) {
+        let for_all = error.map(|error| match error {
+            DbError::Unanswered(reason) => GroupOutcome::Unanswered(reason.clone()),
+            DbError::Unreachable(reason) => {
+                GroupOutcome::Final(Err(CatalogFailure::Unavailable { reason: reason.clone() }))
+            }
+            DbError::Lost(_) => GroupOutcome::NotDone { may_join: true },
+            DbError::Overtaken(_) | DbError::Refused(_) | DbError::Full(_) => GroupOutcome::NotDone { may_join: false },
         });
-        let mut answers = self.answers.drain(..).map(|answer| Told::Outcome(Ok(answer)));
+        let mut answers = self.answers.drain(..).map(|answer| GroupOutcome::Final(Ok(answer)));
         for follower in self.all.drain(..) {
-            let told = of_all.clone().or_else(|| answers.next()).unwrap_or(Told::NotDone { may_join: true });
-            let _caller_may_be_gone = follower.told.send(told);
+            // If the group ran out of time before a follower was carried out, that follower may join another group.
+            let outcome =
+                for_all.clone().or_else(|| answers.next()).unwrap_or(GroupOutcome::NotDone { may_join: true });
+            let _caller_may_be_gone = follower.sender.send(outcome);
         }
     }
 }

@@ -1,14 +1,31 @@
-//! Errors of a request, classified by whether it may have been done nevertheless.
+//! Translates the errors of sqlx and PostgreSQL into a [`DbError`], which says whether a request may have been carried out.
+//!
+//! The same error means different things at different moments, so there is a function for each: [`while_connecting`],
+//! [`before_commit`] and [`during_commit`].
 
 use std::time::Duration;
 
-use lode_core::catalog::CatalogFailure;
+pub(super) use lode_core::catalog::postgres::DbError;
 use sqlx::Error;
 use sqlx::postgres::{PgDatabaseError, PgSeverity};
 
 use super::witness::Witness;
 
-/// What PgBouncer says about a mistake in the settings.
+// The SQLSTATE codes that are treated specially, with their names from PostgreSQL's manual.
+const PROTOCOL_VIOLATION: &str = "08P01";
+pub(super) const FEATURE_NOT_SUPPORTED: &str = "0A000";
+const UNIQUE_VIOLATION: &str = "23505";
+const READ_ONLY_SQL_TRANSACTION: &str = "25006";
+const INVALID_SQL_STATEMENT_NAME: &str = "26000";
+const SERIALIZATION_FAILURE: &str = "40001";
+const DEADLOCK_DETECTED: &str = "40P01";
+const DISK_FULL: &str = "53100";
+const TOO_MANY_CONNECTIONS: &str = "53300";
+const ADMIN_SHUTDOWN: &str = "57P01";
+const CRASH_SHUTDOWN: &str = "57P02";
+const CANNOT_CONNECT_NOW: &str = "57P03";
+
+/// Parts of the messages with which PgBouncer reports a mistake in the settings.
 const POOLER_REFUSALS: [&str; 8] = [
     "config error",
     "authentication failed",
@@ -20,149 +37,89 @@ const POOLER_REFUSALS: [&str; 8] = [
     "wrong password",
 ];
 
-/// Why an attempt failed.
-#[derive(Debug)]
-pub(super) enum DbError {
-    /// Another request was faster. Nothing was done; the next attempt will see the other's changes.
-    Overtaken(String),
-    /// The connection is unusable. Nothing was done; another connection may work.
-    Lost(String),
-    /// No connection is available. Nothing was done.
-    Unreachable(String),
-    /// The server refused. Nothing was done.
-    Refused(String),
-    /// The disk of the server is full. Nothing was done.
-    Full(String),
-    /// A write was sent and not answered. It may have been done, or may still be done.
-    Unanswered(String),
+/// Classifies an error that occurred while a connection was opened. A server that is starting, stopping or out of connections
+/// may accept one in a moment. Other refusals, such as for a wrong password, are permanent.
+pub(super) fn while_connecting(error: &Error) -> DbError {
+    let reason = message(error);
+    let is_permanent = match sql_state(error) {
+        // PgBouncer uses this one code for all of its errors, even for a database that is down.
+        Some(PROTOCOL_VIOLATION) => POOLER_REFUSALS.iter().any(|words| reason.contains(words)),
+        Some(TOO_MANY_CONNECTIONS | ADMIN_SHUTDOWN | CRASH_SHUTDOWN | CANNOT_CONNECT_NOW) | None => false,
+        Some(_) => true,
+    };
+    if is_permanent { DbError::Refused(reason) } else { DbError::Lost(reason) }
 }
 
-impl DbError {
-    /// Classifies an error while a connection is opened. A server that is starting, stopping or out of connections may
-    /// accept one in a moment. A wrong password is a permanent error.
-    pub(super) fn in_opening(error: &Error) -> Self {
-        let reason = sentence(error);
-        match code(error) {
-            // PgBouncer has this one code for all that it says, also for a database that is down.
-            Some(code) if code == "08P01" && !POOLER_REFUSALS.iter().any(|words| reason.contains(words)) => {
-                Self::Lost(reason)
-            }
-            Some(code) if !["53300", "57P01", "57P02", "57P03"].contains(&code.as_str()) => Self::Refused(reason),
-            Some(_) | None => Self::Lost(reason),
-        }
+/// Classifies an error of a statement that makes nothing durable: a read, or a statement inside a transaction.
+pub(super) fn before_commit(error: &Error) -> DbError {
+    if matches!(error, Error::Database(_)) {
+        reported_by_server(error)
+    } else if is_connection_failure(error) {
+        DbError::Lost(message(error))
+    } else {
+        DbError::Refused(message(error))
     }
+}
 
-    /// Classifies an error of a statement that makes nothing durable.
-    pub(super) fn before_the_write(error: &Error) -> Self {
-        let reason = sentence(error);
-        if matches!(error, Error::Database(_)) {
-            Self::said_by_the_server(error, reason)
-        } else if is_of_the_connection(error) {
-            Self::Lost(reason)
-        } else {
-            Self::Refused(reason)
-        }
-    }
+/// Classifies an error of the statement that makes a write durable.
+///
+/// An `ERROR` says that the transaction was rolled back. A `FATAL` or `PANIC` says only that the connection ends,
+/// which can also happen after the commit. A broken connection says nothing, and an unreadable answer may mean
+/// anything.
+pub(super) fn during_commit(error: &Error) -> DbError {
+    let is_rolled_back = matches!(error, Error::Database(_)) && !ends_connection(error);
+    if is_rolled_back { reported_by_server(error) } else { DbError::Unanswered(message(error)) }
+}
 
-    /// Classifies an error of the statement that makes a write durable.
-    ///
-    /// An `ERROR` says that the transaction was rolled back. A `FATAL` or `PANIC` says only that the connection ends,
-    /// which can also happen after the commit. A broken connection says nothing, and an unreadable answer may mean
-    /// anything.
-    pub(super) fn in_the_write(error: &Error) -> Self {
-        let reason = sentence(error);
-        if matches!(error, Error::Database(_)) && !is_the_end(error) {
-            Self::said_by_the_server(error, reason)
-        } else {
-            Self::Unanswered(reason)
-        }
+/// Classifies an error with which the server has aborted a transaction.
+fn reported_by_server(error: &Error) -> DbError {
+    if postgres_error(error).is_some_and(Witness::is_gone) {
+        return DbError::Lost("its tables were dropped".to_owned());
     }
+    let reason = message(error);
+    match sql_state(error) {
+        // A unique violation means that another request has inserted the same key or blob.
+        Some(UNIQUE_VIOLATION | SERIALIZATION_FAILURE | DEADLOCK_DETECTED) => DbError::Overtaken(reason),
+        // Another server is now the primary.
+        Some(READ_ONLY_SQL_TRANSACTION) => DbError::Lost(reason),
+        // A cached plan is from before a migration, or a prepared statement no longer exists. A new connection has neither.
+        Some(FEATURE_NOT_SUPPORTED | INVALID_SQL_STATEMENT_NAME) => DbError::Lost(reason),
+        Some(_) | None if ends_connection(error) => DbError::Lost(reason),
+        Some(DISK_FULL) => DbError::Full(reason),
+        Some(_) | None => DbError::Refused(reason),
+    }
+}
 
-    /// The message for an answer that did not come in time.
-    pub(super) fn silence(limit: Duration) -> String {
-        format!("PostgreSQL has not responded for {} s", limit.as_secs())
-    }
-
-    fn said_by_the_server(error: &Error, reason: String) -> Self {
-        if postgres_error(error).is_some_and(Witness::is_gone) {
-            return Self::Lost("its tables were dropped".to_owned());
-        }
-        match code(error).as_deref() {
-            // Unique violation (another request has inserted the same key or blob), serialization failure, deadlock.
-            Some("23505" | "40001" | "40P01") => Self::Overtaken(reason),
-            // Read-only transaction: another server is now the primary. Feature not supported: a cached plan is from
-            // before a migration. Invalid statement name: the prepared statement does not exist.
-            Some("25006" | "0A000" | "26000") => Self::Lost(reason),
-            Some(_) | None if is_the_end(error) => Self::Lost(reason),
-            Some("53100") => Self::Full(reason),
-            Some(_) | None => Self::Refused(reason),
-        }
-    }
-
-    /// Whether the connection can be used again.
-    pub(super) const fn spares_the_connection(&self) -> bool {
-        match self {
-            Self::Overtaken(_) | Self::Refused(_) | Self::Full(_) => true,
-            Self::Lost(_) | Self::Unreachable(_) | Self::Unanswered(_) => false,
-        }
-    }
-
-    /// The failure to report if the request is not retried.
-    pub(super) fn into_failure(self) -> CatalogFailure {
-        match self {
-            Self::Overtaken(reason) | Self::Lost(reason) | Self::Unreachable(reason) | Self::Refused(reason) => {
-                CatalogFailure::Unavailable { reason }
-            }
-            Self::Full(reason) => CatalogFailure::Full { reason },
-            Self::Unanswered(reason) => CatalogFailure::Unknown { reason },
-        }
-    }
-
-    /// Converts an error in the answer to a write. The write may have been done.
-    pub(super) fn behind_the_write(self) -> Self {
-        Self::Unanswered(self.into_reason())
-    }
-
-    /// The message.
-    pub(super) fn into_reason(self) -> String {
-        match self {
-            Self::Overtaken(reason)
-            | Self::Lost(reason)
-            | Self::Unreachable(reason)
-            | Self::Refused(reason)
-            | Self::Full(reason)
-            | Self::Unanswered(reason) => reason,
-        }
-    }
+/// The message for an answer that did not come within `limit`.
+pub(super) fn timeout_message(limit: Duration) -> String {
+    format!("PostgreSQL has not responded for {} s", limit.as_secs())
 }
 
 /// The message of an error, with PostgreSQL's hint if there is one.
-pub(super) fn sentence(error: &Error) -> String {
-    match postgres_error(error) {
-        Some(said) => match said.hint() {
-            Some(hint) => format!("PostgreSQL says: {} ({}); {hint}", said.message(), said.code()),
-            None => format!("PostgreSQL says: {} ({})", said.message(), said.code()),
-        },
-        None => error.to_string(),
+pub(super) fn message(error: &Error) -> String {
+    let Some(report) = postgres_error(error) else { return error.to_string() };
+    match report.hint() {
+        Some(hint) => format!("PostgreSQL says: {} ({}); {hint}", report.message(), report.code()),
+        None => format!("PostgreSQL says: {} ({})", report.message(), report.code()),
     }
 }
 
-/// The SQLSTATE, if the error came from the server.
-pub(super) fn code(error: &Error) -> Option<String> {
-    postgres_error(error).map(|said| said.code().to_owned())
+/// The SQLSTATE code, if the error came from the server.
+pub(super) fn sql_state(error: &Error) -> Option<&str> {
+    postgres_error(error).map(PgDatabaseError::code)
 }
 
 /// Whether the server closes the connection after this error.
-fn is_the_end(error: &Error) -> bool {
-    postgres_error(error).is_some_and(|said| matches!(said.severity(), PgSeverity::Fatal | PgSeverity::Panic))
+fn ends_connection(error: &Error) -> bool {
+    postgres_error(error).is_some_and(|report| matches!(report.severity(), PgSeverity::Fatal | PgSeverity::Panic))
 }
 
-fn is_of_the_connection(error: &Error) -> bool {
+fn is_connection_failure(error: &Error) -> bool {
     matches!(error, Error::Io(_) | Error::Tls(_) | Error::Protocol(_) | Error::WorkerCrashed)
 }
 
 fn postgres_error(error: &Error) -> Option<&PgDatabaseError> {
-    error.as_database_error().and_then(|said| said.try_downcast_ref())
+    error.as_database_error().and_then(|report| report.try_downcast_ref())
 }
 
 #[cfg(test)]
@@ -173,29 +130,14 @@ mod tests {
     #[test]
     fn a_broken_connection_leaves_only_a_write_unknown() {
         let broken = Error::Io(io::ErrorKind::ConnectionReset.into());
-        assert!(matches!(DbError::before_the_write(&broken), DbError::Lost(_)));
-        assert!(matches!(DbError::in_the_write(&broken), DbError::Unanswered(_)));
+        assert!(matches!(before_commit(&broken), DbError::Lost(_)));
+        assert!(matches!(during_commit(&broken), DbError::Unanswered(_)));
     }
 
     #[test]
     fn an_answer_that_cannot_be_read_leaves_a_write_unknown() {
         let unreadable = Error::ColumnNotFound("blob".to_owned());
-        assert!(matches!(DbError::before_the_write(&unreadable), DbError::Refused(_)));
-        assert!(matches!(DbError::in_the_write(&unreadable), DbError::Unanswered(_)));
-    }
-
-    #[test]
-    fn only_what_was_sent_and_not_answered_is_unknown() {
-        let reason = || "why".to_owned();
-        for error in [
-            DbError::Overtaken(reason()),
-            DbError::Lost(reason()),
-            DbError::Unreachable(reason()),
-            DbError::Refused(reason()),
-        ] {
-            assert_eq!(error.into_failure(), CatalogFailure::Unavailable { reason: reason() });
-        }
-        assert_eq!(DbError::Full(reason()).into_failure(), CatalogFailure::Full { reason: reason() });
-        assert_eq!(DbError::Unanswered(reason()).into_failure(), CatalogFailure::Unknown { reason: reason() });
+        assert!(matches!(before_commit(&unreadable), DbError::Refused(_)));
+        assert!(matches!(during_commit(&unreadable), DbError::Unanswered(_)));
     }
 }

@@ -1,4 +1,5 @@
-//! Time limits and the number of connections.
+//! The time limits of the connections, and their number. The limits for retries and for the search for the primary are in
+//! [`lode_core::catalog::postgres`].
 
 use std::time::Duration;
 
@@ -21,9 +22,6 @@ pub(super) const OPENING_LIMIT: Duration = Duration::from_millis(250);
 /// How long a request may wait for a connection, whether all are in use or none can be opened.
 pub(super) const CONNECTION_LIMIT: Duration = Duration::from_secs(2);
 
-/// Once a primary is found, how long the other hosts may take to show that one of them is its successor.
-pub(super) const OTHER_HOSTS_LIMIT: Duration = Duration::from_millis(500);
-
 /// A commit that has waited this long for a synchronous standby shows that the standby is away.
 pub(super) const STALL_LIMIT_MS: i32 = 2000;
 
@@ -31,13 +29,10 @@ pub(super) const STALL_LIMIT_MS: i32 = 2000;
 pub(super) const STALL_SEARCH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long a commit that only tests the standby is waited for, and the least time between two of them.
-pub(super) const TRIAL_LIMIT: Duration = Duration::from_millis(500);
+pub(super) const TEST_COMMIT_LIMIT: Duration = Duration::from_millis(500);
 
-/// A write that has taken this long may have waited for a standby until somebody cancelled the wait.
-pub(super) const SLOW_WRITE: Duration = Duration::from_millis(250);
-
-/// A connection that was idle for less than this is used without a check.
-pub(super) const FRESH: Duration = Duration::from_secs(1);
+/// A connection that was idle for less than this is used without a check. This is also the time limit of that check.
+pub(super) const LIVENESS_LIMIT: Duration = Duration::from_secs(1);
 
 /// How long the server may take for one statement, including waits for locks. It then aborts the statement and reports
 /// that.
@@ -51,14 +46,8 @@ pub(super) const ANSWER_LIMIT: Duration = Duration::from_secs(4);
 /// hangs does not block the writes of others.
 pub(super) const IDLE_TRANSACTION_LIMIT_MS: u64 = 5000;
 
-/// How long after its start a request is retried.
-pub(super) const REQUEST_LIMIT: Duration = Duration::from_secs(6);
-
-/// How often a request is retried because other requests were faster.
-pub(super) const OVERTAKEN_LIMIT: u32 = 50;
-
-/// Pause before the next attempt to open a connection, or to learn the outcome of a write.
-pub(super) const PAUSE: Duration = Duration::from_millis(50);
+/// Pause before the next attempt to open a connection, or to send a request.
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// Time limit for all migrations together.
 pub(super) const MIGRATION_LIMIT: Duration = Duration::from_secs(600);

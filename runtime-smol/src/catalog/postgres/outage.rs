@@ -1,13 +1,15 @@
-//! Logs when PostgreSQL is lost and when it is back. Each is logged once, however many requests fail in between.
+//! Logs when PostgreSQL is lost and when it is back. Each is logged once, however many requests fail in between, with
+//! a reminder every minute while the outage lasts.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How often a continuing outage is logged again.
-const REMINDER: Duration = Duration::from_secs(60);
+const REMINDER_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
-pub(super) struct Outage {
+pub(super) struct OutageLog {
+    /// The URL of the catalog, without its password.
     server: String,
     state: Mutex<State>,
 }
@@ -16,30 +18,30 @@ pub(super) struct Outage {
 enum State {
     NeverReached,
     Reached,
-    Lost { last_said: Instant },
+    Lost { last_logged: Instant },
 }
 
-impl Outage {
+impl OutageLog {
     pub(super) const fn new(server: String) -> Self {
         Self { server, state: Mutex::new(State::NeverReached) }
     }
 
     /// Reports that a connection was lost or could not be opened.
-    pub(super) fn lost(&self, reason: &str) {
+    pub(super) fn failed(&self, reason: &str) {
         let mut state = self.lock();
         match *state {
             State::Reached => tracing::warn!(catalog = %self.server, reason, "connection to the catalog lost; \
                                                                               reconnecting"),
-            State::Lost { last_said } if last_said.elapsed() < REMINDER => return,
+            State::Lost { last_logged } if last_logged.elapsed() < REMINDER_INTERVAL => return,
             State::NeverReached | State::Lost { .. } => {
                 tracing::warn!(catalog = %self.server, reason, "the catalog cannot be reached; retrying");
             }
         }
-        *state = State::Lost { last_said: Instant::now() };
+        *state = State::Lost { last_logged: Instant::now() };
     }
 
     /// Reports that a connection was opened.
-    pub(super) fn over(&self) {
+    pub(super) fn connected(&self) {
         let mut state = self.lock();
         match *state {
             State::Reached => {}

@@ -17,7 +17,7 @@ use lode_core::s3::upload::storage_class_named;
 use sqlx::postgres::{PgRow, Postgres};
 use sqlx::{Decode, Row as _, Type};
 
-use super::error::{DbError, sentence};
+use super::error::{DbError, message};
 
 /// A row whose columns are read by name. Invalid values are errors: they were not written by Lode.
 pub(super) struct Reading<'r>(pub(super) &'r PgRow);
@@ -25,7 +25,7 @@ pub(super) struct Reading<'r>(pub(super) &'r PgRow);
 impl<'r> Reading<'r> {
     /// Reads a column.
     pub(super) fn get<T: Decode<'r, Postgres> + Type<Postgres>>(&self, column: &str) -> Result<T, DbError> {
-        self.0.try_get(column).map_err(|error| DbError::Refused(sentence(&error)))
+        self.0.try_get(column).map_err(|error| DbError::Refused(message(&error)))
     }
 
     /// Reads and parses a text column.

@@ -116,11 +116,11 @@ pub(super) async fn migrate(session: &mut Session, opener: Opener) -> Result<(),
 /// The version to migrate from, which is 0 without a catalog.
 async fn version(session: &mut Session, opener: Opener) -> Result<i64, SchemaError> {
     let is_restoring = !session.rows(sqlx::query(IS_RESTORING)).await?.is_empty();
-    match Content::of(session).await {
-        Ok(Content::Whole { version }) if version >= KNOWN => Ok(version),
+    match Content::read(session).await {
+        Ok(Content::Complete { version }) if version >= KNOWN => Ok(version),
         Ok(Content::Unfinished(reason)) => Err(SchemaError::Awaited(reason)),
         // It may not have created the schema yet, or not have granted the privileges.
-        Ok(Content::Whole { .. } | Content::Nothing | Content::Foreign) | Err(_) if is_restoring => Err(
+        Ok(Content::Complete { .. } | Content::Nothing | Content::Foreign) | Err(_) if is_restoring => Err(
             SchemaError::Awaited("pg_restore is working on its database. Lode resumes when that is done".to_owned()),
         ),
         Ok(Content::Nothing)
@@ -128,7 +128,7 @@ async fn version(session: &mut Session, opener: Opener) -> Result<i64, SchemaErr
         {
             Err(SchemaError::Awaited(NO_CATALOG.to_owned()))
         }
-        Ok(Content::Whole { version }) => Ok(version),
+        Ok(Content::Complete { version }) => Ok(version),
         Ok(Content::Nothing) => Ok(0),
         Ok(Content::Foreign) => Err(SchemaError::Foreign),
         Err(error) => Err(error.into()),

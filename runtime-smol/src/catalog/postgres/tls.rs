@@ -20,7 +20,7 @@ use sqlx::ConnectOptions as _;
 use sqlx::postgres::{PgConnectOptions, PgConnection, PgSslMode};
 
 pub(super) use self::relay::Relay;
-use super::error::{DbError, code};
+use super::error::{DbError, sql_state, while_connecting};
 use super::url::Host;
 use crate::tls::verifier::Verifier;
 
@@ -30,23 +30,25 @@ const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
 /// The SQLSTATE with which `pg_hba.conf` turns a client away.
 const NOT_ADMITTED: &str = "28000";
 
-/// The certificate of the client and its key, if it has them.
-type Client = Option<(Pem, Pem)>;
+/// The certificate with which we authenticate to the server, and its private key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct ClientIdentity {
+    pub(super) certificate: Pem,
+    pub(super) key: Pem,
+}
 
 /// When a connection uses TLS. Only the last variant checks who the server is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Encryption {
+    /// `sslmode=disable`.
     Never,
-    /// If the server refuses a connection without.
-    IfDemanded {
-        client: Client,
-    },
-    IfOffered {
-        client: Client,
-    },
-    Always {
-        client: Client,
-    },
+    /// `sslmode=allow`: only if the server refuses a connection without TLS.
+    IfDemanded { client: Option<ClientIdentity> },
+    /// `sslmode=prefer`.
+    IfOffered { client: Option<ClientIdentity> },
+    /// `sslmode=require` without a CA.
+    Always { client: Option<ClientIdentity> },
+    /// `sslmode=verify-ca` or `verify-full`, or `require` with a CA.
     Verified(Verification),
 }
 
@@ -56,7 +58,7 @@ pub(super) struct Verification {
     pub(super) roots: Roots,
     /// Whether the certificate must be for the name of the host.
     pub(super) checks_name: bool,
-    pub(super) client: Client,
+    pub(super) client: Option<ClientIdentity>,
 }
 
 /// The CAs that are trusted.
@@ -79,36 +81,43 @@ pub(super) async fn connect(host: &Host) -> Result<(PgConnection, Option<Relay>)
     let connection = match &host.encryption {
         Encryption::Never => plain().connect().await,
         Encryption::IfDemanded { client } => match plain().connect().await {
-            Err(error) if code(&error).as_deref() == Some(NOT_ADMITTED) => {
-                unverified(host, PgSslMode::Prefer, client).connect().await
+            Err(error) if sql_state(&error) == Some(NOT_ADMITTED) => {
+                unverified_options(host, PgSslMode::Prefer, client.as_ref()).connect().await
             }
             connection => connection,
         },
-        Encryption::IfOffered { client } => unverified(host, PgSslMode::Prefer, client).connect().await,
-        Encryption::Always { client } => unverified(host, PgSslMode::Require, client).connect().await,
+        Encryption::IfOffered { client } => {
+            unverified_options(host, PgSslMode::Prefer, client.as_ref()).connect().await
+        }
+        Encryption::Always { client } => unverified_options(host, PgSslMode::Require, client.as_ref()).connect().await,
         Encryption::Verified(verification) => {
-            let stream = verified(host, verification.clone()).await?;
+            let stream = open_verified_stream(host, verification.clone()).await?;
             let (relay, options) = Relay::start(stream, plain()).map_err(|error| DbError::Lost(error.to_string()))?;
-            return Ok((options.connect().await.map_err(|error| not_opened(host, &error))?, Some(relay)));
+            let connection = options.connect().await.map_err(|error| login_error(host, &error))?;
+            return Ok((connection, Some(relay)));
         }
     };
-    Ok((connection.map_err(|error| not_opened(host, &error))?, None))
+    let connection = connection.map_err(|error| login_error(host, &error))?;
+    Ok((connection, None))
 }
 
-/// The server repeats the name of the database, which may have a part of the password.
-fn not_opened(host: &Host, error: &sqlx::Error) -> DbError {
-    let mut trouble = DbError::in_opening(error);
-    if let (DbError::Lost(reason) | DbError::Refused(reason), Some(code), true) =
-        (&mut trouble, code(error), host.is_hidden)
+/// Classifies the error. The server's message is left out for an ambiguous URL: it repeats the name of the database, which may
+/// really be a part of the password.
+fn login_error(host: &Host, error: &sqlx::Error) -> DbError {
+    let mut classified = while_connecting(error);
+    if host.is_hidden
+        && let Some(code) = sql_state(error)
+        && let DbError::Lost(reason) | DbError::Refused(reason) = &mut classified
     {
         *reason = format!("PostgreSQL refuses the connection with the code {code}");
     }
-    trouble
+    classified
 }
 
-fn unverified(host: &Host, mode: PgSslMode, client: &Client) -> PgConnectOptions {
+/// The options with which sqlx itself speaks TLS, without checking the server's certificate.
+fn unverified_options(host: &Host, mode: PgSslMode, client: Option<&ClientIdentity>) -> PgConnectOptions {
     let options = host.options.clone().ssl_mode(mode);
-    let Some((certificate, key)) = client else { return options };
+    let Some(ClientIdentity { certificate, key }) = client else { return options };
     let options = match certificate {
         Pem::File(file) => options.ssl_client_cert(file),
         Pem::Text(text) => options.ssl_client_cert_from_pem(text),
@@ -119,24 +128,25 @@ fn unverified(host: &Host, mode: PgSslMode, client: &Client) -> PgConnectOptions
     }
 }
 
-/// A connection to a server that has proved who it is. Nothing but the handshake has been sent.
-async fn verified(host: &Host, verification: Verification) -> Result<TlsStream<TcpStream>, DbError> {
+/// Opens a TLS stream to a server that proves who it is. Nothing but the handshake is sent.
+async fn open_verified_stream(host: &Host, verification: Verification) -> Result<TlsStream<TcpStream>, DbError> {
     let config = smol::unblock(move || verification.config()).await.map_err(DbError::Refused)?;
     let name = ServerName::try_from(host.name.clone())
         .map_err(|_| DbError::Refused(format!("{} is not a valid TLS server name", host.name)))?;
-    let mut stream = TcpStream::connect((host.options.get_host(), host.options.get_port())).await.map_err(failed)?;
-    stream.set_nodelay(true).map_err(failed)?;
-    stream.write_all(&SSL_REQUEST).await.map_err(failed)?;
+    let mut stream =
+        TcpStream::connect((host.options.get_host(), host.options.get_port())).await.map_err(handshake_error)?;
+    stream.set_nodelay(true).map_err(handshake_error)?;
+    stream.write_all(&SSL_REQUEST).await.map_err(handshake_error)?;
     let mut answer = [0];
-    stream.read_exact(&mut answer).await.map_err(failed)?;
+    stream.read_exact(&mut answer).await.map_err(handshake_error)?;
     if answer != *b"S" {
         return Err(DbError::Lost("this PostgreSQL does not offer TLS: set ssl = on in its configuration".to_owned()));
     }
-    TlsConnector::from(Arc::new(config)).connect(name, stream).await.map_err(failed)
+    TlsConnector::from(Arc::new(config)).connect(name, stream).await.map_err(handshake_error)
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "it is passed to map_err")]
-fn failed(error: io::Error) -> DbError {
+fn handshake_error(error: io::Error) -> DbError {
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(why)) => DbError::Refused(format!(
             "the certificate of PostgreSQL is not accepted ({why}): check sslrootcert and the host in the URL"
@@ -146,7 +156,7 @@ fn failed(error: io::Error) -> DbError {
 }
 
 impl Verification {
-    /// Reads the files. Blocks.
+    /// Reads the certificates and the key, and builds the configuration for rustls. Blocks.
     fn config(&self) -> Result<ClientConfig, String> {
         let provider = Arc::new(ring::default_provider());
         let roots = match &self.roots {
@@ -157,7 +167,7 @@ impl Verification {
         let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let builder = builder.map_err(|error| error.to_string())?;
         let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
-        let Some((certificate, key)) = &self.client else { return Ok(builder.with_no_client_auth()) };
+        let Some(ClientIdentity { certificate, key }) = &self.client else { return Ok(builder.with_no_client_auth()) };
         let key = PrivateKeyDer::from_pem_slice(&key.read("sslkey")?)
             .map_err(|_| "sslkey must contain an unencrypted private key in PEM format")?;
         let config = builder.with_client_auth_cert(certificate.certificates("sslcert")?, key);

@@ -1,5 +1,6 @@
 //! Parses the URL of a database as libpq does.
 
+mod known;
 mod parameters;
 
 use std::fmt;
@@ -11,7 +12,7 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode
 use sqlx::ConnectOptions as _;
 use sqlx::postgres::PgConnectOptions;
 
-use self::parameters::{Environment, Parameters};
+use self::parameters::{Environment, Parameter, Parameters, UnknownNames};
 use super::tls::Encryption;
 use crate::base::url_text;
 use crate::base::url_text::{HIDDEN, is_ambiguous, split_port};
@@ -31,19 +32,19 @@ pub struct PostgresUrl(Arc<Parsed>);
 struct Parsed {
     user: String,
     database: String,
-    /// At least one.
+    /// There is at least one host.
     hosts: Vec<Host>,
 }
 
 /// One of the servers in a URL. It has no `Debug`, because its options contain the password.
 #[derive(Clone)]
 pub(super) struct Host {
-    /// A name, an IP address without brackets, or the folder of a Unix socket. Certificates must be for this.
+    /// A name, an IP address without brackets, or the directory of a Unix socket. The server's certificate must be for this name.
     pub(super) name: String,
     /// Where to connect, and as whom.
     pub(super) options: PgConnectOptions,
     pub(super) encryption: Encryption,
-    /// Whether its URL is [ambiguous](is_ambiguous).
+    /// Whether its URL is [ambiguous](is_ambiguous). The name may then be a part of the password, and is never shown.
     pub(super) is_hidden: bool,
 }
 
@@ -64,13 +65,16 @@ impl PostgresUrl {
         let rest = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"));
         let rest = rest.ok_or("it does not begin with postgres://")?;
         url_text::check(rest)?;
-        // An unknown name may be the rest of a password.
         let is_hidden = is_ambiguous(rest);
-        let may_name = !is_hidden && !rest.split_once("password=").is_some_and(|(_, behind)| behind.contains('&'));
-        let parameters = Parameters::new(pairs(rest)?, environment, may_name)?;
-        let mut hosts = hosts(&parameters)?;
-        hosts.iter_mut().for_each(|host| host.is_hidden = is_hidden);
-        // Otherwise the environment would decide where the catalog is.
+        // If a password contains an unescaped `&`, the rest of it looks like another parameter.
+        let password_may_continue = rest.split_once("password=").is_some_and(|(_, behind)| behind.contains('&'));
+        let unknown_names = if is_hidden || password_may_continue { UnknownNames::Hide } else { UnknownNames::Show };
+        let parameters = Parameters::new(split_into_parameters(rest)?, environment, unknown_names)?;
+        let mut hosts = parse_hosts(&parameters)?;
+        for host in &mut hosts {
+            host.is_hidden = is_hidden;
+        }
+        // The URL must name a host. Otherwise the environment would decide where the catalog is.
         let user = hosts.first().ok_or("it has no host")?.options.get_username().to_owned();
         let database = parameters.get("dbname").ok_or("it has no database")?.to_owned();
         Ok(Self(Arc::new(Parsed { user, database, hosts })))
@@ -85,8 +89,8 @@ impl FromStr for PostgresUrl {
     }
 }
 
-/// Everything behind the scheme as names and values of parameters. The query comes last, because it has the last word.
-fn pairs(rest: &str) -> Result<Vec<(String, String)>, String> {
+/// Turns everything behind the scheme into parameters. Those of the query come last, because they override the others.
+fn split_into_parameters(rest: &str) -> Result<Vec<Parameter>, String> {
     let (before_query, query) = rest.split_once('?').unwrap_or((rest, ""));
     let (authority, database) = before_query.split_once('/').unwrap_or((before_query, ""));
     let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
@@ -95,19 +99,20 @@ fn pairs(rest: &str) -> Result<Vec<(String, String)>, String> {
     let (hosts, ports) = hosts.ok_or("an IPv6 address must be written as [address]:port")?;
     let ports = if ports.iter().all(|port| port.is_empty()) { String::new() } else { ports.join(",") };
     let hosts = hosts.join(",");
-    let mut pairs = Vec::new();
+    let mut parameters = Vec::new();
     for (name, value) in [("user", user), ("password", password), ("host", &hosts), ("port", &ports)] {
-        pairs.push((name.to_owned(), decode(value)?));
+        parameters.push(Parameter { name: name.to_owned(), value: decode(value)? });
     }
-    pairs.push(("dbname".to_owned(), decode(database.trim_start_matches('/'))?));
+    parameters.push(Parameter { name: "dbname".to_owned(), value: decode(database.trim_start_matches('/'))? });
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-        let (name, value) =
-            pair.split_once('=').ok_or_else(|| format!("{} has no value", parameters::called(pair, false)))?;
-        // A plus sign is itself, as in libpq. But many programs write the spaces between options in this way.
+        let (name, value) = pair
+            .split_once('=')
+            .ok_or_else(|| format!("{} has no value", parameters::describe(pair, UnknownNames::Hide)))?;
+        // As in libpq, a plus sign does not stand for a space. The exception is `options`, where many programs write it that way.
         let value = if name == "options" { value.replace('+', " ") } else { value.to_owned() };
-        pairs.push((decode(name)?, decode(&value)?));
+        parameters.push(Parameter { name: decode(name)?, value: decode(&value)? });
     }
-    Ok(pairs)
+    Ok(parameters)
 }
 
 fn decode(text: &str) -> Result<String, String> {
@@ -116,9 +121,11 @@ fn decode(text: &str) -> Result<String, String> {
 }
 
 /// Pairs up the lists `host`, `hostaddr` and `port`. A single port is for all hosts.
-fn hosts(parameters: &Parameters) -> Result<Vec<Host>, String> {
+fn parse_hosts(parameters: &Parameters) -> Result<Vec<Host>, String> {
     let list = |name| parameters.get(name).map_or_else(Vec::new, |list| list.split(',').collect::<Vec<_>>());
-    let (names, addresses, ports) = (list("host"), list("hostaddr"), list("port"));
+    let names = list("host");
+    let addresses = list("hostaddr");
+    let ports = list("port");
     let count = names.len().max(addresses.len());
     if !names.is_empty() && !addresses.is_empty() && names.len() != addresses.len() {
         return Err(format!("it has {} hosts, but {} values of hostaddr", names.len(), addresses.len()));
@@ -127,14 +134,16 @@ fn hosts(parameters: &Parameters) -> Result<Vec<Host>, String> {
         return Err(format!("it has {count} hosts, but {} ports", ports.len()));
     }
     let nth_host = |index: usize| {
-        let [name, address] = [&names, &addresses].map(|list| list.get(index).copied().unwrap_or_default());
-        host(parameters, name, address, ports.get(index).or(ports.first()).copied().unwrap_or_default())
+        let name = names.get(index).copied().unwrap_or_default();
+        let address = addresses.get(index).copied().unwrap_or_default();
+        let port = ports.get(index).or(ports.first()).copied().unwrap_or_default();
+        parse_host(parameters, name, address, port)
     };
     (0..count).map(nth_host).collect()
 }
 
 /// Each of `name`, `address` and `port` is empty if the URL does not give it.
-fn host(parameters: &Parameters, name: &str, address: &str, port: &str) -> Result<Host, String> {
+fn parse_host(parameters: &Parameters, name: &str, address: &str, port: &str) -> Result<Host, String> {
     if !address.is_empty() && address.parse::<IpAddr>().is_err() {
         return Err("hostaddr must be an IP address".to_owned());
     }
@@ -147,12 +156,12 @@ fn host(parameters: &Parameters, name: &str, address: &str, port: &str) -> Resul
     if !port.parse::<u16>().is_ok_and(|port| port > 0) {
         return Err("a port must be a number from 1 to 65535".to_owned());
     }
-    // sqlx looks into `~/.pgpass` only when it parses a URL.
+    // sqlx looks into `~/.pgpass` only when it parses a URL. So the options are passed to it as a URL for this one host.
     let pairs = [("host", name), ("port", port)].into_iter().chain(parameters.for_sqlx());
     let encode = |text| utf8_percent_encode(text, NON_ALPHANUMERIC);
     let query: Vec<_> = pairs.map(|(name, value)| format!("{}={}", encode(name), encode(value))).collect();
     let options: PgConnectOptions =
-        format!("postgres:///?{}", query.join("&")).parse().map_err(|error| reason(&error))?;
+        format!("postgres:///?{}", query.join("&")).parse().map_err(|error| configuration_message(&error))?;
     let options = if address.is_empty() { options } else { options.host(address) };
     // PgBouncer refuses clients that set `extra_float_digits`, and the catalog has no floating-point numbers.
     let options = options.application_name(parameters.application_name()).extra_float_digits(None);
@@ -162,7 +171,7 @@ fn host(parameters: &Parameters, name: &str, address: &str, port: &str) -> Resul
     Ok(Host { name: name.to_owned(), options: options.disable_statement_logging(), encryption, is_hidden: false })
 }
 
-fn reason(error: &sqlx::Error) -> String {
+fn configuration_message(error: &sqlx::Error) -> String {
     if let sqlx::Error::Configuration(why) = error { why.to_string() } else { error.to_string() }
 }
 
@@ -171,7 +180,8 @@ impl fmt::Display for Host {
         if self.is_hidden {
             return f.write_str(HIDDEN);
         }
-        let (name, port) = (&self.name, self.options.get_port());
+        let name = &self.name;
+        let port = self.options.get_port();
         if name.contains(':') { write!(f, "[{name}]:{port}") } else { write!(f, "{name}:{port}") }
     }
 }
@@ -180,7 +190,8 @@ impl PartialEq for PostgresUrl {
     /// Compares all but the password and the parameters.
     fn eq(&self, other: &Self) -> bool {
         let place = |host: &Host| (host.name.clone(), host.options.get_port());
-        (&self.0.user, &self.0.database) == (&other.0.user, &other.0.database)
+        self.0.user == other.0.user
+            && self.0.database == other.0.database
             && self.hosts().iter().map(place).eq(other.hosts().iter().map(place))
     }
 }
@@ -194,7 +205,8 @@ impl fmt::Display for PostgresUrl {
         if hosts.iter().any(|host| host.is_hidden) {
             write!(f, "postgres://{HIDDEN}")
         } else if hosts.iter().any(|host| host.options.get_socket().is_some()) {
-            let (names, ports) = (list(|host| host.name.clone()), list(|host| host.options.get_port().to_string()));
+            let names = list(|host| host.name.clone());
+            let ports = list(|host| host.options.get_port().to_string());
             write!(f, "postgres:///{database}?host={names}&port={ports}&user={user}")
         } else {
             write!(f, "postgres://{user}@{}/{database}", list(Host::to_string))

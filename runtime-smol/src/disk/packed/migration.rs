@@ -18,7 +18,7 @@ use super::appender::{Orders, open_log};
 use super::folder::store_error;
 use super::{MAX_BODY_BYTES, Whole, new_blob};
 use crate::disk::checksums::{RunningChecksums, WantedDigests};
-use crate::disk::error::{Damage, Doing, StoreError, passes};
+use crate::disk::error::{Damage, Doing, StoreError, is_temporary};
 use crate::disk::format::{Tail, decode_file, encode_tail};
 use crate::disk::layout::{Access, BlobPath};
 use crate::disk::positioned::{read_range, write_at};
@@ -143,7 +143,7 @@ impl Shared {
             length.filter(|length| *length <= MAX_PAYLOAD_BYTES).map(|length| read_range(&file, 0, length)).transpose()
         });
         match read {
-            Err(error) if passes(error) => {
+            Err(error) if is_temporary(error) => {
                 Err(StoreError::from_errno(Doing::Reading, &self.layout.display_path(&path), error))
             }
             Err(_) | Ok(None) => Ok(None),

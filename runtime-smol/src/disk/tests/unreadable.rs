@@ -100,7 +100,7 @@ fn if_nothing_can_be_read_no_blob_is_called_damaged() {
         assert!(store.check(stored.committed()).await.is_err_and(|error| is_broken(&error)));
         assert!(store.full_inventory(None, 100).await.is_err_and(|error| is_broken(&error)));
         let error = store.space().unwrap_err();
-        assert!(matches!(error.of_folder(), DiskFailure::Write { .. }), "{error:?}");
+        assert!(matches!(error.in_directory_check(), DiskFailure::Write { .. }), "{error:?}");
         assert!(error.to_string().starts_with("no file can be read on the disk that holds "), "{error}");
         // As if a loose cable had been fixed.
         stored.blobs[1..].iter().for_each(|blob| stored.mend(*blob));

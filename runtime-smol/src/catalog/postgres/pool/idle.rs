@@ -1,4 +1,4 @@
-//! Open connections that nobody uses. A request that finds none gets the next one that is returned.
+//! Keeps the open connections that nobody is using. A request that finds none gets the next one that is returned.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -16,10 +16,17 @@ pub(super) struct Idle<S> {
 
 #[derive(Debug)]
 struct State<S> {
-    /// A stack: the connection that was returned last is used first. So those at its bottom are the ones that are not
-    /// needed. Each has the time when it was returned.
-    sessions: Vec<(Instant, S)>,
+    /// A stack: the connection that was returned last is used first. So connections that are not needed stay at
+    /// the bottom, and expire there.
+    sessions: Vec<Returned<S>>,
+    /// The requests that wait for a connection, the oldest first.
     waiting: VecDeque<oneshot::Sender<S>>,
+}
+
+#[derive(Debug)]
+struct Returned<S> {
+    session: S,
+    at: Instant,
 }
 
 impl<S> Idle<S> {
@@ -27,11 +34,11 @@ impl<S> Idle<S> {
         Self { kept_for, state: Mutex::new(State { sessions: Vec::new(), waiting: VecDeque::new() }) }
     }
 
-    /// Returns a connection, or else a receiver for the next one that is returned.
+    /// Takes out a connection. If there is none, the error is a receiver for the next one that is given back.
     pub(super) fn take(&self) -> Result<S, oneshot::Receiver<S>> {
         let mut state = self.lock();
-        if let Some((_, session)) = state.sessions.pop() {
-            return Ok(session);
+        if let Some(returned) = state.sessions.pop() {
+            return Ok(returned.session);
         }
         state.waiting.retain(|waiting| !waiting.is_canceled());
         let (sender, receiver) = oneshot::channel();
@@ -39,19 +46,19 @@ impl<S> Idle<S> {
         Err(receiver)
     }
 
-    /// Returns a connection. The request that has waited longest gets it.
+    /// Gives a connection to the request that has waited longest. If none waits, keeps it, and closes the expired connections.
     pub(super) fn give(&self, mut session: S) {
         let mut state = self.lock();
         while let Some(waiting) = state.waiting.pop_front() {
             match waiting.send(session) {
                 Ok(()) => return,
-                Err(refused) => session = refused,
+                Err(undelivered) => session = undelivered,
             }
         }
         let now = Instant::now();
-        state.sessions.push((now, session));
-        let unneeded = state.sessions.iter().take_while(|(since, _)| now - *since > self.kept_for).count();
-        state.sessions.drain(..unneeded);
+        state.sessions.push(Returned { session, at: now });
+        let expired = state.sessions.iter().take_while(|returned| now - returned.at > self.kept_for).count();
+        state.sessions.drain(..expired);
     }
 
     /// Closes all connections.

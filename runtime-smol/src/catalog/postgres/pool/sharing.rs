@@ -14,8 +14,8 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::super::session::Session;
 use crate::catalog::postgres::error::DbError;
+use crate::catalog::postgres::session::Session;
 
 /// How often both connections are checked alternately. Once is enough with a pooler that has no other clients. With a
 /// busy one, each statement may by chance use the same connection as the previous one.
@@ -34,7 +34,7 @@ pub(in super::super) struct Mark {
 
 impl Marks {
     /// Creates a random mark, which is unique across all processes.
-    pub(in super::super) fn make(&self) -> Mark {
+    pub(in super::super) fn create(&self) -> Mark {
         let number = fastrand::u128(..);
         self.lock().insert(number);
         Mark { number, all: self.clone() }
@@ -53,9 +53,9 @@ impl Mark {
 
     /// Whether this text is the mark of another open connection. A mark left by a closed connection means nothing: a
     /// pooler that reserves connections for its clients need not reset them for the next client.
-    pub(in super::super) fn is_of_another(&self, text: &str) -> bool {
-        let number = u128::from_str_radix(text, 16).ok();
-        number.is_some_and(|number| number != self.number && self.all.lock().contains(&number))
+    pub(in super::super) fn belongs_to_another_connection(&self, text: &str) -> bool {
+        let Ok(number) = u128::from_str_radix(text, 16) else { return false };
+        number != self.number && self.all.lock().contains(&number)
     }
 }
 
@@ -69,7 +69,7 @@ impl Drop for Mark {
 ///
 /// # Errors
 /// If one has lost its mark or does not answer.
-pub(super) async fn look_at(first: &mut Session, second: &mut Session) -> Result<(), DbError> {
+pub(super) async fn check_marks(first: &mut Session, second: &mut Session) -> Result<(), DbError> {
     for _ in 0..ROUNDS {
         // Check each twice in a row: a pooler that uses its connections in rotation may have exactly two.
         for session in [&mut *first, &mut *second] {
@@ -94,14 +94,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mark_tells_of_another_as_long_as_that_is_open() {
+    fn a_mark_counts_only_while_its_connection_is_open() {
         let marks = Marks::default();
-        let (first, second) = (marks.make(), marks.make());
+        let first = marks.create();
+        let second = marks.create();
         let text = first.text();
-        assert!(second.is_of_another(&text) && !first.is_of_another(&text));
-        assert!(!second.is_of_another("") && !second.is_of_another("another program's"));
+        assert!(second.belongs_to_another_connection(&text) && !first.belongs_to_another_connection(&text));
+        assert!(
+            !second.belongs_to_another_connection("") && !second.belongs_to_another_connection("another program's")
+        );
         drop(first);
-        assert!(!second.is_of_another(&text));
-        assert!(!second.is_of_another(&Marks::default().make().text()), "another process's");
+        assert!(!second.belongs_to_another_connection(&text));
+        assert!(!second.belongs_to_another_connection(&Marks::default().create().text()), "another process's");
     }
 }

@@ -14,7 +14,7 @@ use sqlx::postgres::PgConnectOptions;
 /// The size of a TLS record.
 const CHUNK_BYTES: usize = 16 * 1024;
 
-/// Dropping it closes the stream.
+/// The task that copies the bytes. Dropping it closes the stream.
 #[derive(Debug)]
 pub(in super::super) struct Relay {
     _task: smol::Task<io::Result<()>>,
@@ -26,21 +26,25 @@ impl Relay {
         stream: impl AsyncRead + AsyncWrite + Send + 'static,
         options: PgConnectOptions,
     ) -> io::Result<(Self, PgConnectOptions)> {
-        let (accepted, folder) = listen(&format!(".s.PGSQL.{}", options.get_port()))?;
-        Ok((Self { _task: smol::spawn(async { relay(accepted.await?, stream).await }) }, options.socket(folder)))
+        // sqlx expects a socket with this name in the directory that it is given, as PostgreSQL creates it.
+        let (accepted, directory) = listen(&format!(".s.PGSQL.{}", options.get_port()))?;
+        let task = smol::spawn(async { relay(accepted.await?, stream).await });
+        Ok((Self { _task: task }, options.socket(directory)))
     }
 }
 
 type Local = Async<UnixStream>;
 
-/// Returns the connection to come, and the folder of the socket. The name is abstract, and only this process is accepted.
+/// Returns a future for the connection of sqlx, and the directory of the socket. The socket has an abstract name, which has no file
+/// permissions. So connections from other processes are dropped.
 #[cfg(target_os = "linux")]
 fn listen(name: &str) -> io::Result<(impl Future<Output = io::Result<Local>> + use<>, PathBuf)> {
     use std::os::linux::net::SocketAddrExt as _;
     use std::os::unix::net::SocketAddr;
 
-    let folder = format!("lode-{:032x}", fastrand::u128(..));
-    let listener = Async::new(UnixListener::bind_addr(&SocketAddr::from_abstract_name(format!("{folder}/{name}"))?)?)?;
+    let directory = format!("lode-{:032x}", fastrand::u128(..));
+    let address = SocketAddr::from_abstract_name(format!("{directory}/{name}"))?;
+    let listener = Async::new(UnixListener::bind_addr(&address)?)?;
     let accepted = async move {
         loop {
             let (local, _) = listener.accept().await?;
@@ -49,20 +53,20 @@ fn listen(name: &str) -> io::Result<(impl Future<Output = io::Result<Local>> + u
             }
         }
     };
-    Ok((accepted, format!("\0{folder}").into()))
+    Ok((accepted, format!("\0{directory}").into()))
 }
 
-/// Without abstract names, the socket is in a folder that only this user can enter.
+/// Without abstract names, the socket is in a directory that only this user can enter.
 #[cfg(not(target_os = "linux"))]
 fn listen(name: &str) -> io::Result<(impl Future<Output = io::Result<Local>> + use<>, PathBuf)> {
     use std::os::unix::fs::PermissionsExt as _;
 
-    let folder = tempfile::Builder::new().permissions(std::fs::Permissions::from_mode(0o700)).tempdir()?;
-    let path = folder.path().to_owned();
+    let directory = tempfile::Builder::new().permissions(std::fs::Permissions::from_mode(0o700)).tempdir()?;
+    let path = directory.path().to_owned();
     let listener = Async::<UnixListener>::bind(path.join(name))?;
     let accepted = async move {
         let (local, _) = listener.accept().await?;
-        drop(folder);
+        drop(directory);
         Ok(local)
     };
     Ok((accepted, path))

@@ -1,97 +1,28 @@
-//! libpq's parameters of a connection. Each is carried out, makes no difference to Lode, or is refused.
+//! Checks the parameters of a URL, fills in libpq's defaults from the environment, and works out which TLS they ask for.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::super::tls::{Encryption, Pem, Roots, Verification};
+use super::known::{self, Known, PARAMETERS};
+use crate::catalog::postgres::tls::{ClientIdentity, Encryption, Pem, Roots, Verification};
 
 /// Looks up an environment variable.
 pub(super) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
-/// Which values of a parameter are accepted.
-#[derive(Debug, Clone, Copy)]
-enum Takes {
-    Any,
-    Number,
-    /// These values, and what to tell about the others.
-    Only(&'static [&'static str], &'static str),
+/// One parameter as the URL has it, after percent-decoding.
+pub(super) struct Parameter {
+    pub(super) name: String,
+    pub(super) value: String,
 }
 
-use Takes::{Any, Number, Only};
+/// Whether an error may repeat a name that libpq does not know. In some URLs, such a name may be the rest of a password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum UnknownNames {
+    Show,
+    Hide,
+}
 
-const UNSUPPORTED: Takes = Only(&[], "");
-const NO_CRL: Takes = Only(&[], "Lode does not support certificate revocation lists");
-const USE_VERIFY_FULL: &str = "to verify the server, use sslmode=verify-full";
-
-/// The parameters of libpq up to PostgreSQL 18, each with the environment variable that gives its default.
-const PARAMETERS: &[(&str, Option<&str>, Takes)] = &[
-    // These are carried out. Only the URL names the hosts.
-    ("host", None, Any),
-    ("hostaddr", None, Any),
-    ("dbname", Some("PGDATABASE"), Any),
-    ("port", Some("PGPORT"), Any),
-    ("user", Some("PGUSER"), Any),
-    ("password", Some("PGPASSWORD"), Any),
-    ("application_name", Some("PGAPPNAME"), Any),
-    ("fallback_application_name", None, Any),
-    ("sslmode", Some("PGSSLMODE"), Only(&["disable", "allow", "prefer", "require", "verify-ca", "verify-full"], "")),
-    ("requiressl", Some("PGREQUIRESSL"), Only(&["0", "1"], "")),
-    ("ssl", None, Only(&["true"], "")),
-    ("sslrootcert", Some("PGSSLROOTCERT"), Any),
-    ("sslcert", Some("PGSSLCERT"), Any),
-    ("sslkey", Some("PGSSLKEY"), Any),
-    // sqlx itself reads `PGOPTIONS`. The second parameter is its own.
-    ("options", None, Any),
-    ("statement-cache-capacity", None, Number),
-    // Lode always looks for the primary that takes writes.
-    (
-        "target_session_attrs",
-        Some("PGTARGETSESSIONATTRS"),
-        Only(&["any", "read-write", "primary"], "a standby accepts no writes, and its answers can be out of date"),
-    ),
-    ("load_balance_hosts", Some("PGLOADBALANCEHOSTS"), Only(&["disable", "random"], "")),
-    // Lode has short time limits of its own for connecting and for each statement, and checks idle connections.
-    ("connect_timeout", Some("PGCONNECT_TIMEOUT"), Number),
-    ("keepalives", None, Number),
-    ("keepalives_idle", None, Number),
-    ("keepalives_interval", None, Number),
-    ("keepalives_count", None, Number),
-    ("tcp_user_timeout", None, Number),
-    // These make no difference.
-    ("client_encoding", None, Any),
-    ("sslcompression", None, Number),
-    ("krbsrvname", None, Any),
-    ("gsslib", None, Any),
-    ("gssdelegation", None, Number),
-    ("max_protocol_version", None, Any),
-    // These are accepted where they ask for what Lode does anyway.
-    ("channel_binding", Some("PGCHANNELBINDING"), Only(&["disable", "prefer"], USE_VERIFY_FULL)),
-    ("gssencmode", Some("PGGSSENCMODE"), Only(&["disable", "prefer"], USE_VERIFY_FULL)),
-    ("sslnegotiation", Some("PGSSLNEGOTIATION"), Only(&["postgres"], "")),
-    ("sslcertmode", Some("PGSSLCERTMODE"), Only(&["allow"], "")),
-    ("sslsni", Some("PGSSLSNI"), Only(&["1"], "")),
-    ("ssl_min_protocol_version", Some("PGSSLMINPROTOCOLVERSION"), Only(&["TLSv1", "TLSv1.1", "TLSv1.2"], "")),
-    ("ssl_max_protocol_version", Some("PGSSLMAXPROTOCOLVERSION"), Only(&["TLSv1.3"], "")),
-    ("min_protocol_version", Some("PGMINPROTOCOLVERSION"), Only(&["3.0"], "")),
-    ("replication", None, Only(&["0", "false", "off", "no"], "")),
-    // These are refused.
-    ("passfile", None, Only(&[], "name the file in PGPASSFILE")),
-    ("service", Some("PGSERVICE"), Only(&[], "write the parameters of the service into the URL")),
-    ("sslpassword", None, Only(&[], "use a private key file that is not encrypted")),
-    ("sslcrl", Some("PGSSLCRL"), NO_CRL),
-    ("sslcrldir", Some("PGSSLCRLDIR"), NO_CRL),
-    ("require_auth", Some("PGREQUIREAUTH"), Only(&[], USE_VERIFY_FULL)),
-    ("requirepeer", Some("PGREQUIREPEER"), UNSUPPORTED),
-    ("sslkeylogfile", None, UNSUPPORTED),
-    ("scram_client_key", None, UNSUPPORTED),
-    ("scram_server_key", None, UNSUPPORTED),
-    ("oauth_issuer", None, UNSUPPORTED),
-    ("oauth_client_id", None, UNSUPPORTED),
-    ("oauth_client_secret", None, UNSUPPORTED),
-    ("oauth_scope", None, UNSUPPORTED),
-];
-
-/// The files in `~/.postgresql` that libpq uses if they exist and no others are named.
+/// Parameters, each with the file in `~/.postgresql` that is its default if that file exists.
 const DEFAULT_FILES: [(&str, &str); 4] =
     [("sslrootcert", "root.crt"), ("sslcert", "postgresql.crt"), ("sslkey", "postgresql.key"), ("sslcrl", "root.crl")];
 
@@ -99,47 +30,69 @@ const DEFAULT_FILES: [(&str, &str); 4] =
 pub(super) struct Parameters {
     values: BTreeMap<&'static str, String>,
     /// Settings of the session in sqlx's own notation, `options[name]=value`.
-    settings: Vec<(String, String)>,
+    settings: Vec<Parameter>,
 }
 
 impl Parameters {
-    /// Of several pairs with the same name, the last one counts. `may_name` says whether an error may repeat an unknown name.
+    /// Of several parameters with the same name, the last one that has a value counts.
     ///
     /// # Errors
     /// A reason that names the parameter, if it is unknown or asks for something that Lode does not do.
     pub(super) fn new(
-        pairs: Vec<(String, String)>,
+        given: Vec<Parameter>,
         environment: Environment<'_>,
-        may_name: bool,
+        unknown_names: UnknownNames,
     ) -> Result<Self, String> {
-        let (mut values, mut settings) = (BTreeMap::new(), Vec::new());
-        for (name, value) in pairs {
-            if name.starts_with("options[") && name.ends_with(']') {
-                settings.push((name, value));
-                continue;
-            }
-            let known = PARAMETERS.iter().find(|(known, _, _)| *known == libpq_name(&name));
-            let (name, _, takes) = known.ok_or_else(|| format!("{} is unknown", called(&name, may_name)))?;
-            if !value.is_empty() {
-                values.insert(*name, takes.check(&called(name, true), value)?);
+        let mut parameters = Self { values: BTreeMap::new(), settings: Vec::new() };
+        for parameter in given {
+            parameters.add(parameter, unknown_names)?;
+        }
+        // These older spellings of `sslmode=require` are in the URL, so they take precedence over `PGSSLMODE`.
+        if parameters.get("ssl").is_some() || parameters.get("requiressl") == Some("1") {
+            parameters.values.entry("sslmode").or_insert_with(|| "require".to_owned());
+        }
+        parameters.add_environment_variables(environment)?;
+        parameters.add_default_files(environment);
+        Ok(parameters)
+    }
+
+    fn add(&mut self, parameter: Parameter, unknown_names: UnknownNames) -> Result<(), String> {
+        if parameter.name.starts_with("options[") && parameter.name.ends_with(']') {
+            self.settings.push(parameter);
+            return Ok(());
+        }
+        let Some(known) = known::find(libpq_name(&parameter.name)) else {
+            return Err(format!("{} is unknown", describe(&parameter.name, unknown_names)));
+        };
+        if !parameter.value.is_empty() {
+            let value = known.accepted.check(&describe(known.name, unknown_names), parameter.value)?;
+            self.values.insert(known.name, value);
+        }
+        Ok(())
+    }
+
+    fn add_environment_variables(&mut self, environment: Environment<'_>) -> Result<(), String> {
+        for Known { name, variable, accepted } in PARAMETERS {
+            if !self.values.contains_key(name)
+                && let Some(variable) = variable
+                && let Some(value) = environment(variable)
+                && !value.is_empty()
+            {
+                let value = accepted.check(&format!("the environment variable {variable}"), value)?;
+                self.values.insert(name, value);
             }
         }
-        if values.contains_key("ssl") || values.get("requiressl").is_some_and(|value| value == "1") {
-            values.entry("sslmode").or_insert_with(|| "require".to_owned());
-        }
-        for (name, variable, takes) in PARAMETERS {
-            let Some(variable) = variable.filter(|_| !values.contains_key(name)) else { continue };
-            if let Some(value) = environment(variable).filter(|value| !value.is_empty()) {
-                values.insert(*name, takes.check(&format!("the environment variable {variable}"), value)?);
-            }
-        }
+        Ok(())
+    }
+
+    fn add_default_files(&mut self, environment: Environment<'_>) {
+        let Some(home) = environment("HOME") else { return };
         for (name, file) in DEFAULT_FILES {
-            let file = environment("HOME").map(|home| format!("{home}/.postgresql/{file}"));
-            if let Some(file) = file.filter(|file| Path::new(file).exists()) {
-                values.entry(name).or_insert(file);
+            let file = format!("{home}/.postgresql/{file}");
+            if Path::new(&file).exists() {
+                self.values.entry(name).or_insert(file);
             }
         }
-        Ok(Self { values, settings })
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
@@ -150,7 +103,7 @@ impl Parameters {
     pub(super) fn for_sqlx(&self) -> impl Iterator<Item = (&str, &str)> {
         let names = ["user", "password", "dbname", "options", "statement-cache-capacity"];
         let given = names.into_iter().filter_map(|name| Some((name, self.get(name)?)));
-        given.chain(self.settings.iter().map(|(name, value)| (name.as_str(), value.as_str())))
+        given.chain(self.settings.iter().map(|setting| (setting.name.as_str(), setting.value.as_str())))
     }
 
     /// The name under which PostgreSQL shows the connections.
@@ -171,7 +124,9 @@ impl Parameters {
             (None, _, _) => "prefer",
         };
         let client = match (self.get("sslcert"), self.get("sslkey")) {
-            (Some(certificate), Some(key)) => Some((Pem::new(certificate), Pem::new(key))),
+            (Some(certificate), Some(key)) => {
+                Some(ClientIdentity { certificate: Pem::new(certificate), key: Pem::new(key) })
+            }
             (Some(_), None) => return Err("sslcert needs sslkey".to_owned()),
             (None, _) => None,
         };
@@ -193,27 +148,6 @@ impl Parameters {
     }
 }
 
-impl Takes {
-    /// Returns the value in its usual spelling. The error does not contain it, because it may be a secret.
-    fn check(self, called: &str, value: String) -> Result<String, String> {
-        match self {
-            Any => Ok(value),
-            Number if value.trim().parse::<i32>().is_ok() => Ok(value),
-            Number => Err(format!("{called} must be a number")),
-            Only(values, advice) => {
-                let found = values.iter().find(|known| known.eq_ignore_ascii_case(&value));
-                found.map(|found| (*found).to_owned()).ok_or_else(|| {
-                    let rule = match values {
-                        [] => "is not supported".to_owned(),
-                        _ => format!("can only be {}", values.join(" or ")),
-                    };
-                    format!("{called} {rule}{}{advice}", if advice.is_empty() { "" } else { ": " })
-                })
-            }
-        }
-    }
-}
-
 /// Translates the other spellings that sqlx has.
 fn libpq_name(name: &str) -> &str {
     match name {
@@ -226,10 +160,10 @@ fn libpq_name(name: &str) -> &str {
 }
 
 /// How an error refers to a parameter. A text that does not look like a name may be the rest of a password.
-pub(super) fn called(name: &str, may_name: bool) -> String {
-    let may_name = may_name || PARAMETERS.iter().any(|(known, _, _)| *known == name);
-    let is_a_name = name.chars().all(|character| character.is_ascii_alphanumeric() || "_- ".contains(character));
-    if is_a_name && may_name { format!("the parameter `{name}`") } else { "a parameter".to_owned() }
+pub(super) fn describe(name: &str, unknown_names: UnknownNames) -> String {
+    let may_show = unknown_names == UnknownNames::Show || known::find(name).is_some();
+    let looks_like_name = name.chars().all(|character| character.is_ascii_alphanumeric() || "_- ".contains(character));
+    if looks_like_name && may_show { format!("the parameter `{name}`") } else { "a parameter".to_owned() }
 }
 
 #[cfg(test)]

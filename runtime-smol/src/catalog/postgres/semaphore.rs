@@ -10,42 +10,42 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use futures::channel::oneshot;
 
 #[derive(Debug)]
-pub(super) struct Turns {
+pub(super) struct Semaphore {
     state: Mutex<State>,
 }
 
 #[derive(Debug)]
 struct State {
     free: usize,
-    waiting: VecDeque<oneshot::Sender<Turn>>,
+    waiting: VecDeque<oneshot::Sender<Permit>>,
 }
 
 /// A permit. Dropping it passes it to the next waiting task.
 #[derive(Debug)]
-pub(super) struct Turn {
+pub(super) struct Permit {
     /// `None` once the permit has been taken out of this value, so that dropping it does not pass the permit on again.
-    turns: Option<Arc<Turns>>,
+    semaphore: Option<Arc<Semaphore>>,
 }
 
-impl Turns {
-    pub(super) fn new(number: usize) -> Arc<Self> {
-        Arc::new(Self { state: Mutex::new(State { free: number, waiting: VecDeque::new() }) })
+impl Semaphore {
+    pub(super) fn new(permits: usize) -> Arc<Self> {
+        Arc::new(Self { state: Mutex::new(State { free: permits, waiting: VecDeque::new() }) })
     }
 
     /// Waits for a permit. Dropping the future loses no permit.
-    pub(super) async fn take(self: &Arc<Self>) -> Turn {
+    pub(super) async fn acquire(self: &Arc<Self>) -> Permit {
         let receiver = {
             let mut state = self.lock();
             if let Some(free) = state.free.checked_sub(1) {
                 state.free = free;
-                return self.turn();
+                return self.permit();
             }
             let (sender, receiver) = oneshot::channel();
             state.waiting.push_back(sender);
             receiver
         };
         match receiver.await {
-            Ok(turn) => turn,
+            Ok(permit) => permit,
             // Senders are never dropped without sending.
             Err(oneshot::Canceled) => std::future::pending().await,
         }
@@ -63,15 +63,16 @@ impl Turns {
                 next
             };
             let Some(next) = next else { return };
-            match next.send(self.turn()) {
+            match next.send(self.permit()) {
                 Ok(()) => return,
-                Err(mut refused) => refused.turns = None,
+                // That task has given up. Dropping its permit must not pass it on, because this loop does so.
+                Err(mut undelivered) => undelivered.semaphore = None,
             }
         }
     }
 
-    fn turn(self: &Arc<Self>) -> Turn {
-        Turn { turns: Some(Arc::clone(self)) }
+    fn permit(self: &Arc<Self>) -> Permit {
+        Permit { semaphore: Some(Arc::clone(self)) }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -79,10 +80,10 @@ impl Turns {
     }
 }
 
-impl Drop for Turn {
+impl Drop for Permit {
     fn drop(&mut self) {
-        if let Some(turns) = self.turns.take() {
-            turns.pass_on();
+        if let Some(semaphore) = self.semaphore.take() {
+            semaphore.pass_on();
         }
     }
 }
@@ -94,28 +95,30 @@ mod tests {
     use std::pin::pin;
 
     #[test]
-    fn turns_go_to_those_who_have_waited_longest() {
-        let turns = Turns::new(1);
-        let held = turns.take().now_or_never().unwrap();
-        let (mut first, mut second) = (pin!(turns.take()), pin!(turns.take()));
+    fn permits_go_to_those_who_have_waited_longest() {
+        let semaphore = Semaphore::new(1);
+        let held = semaphore.acquire().now_or_never().unwrap();
+        let mut first = pin!(semaphore.acquire());
+        let mut second = pin!(semaphore.acquire());
         assert!(first.as_mut().now_or_never().is_none() && second.as_mut().now_or_never().is_none());
         drop(held);
-        assert!(turns.take().now_or_never().is_none(), "nobody is faster than those who wait");
+        assert!(semaphore.acquire().now_or_never().is_none(), "nobody is faster than those who wait");
         assert!(second.as_mut().now_or_never().is_none());
         drop(first.now_or_never().unwrap());
         assert!(second.now_or_never().is_some());
     }
 
     #[test]
-    fn who_gives_up_loses_no_turn() {
-        let turns = Turns::new(1);
-        let held = turns.take().now_or_never().unwrap();
-        let (mut before, mut after) = (Box::pin(turns.take()), Box::pin(turns.take()));
+    fn who_gives_up_loses_no_permit() {
+        let semaphore = Semaphore::new(1);
+        let held = semaphore.acquire().now_or_never().unwrap();
+        let mut before = Box::pin(semaphore.acquire());
+        let mut after = Box::pin(semaphore.acquire());
         assert!(before.as_mut().now_or_never().is_none() && after.as_mut().now_or_never().is_none());
         drop(before);
         drop(held);
         // The permit was already handed over, but the task has not been polled.
         drop(after);
-        assert!(turns.take().now_or_never().is_some());
+        assert!(semaphore.acquire().now_or_never().is_some());
     }
 }
