@@ -1,42 +1,45 @@
-//! Objects that consist of extents: the parts of uploads that stay where they are.
+//! Describes objects that consist of *extents*: byte ranges of the parts of multipart uploads. Completing a large upload copies no
+//! data, so its parts stay where they are.
 //!
-//! Such an object is a version whose blob is a *manifest*, a list of the extents. The property
-//! [`Properties::PIECES`] says so, and names the uploads that the extents belong to. So the catalog can keep the parts of
-//! these [uploads](super::uploads) as long as an object needs them, without reading the manifest.
+//! The blob of such an object is a *manifest*, which lists the extents. The object also has the property [`Properties::PIECES`],
+//! whose value is an [`Extents`]. It names the [uploads](super::uploads) that the extents belong to, so that the catalog can keep
+//! their parts as long as an object needs them, without reading the manifest.
 
 use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
 
-#[doc(hidden)]
-pub use super::uploads::{NeededUpload, OfUpload, parts_prefix, retention_of, upload_path};
+use super::uploads::id::UploadId;
 use crate::base::checksum::Checksum;
 use crate::base::decimal;
-use crate::catalog::uploads::id::UploadId;
 use crate::object::{Properties, PropertiesError};
 
-/// The most uploads that one object can list. All of them fit into the space that is reserved for Lode's own properties. It
-/// keeps further ones through parts of these that have the property themselves.
+#[doc(hidden)]
+pub use crate::compat::old_paths::catalog_extents::*;
+
+/// Maximum number of uploads that one object can list. This many fit into the space that is reserved for Lode's own properties.
+/// An object can keep further uploads indirectly, because the parts of the listed uploads can have the property themselves.
 pub const MAX_EXTENT_UPLOADS: usize = 16;
 
-/// Length of the ID of an upload: 32 digits of time and chance, and 16 of a hash of the object's path.
+/// Length of an upload ID: 32 digits for a time and a random number, and 16 for a hash of the object's path.
 pub(super) const ID_BYTES: usize = 48;
 
-/// What is known of an object with extents besides its manifest.
+/// What the catalog knows about an object with extents, without reading its manifest.
 ///
-/// *Text format*: `TOTAL_BYTES MANIFEST_BYTES ID[,ID…]`, and a space and 64 hexadecimal digits if the checksum of the
-/// content is known. Each value has exactly one text; the parser refuses any other spelling.
+/// *Text format*: `TOTAL_BYTES MANIFEST_BYTES ID[,ID…]`. If the checksum of the content is known, a space and 64 hexadecimal
+/// digits follow. Each value has exactly one text; the parser refuses any other spelling.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Extents {
     total_bytes: u64,
     manifest_bytes: u64,
     uploads: Vec<UploadId>,
-    /// The bits in which the checksum of the content differs from that of the manifest, if the content is known.
+    /// The checksum of the content XOR the checksum of the manifest, if the former is known. The catalog stores only the checksum
+    /// of the content, and data servers only that of the manifest. With this value, each can be computed from the other.
     difference: Option<Checksum>,
 }
 
 impl Extents {
-    /// The uploads keep their order.
+    /// Describes an object whose extents belong to these uploads. The uploads keep their order.
     ///
     /// # Errors
     /// If there is no upload, if there are more than [`MAX_EXTENT_UPLOADS`], if one occurs twice, or if an ID is not one
@@ -45,18 +48,20 @@ impl Extents {
         if !(1..=MAX_EXTENT_UPLOADS).contains(&uploads.len()) {
             return Err(ExtentsError::Count { uploads: uploads.len() });
         }
-        let is_repeated = |(at, upload): (usize, &UploadId)| uploads.iter().take(at).any(|before| before == upload);
-        if !uploads.iter().all(|upload| is_upload_id(upload.as_str())) || uploads.iter().enumerate().any(is_repeated) {
-            return Err(ExtentsError::Text);
+        for (index, upload) in uploads.iter().enumerate() {
+            let is_repeated = uploads[..index].contains(upload);
+            if is_repeated || !is_upload_id(upload.as_str()) {
+                return Err(ExtentsError::Text);
+            }
         }
         Ok(Self { total_bytes, manifest_bytes, uploads, difference: None })
     }
 
-    /// Adds the checksum of the content, which is known if the content has passed as a whole. `manifest` is the checksum
-    /// of the manifest.
+    /// Adds the checksum of the content, which is only known if the content was uploaded in a single request.
+    /// `manifest` is the checksum of the manifest.
     #[must_use]
     pub fn with_content(self, content: Checksum, manifest: Checksum) -> Self {
-        Self { difference: Some(differing_bits(content, manifest)), ..self }
+        Self { difference: Some(xor(content, manifest)), ..self }
     }
 
     /// Whether the checksum of the object in the catalog is that of its content.
@@ -65,14 +70,17 @@ impl Extents {
         self.difference.is_some()
     }
 
-    /// The checksum that the catalog stores for the object if its manifest has this one, and the other way round: the
-    /// checksum of the content, or else [`of_manifest`].
+    /// Converts the checksum of the manifest into the checksum that the catalog stores for the object, or the other way round.
+    /// The catalog stores the checksum of the content if that is known, and otherwise the result of [`of_manifest`].
     #[must_use]
     pub fn exchanged(&self, checksum: Checksum) -> Checksum {
-        self.difference.map_or_else(|| of_manifest(checksum), |difference| differing_bits(checksum, difference))
+        match self.difference {
+            Some(difference) => xor(checksum, difference),
+            None => of_manifest(checksum),
+        }
     }
 
-    /// Length of the object: of all its extents together.
+    /// Length of the object, which is the sum of its extents.
     #[must_use]
     pub const fn total_bytes(&self) -> u64 {
         self.total_bytes
@@ -84,7 +92,7 @@ impl Extents {
         self.manifest_bytes
     }
 
-    /// The uploads that the extents belong to, or whose parts keep those; at least one, and none twice.
+    /// The uploads that the object keeps alive, directly or through their parts. There is at least one, and none occurs twice.
     #[must_use]
     pub fn uploads(&self) -> &[UploadId] {
         &self.uploads
@@ -94,10 +102,14 @@ impl Extents {
 impl fmt::Display for Extents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {} ", self.total_bytes, self.manifest_bytes)?;
-        for (at, upload) in self.uploads.iter().enumerate() {
-            write!(f, "{}{}", if at == 0 { "" } else { "," }, upload.as_str())?;
+        for (index, upload) in self.uploads.iter().enumerate() {
+            let separator = if index == 0 { "" } else { "," };
+            write!(f, "{separator}{}", upload.as_str())?;
         }
-        self.difference.map_or(Ok(()), |difference| write!(f, " {difference}"))
+        if let Some(difference) = self.difference {
+            write!(f, " {difference}")?;
+        }
+        Ok(())
     }
 }
 
@@ -106,11 +118,12 @@ impl FromStr for Extents {
 
     fn from_str(text: &str) -> Result<Self, ExtentsError> {
         let mut fields = text.splitn(4, ' ');
-        let mut number = || fields.next().and_then(decimal::read).ok_or(ExtentsError::Text);
-        let (total_bytes, manifest_bytes) = (number()?, number()?);
-        let uploads = fields.next().ok_or(ExtentsError::Text)?.split(',').take(MAX_EXTENT_UPLOADS + 1);
-        let uploads = uploads.map(|text| UploadId::new(text).ok_or(ExtentsError::Text));
-        let extents = Self::new(total_bytes, manifest_bytes, uploads.collect::<Result<_, _>>()?)?;
+        let total_bytes = fields.next().and_then(decimal::read).ok_or(ExtentsError::Text)?;
+        let manifest_bytes = fields.next().and_then(decimal::read).ok_or(ExtentsError::Text)?;
+        // One ID more than the limit is enough for `new` to refuse the list.
+        let ids = fields.next().ok_or(ExtentsError::Text)?.split(',').take(MAX_EXTENT_UPLOADS + 1);
+        let uploads = ids.map(UploadId::new).collect::<Option<Vec<_>>>().ok_or(ExtentsError::Text)?;
+        let extents = Self::new(total_bytes, manifest_bytes, uploads)?;
         let difference = fields.next().map(str::parse).transpose().map_err(|_| ExtentsError::Text)?;
         Ok(Self { difference, ..extents })
     }
@@ -134,7 +147,8 @@ impl Properties {
     /// # Errors
     /// If the text would be longer than [`MAX_PROPERTIES_BYTES`](crate::object::MAX_PROPERTIES_BYTES).
     pub fn with_pieces(mut self, extents: &Extents) -> Result<Self, PropertiesError> {
-        self.set(Self::PIECES, &alloc::format!("{extents}")).map(|()| self)
+        self.set(Self::PIECES, &alloc::format!("{extents}"))?;
+        Ok(self)
     }
 
     /// The extents of the object, if it consists of extents.
@@ -144,17 +158,21 @@ impl Properties {
     }
 }
 
-/// The checksum that the catalog stores for an object whose manifest has this one, and the other way round: all bits are
-/// inverted. API servers of earlier releases take the manifest for the content. They ask data servers for a blob with
-/// the catalog's checksum, and there is none. So they answer with an error, and never with the manifest.
+/// Inverts all bits of a checksum. This converts the checksum of a manifest into the one that the catalog stores for its object,
+/// or the other way round.
+///
+/// The two must differ because API servers of earlier releases would take the manifest for the content. They ask the data servers
+/// for a blob with the catalog's checksum, and find none. So they answer with an error, and never send the manifest to a client.
 #[must_use]
 pub fn of_manifest(checksum: Checksum) -> Checksum {
     Checksum::new(checksum.as_bytes().map(|byte| !byte))
 }
 
-fn differing_bits(one: Checksum, other: Checksum) -> Checksum {
+fn xor(one: Checksum, other: Checksum) -> Checksum {
     let mut bits = *one.as_bytes();
-    bits.iter_mut().zip(other.as_bytes()).for_each(|(bits, byte)| *bits ^= byte);
+    for (byte, other_byte) in bits.iter_mut().zip(other.as_bytes()) {
+        *byte ^= other_byte;
+    }
     Checksum::new(bits)
 }
 

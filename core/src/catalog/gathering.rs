@@ -1,30 +1,41 @@
-//! Decides how long a transaction waits for more writes.
+//! Group commit: decides how long the SQLite catalog's writer thread waits for more writes before it begins a transaction.
 //!
-//! A transaction with its sync costs as much processor time as some twenty writes. So the writer waits for most of the clients
-//! that it has recently seen at one time. The others keep the rest of the server busy. A few clients never wait.
+//! A transaction with its sync costs as much CPU time as about twenty writes, so it pays to put many writes into one. The writer
+//! estimates how many clients write concurrently, and waits for three quarters of them. It does not wait for all, so that the others
+//! keep the rest of the server busy meanwhile. With only a few clients, it never waits.
+//!
+//! A wait consists of a few short pauses. It ends when enough writes are queued, or when a pause has brought no new write.
 
 use core::time::Duration;
 
-/// Fewer clients than this never wait.
-const FEWEST_CLIENTS: usize = 8;
+/// With fewer clients than this, the writer never waits.
+const MIN_CLIENTS: usize = 8;
 
-/// A larger group saves too little to wait for it.
+/// The writer never waits for more writes than this, because a larger group saves too little.
 const ENOUGH_WRITES: usize = 48;
 
-/// The wait ends when no write comes for twice the time of the last transaction, or for this long.
-const LONGEST_PAUSE: Duration = Duration::from_millis(4);
+/// A pause takes twice as long as the last transaction, but at most this long.
+const MAX_PAUSE: Duration = Duration::from_millis(4);
 
-/// The whole wait is at most as long as this many pauses.
-const MOST_PAUSES: usize = 3;
+/// Maximum number of pauses before one transaction.
+const MAX_PAUSES: usize = 3;
 
 /// What the writer knows about its clients.
 #[derive(Debug, Default)]
 pub struct Gathering {
-    /// How many writes were recently under way at one time.
+    /// The estimated number of clients: how many writes were recently in progress at the same time.
     clients: usize,
+    /// The length of the next pause.
     pause: Duration,
-    /// How many pauses the present wait has had, and the length of the queue before the last one.
-    waited: Option<(usize, usize)>,
+    /// `None` unless the writer is in the middle of a wait.
+    wait: Option<Wait>,
+}
+
+/// The progress of the wait before one transaction.
+#[derive(Debug, Clone, Copy)]
+struct Wait {
+    pauses: usize,
+    queued_before_last_pause: usize,
 }
 
 /// A sleep of the writer.
@@ -37,29 +48,37 @@ pub struct Pause {
 }
 
 impl Gathering {
-    /// The writer has taken one write, and `queued` more wait. It asks again after each pause. `None` begins the transaction.
+    /// Returns how long to pause, or `None` if the transaction should begin now. The writer calls this when it has taken one write
+    /// and `queued` more are in the queue, and again after each pause.
     pub fn next_pause(&mut self, queued: usize) -> Option<Pause> {
-        if self.clients < FEWEST_CLIENTS {
+        if self.clients < MIN_CLIENTS {
             return None;
         }
-        let until_queued = (self.clients * 3 / 4).min(ENOUGH_WRITES) - 1;
-        let waited = self.waited.take();
+        let wanted_writes = (self.clients * 3 / 4).min(ENOUGH_WRITES);
+        // The writer already holds one of them.
+        let until_queued = wanted_writes - 1;
+        let wait = self.wait.take();
         if queued >= until_queued {
             return None;
         }
-        if waited.is_some_and(|(pauses, before)| pauses == MOST_PAUSES || queued == before) {
-            // Clients have left. One that is left alone waits only this once.
-            self.clients = (self.clients * 7 / 8).min(4 * (1 + queued));
+        if let Some(wait) = wait
+            && (wait.pauses == MAX_PAUSES || queued == wait.queued_before_last_pause)
+        {
+            // The expected writes have not come, so clients have left. The second bound takes the estimate below `MIN_CLIENTS` at
+            // once if only one client is left, so that it waits only this one time.
+            let arrived = 1 + queued;
+            self.clients = (self.clients * 7 / 8).min(4 * arrived);
             return None;
         }
-        self.waited = Some((waited.map_or(1, |(pauses, _)| pauses + 1), queued));
+        let earlier_pauses = wait.map_or(0, |wait| wait.pauses);
+        self.wait = Some(Wait { pauses: earlier_pauses + 1, queued_before_last_pause: queued });
         Some(Pause { longest: self.pause, until_queued })
     }
 
-    /// Notes how long a transaction took, and how many writes were in it or in the queue before any was answered.
+    /// Records how long a transaction took, and how many writes were in it or in the queue before any was answered.
     pub fn note(&mut self, under_way: usize, took: Duration) {
         self.clients = self.clients.max(under_way);
-        self.pause = (2 * took).min(LONGEST_PAUSE);
+        self.pause = (2 * took).min(MAX_PAUSE);
     }
 }
 

@@ -1,15 +1,19 @@
-//! Builds one page of a listing, and decides which keys must be read for it.
+//! Builds one page of a listing of objects, and decides which object keys must be read for it.
 //!
-//! Every catalog implementation reads ranges of keys, in order. [`Listing`] says which range to read next, and makes a
-//! page of the results. If a delimiter folds many keys into one prefix, the next range begins after all of those keys,
-//! so that most of them are not read.
+//! Every catalog implementation can read a range of keys in order. It asks [`Listing`] which range to read next, and passes the
+//! rows back, until the page is complete.
+//!
+//! If the query has a delimiter, all keys that are equal up to the delimiter are *folded* into one entry, which S3 calls a common
+//! prefix. The next range then begins after all of those keys, so that most of them are never read.
+
+pub(super) mod content;
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-use super::version_listing::{ListedContent, ListedVersion};
-use super::{Stored, VersionRecord};
+use self::content::ListedContent;
+use super::record::{Stored, VersionRecord};
 use crate::base::checksum::Checksum;
 use crate::base::time::WallTime;
 use crate::object::etag::s3::S3ETag;
@@ -25,10 +29,10 @@ pub struct ListQuery {
     pub bucket: Bucket,
     /// Only keys that begin with this text.
     pub prefix: String,
-    /// Keys that contain this text after the prefix are folded into one entry: their common beginning up to the end of
-    /// the first occurrence. Not empty.
+    /// Keys that contain this text after the prefix are folded into one entry, which ends with the first occurrence of the text.
+    /// It must not be empty.
     pub delimiter: Option<String>,
-    /// Only entries after this one. It is a key, or a folded prefix; then all keys that begin with it are skipped too.
+    /// Only entries after this one. If it is a folded prefix, all keys that begin with it are skipped too.
     pub after: Option<String>,
     /// Maximum number of keys and prefixes together. Clamped to 1 to [`MAX_PAGE`].
     pub limit: usize,
@@ -45,11 +49,11 @@ pub struct Page {
     pub next: Option<String>,
 }
 
-/// One page of a listing, with what S3 tells about each object.
+/// One page of a listing, with the further details that S3 shows for each object.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TaggedPage {
     pub page: Page,
-    /// The S3 tag of each object on the page, in the same order.
+    /// The S3 ETag of each object on the page, in the same order.
     pub s3_tags: Vec<S3ETag>,
     /// The storage class of each object, in the same order.
     pub storage_classes: Vec<&'static str>,
@@ -59,7 +63,7 @@ pub struct TaggedPage {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaggedRow {
     pub listed: Listed,
-    /// `None` if the tag is made of the checksum.
+    /// The S3 ETag. `None` if none is stored, in which case the checksum serves as the ETag.
     pub s3_tag: Option<S3ETag>,
     pub storage_class: &'static str,
 }
@@ -71,12 +75,12 @@ pub struct Listed {
     pub version: Version,
     pub size_bytes: u64,
     pub checksum: Checksum,
-    /// For an object from another store, when it was written there.
+    /// When the object was written. For an imported or replicated object, this is the time at its source.
     pub written: WallTime,
 }
 
 impl TaggedRow {
-    /// How a listing shows this version, and whether it has an origin. `None` for a tombstone.
+    /// Returns the row for this version, and whether the version has an origin. `None` for a tombstone, which is not listed.
     pub(super) fn of(key: &Key, record: &VersionRecord) -> Option<(Self, bool)> {
         let Stored { size_bytes, checksum, ref metadata, .. } = *record.stored()?;
         let listed =
@@ -86,30 +90,18 @@ impl TaggedRow {
             s3_tag: metadata.properties().s3_tag(),
             storage_class: storage_class(metadata.properties()),
         };
-        Some((row, record.property(Properties::ORIGIN).is_some()))
+        let has_origin = record.property(Properties::ORIGIN).is_some();
+        Some((row, has_origin))
     }
 }
 
 impl TaggedPage {
-    /// What S3 tells about each object, in order.
+    /// Iterates over the objects, each with its size, ETag and storage class.
     pub fn contents(&self) -> impl Iterator<Item = (&Listed, ListedContent)> {
-        let of_s3 = self.s3_tags.iter().zip(&self.storage_classes);
-        self.page.objects.iter().zip(of_s3).map(|(listed, (&s3_tag, &storage_class))| {
+        let details = self.s3_tags.iter().zip(&self.storage_classes);
+        self.page.objects.iter().zip(details).map(|(listed, (&s3_tag, &storage_class))| {
             (listed, ListedContent { size_bytes: listed.size_bytes, s3_tag, storage_class })
         })
-    }
-
-    /// The objects as a bucket without versioning lists its versions: each object once, with the ID `null`.
-    pub(crate) fn null_versions(&self) -> Vec<ListedVersion> {
-        let versions = self.contents().map(|(object, content)| ListedVersion {
-            key: object.key.clone(),
-            version: object.version,
-            is_null: true,
-            is_latest: true,
-            written: object.written,
-            content: Some(content),
-        });
-        versions.collect()
     }
 }
 
@@ -117,45 +109,51 @@ impl TaggedPage {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Scan {
     pub from: Bound<String>,
-    /// The first text behind the range; `None` if it has no end.
+    /// The exclusive end of the range; `None` if it has no end.
     pub until: Option<String>,
     /// Maximum number of keys to read.
     pub most: usize,
 }
 
-/// The S3 tag and the storage class of an object, and whether it has an origin.
-type OfS3 = (S3ETag, &'static str, bool);
+/// What S3 listings need to know about an object in addition to [`Listed`].
+#[derive(Debug, Clone, Copy)]
+struct S3Details {
+    s3_tag: S3ETag,
+    storage_class: &'static str,
+    has_origin: bool,
+}
 
 /// A page that is being built.
 #[derive(Debug, Clone)]
 pub struct Listing<'a> {
     query: &'a ListQuery,
     page: Page,
-    /// What S3 tells of the objects on the page, if that was read.
-    s3_tags: Vec<OfS3>,
+    /// One entry for each object on the page. It stays empty if the rows are added with [`read`](Self::read).
+    s3_details: Vec<S3Details>,
     /// The last key or prefix on the page.
     last: Option<String>,
     /// Where to continue reading; `None` when the page is complete.
     from: Option<Bound<String>>,
-    /// How many keys to read at a time if there is a delimiter.
-    step: usize,
+    /// How many keys to read at a time if there is a delimiter. Rows that fall under a folded prefix are read in vain, so
+    /// this starts small, and grows only while no row is wasted.
+    batch_size: usize,
 }
 
-/// How many keys to read in the first step if there is a delimiter.
-const FIRST_STEP: usize = 32;
+/// How many keys to read at first if there is a delimiter.
+const FIRST_BATCH_SIZE: usize = 32;
 
 impl<'a> Listing<'a> {
     /// Begins an empty page.
     #[must_use]
     pub fn new(query: &'a ListQuery) -> Self {
-        let from = match &query.after {
-            Some(after) if *after >= query.prefix => match query.fold(after) {
-                Some(folded) if folded == after => after_all_with(after).map(Bound::Included),
-                Some(_) | None => Some(Bound::Excluded(after.clone())),
-            },
-            Some(_) | None => Some(Bound::Included(query.prefix.clone())),
-        };
-        Self { query, page: Page::default(), s3_tags: Vec::new(), last: None, from, step: FIRST_STEP }
+        Self {
+            query,
+            page: Page::default(),
+            s3_details: Vec::new(),
+            last: None,
+            from: query.start(),
+            batch_size: FIRST_BATCH_SIZE,
+        }
     }
 
     /// The next range to read; `None` when the page is complete.
@@ -163,8 +161,10 @@ impl<'a> Listing<'a> {
     pub fn scan(&self) -> Option<Scan> {
         let from = self.from.clone()?;
         // Reading one more than fits on the page shows whether there is another page.
-        let most = self.room() + 1;
-        let most = if self.query.delimiter.is_some() { most.min(self.step) } else { most };
+        let mut most = self.free_entries() + 1;
+        if self.query.delimiter.is_some() {
+            most = most.min(self.batch_size);
+        }
         Some(Scan { from, until: after_all_with(&self.query.prefix), most })
     }
 
@@ -179,32 +179,35 @@ impl<'a> Listing<'a> {
         self.read_with_origins(scan, rows.into_iter().map(|row| (row, false)).collect());
     }
 
+    /// Like [`read_tagged`](Self::read_tagged), but each row also says whether its object has an origin.
     #[doc(hidden)]
     pub fn read_with_origins(&mut self, scan: &Scan, rows: Vec<(TaggedRow, bool)>) {
-        let tagged = |(TaggedRow { listed, s3_tag, storage_class }, has_origin)| {
-            let tag = s3_tag.unwrap_or(S3ETag::Checksum(listed.checksum));
-            (listed, Some((tag, storage_class, has_origin)))
-        };
-        self.read_rows(scan, rows.into_iter().map(tagged));
+        let rows = rows.into_iter().map(|(row, has_origin)| {
+            let s3_tag = row.s3_tag.unwrap_or(S3ETag::Checksum(row.listed.checksum));
+            let details = S3Details { s3_tag, storage_class: row.storage_class, has_origin };
+            (row.listed, Some(details))
+        });
+        self.read_rows(scan, rows);
     }
 
-    fn read_rows(&mut self, scan: &Scan, rows: impl ExactSizeIterator<Item = (Listed, Option<OfS3>)>) {
-        let is_all = rows.len() < scan.most;
-        let mut folded_away = 0;
-        for (row, tag) in rows {
+    fn read_rows(&mut self, scan: &Scan, rows: impl ExactSizeIterator<Item = (Listed, Option<S3Details>)>) {
+        let is_end_of_range = rows.len() < scan.most;
+        let mut has_wasted_rows = false;
+        for (row, details) in rows {
             if self.is_folded_already(&row.key) {
-                folded_away += 1;
+                has_wasted_rows = true;
                 continue;
             }
-            if self.room() == 0 {
+            if self.free_entries() == 0 {
+                // This row does not fit, so there is another page.
                 self.page.next = self.last.take();
                 self.from = None;
                 return;
             }
-            self.add(row, tag);
+            self.add(row, details);
         }
-        self.step = if folded_away > 0 { FIRST_STEP } else { self.step.saturating_mul(2) };
-        if is_all {
+        self.batch_size = if has_wasted_rows { FIRST_BATCH_SIZE } else { self.batch_size.saturating_mul(2) };
+        if is_end_of_range {
             self.from = None;
         }
     }
@@ -215,23 +218,28 @@ impl<'a> Listing<'a> {
         self.page
     }
 
-    /// The page with the S3 tags of its objects. Each object must have been added with
+    /// The page with the S3 ETags of its objects. Each object must have been added with
     /// [`read_tagged`](Self::read_tagged).
     #[must_use]
     pub fn tagged_page(self) -> TaggedPage {
-        self.page_with_origins().0
+        let (page, _) = self.page_with_origins();
+        page
     }
 
+    /// Like [`tagged_page`](Self::tagged_page), but also returns for each object whether it has an origin.
     #[doc(hidden)]
     #[must_use]
     pub fn page_with_origins(self) -> (TaggedPage, Vec<bool>) {
-        assert_eq!(self.s3_tags.len(), self.page.objects.len(), "each object was read with its tag");
-        let (s3_tags, storage_classes, have_origins) = self.s3_tags.into_iter().collect();
+        assert_eq!(self.s3_details.len(), self.page.objects.len(), "each object was read with its tag");
+        let s3_tags = self.s3_details.iter().map(|details| details.s3_tag).collect();
+        let storage_classes = self.s3_details.iter().map(|details| details.storage_class).collect();
+        let have_origins = self.s3_details.iter().map(|details| details.has_origin).collect();
         (TaggedPage { page: self.page, s3_tags, storage_classes }, have_origins)
     }
 
-    fn add(&mut self, row: Listed, tag: Option<OfS3>) {
-        let folded = self.query.fold(row.key.as_str());
+    /// Adds the object or its folded prefix to the page, and moves the start of the next scan past it.
+    fn add(&mut self, row: Listed, details: Option<S3Details>) {
+        let folded = self.query.folded_prefix(row.key.as_str());
         if let Some(prefix) = folded {
             let prefix = String::from(prefix);
             self.from = after_all_with(&prefix).map(Bound::Included);
@@ -242,29 +250,45 @@ impl<'a> Listing<'a> {
             self.from = Some(Bound::Excluded(key.clone()));
             self.last = Some(key);
             self.page.objects.push(row);
-            self.s3_tags.extend(tag);
+            self.s3_details.extend(details);
         }
     }
 
+    /// Whether a prefix on the page stands for this key. Keys arrive in order, so only the last prefix can.
     fn is_folded_already(&self, key: &Key) -> bool {
         self.page.prefixes.last().is_some_and(|prefix| key.as_str().starts_with(prefix.as_str()))
     }
 
-    fn room(&self) -> usize {
+    fn free_entries(&self) -> usize {
         let limit = self.query.limit.clamp(1, MAX_PAGE);
         limit.saturating_sub(self.page.objects.len() + self.page.prefixes.len())
     }
 }
 
 impl ListQuery {
-    /// The folded prefix that stands for this key, if there is one.
-    fn fold<'k>(&self, key: &'k str) -> Option<&'k str> {
-        fold(&self.prefix, self.delimiter.as_deref(), key)
+    /// Where the first scan begins. `None` if no key can follow `after`.
+    fn start(&self) -> Option<Bound<String>> {
+        match &self.after {
+            Some(after) if *after >= self.prefix => {
+                let is_folded_prefix = self.folded_prefix(after) == Some(after.as_str());
+                if is_folded_prefix {
+                    after_all_with(after).map(Bound::Included)
+                } else {
+                    Some(Bound::Excluded(after.clone()))
+                }
+            }
+            Some(_) | None => Some(Bound::Included(self.prefix.clone())),
+        }
+    }
+
+    fn folded_prefix<'k>(&self, key: &'k str) -> Option<&'k str> {
+        folded_prefix(&self.prefix, self.delimiter.as_deref(), key)
     }
 }
 
-/// The beginning of the key up to the end of the first delimiter behind the prefix, if there is one.
-pub(super) fn fold<'k>(prefix: &str, delimiter: Option<&str>, key: &'k str) -> Option<&'k str> {
+/// The prefix that stands for this key in a listing: the key up to and including the first delimiter after `prefix`. `None` if the
+/// key is not folded.
+pub(super) fn folded_prefix<'k>(prefix: &str, delimiter: Option<&str>, key: &'k str) -> Option<&'k str> {
     let delimiter = delimiter?;
     let at = key.strip_prefix(prefix)?.find(delimiter)?;
     key.get(..prefix.len() + at + delimiter.len())

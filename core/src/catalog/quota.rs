@@ -1,13 +1,13 @@
 //! Quotas: how much a bucket may hold.
 //!
-//! A quota is the [setting](super::BucketSettings) [`QUOTA`] of its bucket. API servers check it before they take a new
-//! object, and the catalog does not. So writes that are under way at the same time can exceed it together.
+//! A quota is the [setting](super::BucketSettings) [`QUOTA`] of its bucket. API servers check it before they accept a new
+//! object, but the catalog does not check it again at the commit. So concurrent writes can exceed it together.
 
 use crate::base::decimal;
 use crate::http::refusal::Refusal;
 use crate::object::BucketSize;
 
-/// The name of the setting. Its value is a number of bytes.
+/// The name of the setting. Its value is a number of bytes; any other value means that there is no quota.
 pub const QUOTA: &str = "quota";
 
 impl BucketSize {
@@ -18,7 +18,7 @@ impl BucketSize {
     }
 
     /// Checks whether the bucket may take a new object of this length. If the length is not known, only a full bucket
-    /// refuses it. An object that it will replace still counts.
+    /// refuses it. If the new object replaces another one, that one still counts as used space.
     ///
     /// # Errors
     /// [`Refusal::QuotaExceeded`].

@@ -1,8 +1,11 @@
-//! What the catalog stores about a version.
+//! What the catalog stores about a version of an object.
+//!
+//! A version is either an object or a *tombstone*, which records a DELETE. Each has one blob on the data servers. That blob is
+//! usually the object's content, but it may also be encrypted, or be a manifest that lists the object's [extents](super::extents).
 
 use alloc::vec::Vec;
 
-use super::extents::of_manifest;
+use super::extents::{Extents, of_manifest};
 use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
 use crate::base::time::WallTime;
@@ -12,7 +15,7 @@ use crate::object::etag::ETag;
 use crate::object::etag::s3::S3ETag;
 use crate::object::{BlobId, ContentType, Metadata, ObjectPath, Version};
 
-/// One version of a key.
+/// One version of an object key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VersionRecord {
     pub version: Version,
@@ -25,12 +28,12 @@ pub struct VersionRecord {
 }
 
 impl VersionRecord {
-    /// What data servers store about the version.
+    /// The label that data servers store with the version's blob.
     pub(crate) const fn label(&self) -> CommittedBlob {
         CommittedBlob { blob: self.blob, version: self.version, written: self.written }
     }
 
-    /// Its object. `None` for a tombstone.
+    /// The version's object. `None` for a tombstone.
     #[doc(hidden)]
     #[must_use]
     pub const fn stored(&self) -> Option<&Stored> {
@@ -40,14 +43,14 @@ impl VersionRecord {
         }
     }
 
-    /// A property of its object.
+    /// The value of a property of the version's object. `None` if it is not set, or for a tombstone.
     #[doc(hidden)]
     #[must_use]
     pub fn property(&self, name: &str) -> Option<&str> {
         self.stored()?.metadata.properties().get(name)
     }
 
-    /// The time that clients see of its object: that of its origin, if it has one.
+    /// The modification time that clients see. For an imported or replicated object, this is the time at its source.
     #[doc(hidden)]
     #[must_use]
     pub fn modified(&self) -> WallTime {
@@ -58,17 +61,17 @@ impl VersionRecord {
     /// [`BucketRecord`](super::BucketRecord::created).
     #[must_use]
     pub fn bucket_created(&self) -> Option<WallTime> {
-        match &self.state {
-            State::Object(stored) => stored.metadata.properties().bucket_created(),
-            State::Tombstone => None,
-        }
+        self.stored()?.metadata.properties().bucket_created()
     }
 
     /// Whether this version was written to the bucket that was created at `created`, and not to an earlier one of the
     /// same name.
     #[must_use]
     pub fn is_of_bucket(&self, created: WallTime) -> bool {
-        self.bucket_created().map_or(self.written >= created, |meant| meant == created)
+        match self.bucket_created() {
+            Some(recorded) => recorded == created,
+            None => self.written >= created,
+        }
     }
 }
 
@@ -87,7 +90,7 @@ pub struct Stored {
     /// Length of the content; at most 2^63 - 1, which is the limit of databases and files.
     pub size_bytes: u64,
     /// Checksum of the content. For an object that consists of extents, see
-    /// [`exchanged`](super::extents::Extents::exchanged). For one that is encrypted, this is not the checksum of the content.
+    /// [`exchanged`](Extents::exchanged). For one that is encrypted, this is not the checksum of the content.
     pub checksum: Checksum,
     /// The client's `Content-Type`.
     pub content_type: Option<ContentType>,
@@ -96,40 +99,49 @@ pub struct Stored {
 }
 
 impl Stored {
-    /// Describes the object that is stored in a blob of this size. If the blob is the manifest of an object with
-    /// [`Extents`](super::extents::Extents), the size of the object is that of all its extents, and the checksum is changed
-    /// as [`exchanged`](super::extents::Extents::exchanged) does it. The checksum is also changed if the blob is encrypted.
+    /// Describes the object that is stored in a blob with this size and checksum.
+    ///
+    /// If the blob is the manifest of an object with [`Extents`], the object has the size of all its extents, and the checksum is
+    /// converted by [`exchanged`](Extents::exchanged). If the blob is encrypted, the checksum is inverted by [`of_manifest`].
     #[must_use]
     pub fn of_blob(blob_bytes: u64, checksum: Checksum, content_type: Option<ContentType>, metadata: Metadata) -> Self {
         if metadata.properties().has_encrypted_blob() {
             return Self { size_bytes: blob_bytes, checksum: of_manifest(checksum), content_type, metadata };
         }
-        let extents = metadata.properties().pieces().filter(|extents| extents.manifest_bytes() == blob_bytes);
-        let (size_bytes, checksum) =
-            extents.map_or((blob_bytes, checksum), |extents| (extents.total_bytes(), extents.exchanged(checksum)));
-        Self { size_bytes, checksum, content_type, metadata }
+        match metadata.properties().pieces() {
+            Some(extents) if extents.manifest_bytes() == blob_bytes => Self {
+                size_bytes: extents.total_bytes(),
+                checksum: extents.exchanged(checksum),
+                content_type,
+                metadata,
+            },
+            Some(_) | None => Self { size_bytes: blob_bytes, checksum, content_type, metadata },
+        }
     }
 
     /// Length of the blob on the data servers. It differs from the size of the object if that consists of
-    /// [`Extents`](super::extents::Extents).
+    /// [`Extents`].
     #[must_use]
     pub fn blob_bytes(&self) -> u64 {
-        let extents = self.metadata.properties().pieces().filter(|extents| extents.total_bytes() == self.size_bytes);
-        extents.map_or(self.size_bytes, |extents| extents.manifest_bytes())
+        self.matching_extents().map_or(self.size_bytes, |extents| extents.manifest_bytes())
     }
 
     /// Checksum of the blob on the data servers. It differs from [`checksum`](Self::checksum) if the object consists of
-    /// [`Extents`](super::extents::Extents), or is encrypted.
+    /// [`Extents`], or is encrypted.
     #[must_use]
     pub fn blob_checksum(&self) -> Checksum {
         if self.metadata.properties().has_encrypted_blob() {
             return of_manifest(self.checksum);
         }
-        let extents = self.metadata.properties().pieces().filter(|extents| extents.total_bytes() == self.size_bytes);
-        extents.map_or(self.checksum, |extents| extents.exchanged(self.checksum))
+        self.matching_extents().map_or(self.checksum, |extents| extents.exchanged(self.checksum))
     }
 
-    /// The entity tag of this object in the S3 interface. If none is stored, it is the checksum. That is longer than an
+    /// The extents in the object's properties, unless they disagree with the object's size.
+    fn matching_extents(&self) -> Option<Extents> {
+        self.metadata.properties().pieces().filter(|extents| extents.total_bytes() == self.size_bytes)
+    }
+
+    /// The ETag of this object in the S3 API. If none is stored, it is the checksum. That is longer than an
     /// MD5, so clients do not mistake it for one.
     #[must_use]
     pub fn s3_tag(&self) -> S3ETag {
@@ -137,7 +149,7 @@ impl Stored {
     }
 }
 
-/// The answer to a request for one version.
+/// A version that was looked up, with the data servers to read it from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
     pub record: VersionRecord,
@@ -146,16 +158,16 @@ pub struct Found {
     pub holders: Vec<ServerAddress>,
 }
 
-/// A blob that belongs to a version.
+/// A version with its object key, and with the data servers that hold its blob.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeldBlob {
     /// The object that it is a version of.
     pub path: ObjectPath,
     /// The version, including the id of its blob.
     pub record: VersionRecord,
-    /// Where copies are recorded, ordered by address.
+    /// The data servers on which the catalog has recorded a copy, ordered by address.
     pub holders: Vec<ServerAddress>,
-    /// Where copies are recorded that no longer count and are to be removed, ordered by address.
+    /// The data servers whose copies no longer count and are to be removed, ordered by address.
     pub retired: Vec<ServerAddress>,
 }
 
@@ -168,7 +180,7 @@ impl State {
         }
     }
 
-    /// What conditions are compared with if this is the current version of a key.
+    /// What conditions such as `If-Match` are compared with, if this is the current version of its object key.
     #[must_use]
     pub const fn as_current(&self) -> Current {
         match self {

@@ -1,28 +1,29 @@
-//! Decides when a tombstone has done its work and goes, with everything else that the catalog knows of its key.
+//! Decides when the catalog may forget a tombstone, together with everything else that it knows about the object key.
 //!
-//! A tombstone keeps a rebuilt catalog from bringing back a deleted object. That is needed while a data server may still
-//! hold an older blob of the key. It also tells a catalog that is restored from an earlier backup about the deletion. So a
-//! tombstone [expires](super::CatalogRequest::ExpireTombstones) when all of this holds:
+//! A *tombstone* is the version that records a DELETE. It keeps a rebuilt catalog from bringing back the deleted object, which is
+//! necessary as long as a data server may still hold an older blob of the key. It also tells a catalog that is restored from an
+//! earlier backup about the deletion. So a tombstone [expires](super::CatalogRequest::ExpireTombstones) only when all of this holds:
 //!
-//! | condition                                         | because otherwise                                         |
-//! |---------------------------------------------------|-----------------------------------------------------------|
-//! | it is the only version of its key                 | an older version would be the current one                 |
-//! | it is no delete marker, and not in `objects`      | clients can see it                                        |
-//! | it is old                                         | a data server that is away may come back with an old blob |
-//! | no garbage of that age has a recorded copy        | that may be an old blob of the key                        |
-//! | the catalog is not stale, and lacks no objects    | an old blob may be restored                               |
+//! | condition                                                   | because otherwise                                         |
+//! |-------------------------------------------------------------|-----------------------------------------------------------|
+//! | it is the only version of its key                           | an older version would become the current one             |
+//! | it is not an S3 delete marker, nor in the bucket `objects`  | clients can see it                                        |
+//! | it is old                                                   | a data server that is away may come back with an old blob |
+//! | no garbage of that age has a recorded copy                  | that garbage may be an old blob of the key                |
+//! | the catalog is not stale, and lacks no objects              | an old blob may be restored                               |
 //!
-//! The catalog then forgets the last version number of the key, too. It raises the *floor* of the bucket instead, and
+//! The catalog then also forgets the key's last version number. So that no number is used twice, it raises the bucket's *floor*:
 //! all new versions in the bucket get higher numbers than that.
 
 use core::time::Duration;
 
-use super::{HeldBlob, State, VersionRules};
+use super::record::{HeldBlob, State};
+use super::versioning::VersionRules;
 use crate::base::time::WallTime;
 use crate::object::{Bucket, Version};
 
-/// Whether tombstones in this bucket can expire. The plain interface shows those of `objects` and counts the versions of
-/// each key from 1. The numbers in hidden buckets count attempts.
+/// Whether tombstones in this bucket can expire. Those in the built-in bucket `objects` cannot, because the HTTP API shows
+/// them, and counts the versions of each key from 1. Neither can those in hidden buckets, whose version numbers count attempts.
 #[must_use]
 pub fn expire_in(bucket: &Bucket) -> bool {
     *bucket != Bucket::objects() && !bucket.is_hidden()
@@ -37,7 +38,8 @@ pub fn may_expire(held: &HeldBlob) -> bool {
 /// The latest time that is at least `age` ago; `None` if the clock does not reach back so far.
 #[must_use]
 pub fn cutoff(now: WallTime, age: Duration) -> Option<WallTime> {
-    now.as_millis().checked_sub(u64::try_from(age.as_millis()).ok()?).map(WallTime::from_millis)
+    let age_millis = u64::try_from(age.as_millis()).ok()?;
+    now.as_millis().checked_sub(age_millis).map(WallTime::from_millis)
 }
 
 /// Whether a tombstone that is the only version of its key is old enough, and invisible in a bucket with these rules.

@@ -1,25 +1,23 @@
-//! Uploads in parts, as the catalog sees them.
+//! Multipart uploads, as the catalog sees them.
 //!
-//! An upload is a row of a [table]. Its parts are objects in a hidden bucket. A finished object refers to them as its
-//! [extents](super::extents).
+//! An upload is a row of a [table]. Its parts are objects in a hidden bucket. The finished object refers to them as its
+//! [extents](super::extents), so the parts outlive the upload.
 //!
-//! | an upload is | its row             | objects that refer to its parts | what the catalog does                  |
-//! |--------------|---------------------|---------------------------------|----------------------------------------|
-//! | open         | says so             | none                            | accepts parts, and an object with them |
-//! | completed    | has ended, or is gone | at least one                  | keeps the parts that they need         |
-//! | dead         | has ended, or is gone | none                          | removes the parts, a few at a time     |
+//! | an upload is | its row               | objects that refer to its parts | what the catalog does                  |
+//! |--------------|-----------------------|---------------------------------|----------------------------------------|
+//! | open         | says so               | none                            | accepts parts, and an object with them |
+//! | completed    | has ended, or is gone | at least one                    | keeps the parts that they need         |
+//! | dead         | has ended, or is gone | none                            | removes the parts, a few at a time     |
 //!
-//! The commit of the object ends the upload, and so does the deletion of its bucket. The row stays for another day.
+//! An upload ends when its object is committed, when it is aborted, or when its bucket is deleted. The row stays for another day.
+//! A dead upload never comes back to life, because IDs are random and never reused.
 //!
-//! The parts of a dead upload may have to [wait](super::clearing) until those who read its last object have finished. Then their
-//! keys are forgotten. The key `ID` stays as a trace, so that a part that turns up later does not make the catalog
-//! [stale](super::stale).
+//! The parts of a dead upload may [stay for a grace period](super::clearing), so that clients can finish reading its last object.
+//! Then they are removed, and their keys are forgotten. Only the key that equals the upload's ID stays as a trace, so that a part
+//! that turns up later on a data server does not make the catalog [stale](super::stale).
 //!
-//! Uploads do not come back to life: their IDs are random, and never used again.
-//!
-//! An upload that has no row is open while it has the [marker] of an earlier release.
-//!
-//! The data of a large object that was copied is kept like an upload with one part: see [`single`].
+//! There are two kinds of uploads without a row. An upload of an earlier release is open while it has a [marker]. And API servers
+//! store some large objects as an upload with one part: see [`single`].
 
 pub(crate) mod id;
 pub mod marker;
@@ -31,10 +29,11 @@ pub mod waiting;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::State;
+use self::id::UploadId;
+pub use self::id::parts_prefix;
 use super::extents::is_upload_id;
 use super::listing::ListQuery;
-use crate::catalog::uploads::id::UploadId;
+use super::record::State;
 use crate::object::{Bucket, ObjectPath, Retention, s3_properties};
 
 impl Bucket {
@@ -44,21 +43,22 @@ impl Bucket {
         Self::of_name("lode.uploads")
     }
 
-    /// Whether Lode keeps its own data in this bucket. Clients neither see it nor delete it, so it is always the same one,
-    /// even if a new catalog has created it again.
+    /// Whether Lode keeps its own data in this bucket. Clients can neither see nor delete such a bucket. So it always
+    /// counts as the same bucket, even if a rebuilt catalog has created it again.
     #[must_use]
     pub fn is_hidden(&self) -> bool {
         *self == Self::uploads() || self.as_str() == crate::object::NOTES
     }
 }
 
-/// The [marker] of an upload.
+/// The path whose key is the upload's ID. Earlier releases stored the upload's [marker] there.
 #[must_use]
 pub fn upload_path(upload: &UploadId) -> Option<ObjectPath> {
     Some(ObjectPath { bucket: Bucket::uploads(), key: upload.as_str().parse().ok()? })
 }
 
-/// The listing that [`ListUploads`](super::CatalogRequest::ListUploads) makes of the keys that are as long as an ID.
+/// The query behind [`ListUploads`](super::CatalogRequest::ListUploads). The catalog applies it only to keys that are as long as an
+/// upload ID, which leaves out the parts.
 #[must_use]
 pub fn query_of_uploads(after: Option<&str>, limit: usize) -> ListQuery {
     ListQuery { bucket: Bucket::uploads(), prefix: String::new(), delimiter: None, after: after.map(Into::into), limit }
@@ -74,30 +74,24 @@ pub enum OfUpload {
 }
 
 impl OfUpload {
-    /// `None` if the object belongs to no upload.
+    /// Tells from its path what an object is. `None` if it belongs to no upload.
     #[must_use]
     pub fn at(path: &ObjectPath) -> Option<Self> {
-        let (id, is_part) = match path.key.as_str().split_once('/') {
-            Some((id, _)) => (id, true),
-            None => (path.key.as_str(), false),
-        };
+        let key = path.key.as_str();
+        let id = key.split_once('/').map_or(key, |(id, _)| id);
         if !is_upload_id(id) || path.bucket != Bucket::uploads() {
             return None;
         }
         let upload = UploadId::new(id)?;
+        let is_part = key.len() > id.len();
         Some(if is_part { Self::Part(upload) } else { Self::Itself(upload) })
     }
 }
 
-/// The keys of the parts of an upload begin with this text.
-#[must_use]
-pub fn parts_prefix(upload: &UploadId) -> String {
-    alloc::format!("{}/", upload.as_str())
-}
-
-/// How many old versions to keep of this object, in a bucket with this retention. All versions of a part are kept: an
-/// object may need one that was replaced while the upload was being completed. So are the batches of the
-/// [change log](super::changes).
+/// How many old versions to keep of the object at this path, if its bucket has the retention `bucket`.
+///
+/// All versions of a part are kept, because the finished object may need one that was replaced while the upload was being
+/// completed. All batches of the [change log](super::changes) are kept too.
 #[must_use]
 pub fn retention_of(path: &ObjectPath, bucket: Retention) -> Retention {
     match OfUpload::at(path) {
@@ -116,12 +110,12 @@ pub enum NeededUpload {
     Open(UploadId),
     /// An object must refer to parts of the upload, so that they are still there.
     Completed(UploadId),
-    /// This is the only part of a [single] upload, so the upload must be unknown.
+    /// The write is the only part of a [single] upload, so the catalog must not know the upload yet.
     Unknown(UploadId),
 }
 
 impl NeededUpload {
-    /// Everything that this write depends on.
+    /// The uploads that a write of this state to this path depends on.
     #[must_use]
     pub fn of(path: &ObjectPath, state: &State) -> Vec<Self> {
         let State::Object(stored) = state else { return Vec::new() };
@@ -130,14 +124,20 @@ impl NeededUpload {
             needed.push(if single::is_single(&upload) { Self::Unknown(upload) } else { Self::Open(upload) });
         }
         let properties = stored.metadata.properties();
-        let made_by = s3_properties::upload(properties);
-        let extents = properties.pieces();
-        // The data of a small upload is copied. It must not be completed either after the upload has ended.
-        let copied = made_by.filter(|upload| extents.is_none() && is_upload_id(upload));
-        needed.extend(copied.and_then(UploadId::new).map(Self::Open));
-        for upload in extents.into_iter().flat_map(|extents| extents.uploads().to_vec()) {
-            let is_completed_now = made_by == Some(upload.as_str());
-            needed.push(if is_completed_now { Self::Open(upload) } else { Self::Completed(upload) });
+        // The upload that this write completes, if any.
+        let completed_id = s3_properties::upload(properties);
+        if let Some(extents) = properties.pieces() {
+            for upload in extents.uploads().iter().cloned() {
+                let is_completed_now = completed_id == Some(upload.as_str());
+                needed.push(if is_completed_now { Self::Open(upload) } else { Self::Completed(upload) });
+            }
+        } else if let Some(id) = completed_id
+            && is_upload_id(id)
+            && let Some(upload) = UploadId::new(id)
+        {
+            // The parts of a small upload are copied into one blob, so the object has no extents. Still, it must not be
+            // committed after the upload has ended.
+            needed.push(Self::Open(upload));
         }
         needed
     }
@@ -161,8 +161,8 @@ impl NeededUpload {
         }
     }
 
-    /// Whether the catalog notes the upload as [unfinished](single) in the transaction of the write, or removes that
-    /// note. `None` if neither.
+    /// How the write changes the catalog's list of [unfinished](single) uploads, in the same transaction. `Some(true)` adds the
+    /// upload to the list, `Some(false)` removes it, and `None` changes nothing.
     #[must_use]
     pub fn is_unfinished_then(&self) -> Option<bool> {
         match self {

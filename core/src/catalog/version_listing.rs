@@ -2,12 +2,16 @@
 //!
 //! Versions are ordered by key, and the latest version of a key comes first. As with [`listing`](super::listing), the
 //! catalog reads ranges in this order, and [`VersionListing`] says which range to read next.
+//!
+//! Not every stored version becomes an entry. Keys may be folded into a common prefix, and a tombstone, which records a DELETE,
+//! is only shown if it counts as an S3 [delete marker](VersionRules::is_delete_marker).
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-use super::listing::{MAX_PAGE, fold};
+pub use super::listing::content::ListedContent;
+use super::listing::{MAX_PAGE, TaggedPage, folded_prefix};
 use super::origins::{OriginPage, WithOrigin, shown};
 use super::versioning::{VersionRules, Versioning};
 use crate::base::checksum::Checksum;
@@ -60,18 +64,10 @@ pub struct ListedVersion {
     pub is_null: bool,
     /// Whether it is the current version of its key.
     pub is_latest: bool,
-    /// For a version from another store, when it was written there.
+    /// When the version was written. For an imported or replicated version, this is the time at its source.
     pub written: WallTime,
     /// `None` for a delete marker.
     pub content: Option<ListedContent>,
-}
-
-/// What a listing tells about the content of an object.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ListedContent {
-    pub size_bytes: u64,
-    pub s3_tag: S3ETag,
-    pub storage_class: &'static str,
 }
 
 /// A version as the catalog has stored it.
@@ -80,9 +76,9 @@ pub struct VersionRow {
     pub key: Key,
     pub version: Version,
     pub written: WallTime,
-    /// How the catalog has marked it; see [`VersionRules::mark`].
+    /// The versioning mode that the version was written under, if the catalog recorded it. See [`VersionRules::mark`].
     pub mark: Option<Versioning>,
-    /// Whether the key has no later version. [`new`](Self::new) leaves this open.
+    /// Whether the key has no later version. [`new`](Self::new) sets this to `false`, and leaves it to the caller.
     pub is_latest: bool,
     /// `None` for a tombstone.
     pub content: Option<ListedContent>,
@@ -110,12 +106,12 @@ pub struct VersionScan {
 /// Where the versions to read are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VersionRange {
-    /// The versions of one key before this one.
+    /// The versions of one key that are older than `before`.
     Within { key: Key, before: Version },
     /// All versions of the keys in this range.
     Keys {
         from: Bound<String>,
-        /// The first text behind the range; `None` if it has no end.
+        /// The exclusive end of the range; `None` if it has no end.
         until: Option<String>,
     },
 }
@@ -126,6 +122,7 @@ pub struct VersionListing<'a> {
     query: &'a VersionQuery,
     rules: VersionRules,
     page: VersionPage,
+    /// The origin of each version on the page, in the same order.
     origins: Vec<Option<Origin>>,
     /// The last entry on the page.
     last: Option<VersionMarker>,
@@ -133,12 +130,33 @@ pub struct VersionListing<'a> {
     next: Option<VersionScan>,
 }
 
-/// How many versions to read in a step if some may be skipped.
-const FIRST_STEP: usize = 32;
+/// The last row of a scan that reached its limit. Its key may have further versions.
+struct LastRow {
+    key: Key,
+    version: Version,
+}
+
+/// How many versions to read at first if there is a delimiter, and at least in every later scan.
+const FIRST_BATCH_SIZE: usize = 32;
+
+impl TaggedPage {
+    /// The objects as a bucket without versioning lists its versions: each object once, with the ID `null`.
+    pub(crate) fn null_versions(&self) -> Vec<ListedVersion> {
+        let versions = self.contents().map(|(object, content)| ListedVersion {
+            key: object.key.clone(),
+            version: object.version,
+            is_null: true,
+            is_latest: true,
+            written: object.written,
+            content: Some(content),
+        });
+        versions.collect()
+    }
+}
 
 impl VersionRow {
-    /// Makes a row of what the catalog has stored: the size and checksum of an object, and the properties, which contain
-    /// the mark of a tombstone, too.
+    /// Makes a row from what the catalog has stored. `content` is the size and checksum of an object, or `None` for a tombstone.
+    /// The properties of a tombstone are needed too, because they contain its mark.
     #[must_use]
     pub fn new(
         key: Key,
@@ -155,13 +173,16 @@ impl VersionRow {
         Self { key, version, written, mark: properties.versioning(), is_latest: false, content }
     }
 
-    /// The version as S3 shows it in a bucket with these rules. `None` for a tombstone that is no delete marker.
+    /// The version as S3 shows it in a bucket with these rules. `None` for a tombstone that is not a delete marker.
     #[must_use]
     pub fn shown(self, rules: VersionRules) -> Option<ListedVersion> {
         let Self { key, version, written, mark, is_latest, content } = self;
         let is_shown = content.is_some() || rules.is_delete_marker(written);
+        if !is_shown {
+            return None;
+        }
         let is_null = rules.is_null(mark, written);
-        is_shown.then_some(ListedVersion { key, version, is_null, is_latest, written, content })
+        Some(ListedVersion { key, version, is_null, is_latest, written, content })
     }
 }
 
@@ -171,10 +192,12 @@ impl<'a> VersionListing<'a> {
     pub fn new(query: &'a VersionQuery, rules: VersionRules) -> Self {
         let mut listing =
             Self { query, rules, page: VersionPage::default(), origins: Vec::new(), last: None, next: None };
-        let most = if query.delimiter.is_some() { FIRST_STEP } else { listing.room() + 1 };
+        // Reading one more than fits on the page shows whether there is another page. With a delimiter, many rows may fall under
+        // one prefix and be read in vain, so the first scan is small.
+        let most = if query.delimiter.is_some() { FIRST_BATCH_SIZE } else { listing.free_entries() + 1 };
         let range = match &query.after {
-            Some(after) if after.key >= query.prefix => listing.range_after(after),
-            Some(_) | None => Some(listing.keys(Bound::Included(query.prefix.clone()))),
+            Some(after) if after.key >= query.prefix => listing.range_after_marker(after),
+            Some(_) | None => Some(listing.keys_from(Bound::Included(query.prefix.clone()))),
         };
         listing.next = range.map(|range| VersionScan { range, most });
         listing
@@ -191,30 +214,34 @@ impl<'a> VersionListing<'a> {
         self.read_with_origins(rows.into_iter().map(|row| (row, None)).collect());
     }
 
+    /// Like [`read`](Self::read), but with the origin of each version.
     #[doc(hidden)]
     pub fn read_with_origins(&mut self, rows: Vec<WithOrigin<VersionRow>>) {
-        let Some(VersionScan { range, most }) = self.next.take() else { return };
-        let end = rows.last().map(|(row, _)| (row.key.clone(), row.version)).filter(|_| rows.len() >= most);
-        for row in rows {
-            if self.is_folded_already(&row.0.key) {
+        let Some(scan) = self.next.take() else { return };
+        let stopped_at = match rows.last() {
+            Some((row, _)) if rows.len() >= scan.most => Some(LastRow { key: row.key.clone(), version: row.version }),
+            Some(_) | None => None,
+        };
+        for (row, origin) in rows {
+            if self.is_folded_already(&row.key) {
                 continue;
             }
-            let Some(version) = shown(row, self.rules) else { continue };
-            if self.room() == 0 {
+            let Some((version, origin)) = shown((row, origin), self.rules) else { continue };
+            if self.free_entries() == 0 {
+                // This version does not fit, so there is another page.
                 self.page.next = self.last.take();
                 return;
             }
-            self.add(version);
+            self.add(version, origin);
         }
-        let range = match (end, range) {
-            (Some((key, _)), _) if self.is_folded_already(&key) => self.after_folded(),
-            (Some((key, before)), _) => Some(VersionRange::Within { key, before }),
-            (None, VersionRange::Within { key, .. }) if self.is_folded_already(&key) => self.after_folded(),
-            (None, VersionRange::Within { key, .. }) => Some(self.keys(Bound::Excluded(String::from(key.as_str())))),
-            (None, VersionRange::Keys { .. }) => None,
+        let next_range = match stopped_at {
+            Some(last) if self.is_folded_already(&last.key) => self.range_after_last_prefix(),
+            Some(last) => Some(VersionRange::Within { key: last.key, before: last.version }),
+            None => self.range_after_finished(scan.range),
         };
-        // Tombstones that S3 does not show, and folded keys, may take many steps.
-        self.next = range.map(|range| VersionScan { range, most: (most * 2).clamp(FIRST_STEP, MAX_PAGE + 1) });
+        // Hidden tombstones and folded keys do not fill the page. Larger scans get past many of them in fewer reads.
+        let most = (scan.most * 2).clamp(FIRST_BATCH_SIZE, MAX_PAGE + 1);
+        self.next = next_range.map(|range| VersionScan { range, most });
     }
 
     /// The page. Call this when [`scan`](Self::scan) returns `None`.
@@ -223,16 +250,17 @@ impl<'a> VersionListing<'a> {
         self.page
     }
 
+    /// Like [`page`](Self::page), but with the origin of each version.
     #[doc(hidden)]
     #[must_use]
     pub fn page_with_origins(self) -> OriginPage {
         (self.page, self.origins)
     }
 
-    fn add(&mut self, (version, origin): WithOrigin<ListedVersion>) {
-        let query = self.query;
+    /// Adds the version or its folded prefix to the page.
+    fn add(&mut self, version: ListedVersion, origin: Option<Origin>) {
         let key = String::from(version.key.as_str());
-        if let Some(prefix) = fold(&query.prefix, query.delimiter.as_deref(), &key) {
+        if let Some(prefix) = self.folded_prefix(&key) {
             let prefix = String::from(prefix);
             self.last = Some(VersionMarker { key: prefix.clone(), version: None });
             self.page.prefixes.push(prefix);
@@ -243,31 +271,55 @@ impl<'a> VersionListing<'a> {
         }
     }
 
-    fn range_after(&self, after: &VersionMarker) -> Option<VersionRange> {
-        if let (Some(before), Ok(key)) = (after.version, after.key.parse()) {
+    /// The first range of a page that continues after this marker.
+    fn range_after_marker(&self, after: &VersionMarker) -> Option<VersionRange> {
+        if let Some(before) = after.version
+            && let Ok(key) = after.key.parse()
+        {
             return Some(VersionRange::Within { key, before });
         }
-        let query = self.query;
-        match fold(&query.prefix, query.delimiter.as_deref(), &after.key) {
-            Some(folded) if folded == after.key => after_all_with(folded).map(|from| self.keys(Bound::Included(from))),
-            Some(_) | None => Some(self.keys(Bound::Excluded(after.key.clone()))),
+        let is_folded_prefix = self.folded_prefix(&after.key) == Some(after.key.as_str());
+        if is_folded_prefix {
+            self.range_after_prefix(&after.key)
+        } else {
+            Some(self.keys_from(Bound::Excluded(after.key.clone())))
         }
     }
 
-    fn after_folded(&self) -> Option<VersionRange> {
-        let from = after_all_with(self.page.prefixes.last()?)?;
-        Some(self.keys(Bound::Included(from)))
+    /// The range that follows one that was read to its end.
+    fn range_after_finished(&self, finished: VersionRange) -> Option<VersionRange> {
+        match finished {
+            VersionRange::Within { key, .. } if self.is_folded_already(&key) => self.range_after_last_prefix(),
+            VersionRange::Within { key, .. } => Some(self.keys_from(Bound::Excluded(String::from(key.as_str())))),
+            // A range of keys always reaches to the end of the listing.
+            VersionRange::Keys { .. } => None,
+        }
     }
 
-    fn keys(&self, from: Bound<String>) -> VersionRange {
+    fn range_after_last_prefix(&self) -> Option<VersionRange> {
+        self.range_after_prefix(self.page.prefixes.last()?)
+    }
+
+    /// The range that skips all keys with this prefix. `None` if no key can follow them.
+    fn range_after_prefix(&self, prefix: &str) -> Option<VersionRange> {
+        let from = after_all_with(prefix)?;
+        Some(self.keys_from(Bound::Included(from)))
+    }
+
+    fn keys_from(&self, from: Bound<String>) -> VersionRange {
         VersionRange::Keys { from, until: after_all_with(&self.query.prefix) }
     }
 
+    fn folded_prefix<'k>(&self, key: &'k str) -> Option<&'k str> {
+        folded_prefix(&self.query.prefix, self.query.delimiter.as_deref(), key)
+    }
+
+    /// Whether a prefix on the page stands for this key. Keys arrive in order, so only the last prefix can.
     fn is_folded_already(&self, key: &Key) -> bool {
         self.page.prefixes.last().is_some_and(|prefix| key.as_str().starts_with(prefix.as_str()))
     }
 
-    fn room(&self) -> usize {
+    fn free_entries(&self) -> usize {
         let limit = self.query.limit.clamp(1, MAX_PAGE);
         limit.saturating_sub(self.page.versions.len() + self.page.prefixes.len())
     }

@@ -78,6 +78,10 @@ pub(crate) mod catalog_clearing {
     pub use crate::catalog::clearing::Status as Standing;
 }
 
+pub(crate) mod catalog_extents {
+    pub use crate::catalog::uploads::{NeededUpload, OfUpload, parts_prefix, retention_of, upload_path};
+}
+
 pub(crate) mod catalog_stale {
     pub use crate::catalog::stale::CatalogStatus as CatalogStanding;
 }
@@ -88,6 +92,11 @@ pub(crate) mod routes_console {
 
 pub(crate) mod routes_s3_call {
     pub use crate::compat::s3_calls::s3_call;
+}
+
+pub(crate) mod catalog_uploads_single {
+    #[allow(deprecated, reason = "deprecated items keep their paths too")]
+    pub use crate::catalog::uploads::waiting::{MayBeDead, UNFINISHED, first_recent_note, note_of};
 }
 
 pub(crate) mod s3 {

@@ -10,6 +10,7 @@ use super::finding::Finding;
 use crate::base::time::WallTime;
 use crate::catalog::lock::{self, BucketLock};
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
+use crate::catalog::versioning::ObservedMode;
 use crate::catalog::{BucketRecord, BucketSettings, BucketVersioning, SettingName, Versioning};
 use crate::object::{Bucket, NOTES, ObjectPath, Properties};
 
@@ -56,7 +57,7 @@ struct Marks {
 
 impl Marks {
     fn add(&mut self, properties: &Properties, written: WallTime) {
-        let Some((valid_at, mode)) = properties.versioning_of_bucket(written) else { return };
+        let Some(ObservedMode { mode, valid_at }) = properties.versioning_of_bucket(written) else { return };
         let since = WallTime::from_millis(written.as_millis().saturating_sub(1));
         let versioning = self.versioning.get_or_insert(BucketVersioning { mode, since });
         versioning.since = versioning.since.min(since);

@@ -49,7 +49,8 @@ pub use self::plan::{PartContent, UploadedPart, parts_to_store};
 use super::call::{PartNumber, UploadId};
 use super::checksum::S3Checksum;
 use crate::base::hex;
-use crate::catalog::extents::{Extents, ExtentsError, MAX_EXTENT_UPLOADS, is_upload_id, parts_prefix};
+use crate::catalog::extents::{Extents, ExtentsError, MAX_EXTENT_UPLOADS, is_upload_id};
+use crate::catalog::uploads::parts_prefix;
 use crate::object::etag::s3::S3ETag;
 use crate::object::{Bucket, ObjectPath};
 

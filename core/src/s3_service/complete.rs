@@ -23,7 +23,7 @@ use super::uploads::{AT_A_TIME, Layout};
 use super::{Context, ReceivedBody, Request, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::base::time::WallTime;
-use crate::catalog::extents::parts_prefix;
+use crate::catalog::uploads::parts_prefix;
 use crate::catalog::{CompletedUpload, Lock, State, Upload, UploadParts, VersionRecord, query};
 use crate::http::conditions::{Access, Conditions, Current, Evaluated};
 use crate::object::ObjectPath;

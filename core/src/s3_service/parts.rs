@@ -11,7 +11,7 @@ use super::uploads::Layout;
 use super::{Context, Permit, Reply, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::base::time::WallTime;
-use crate::catalog::extents::parts_prefix;
+use crate::catalog::uploads::parts_prefix;
 use crate::catalog::{State, Stored, Upload, UploadRecord, VersionRecord, query};
 use crate::http::conditions::Conditions;
 use crate::http::select::{Content, Selection};

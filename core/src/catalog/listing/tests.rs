@@ -50,7 +50,7 @@ fn texts(page: &Page) -> Vec<&str> {
 /// The expected page, computed from all keys.
 fn plainly(keys: &BTreeSet<String>, query: &ListQuery) -> BTreeSet<(String, bool)> {
     let matching = keys.iter().filter(|key| key.starts_with(&query.prefix));
-    let told = matching.map(|key| match query.fold(key) {
+    let told = matching.map(|key| match query.folded_prefix(key) {
         Some(prefix) => (prefix.to_string(), true),
         None => (key.clone(), false),
     });
@@ -77,7 +77,7 @@ fn folded_keys_are_not_all_read() {
     let keys = (0..10).flat_map(|group| (0..1000).map(move |key| alloc::format!("{group}/{key:04}"))).collect();
     let (page, read) = page_of(&keys, &query("", Some("/"), None, 1000));
     assert_eq!((page.prefixes.len(), page.next), (10, None));
-    assert!(read <= 11 * FIRST_STEP, "{read} keys were read");
+    assert!(read <= 11 * FIRST_BATCH_SIZE, "{read} keys were read");
 }
 
 #[test]
@@ -125,7 +125,7 @@ proptest! {
     ) {
         let query = query(&prefix, delimiter.as_deref(), Some(&after), 1000);
         let (page, _) = page_of(&keys, &query);
-        let folds_itself = query.fold(&after) == Some(after.as_str());
+        let folds_itself = query.folded_prefix(&after) == Some(after.as_str());
         let behind = |key: &&String| **key > after && !(folds_itself && key.starts_with(&after));
         let behind: BTreeSet<String> = keys.iter().filter(behind).cloned().collect();
         let expected = plainly(&behind, &query);

@@ -1,16 +1,24 @@
-//! What the data servers know of the locks of buckets, for the case that the catalog is lost or set back.
+//! Infers from the objects on the data servers which buckets had locks, for a catalog that was lost or restored from a backup.
 //!
-//! After each change of its versioning or locks, a bucket gets a new [note](crate::catalog::versioning::note_path): an
-//! empty object whose properties say what was set. The latest note counts.
+//! After each change of a bucket's versioning or Object Lock configuration, earlier releases stored a
+//! [*note*](crate::catalog::versioning::note_path): an empty object in a hidden bucket, whose key is the bucket's name and whose
+//! properties say what was set. The latest note counts. Such changes now go into the change log, but notes may still exist.
 
 use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use super::{BucketLock, of_version, with_default};
+use super::configuration::{BucketLock, with_default};
+use super::version::of_version;
 use crate::base::time::WallTime;
-use crate::catalog::{BucketVersioning, HeldBlob, State, VersionRecord};
+use crate::catalog::record::{HeldBlob, VersionRecord};
+use crate::catalog::versioning::BucketVersioning;
 use crate::object::{Bucket, Key, NOTES, Properties};
+
+impl Properties {
+    /// In the [note](crate::catalog::versioning::note_path) about a bucket, the text of its [`BucketLock`] setting, on one line.
+    pub const BUCKET_LOCK: &str = "bucket-lock";
+}
 
 /// The latest note about a bucket.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,20 +31,19 @@ pub struct BucketNote {
     pub lock: Option<BucketLock>,
 }
 
-/// The latest note about each bucket, as far as these versions contain any. The versions of each note must be in their
-/// order. A bucket whose note was deleted has none: it was deleted itself.
+/// The latest note about each bucket, as far as these versions contain any. The versions of each note must be ordered
+/// from oldest to newest. If the latest one is a tombstone, the bucket was deleted, and is left out.
 #[must_use]
 pub fn notes_in(versions: &[HeldBlob]) -> Vec<BucketNote> {
     let notes = versions.iter().filter(|held| held.path.bucket.as_str() == NOTES);
     let latest: BTreeMap<&Key, &VersionRecord> = notes.map(|held| (&held.path.key, &held.record)).collect();
-    latest.into_iter().filter_map(|(key, record)| note(key, record)).collect()
+    latest.into_iter().filter_map(|(key, record)| read_note(key, record)).collect()
 }
 
-fn note(key: &Key, record: &VersionRecord) -> Option<BucketNote> {
-    let State::Object(stored) = &record.state else { return None };
-    let properties = stored.metadata.properties();
+fn read_note(key: &Key, record: &VersionRecord) -> Option<BucketNote> {
+    let properties = record.stored()?.metadata.properties();
     Some(BucketNote {
-        // The key of a note about a version is no name of a bucket.
+        // This skips notes about versions, whose keys are not valid bucket names.
         bucket: key.as_str().parse().ok()?,
         written: record.written,
         versioning: properties.get(Properties::BUCKET_VERSIONING).and_then(|text| text.parse().ok()),
@@ -44,28 +51,35 @@ fn note(key: &Key, record: &VersionRecord) -> Option<BucketNote> {
     })
 }
 
-/// The buckets in which these versions show that locks were enabled, with what is known of it.
+/// The buckets that had locks enabled, as far as these versions show it. A locked version proves that its bucket had locks, but
+/// only a note tells the default retention.
 #[must_use]
 pub fn buckets_in(versions: &[HeldBlob]) -> BTreeMap<Bucket, BucketLock> {
     let locked = versions.iter().filter(|held| of_version(&held.path, &held.record).is_some());
     let mut buckets: BTreeMap<_, _> = locked.map(|held| (held.path.bucket.clone(), BucketLock::default())).collect();
-    buckets.extend(notes_in(versions).into_iter().filter_map(|note| Some((note.bucket, note.lock?))));
+    for note in notes_in(versions) {
+        if let Some(lock) = note.lock {
+            buckets.insert(note.bucket, lock);
+        }
+    }
     buckets
 }
 
-/// Adds the default retention of their buckets to versions that have none. API servers add it to new objects, but not if it
-/// was set while the object arrived: then only the lost catalog had it.
+/// Adds the default retention of their buckets to versions that were written after it was set, and have no retention.
+///
+/// API servers add the default to new objects themselves. But if it was set while an object was being uploaded, only the lost
+/// catalog had added it.
 pub(crate) fn apply_defaults(versions: &mut [HeldBlob]) {
-    let notes = notes_in(versions).into_iter();
-    let defaults: BTreeMap<Bucket, (WallTime, BucketLock)> =
-        notes.filter_map(|note| Some((note.bucket, (note.written, note.lock?)))).collect();
+    let notes = notes_in(versions);
+    let notes_by_bucket: BTreeMap<&Bucket, &BucketNote> = notes.iter().map(|note| (&note.bucket, note)).collect();
     for HeldBlob { path, record, .. } in versions {
-        let Some((since, lock)) = defaults.get(&path.bucket) else { continue };
-        let is_of_later_bucket = record.bucket_created().is_some_and(|created| created > *since);
-        if record.written <= *since || is_of_later_bucket {
+        let Some(note) = notes_by_bucket.get(&path.bucket) else { continue };
+        // The note's bucket may have been deleted, and another one created under its name.
+        let is_of_later_bucket = record.bucket_created().is_some_and(|created| created > note.written);
+        if record.written <= note.written || is_of_later_bucket {
             continue;
         }
-        if let Cow::Owned(retained) = with_default(Cow::Borrowed(&record.state), Some(*lock)) {
+        if let Cow::Owned(retained) = with_default(Cow::Borrowed(&record.state), note.lock) {
             record.state = retained;
         }
     }
@@ -79,7 +93,7 @@ mod tests {
     use super::super::{DefaultRetention, Lock, LockMode, LockPeriod, is_lost_with, note_path};
     use super::*;
     use crate::base::checksum::Checksum;
-    use crate::catalog::Stored;
+    use crate::catalog::record::{State, Stored};
     use crate::catalog::versioning::note_path as note_path_of_bucket;
     use crate::object::{Metadata, ObjectPath, Version};
 

@@ -1,17 +1,20 @@
+use alloc::string::ToString as _;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use proptest::prelude::*;
 
+use super::configuration::DAY;
 use super::*;
 use crate::base::checksum::Checksum;
-use crate::catalog::Stored;
 use crate::catalog::interface::{
     Answer, BlobAnswer, BlobRequest, BucketRequest, Commit, GarbageRequest, ListAnswer, ListRequest, Request,
     VersionAnswer, VersionRequest,
 };
 use crate::catalog::model::Catalog;
+use crate::catalog::{State, Stored, Versioning};
 use crate::http::conditions::Conditions;
-use crate::object::{Bucket, Metadata, Retention};
+use crate::object::{BlobId, Bucket, Metadata, Retention};
 
 const NOW: WallTime = WallTime::from_millis(1_000_000);
 

@@ -1,14 +1,16 @@
-//! The bucket that a multipart upload is for. The upload ends with it, even if another bucket gets its name.
+//! Records which bucket a multipart upload of an earlier release was begun in. The upload ends when that bucket is deleted, even
+//! if another bucket gets the same name.
 //!
-//! The [marker](super::marker) of an upload has the property `s3-upload-bucket`: when the bucket was created, in
-//! milliseconds since 1970, a colon, and its name. The oldest markers do not have it.
+//! Earlier releases stored each upload as an object, its [marker](super::marker). The marker's property `s3-upload-bucket` has the
+//! bucket's creation time in milliseconds since 1970, a colon, and the bucket's name. The oldest markers lack this property.
 
 use crate::base::decimal;
 use crate::base::time::WallTime;
-use crate::catalog::{BucketRecord, State, VersionRecord};
+use crate::catalog::record::VersionRecord;
+use crate::catalog::settings::BucketRecord;
 use crate::object::{Bucket, Metadata, Properties, PropertiesError};
 
-/// A bucket that can be told from another one of the same name.
+/// A bucket's name and creation time. The time distinguishes it from other buckets that have had the same name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BucketOfUpload {
     bucket: Bucket,
@@ -16,10 +18,10 @@ pub struct BucketOfUpload {
 }
 
 impl BucketOfUpload {
-    /// The property of an upload that contains this.
+    /// The name of the marker's property that holds this value.
     pub const PROPERTY: &str = "s3-upload-bucket";
 
-    /// `None` if it is not known when the bucket was created, as for `objects`, which cannot be deleted.
+    /// Identifies this bucket. `None` if its creation time is unknown, as for the built-in bucket `objects`, which cannot be deleted.
     #[must_use]
     pub fn of(record: &BucketRecord) -> Option<Self> {
         Some(Self { bucket: record.bucket.clone(), created: record.created? })
@@ -29,16 +31,15 @@ impl BucketOfUpload {
     #[must_use]
     pub fn read(properties: &Properties) -> Option<Self> {
         let (created, bucket) = properties.get(Self::PROPERTY)?.split_once(':')?;
-        Some(Self { bucket: bucket.parse().ok()?, created: decimal::read(created).map(WallTime::from_millis)? })
+        let bucket = bucket.parse().ok()?;
+        let created = WallTime::from_millis(decimal::read(created)?);
+        Some(Self { bucket, created })
     }
 
-    /// Reads the bucket from the version that represents an upload, if it is there.
+    /// Reads the bucket from an upload's marker, if it is there.
     #[must_use]
     pub fn of_version(record: &VersionRecord) -> Option<Self> {
-        match &record.state {
-            State::Object(stored) => Self::read(stored.metadata.properties()),
-            State::Tombstone => None,
-        }
+        Self::read(record.stored()?.metadata.properties())
     }
 
     /// Adds the bucket to the metadata of a new upload.
@@ -68,10 +69,9 @@ impl BucketOfUpload {
     /// rebuilt catalog does not know when that one was created, it counts as the same.
     #[must_use]
     pub fn is_gone(&self, now: Option<&BucketRecord>) -> bool {
-        let is_other = |now: &BucketRecord| {
-            now.bucket != self.bucket || now.created.is_some_and(|created| created != self.created)
-        };
-        now.is_none_or(is_other)
+        let Some(current) = now else { return true };
+        let was_recreated = current.created.is_some_and(|created| created != self.created);
+        current.bucket != self.bucket || was_recreated
     }
 }
 

@@ -1,23 +1,32 @@
-//! Superseded: the texts by which catalogs up to schema 6 kept all [queues](crate::catalog::clearing::Queue) of uploads in one table.
+//! Deprecated: how catalogs up to schema 6 kept all [queues](crate::catalog::clearing::Queue) of uploads in one table. Lode no
+//! longer uses this module. It remains for programs that were written against earlier releases.
+//!
+//! Each entry of that table was a text, whose prefix sorted it into its queue. Upload IDs are hexadecimal, so they sort before `g`.
+//!
+//! | text                                          | meaning                                              |
+//! |-----------------------------------------------|------------------------------------------------------|
+//! | the ID                                        | The upload may be dead.                              |
+//! | `g` and the ID                                | A [single](super::single) upload is unfinished.      |
+//! | `h`, a time in 12 hexadecimal digits, the ID  | The upload is dead, and its parts stay until then.   |
 
 #![allow(deprecated, reason = "these items use each other")]
 
 use alloc::string::String;
 use core::time::Duration;
 
+use super::id::UploadId;
 use super::single::first_recent_id;
 use crate::base::time::WallTime;
-use crate::catalog::uploads::id::UploadId;
 
-/// Begins the note of an unfinished upload. This sorts behind the IDs of all uploads.
+/// The prefix of the entry, or *note*, for an unfinished upload. It sorts after the IDs of all uploads.
 #[deprecated(note = "a catalog has a table for each `clearing::Queue`")]
 pub const UNFINISHED: &str = "g";
-/// Begins the text of a waiting upload. This sorts behind the texts of all others.
+/// The prefix of the text for a waiting upload. It sorts after the texts of all others.
 const WAITING: &str = "h";
-/// Sorts behind the texts of all waiting uploads.
-const BEHIND: &str = "i";
+/// Sorts after the texts of all waiting uploads.
+const AFTER_WAITING: &str = "i";
 /// The latest time that fits into a text.
-const LATEST: u64 = 0xffff_ffff_ffff;
+const MAX_MILLIS: u64 = 0xffff_ffff_ffff;
 
 /// An upload that catalogs look at, because it may be dead. They list these uploads by their [text](Self::text).
 #[deprecated(note = "a catalog has a table for each `clearing::Queue`")]
@@ -29,14 +38,15 @@ pub struct MayBeDead {
 }
 
 impl MayBeDead {
-    /// Reads the text of an upload; `None` if it is another one.
+    /// Parses what [`text`](Self::text) returns. `None` if it contains no valid ID.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
-        let (is_unfinished, id) = text.strip_prefix(UNFINISHED).map_or((false, text), |id| (true, id));
+        let is_unfinished = text.starts_with(UNFINISHED);
+        let id = text.strip_prefix(UNFINISHED).unwrap_or(text);
         Some(Self { is_unfinished, upload: UploadId::new(id)? })
     }
 
-    /// The ID, or the note.
+    /// The upload's entry in the table: its ID, or its note if it is unfinished.
     #[must_use]
     pub fn text(&self) -> String {
         if self.is_unfinished { note_of(&self.upload) } else { self.upload.as_str().into() }
@@ -77,10 +87,10 @@ impl WaitingUpload {
     #[must_use]
     pub fn of(found: &MayBeDead, lives: bool, now: WallTime, parts_after: Duration) -> Option<Self> {
         let waits = !lives && !found.is_unfinished && !parts_after.is_zero();
-        waits.then(|| Self { until: now + parts_after, upload: found.upload.clone() })
+        if waits { Some(Self { until: now + parts_after, upload: found.upload.clone() }) } else { None }
     }
 
-    /// Reads the text of a waiting upload; `None` if it is another one.
+    /// Parses what [`text`](Self::text) returns. `None` for any other text.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let (until, id) = text.strip_prefix(WAITING)?.split_at_checked(12)?;
@@ -88,23 +98,23 @@ impl WaitingUpload {
         Some(Self { until, upload: UploadId::new(id)? })
     }
 
-    /// The texts sort by time.
+    /// The upload's entry in the table. These entries sort by time.
     #[must_use]
     pub fn text(&self) -> String {
-        alloc::format!("{WAITING}{:012x}{}", self.until.as_millis().min(LATEST), self.upload.as_str())
+        alloc::format!("{WAITING}{:012x}{}", self.until.as_millis().min(MAX_MILLIS), self.upload.as_str())
     }
 
-    /// Texts from [`FIRST`](Self::FIRST) up to this one, but without it, are of uploads that wait no longer. If parts
-    /// do not wait at all, these are all of them.
+    /// The exclusive end of the range of texts, beginning at [`FIRST`](Self::FIRST), whose uploads have waited long enough. If
+    /// `parts_after` is zero, the range covers all waiting uploads.
     #[must_use]
     pub fn end_of_due(now: WallTime, parts_after: Duration) -> String {
         if parts_after.is_zero() {
-            return BEHIND.into();
+            return AFTER_WAITING.into();
         }
-        alloc::format!("{WAITING}{:012x}", now.as_millis().saturating_add(1).min(LATEST))
+        alloc::format!("{WAITING}{:012x}", now.as_millis().saturating_add(1).min(MAX_MILLIS))
     }
 
-    /// Sorts before the texts of all waiting uploads, and behind those of all others.
+    /// Sorts before the texts of all waiting uploads, and after those of all others.
     pub const FIRST: &str = WAITING;
 }
 

@@ -87,7 +87,7 @@ fn folded_keys_are_not_all_read() {
     let versions: Versions = folded.chain([("b".to_string(), [(4, false)].into())]).collect();
     let (page, read) = page_of(&versions, &query(Some("/"), 1000));
     assert_eq!(entries(&page), ["b#4", "a/"]);
-    assert!(read <= 2 * FIRST_STEP, "{read} versions were read");
+    assert!(read <= 2 * FIRST_BATCH_SIZE, "{read} versions were read");
 }
 
 proptest! {
@@ -106,7 +106,7 @@ proptest! {
         let mut prefixes: Vec<String> = Vec::new();
         for row in rows(&versions).filter(|row| row.key.as_str().starts_with(&prefix)) {
             let Some(shown) = row.shown(rules()) else { continue };
-            match fold(&prefix, delimiter, shown.key.as_str()) {
+            match folded_prefix(&prefix, delimiter, shown.key.as_str()) {
                 Some(folded) if prefixes.last().is_some_and(|last| last == folded) => {}
                 Some(folded) => prefixes.push(folded.to_string()),
                 None => expected.push(alloc::format!("{}#{}", shown.key, shown.version)),

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::WallTime;
-use lode_core::catalog::extents::{Extents, parts_prefix, upload_path};
+use lode_core::catalog::extents::Extents;
 use lode_core::catalog::interface::{
     Answer, BucketAnswer, BucketRequest, Commit, CommitOptions, GarbageAnswer, GarbageRequest, ListRequest,
     RecoveryRequest, Request, ServerRequest, VersionAnswer, VersionRequest,
 };
 use lode_core::catalog::stale::HeldVersion;
 use lode_core::catalog::uploads::single::single_upload;
+use lode_core::catalog::uploads::{parts_prefix, upload_path};
 use lode_core::catalog::{
     CompletedUpload, Completion, HeldBlob, State, Stored, UploadQuery, UploadRecord, UploadRequest, VersionRecord,
 };

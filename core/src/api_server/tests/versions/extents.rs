@@ -3,8 +3,9 @@
 use super::cluster::{Cluster, SIZE, path};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{NewVersion, ObjectInExtents, VersionOperation, VersionResponse};
-use crate::catalog::extents::{Extents, upload_path};
+use crate::catalog::extents::Extents;
 use crate::catalog::interface::{BucketRequest, Request};
+use crate::catalog::uploads::upload_path;
 use crate::cluster::locate::Collect;
 use crate::http::conditions::Conditions;
 use crate::http::range::ByteRange;

@@ -1,13 +1,14 @@
 //! What is removed later: parts of dead uploads, and old versions that a bucket no longer keeps.
 
 use super::*;
-use crate::catalog::extents::{Extents, parts_prefix, upload_path};
+use crate::catalog::extents::Extents;
 use crate::catalog::interface::{
     Answer, BucketRequest, GarbageAnswer, GarbageRequest, ListAnswer, ListRequest, RecoveryRequest, Request,
     VersionAnswer, VersionRequest,
 };
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::{UNFINISHED_FOR, single_upload};
+use crate::catalog::uploads::{parts_prefix, upload_path};
 use alloc::string::String;
 
 fn upload(number: u8) -> UploadId {
