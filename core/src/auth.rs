@@ -3,8 +3,6 @@
 //! This layer has access keys, users, temporary access keys and single sign-on. It decides what an access key grants, when failed
 //! logins are slowed down, and which client is served when the server is busy. It may use the layers up to `cluster`. Signatures
 //! and bucket policies are in [`s3`](crate::s3).
-//!
-//! The records of event targets, replication rules and imports are here too, because they are stored in the same way as users.
 
 pub mod access_key;
 #[doc(hidden)]
@@ -14,16 +12,10 @@ pub mod fair_share;
 #[doc(hidden)]
 pub mod identity;
 #[doc(hidden)]
-pub mod import_record;
-#[doc(hidden)]
 pub mod openid;
 #[doc(hidden)]
-pub mod replica;
-#[doc(hidden)]
-pub mod target;
-#[doc(hidden)]
 pub mod token;
-mod variables;
+pub(crate) mod variables;
 
 #[cfg(test)]
 mod tests;

@@ -56,6 +56,8 @@
 //! 6. **Test** it in `tests/tests/scenarios/catalog`, which compares both databases with the model.
 
 mod access_keys;
+#[doc(hidden)]
+pub mod admin_record;
 pub mod changes;
 pub mod clearing;
 pub mod extents;
@@ -64,6 +66,8 @@ mod failure;
 pub mod gathering;
 #[doc(hidden)]
 pub mod history;
+#[doc(hidden)]
+pub mod import_record;
 #[doc(hidden)]
 pub mod interface;
 mod lifecycle;
@@ -88,6 +92,8 @@ pub mod redundancy_change;
 #[doc(hidden)]
 pub mod removal;
 #[doc(hidden)]
+pub mod replica;
+#[doc(hidden)]
 pub mod room;
 #[doc(hidden)]
 pub mod runs;
@@ -96,6 +102,8 @@ pub mod settings_copy;
 pub mod share;
 pub mod stale;
 pub mod tagging;
+#[doc(hidden)]
+pub mod target;
 pub mod tombstones;
 pub mod upkeep;
 pub mod uploads;

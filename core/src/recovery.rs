@@ -24,6 +24,7 @@
 //! `mend.rs` carries them out. [`rebuild`](crate::catalog::rebuild) says which versions the blobs of a key become.
 
 mod access_keys;
+mod admin_records;
 mod buckets;
 mod clue;
 mod displaced;
@@ -31,7 +32,6 @@ mod evidence;
 mod finding;
 mod history;
 mod holders;
-mod identities;
 mod io;
 mod key;
 mod log;
@@ -66,6 +66,7 @@ use crate::auth::access_key::{AccessKey, KeyId};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
+use crate::catalog::admin_record::UnreadableRecord;
 use crate::catalog::query;
 use crate::catalog::rebuild::{FoundBlobs, FoundCopy};
 use crate::catalog::settings_copy::{self, FoundSettings, Series};
@@ -209,6 +210,9 @@ pub enum Event<'a> {
     KeyUnreadable(&'a KeyId),
     /// This batch of the log was [skipped](Options::skips_damaged_log).
     BatchUnreadable(BlobId),
+    /// This record in the log was decrypted, but is invalid. It is treated like one that cannot be decrypted.
+    #[doc(hidden)]
+    RecordUnreadable(&'a UnreadableRecord),
 }
 
 /// A pass over all blobs.

@@ -12,6 +12,7 @@
 
 mod acls;
 mod admin;
+mod admin_records;
 mod admission;
 mod answer;
 mod archive;
@@ -89,8 +90,8 @@ use self::settings::{KnownSettings, RememberedSettings};
 use self::sources::Manifests;
 use crate::auth::access_key::AccessKey;
 use crate::auth::openid::Provider;
-use crate::auth::target::Target;
 use crate::catalog::outbox::ReplicaReport;
+use crate::catalog::target::Target;
 use crate::object::ObjectPath;
 use crate::object::event::Cause;
 use crate::s3::access::Need;
@@ -390,7 +391,7 @@ impl Service {
     }
 
     async fn serve(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<Response, S3Error> {
-        if admin::may_be_meant(&request.head)
+        if admin::has_admin_path(&request.head)
             && let Some(reply) = Box::pin(self.administer(request, exchange)).await
         {
             return Ok(Response::Reply(reply));

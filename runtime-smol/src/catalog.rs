@@ -122,7 +122,7 @@ impl dyn Catalog {
     #[doc(hidden)]
     pub async fn may_lack_objects(&self) -> Result<bool, CatalogFailure> {
         // An empty page would not tell. But a recovery asks for a checkpoint, and none is made until nothing lacks.
-        let page = self.query(query::changes(false, None, 1)).await?;
+        let page = self.query(query::all_changes(None, 1)).await?;
         Ok(page.is_partial && !page.changes.is_empty())
     }
 }

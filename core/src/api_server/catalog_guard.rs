@@ -147,7 +147,7 @@ fn reports_absence(answer: &Answer) -> bool {
         | Answer::Bucket(_)
         | Answer::LifecycleTurn(_)
         | Answer::History(_)
-        | Answer::Identity(_)
+        | Answer::AdminRecord(_)
         | Answer::Outbox(_)
         | Answer::Blob(_)
         | Answer::Repairs(_)

@@ -239,19 +239,19 @@ impl LocateQueries {
         changed.sort_unstable();
         changed.dedup();
         for id in changed.drain(..) {
-            ended.extend(self.look_at(now, id, membership, ids, effects));
+            ended.extend(self.advance_query(now, id, membership, ids, effects));
         }
         self.changed = changed;
         while let Some(&(at, id)) = self.wakes.first()
             && at <= now
         {
-            ended.extend(self.look_at(now, id, membership, ids, effects));
+            ended.extend(self.advance_query(now, id, membership, ids, effects));
         }
         ended
     }
 
     /// Removes the query if it is over. Otherwise sends its direct questions that are due.
-    fn look_at(
+    fn advance_query(
         &mut self,
         now: Instant,
         id: OperationId,

@@ -1,6 +1,5 @@
-//! The records in which the catalog and the change log store users, groups, named policies and service accounts. The same kind of
-//! record also holds [event targets](super::target), [replicas](super::replica), and what [imports](super::import_record)
-//! remember.
+//! The *identities* of a store: users, service accounts, groups and named policies, and the secret that signs session tokens. The
+//! catalog stores each of them as one record.
 //!
 //! Each change replaces exactly one record. A record therefore names what it depends on, and never the other way round: a user
 //! names their groups and policies, and a service account names its owner.
@@ -12,15 +11,11 @@ mod stored;
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
-use alloc::sync::Arc;
 
 pub use self::name::{Label, LabelError, Name};
 pub(super) use self::stored::StoredSignIn;
 use super::access_key::{KeyId, SecretKey};
 use super::claims::{Profile, TokenClaims};
-use super::import_record::{Digests, ImportedBucket};
-use super::replica::{Replica, Standing};
-use super::target::{Progress, Target};
 use crate::base::time::WallTime;
 
 /// The maximum number of policies of one user or group, and of groups of one user.
@@ -38,18 +33,6 @@ pub enum Identity {
     Policy(NamedPolicy),
     /// The store's random secret, which signs all [session tokens](super::token). No client ever sees it.
     Tokens(SecretKey),
-    /// The settings of an event target.
-    Target(Arc<Target>),
-    /// How far the delivery to an event target has come.
-    Progress(Progress),
-    /// A replication rule.
-    Replica(Arc<Replica>),
-    /// How far the replication under one rule has come.
-    Standing(Arc<Standing>),
-    ImportedBucket(Arc<ImportedBucket>),
-    /// Digests of the users, service accounts, groups and policies as an import has left them. The digests cover secret keys and
-    /// would help to guess a weak one, so this record counts as secret.
-    ImportedUsers(Digests),
 }
 
 /// A person who signs in with a name and a secret, or through single sign-on.
@@ -140,17 +123,8 @@ pub struct NamedPolicy {
 
 impl Identity {
     /// Whether the record contains a secret, so that the change log must encrypt it.
-    #[must_use]
-    pub const fn has_secret(&self) -> bool {
-        matches!(
-            self,
-            Self::User(_)
-                | Self::ServiceAccount(_)
-                | Self::Tokens(_)
-                | Self::Target(_)
-                | Self::Replica(_)
-                | Self::ImportedUsers(_)
-        )
+    pub(crate) const fn has_secret(&self) -> bool {
+        matches!(self, Self::User(_) | Self::ServiceAccount(_) | Self::Tokens(_))
     }
 
     #[must_use]
@@ -173,11 +147,6 @@ impl Identity {
         if let Self::Policy(policy) = self { Some(policy) } else { None }
     }
 
-    #[must_use]
-    pub const fn as_progress(&self) -> Option<Progress> {
-        if let Self::Progress(progress) = self { Some(*progress) } else { None }
-    }
-
     /// Sets the time of the last change, if this kind of record has one.
     #[must_use]
     pub fn updated_at(mut self, now: WallTime) -> Self {
@@ -187,14 +156,7 @@ impl Identity {
             | Self::Policy(NamedPolicy { updated, .. }) => {
                 *updated = now;
             }
-            Self::ServiceAccount(_)
-            | Self::Tokens(_)
-            | Self::Target(_)
-            | Self::Progress(_)
-            | Self::Replica(_)
-            | Self::Standing(_)
-            | Self::ImportedBucket(_)
-            | Self::ImportedUsers(_) => {}
+            Self::ServiceAccount(_) | Self::Tokens(_) => {}
         }
         self
     }

@@ -13,8 +13,16 @@
 //! | any type with `default, deserialize_with = "or_default"` | default | default | default |
 //!
 //! Unknown fields are ignored.
+//!
+//! The submodule [`forms`] has field types for stored formats that a plain derive cannot express. The submodule [`lenient`] reads
+//! the JSON of other stores, and never fails.
 
-use alloc::string::String;
+#[cfg(test)]
+pub(crate) mod field_rules;
+mod forms;
+pub(crate) mod lenient;
+
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::str::FromStr;
 use core::{fmt, slice};
@@ -24,9 +32,26 @@ use serde::de::{self, DeserializeOwned, DeserializeSeed, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, forward_to_deserialize_any};
 use serde_json::{Map, Value};
 
+pub(crate) use self::forms::{Extensible, Object, Text, array_struct, present};
+
+/// Parses JSON text.
+pub(crate) fn parse(text: &str) -> Result<Value, FieldError> {
+    text.parse().map_err(|_| FieldError::INVALID_VALUE)
+}
+
 /// Reads a struct from a JSON value.
 pub(crate) fn read<T: DeserializeOwned>(value: &Value) -> Result<T, FieldError> {
     T::deserialize(Reader(value))
+}
+
+/// Reads the field `kind` of an object. A struct's attribute `tag = "kind"` writes that field, but does not check it when reading.
+pub(crate) fn read_kind(value: &Value) -> Result<String, FieldError> {
+    #[derive(Deserialize)]
+    struct Tagged {
+        kind: String,
+    }
+    let Tagged { kind } = read(value)?;
+    Ok(kind)
 }
 
 /// Converts a struct to a JSON value.
@@ -36,6 +61,11 @@ pub(crate) fn read<T: DeserializeOwned>(value: &Value) -> Result<T, FieldError> 
 pub(crate) fn to_value(fields: &impl Serialize) -> Value {
     let Ok(value) = serde_json::to_value(fields) else { unreachable!("all of our maps have strings as keys") };
     value
+}
+
+/// Converts a struct to JSON text, with its fields sorted by name.
+pub(crate) fn to_bytes(fields: &impl Serialize) -> Vec<u8> {
+    to_value(fields).to_string().into_bytes()
 }
 
 /// Parses the text of the field with this name.

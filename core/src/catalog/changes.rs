@@ -27,7 +27,6 @@ mod entry;
 mod field;
 #[cfg(test)]
 mod format_tests;
-pub(super) mod json_forms;
 mod source;
 mod stored;
 mod subject_text;
@@ -41,18 +40,18 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 #[doc(hidden)]
-pub use self::entry::LoggedIdentity;
+pub use self::entry::LoggedRecord;
 pub use self::entry::{Batch, Entry, Fact, LoggedKey};
 pub use self::field::{BucketField, VersionField};
 pub(crate) use self::source::{Source, entries_of, fetch};
-pub(crate) use self::stored::{bucket_from_json, bucket_to_json, record_of, record_to_json};
+pub(crate) use self::stored::{bucket_from_json, bucket_to_json, record_from_json, record_to_json};
 pub(crate) use self::watched::Target;
 pub use self::watched::Watched;
+use super::admin_record::RecordName;
 use super::extents::Extents;
 use super::history::BucketId;
 use super::runs::BlobRange;
 use crate::auth::access_key::KeyId;
-use crate::auth::identity::Name;
 use crate::base::time::WallTime;
 use crate::catalog::uploads::id::UploadId;
 pub use crate::compat::catalog::ChangeRequest;
@@ -105,9 +104,9 @@ pub enum Subject {
     /// These blobs are no versions, and never will be. A blob with a label is not judged by this.
     #[doc(hidden)]
     Void(BlobRange),
-    /// A user, group, policy or other [identity](crate::auth::identity) record.
+    /// An [admin record](super::admin_record) of any kind. The variant is named after its stored text, which begins with `identity`.
     #[doc(hidden)]
-    Identity(Name),
+    Identity(RecordName),
     /// A version that the history keeps, or that an undo has brought back.
     #[doc(hidden)]
     Kept { id: BucketId, key: Key, version: Version, written: WallTime },

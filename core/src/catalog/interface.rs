@@ -42,8 +42,8 @@ use super::lifecycle::{LifecycleRequest, LifecycleTurn};
 use super::lock::LockRequest;
 use super::origins::{OriginAnswer, OriginRequest};
 use super::outbox::{OutboxAnswer, OutboxRequest};
-pub use super::records::IdentityAnswer;
-use super::records::{CourierRequest, IdentityRequest};
+pub use super::records::AdminRecordAnswer;
+use super::records::{AdminRecordRequest, CourierRequest};
 pub use super::runs::RunAnswer;
 use super::runs::RunRequest;
 pub use super::uploads::table::UploadAnswer;
@@ -73,8 +73,8 @@ pub enum Request {
 
     /// Reads or changes the access keys of S3 clients.
     AccessKey(KeyRequest),
-    /// Reads or replaces the records of users, policies and the like.
-    Identity(Box<IdentityRequest>),
+    /// Reads or replaces the records of users, policies, event targets, replication rules and imports.
+    AdminRecord(Box<AdminRecordRequest>),
     /// Reads or changes the queues of events and of replication.
     Outbox(Box<OutboxRequest>),
     /// Takes or gives back the right to deliver events to one target.
@@ -129,7 +129,7 @@ pub enum Answer {
     LifecycleTurn(Option<LifecycleTurn>),
     History(HistoryAnswer),
     AccessKey(KeyAnswer),
-    Identity(IdentityAnswer),
+    AdminRecord(AdminRecordAnswer),
     Outbox(OutboxAnswer),
     Blob(BlobAnswer),
     /// The answer to each step of [`BlobRequest::Repairs`].
@@ -187,7 +187,7 @@ macro_rules! from_groups {
     };
 }
 
-from_groups!(Request: Upload(UploadRequest), Origins(OriginRequest), History(HistoryRequest), Identity(IdentityRequest));
+from_groups!(Request: Upload(UploadRequest), Origins(OriginRequest), History(HistoryRequest), AdminRecord(AdminRecordRequest));
 from_groups!(Request: Outbox(OutboxRequest), Courier(CourierRequest), Run(RunRequest));
 from_groups!(Answer: History(HistoryAnswer), Outbox(OutboxAnswer));
 

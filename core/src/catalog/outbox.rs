@@ -1,4 +1,4 @@
-//! The outbox: the events that wait for [targets](crate::auth::target) and listeners.
+//! The outbox: the events that wait for [targets](crate::catalog::target) and listeners.
 //!
 //! The transaction of a change adds an [`Entry`] to each [`Queue`] that wants it. A reader takes the oldest entries, and removes
 //! exactly those that it has passed on. A cursor would miss some, because sequences of different keys commit out of order.
@@ -29,9 +29,9 @@ pub use self::replicas::{Change, Feed, Lane, LatestEvent, REPLICAS, ReplicaRepor
 pub use self::rules::{Filter, Rule, SETTING};
 use super::profile::Effect;
 use super::{BucketSettings, VersionRecord, history};
-use crate::auth::target::{Gap, Progress, Target, TargetId};
 use crate::base::time::WallTime;
 use crate::catalog::interface::Answer;
+use crate::catalog::target::{Gap, Progress, Target, TargetId};
 use crate::object::event::{Cause, Event, EventKind, Source};
 use crate::object::{Bucket, Key, ObjectPath};
 

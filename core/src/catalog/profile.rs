@@ -81,12 +81,12 @@ impl Request {
             Self::Server(ServerRequest::Register { .. } | ServerRequest::ReportSick { .. }) => Repeatable.on_rows(1),
             Self::Run(RunRequest::Void(ranges)) => WritesOnce.on_rows(ranges.len()),
             Self::AccessKey(request) if !request.writes() => Reads.on_rows(1),
-            Self::Identity(request) if request.changed().is_none() => {
+            Self::AdminRecord(request) if request.changed().is_none() => {
                 Reads.on_rows(if request.reads_many() { MANY } else { 1 })
             }
             Self::Courier(request) if **request == CourierRequest::ERRORS => Reads.on_rows(1),
             Self::AccessKey(_)
-            | Self::Identity(_)
+            | Self::AdminRecord(_)
             | Self::Courier(_)
             | Self::Server(ServerRequest::AddOwners(_))
             | Self::Run(_)

@@ -16,9 +16,10 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::admin_record::{AdminRecord, RecordName};
 use super::changes::{ChangePage, Subject};
 use super::listing::{ListQuery, Page, TaggedPage};
-use super::records::IdentityRequest;
+use super::records::AdminRecordRequest;
 use super::stale::{CatalogStatus, Reading};
 use super::uploads::id::UploadId;
 use super::version_listing::{ListedVersion, WhichVersion};
@@ -32,8 +33,8 @@ use crate::auth::identity::{Identity, Name, Owner};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::catalog::interface::{
-    self, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, ChangeLogRequest, GarbageAnswer, GarbageRequest,
-    IdentityAnswer, ListAnswer, ListRequest, RecoveryAnswer, RecoveryRequest, Request, ServerAnswer, ServerRequest,
+    self, AdminRecordAnswer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, ChangeLogRequest, GarbageAnswer,
+    GarbageRequest, ListAnswer, ListRequest, RecoveryAnswer, RecoveryRequest, Request, ServerAnswer, ServerRequest,
     UploadAnswer, VersionAnswer, VersionRequest,
 };
 use crate::object::{BlobId, Bucket, BucketSize, ObjectPath, Retention, Version};
@@ -156,25 +157,41 @@ pub fn bucket_sizes() -> Query<Option<Vec<(Bucket, BucketSize)>>> {
 
 /// The service accounts of one owner, ordered by ID.
 pub(crate) fn service_accounts(owner: &Owner) -> Query<Vec<(Name, Identity)>> {
-    query!(IdentityRequest::read_owned_by(owner), interface::Answer::Identity(IdentityAnswer::Found(all)) => all)
+    identity_records(AdminRecordRequest::read_owned_by(owner))
 }
 
 /// One user, group, policy or service account, or all.
 #[doc(hidden)]
 pub fn identities(only: Option<&Name>) -> Query<Vec<(Name, Identity)>> {
-    query!(IdentityRequest::read(only), interface::Answer::Identity(IdentityAnswer::Found(all)) => all)
+    identity_records(AdminRecordRequest::read_identities(only))
 }
 
-/// Replaces one of them if it still is `old`, and tells whether it is `new` now.
-#[doc(hidden)]
-pub fn swap_identity(name: Name, old: Option<Identity>, new: Option<Identity>) -> Query<bool> {
-    query!(IdentityRequest::swap(name, old, new), interface::Answer::Identity(IdentityAnswer::Swapped(is_done)) => is_done)
+fn identity_records(request: AdminRecordRequest) -> Query<Vec<(Name, Identity)>> {
+    fn as_identity((name, record): (RecordName, AdminRecord)) -> Option<(Name, Identity)> {
+        let RecordName::Identity(name) = name else { return None };
+        Some((name, record.into_identity()?))
+    }
+    query!(request, interface::Answer::AdminRecord(AdminRecordAnswer::Found(all)) => all.into_iter().filter_map(as_identity).collect())
+}
+
+/// The admin record with this name. The list is empty if there is none.
+pub(crate) fn admin_record(name: &RecordName) -> Query<Vec<(RecordName, AdminRecord)>> {
+    admin_records(AdminRecordRequest::read(name))
 }
 
 /// The records about imports.
 #[doc(hidden)]
-pub fn import_records() -> Query<Vec<(Name, Identity)>> {
-    query!(IdentityRequest::IMPORTS, interface::Answer::Identity(IdentityAnswer::Found(all)) => all)
+pub fn import_records() -> Query<Vec<(RecordName, AdminRecord)>> {
+    admin_records(AdminRecordRequest::IMPORTS)
+}
+
+fn admin_records(request: AdminRecordRequest) -> Query<Vec<(RecordName, AdminRecord)>> {
+    query!(request, interface::Answer::AdminRecord(AdminRecordAnswer::Found(all)) => all)
+}
+
+/// Replaces an admin record if it still is `old`, and tells whether it is `new` now.
+pub(crate) fn swap_admin_record(name: RecordName, old: Option<AdminRecord>, new: Option<AdminRecord>) -> Query<bool> {
+    query!(AdminRecordRequest::swap(name, old, new), interface::Answer::AdminRecord(AdminRecordAnswer::Swapped(is_done)) => is_done)
 }
 
 /// One access key, or all, ordered by id.
@@ -207,10 +224,19 @@ pub(crate) fn markers(after: Option<String>, limit: usize) -> Query<Page> {
     query!(Request::List(ListRequest::UploadMarkers { after, limit }), interface::Answer::List(ListAnswer::Objects(page)) => page.unwrap_or_default())
 }
 
-/// A page of the subjects of the change log.
+/// A page of all subjects of the change log.
 #[doc(hidden)]
-pub fn changes(only_marked: bool, after: Option<Subject>, limit: usize) -> Query<ChangePage> {
-    query!(Request::ChangeLog(ChangeLogRequest::List { only_marked, after, limit }), interface::Answer::ChangeLog(page) => page)
+pub fn all_changes(after: Option<Subject>, limit: usize) -> Query<ChangePage> {
+    changes(ChangeLogRequest::List { only_marked: false, after, limit })
+}
+
+/// A page of the subjects whose latest change is not in the change log yet.
+pub(crate) fn unlogged_changes(after: Option<Subject>, limit: usize) -> Query<ChangePage> {
+    changes(ChangeLogRequest::List { only_marked: true, after, limit })
+}
+
+fn changes(list: ChangeLogRequest) -> Query<ChangePage> {
+    query!(Request::ChangeLog(list), interface::Answer::ChangeLog(page) => page)
 }
 
 /// The id of the catalog, and whether it is stale.

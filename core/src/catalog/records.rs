@@ -9,7 +9,8 @@
 //! |---------------|--------------------------|---------------------------------------------------------|
 //! | `access key`  | its id                   | `secret`, `name`, `access`, `is_enabled`, `created`     |
 //! | `identity`    | its kind and name        | those of a user, group, policy or service account       |
-//! | `target`      | its kind and id          | those of a target of events, or of its progress         |
+//! | `target`      | its kind and id          | those of an event target or replica, or of its progress |
+//! | `import`      | the bucket, or `users`   | what an import has left behind                          |
 //! | `courier`     | the target               | `holder`, `until`, the last `error`                     |
 //! | `sick report` | the run of an API server | `servers`, `until`                                      |
 //! | `lease`       | the task                 | `holder`, `until`                                       |
@@ -21,10 +22,10 @@
 //! Times are milliseconds since 1970 by the catalog's clock. An access key also has `metrics`, unless it sees all of them.
 
 mod access_keys;
+mod admin;
 mod couriers;
 #[cfg(test)]
 mod format_tests;
-mod identities;
 mod leases;
 mod lifecycle;
 mod owners;
@@ -39,17 +40,18 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::fmt;
 use core::str::FromStr;
 
 use serde_json::Value;
 
 #[doc(hidden)]
 pub use self::access_keys::manage_access_keys;
+pub(super) use self::admin::owner_of;
+#[doc(hidden)]
+pub use self::admin::{AdminRecordAnswer, AdminRecordRequest, admin_records};
 #[doc(hidden)]
 pub use self::couriers::{COURIER_LEASE, CourierRequest, CourierStep, couriers};
-pub(super) use self::identities::owner_of;
-#[doc(hidden)]
-pub use self::identities::{IdentityAnswer, IdentityRequest, identities};
 #[doc(hidden)]
 pub use self::leases::task_leases;
 pub(crate) use self::leases::{REBALANCING, task_leases_of};
@@ -62,6 +64,7 @@ pub use self::recovery::{add_former_id, read_former_ids, read_reading, store_rea
 pub use self::runs::run_leases;
 #[doc(hidden)]
 pub use self::sick_reports::exchange_sick_reports;
+use super::admin_record::UnreadableRecord;
 use crate::base::time::WallTime;
 pub use crate::compat::catalog::{access_keys, former_ids, leases, note_former_id, note_reading, reading, report_sick};
 
@@ -77,8 +80,7 @@ pub struct Procedure<'a, T> {
     decide: Decide<'a, T>,
 }
 
-/// Returns `None` if a record is damaged.
-type Decide<'a, T> = Box<dyn FnOnce(&mut Records) -> Option<T> + Send + 'a>;
+type Decide<'a, T> = Box<dyn FnOnce(&mut Records) -> Result<T, DamageReport> + Send + 'a>;
 
 /// Replaces the value of a record, if it still is `old`. `None` stands for no record.
 ///
@@ -96,11 +98,45 @@ pub struct Write {
 #[error("the catalog has a damaged record of the kind `{0}`")]
 pub struct DamagedRecord(&'static str);
 
+/// A [`DamagedRecord`], with the name of the record and its invalid field if the procedure knows them.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct DamageReport {
+    kind: DamagedRecord,
+    record: Option<UnreadableRecord>,
+}
+
+impl DamageReport {
+    const fn new(kind: &'static str, record: Option<UnreadableRecord>) -> Self {
+        Self { kind: DamagedRecord(kind), record }
+    }
+}
+
+impl fmt::Display for DamageReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.record {
+            Some(record) => write!(f, "{}: {record}", self.kind),
+            None => write!(f, "{}", self.kind),
+        }
+    }
+}
+
+impl core::error::Error for DamageReport {}
+
 impl<'a, T> Procedure<'a, T> {
+    /// `decide` returns `None` if a record is damaged.
     fn new(
         kind: &'static str,
         key: Option<&'a str>,
         decide: impl FnOnce(&mut Records) -> Option<T> + Send + 'a,
+    ) -> Self {
+        Self::reporting_damage(kind, key, move |records| decide(records).ok_or_else(|| DamageReport::new(kind, None)))
+    }
+
+    fn reporting_damage(
+        kind: &'static str,
+        key: Option<&'a str>,
+        decide: impl FnOnce(&mut Records) -> Result<T, DamageReport> + Send + 'a,
     ) -> Self {
         Self { kind, key, owner: None, decide: Box::new(decide) }
     }
@@ -127,8 +163,21 @@ impl<'a, T> Procedure<'a, T> {
     /// # Errors
     /// If one of them is damaged.
     pub fn decide(self, now: WallTime, found: BTreeMap<String, String>) -> Result<(Vec<Write>, T), DamagedRecord> {
+        self.decide_or_report(now, found).map_err(|report| report.kind)
+    }
+
+    /// Like [`decide`](Self::decide), with a more detailed error. [`DamagedRecord`] is `Copy`, so it cannot hold a record's name.
+    ///
+    /// # Errors
+    /// If a record is damaged.
+    #[doc(hidden)]
+    pub fn decide_or_report(
+        self,
+        now: WallTime,
+        found: BTreeMap<String, String>,
+    ) -> Result<(Vec<Write>, T), DamageReport> {
         let mut records = Records { now, found, writes: Vec::new() };
-        let answer = (self.decide)(&mut records).ok_or(DamagedRecord(self.kind))?;
+        let answer = (self.decide)(&mut records)?;
         Ok((records.writes, answer))
     }
 }

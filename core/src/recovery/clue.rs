@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::base::address::ServerAddress;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Entry, record_of, record_to_json};
+use crate::catalog::changes::{Entry, record_from_json, record_to_json};
 use crate::catalog::rebuild::FoundCopy;
 use crate::catalog::{HeldBlob, lock, tagging};
 use crate::cluster::inventory::{FullEntry, FullPage};
@@ -137,7 +137,7 @@ impl HeldLine {
         let line: Self = serde_json::from_str(text).ok()?;
         Some(HeldBlob {
             path: parse_path(&line.path)?,
-            record: record_of(&line.record)?,
+            record: record_from_json(&line.record)?,
             holders: parse(&line.holders)?,
             retired: parse(&line.retired)?,
         })

@@ -14,8 +14,8 @@ use super::clue::Clue;
 use super::finding::{Finding, WriteOrder};
 use super::{Io, PAGE, RecoveryError};
 use crate::auth::access_key::KeyId;
-use crate::auth::identity::Name;
 use crate::base::time::WallTime;
+use crate::catalog::admin_record::RecordName;
 use crate::catalog::changes::{BucketField, Change, Entry, Fact, MIGRATED, Subject, VersionField, entries_of};
 use crate::catalog::history::{BucketId, Window};
 use crate::catalog::runs::BlobRange;
@@ -90,7 +90,7 @@ pub(super) struct Log {
     /// The entries about single settings, by the name and then the creation time of their bucket.
     pub(super) fields: BTreeMap<Bucket, BTreeMap<Option<WallTime>, Fields>>,
     pub(super) keys: BTreeMap<KeyId, SourcedEntry>,
-    pub(super) identities: BTreeMap<Name, SourcedEntry>,
+    pub(super) admin_records: BTreeMap<RecordName, SourcedEntry>,
     pub(super) deletions: BTreeMap<Bucket, BTreeSet<Deletion>>,
     /// The deleted buckets that had an undo window.
     pub(super) deleted_buckets: BTreeMap<BucketId, SourcedEntry>,
@@ -126,10 +126,10 @@ impl Log {
         source: EntrySource,
         is_wanted: fn(&Subject) -> bool,
     ) -> Result<(), RecoveryError> {
-        let only_marked = source == EntrySource::Unlogged;
+        let list = if source == EntrySource::Unlogged { query::unlogged_changes } else { query::all_changes };
         let mut after = None;
         loop {
-            let mut page = io.fetch(query::changes(only_marked, after, PAGE)).await?;
+            let mut page = io.fetch(list(after, PAGE)).await?;
             let Some(last) = page.changes.last() else { return Ok(()) };
             after = Some(last.subject.clone());
             // The migration of an old backup may be younger than all of the log, but what it marks is not.
@@ -234,7 +234,7 @@ impl Log {
                 keep_latest(fields, field, logged);
             }
             Subject::Key(id) => keep_latest_readable(io, &mut self.keys, id, logged),
-            Subject::Identity(name) => keep_latest_readable(io, &mut self.identities, name, logged),
+            Subject::Identity(name) => keep_latest_readable(io, &mut self.admin_records, name, logged),
             Subject::Deletion { bucket, created } => {
                 let deletion = Deletion { created, deleted: WallTime::from_millis(revision) };
                 self.deletions.entry(bucket).or_default().insert(deletion);
@@ -284,7 +284,7 @@ fn keep_latest<N: Ord>(latest: &mut BTreeMap<N, SourcedEntry>, name: N, new: Sou
     }
 }
 
-/// Keeps the latest entry about an access key or an identity. After a change of the root secret, the log has the same revision
+/// Keeps the latest entry about an access key or an admin record. After a change of the root secret, the log has the same revision
 /// encrypted with several secrets, and one that can be decrypted must win.
 fn keep_latest_readable<N: Ord>(io: Io<'_>, latest: &mut BTreeMap<N, SourcedEntry>, name: N, new: SourcedEntry) {
     let is_better = latest.get(&name).is_none_or(|known| match new.cmp_recency(known) {

@@ -50,7 +50,7 @@ impl Survey<'_> {
         self.resolve_doubtful_parts(Mode::Preview).await?;
         self.report_buckets(&buckets);
         // Planning these reports their changes.
-        self.plan_identities().await?;
+        self.plan_admin_records().await?;
         self.plan_access_keys().await?;
         Ok(())
     }
@@ -105,7 +105,7 @@ impl Survey<'_> {
         let choices = Choices::default();
         let buckets = self.read_and_plan_buckets(choices).await?;
         let mut settings = to_changes(self.log.revisions_of_buckets());
-        let access = self.log.keys.values().chain(self.log.identities.values());
+        let access = self.log.keys.values().chain(self.log.admin_records.values());
         settings.extend(access.map(|logged| logged.entry.change.clone()));
         io.adopt(settings, Revision::AboveLog).await?;
         let mut keys = io.groups("key");
@@ -247,11 +247,11 @@ impl Survey<'_> {
         for request in self.plan_access_keys().await? {
             self.io.write(Request::AccessKey(request)).await?;
         }
-        let identities = self.plan_identities().await?;
-        for request in identities.requests {
+        let records = self.plan_admin_records().await?;
+        for request in records.requests {
             self.io.write(request.into()).await?;
         }
-        self.io.adopt(identities.logged, Revision::AsLogged).await
+        self.io.adopt(records.logged, Revision::AsLogged).await
     }
 
     /// Adopts the subjects about buckets and access keys.

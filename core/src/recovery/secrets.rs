@@ -30,7 +30,7 @@ impl Survey<'_> {
                 names.insert(entry.change.subject.to_string());
             }
         }
-        for (name, SourcedEntry { entry, .. }) in &self.log.identities {
+        for (name, SourcedEntry { entry, .. }) in &self.log.admin_records {
             if needs_secret(&entry.fact) {
                 names.insert(name.to_string());
             }

@@ -121,7 +121,7 @@ impl Survey<'_> {
             }
             io.report(Event::Progress { pass: Pass::ReadingLog, blobs: reads.len() });
             for (blob, content) in join_all(reads).await {
-                let parse = |content: Vec<u8>| String::from_utf8_lossy(&content).parse::<Batch>();
+                let parse = |content: Vec<u8>| Batch::read(&String::from_utf8_lossy(&content));
                 let batch = content.and_then(|content| parse(content).map_err(|error| error.to_string()));
                 match batch {
                     Ok(batch) => self.add_batch(batch)?,

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::json;
+use crate::base::json::{self, lenient};
 use crate::s3::client::{Error, Store};
 
 /// Every MinIO names this owner in its list of buckets, even behind a proxy that hides its `Server` header.
@@ -45,10 +45,10 @@ pub(super) async fn is_minio(store: &Store) -> Result<bool, Error> {
     }
 }
 
-/// Sends a GET, and reads the response as a [JSON object](json::object).
+/// Sends a GET, and reads the response as a [JSON object](lenient::object).
 pub(super) async fn get<T: DeserializeOwned + Default>(store: &Store, path: &str) -> Result<T, Error> {
     let response = get_value(store, path).await?;
-    Ok(json::object(&response))
+    Ok(lenient::object(&response))
 }
 
 pub(super) async fn get_value(store: &Store, path: &str) -> Result<Value, Error> {

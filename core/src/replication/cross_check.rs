@@ -11,7 +11,8 @@ use alloc::vec::Vec;
 use serde::Deserialize;
 
 use super::listing::{Histories, has_current_object, latest_version};
-use super::{Difference, Kind, Mirror, Tally, admin, json};
+use super::{Difference, Kind, Mirror, Tally, admin};
+use crate::base::json::{self, lenient};
 use crate::s3::client::{At, Error, Remote};
 
 /// The search for unlisted objects ends when it has found this many.
@@ -33,7 +34,7 @@ struct SecondListing<'a> {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct DataUsage {
-    #[serde(rename = "bucketsUsageInfo", deserialize_with = "json::named_objects")]
+    #[serde(rename = "bucketsUsageInfo", deserialize_with = "lenient::named_objects")]
     buckets: BTreeMap<String, BucketUsage>,
 }
 

@@ -1,6 +1,6 @@
 //! Tells an import what clients have changed in its target bucket since the last run, so that it does not revert those changes.
 //!
-//! The server keeps a [record](crate::auth::import_record) for each imported bucket. In it, the server notes the object keys that
+//! The server keeps a [record](crate::catalog::import_record) for each imported bucket. In it, the server notes the object keys that
 //! clients delete or change, and the import notes a digest of each setting as it has left it.
 
 use alloc::collections::BTreeSet;
@@ -14,8 +14,9 @@ use serde_json::Value;
 use super::admin::old_release;
 use super::listing::PAGE_SIZE;
 use super::plan::Append;
-use super::{Kind, Mirror, json};
-use crate::auth::import_record::{Digests, ImportedBucket, digest};
+use super::{Kind, Mirror};
+use crate::base::json::{self, lenient};
+use crate::catalog::import_record::{Digests, ImportedBucket, digest};
 use crate::object::origin::{Site, Way};
 use crate::s3::client::{Error, Remote, Store};
 use crate::s3::lifecycle::{Calendar, Content, Lifecycle};
@@ -120,14 +121,14 @@ impl<'a> LocalChanges<'a> {
         let invalid = || Error::broken("this server's record of the import is invalid");
         let path = format!("/-/admin/imported-bucket?bucket={bucket}");
         let response = match store.call("GET", &path, Vec::new()).await {
-            Ok((_, body)) => json::object(&serde_json::from_slice(&body).map_err(|_| invalid())?),
+            Ok((_, body)) => lenient::object(&serde_json::from_slice(&body).map_err(|_| invalid())?),
             // Such an access key can still make a plan. It fails when it starts the tracking, before it copies anything.
             Err(error) if error.is_denied() => RecordResponse { state: "new".into(), record: Value::Null },
             Err(error) if error.status == 501 => return Err(old_release()),
             Err(error) => return Err(error),
         };
         let state = response.state.as_str();
-        let record = ImportedBucket::from_json(&response.record);
+        let record = ImportedBucket::from_json(&response.record).ok();
         let is_from_same_source = record.as_ref().is_some_and(|record| record.source == source);
         let tracking = match state {
             "deleted" if is_from_same_source => Tracking::Deleted,

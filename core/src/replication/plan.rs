@@ -1,19 +1,27 @@
-//! Decides which writes and removals make the history of one object key at the target equal to that at the source.
+//! Plans the replication or import of one object key: which versions to copy to the target bucket, and which to remove there.
 //!
-//! Planning sends no requests. Its input is both *histories*, which are the key's versions, oldest first. There are two strategies:
-//! [`history`] copies every version, and [`current`] copies only the current object. Both use [`identity`] to tell which version at
-//! the target is the copy of which original.
+//! The input is the key's *history* in the source bucket and in the target bucket. A history is the list of the key's versions
+//! and delete markers, oldest first. The output is a [`Plan`], which the caller carries out. Planning itself sends no requests.
+//!
+//! A version in the source is called an *original*, and the version that was made from it at the target is its *copy*.
+//!
+//! [`Planner::plan`] chooses one of two strategies:
+//!
+//! - If the source has versions and the target can keep them, [`history`] copies every version, in order.
+//! - Otherwise, [`current`] only makes the target's current object equal to that of the source.
+//!
+//! Both must know which originals already have a copy. [`matching`] decides that.
 
 mod current;
 mod history;
-mod identity;
+mod matching;
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use self::history::SourceHistory;
-use self::identity::NULL;
-pub(super) use self::identity::original_time;
+use self::matching::NULL;
+pub(super) use self::matching::original_time;
 use super::transfer::needs_parts;
 use super::{Difference, KeyEvents, Kind, Rules};
 use crate::catalog::Versioning;

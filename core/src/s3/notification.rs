@@ -11,8 +11,8 @@ use super::error::{ErrorCode, S3Error};
 use super::members::not_implemented;
 use super::xml::read::{Received, document, malformed};
 use super::xml::{Element, NAMESPACE};
-use crate::auth::target::TargetId;
 use crate::catalog::outbox::{Filter, Rule};
+use crate::catalog::target::TargetId;
 
 /// The most rules of a bucket, as on S3, and the most events of a rule.
 const MAX_RULES: usize = 100;

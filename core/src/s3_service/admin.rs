@@ -112,7 +112,7 @@ enum Api {
 }
 
 /// Whether the path looks like that of an admin call. It may still turn out to name an object.
-pub(super) fn may_be_meant(head: &RequestHead<'_>) -> bool {
+pub(super) fn has_admin_path(head: &RequestHead<'_>) -> bool {
     [MINIO_PATH, OWN_PATH].iter().any(|start| head.target.starts_with(start.as_bytes()))
 }
 

@@ -118,7 +118,7 @@ pub(super) fn xml(document: String) -> Reply {
 ///
 /// # Errors
 /// The refusal as an S3 error.
-pub(super) fn granted(response: ApiResponse) -> Result<VersionResponse, S3Error> {
+pub(super) fn unless_refused(response: ApiResponse) -> Result<VersionResponse, S3Error> {
     match response {
         ApiResponse::Version(response) => Ok(response),
         ApiResponse::Refused(refusal) => Err(S3Error::from(&refusal)),

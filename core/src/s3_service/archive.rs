@@ -203,7 +203,7 @@ impl Archive<'_> {
         let attempt = || async {
             let (bucket, permit) = self.authorize(get_of(path)).await?;
             let path = &ObjectPath { bucket, key: path.key.clone() };
-            let head = service.look_at(path.clone(), permit.version, head_only()).await?;
+            let head = service.read_head(path.clone(), permit.version, head_only()).await?;
             let size_bytes = size_of(&head.object.content);
             let properties = head.metadata.properties();
             let key = service.open(properties, None)?;

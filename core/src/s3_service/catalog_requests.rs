@@ -28,7 +28,7 @@ impl Service {
 
     /// Sends a request to the catalog through the state machine, without writing the change log.
     pub(super) async fn ask_machine(&self, what: Request) -> Result<Answer, S3Error> {
-        match answer::granted(self.host.ask(VersionOperation::ask_catalog(what)).await)? {
+        match answer::unless_refused(self.host.ask(VersionOperation::ask_catalog(what)).await)? {
             VersionResponse::Catalog(answer) => Ok(answer.into()),
             VersionResponse::Written { .. }
             | VersionResponse::Deleted { .. }

@@ -210,7 +210,7 @@ impl Service {
             has_old = oldest.written + MAX_BATCH_AGE <= self.host.time_of_day();
             before = Some(oldest.version);
         }
-        let first = self.query_directly(query::changes(false, None, 1)).await?;
+        let first = self.query_directly(query::all_changes(None, 1)).await?;
         // The catalog requests a checkpoint with the special subject `All`.
         let is_requested = first.changes.iter().any(|change| change.subject == Subject::All);
         let is_due = is_requested || has_old || count > self.config.spare_batches + bytes / FULL_BATCH_BYTES;
@@ -246,7 +246,7 @@ impl Service {
         self.host.sleep(self.config.replaced_batches_stay).await;
         while let batches @ [_, ..] = &*self.batches_before(Some(Version::after(last))).await? {
             for record in batches {
-                self.remove_for_good(changes::path(), record.version).await?;
+                self.remove_permanently(changes::path(), record.version).await?;
             }
         }
         Ok(())
@@ -371,12 +371,12 @@ impl changes::Source for Service {
 
 /// Lists a page of the subjects whose latest change is not in the log yet.
 pub(super) fn marked_subjects(after: Option<Subject>) -> Query<ChangePage> {
-    query::changes(true, after, PAGE)
+    query::unlogged_changes(after, PAGE)
 }
 
 /// Lists a page of all subjects, whether they are marked or not.
 fn all_subjects(after: Option<Subject>) -> Query<ChangePage> {
-    query::changes(false, after, PAGE)
+    query::all_changes(after, PAGE)
 }
 
 fn unavailable(failure: CatalogFailure) -> S3Error {

@@ -193,7 +193,7 @@ impl Service {
         selection: Selection,
     ) -> Result<VersionHead, S3Error> {
         if permit.version.is_some() {
-            return self.look_at(source.path.clone(), permit.version, selection).await.map_err(replaced);
+            return self.read_head(source.path.clone(), permit.version, selection).await.map_err(replaced);
         }
         if let Some(head) =
             self.look_at_guessed_version(&source.path, source.version.as_ref(), selection.clone()).await?
@@ -201,7 +201,7 @@ impl Service {
             return Ok(head);
         }
         let version = self.number_of(&source.path, source.version.as_ref()).await?;
-        self.look_at(source.path.clone(), version, selection).await
+        self.read_head(source.path.clone(), version, selection).await
     }
 
     /// Stores a copy that refers to the source's data, by giving it a duplicate of the source's manifest.
@@ -261,7 +261,7 @@ impl Service {
         let id = self.id_of_written(&path, version, None).await?;
         let expiration = self.expiration_of_written(&path, version).await;
         // Report the same time as listings will, if the object still exists.
-        let stored = self.look_at(path, Some(version), head_only()).await;
+        let stored = self.read_head(path, Some(version), head_only()).await;
         let written = stored.map_or_else(|_| self.host.time_of_day(), |stored| stored.written);
         Ok(Document::new(documents::copied(false, etag, written, checksum), id).expiring(expiration))
     }

@@ -157,7 +157,7 @@ impl Service {
     /// Waits until a recovery would keep the deletion that another request has made. Returns false if there is an object again.
     async fn confirm_deleted(&self, path: &ObjectPath) -> Result<bool, S3Error> {
         let conditions = Conditions::from_headers([("if-none-match", "*")]).map_err(|_| answer::unexpected())?;
-        match answer::granted(self.host.ask(VersionOperation::Delete { path: path.clone(), conditions }).await) {
+        match answer::unless_refused(self.host.ask(VersionOperation::Delete { path: path.clone(), conditions }).await) {
             Err(error) if error.code() == ErrorCode::NoSuchKey => Ok(true),
             Err(error) if error.code() == ErrorCode::PreconditionFailed => Ok(false),
             Err(error) => Err(error),
@@ -181,7 +181,7 @@ impl Service {
             Some(_) => VersionOperation::MarkDeleted { path: path.clone(), conditions },
         };
         self.attribute(&mut operation);
-        let version = match answer::granted(self.host.ask(operation).await) {
+        let version = match answer::unless_refused(self.host.ask(operation).await) {
             Ok(VersionResponse::Deleted { version }) => version,
             Ok(_) => return Err(answer::unexpected()),
             Err(error) if error.code() == ErrorCode::NoSuchKey => return Ok(Deleted::default()),
@@ -234,7 +234,7 @@ impl Service {
             VersionOperation::Remove { path: path.clone(), version }
         };
         self.attribute(&mut operation);
-        match answer::granted(self.host.ask(operation).await) {
+        match answer::unless_refused(self.host.ask(operation).await) {
             Err(error) if error.code() == ErrorCode::NoSuchVersion => {
                 self.require_bucket(&path.bucket).await?;
                 Ok(gone())
@@ -249,7 +249,7 @@ impl Service {
 
     /// Whether the catalog is stale or incomplete, and so may not know all locks.
     async fn may_lack_locks(&self) -> bool {
-        self.query_directly(query::changes(false, None, 1))
+        self.query_directly(query::all_changes(None, 1))
             .await
             .is_ok_and(|page| page.is_partial && !page.changes.is_empty())
     }

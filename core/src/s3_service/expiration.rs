@@ -38,7 +38,7 @@ impl Service {
     pub(super) async fn expiration_of_written(&self, path: &ObjectPath, version: Version) -> Option<String> {
         let settings = self.settings(&path.bucket).await.ok()?;
         let expiration = self.expiration(&settings, path)?;
-        let written = self.look_at(path.clone(), Some(version), head_only()).await.ok()?;
+        let written = self.read_head(path.clone(), Some(version), head_only()).await.ok()?;
         let tags = kept::tags(written.metadata.properties());
         let start = written.metadata.properties().lifecycle_start(written.written);
         expiration.header(size_of(&written.object.content), &tags, start)

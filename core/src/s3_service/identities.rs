@@ -1,6 +1,5 @@
 //! Reads and changes the records of users, groups, policies and service accounts in the catalog.
 
-use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -8,16 +7,15 @@ use alloc::vec::Vec;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
+use super::admin_records::RecordChange;
 use super::{Service, answer};
 use crate::auth::access_key::{KeyId, SecretKey};
 use crate::auth::identity::{Identity, Name, NamedPolicy};
 use crate::base::time::WallTime;
+use crate::catalog::admin_record::{AdminRecord, RecordName};
 use crate::catalog::query;
 use crate::s3::access::BUILT_IN;
-use crate::s3::error::{ErrorCode, S3Error};
-
-/// How often a change is tried while other requests change the same record. One of them succeeds in each round.
-const ATTEMPTS: usize = 100;
+use crate::s3::error::S3Error;
 
 /// The built-in policy with this name. A stored policy with the same name takes precedence.
 pub(super) fn built_in(name: &Name) -> Option<Identity> {
@@ -27,26 +25,12 @@ pub(super) fn built_in(name: &Name) -> Option<Identity> {
 }
 
 impl Service {
-    /// Fails unless the catalog is known to be current. A stale catalog may contain permissions that were revoked since.
-    pub(super) async fn rely_on_catalog(&self) -> Result<(), S3Error> {
-        if self.host.relies_on_catalog() {
-            return Ok(());
-        }
-        Box::pin(self.confirm_catalog()).await.map_err(|refusal| S3Error::from(&refusal))
-    }
-
-    /// The stored record with this name, as the catalog has it now.
+    /// The stored identity with this name, as the catalog has it now.
     pub(super) async fn identity(&self, name: &Name) -> Result<Option<Identity>, S3Error> {
-        let mut found = self.query(query::identities(Some(name))).await?;
-        // A stale catalog may have a record that was revoked since, so it is read again once the catalog is confirmed.
-        if !found.is_empty() && !self.host.relies_on_catalog() {
-            self.rely_on_catalog().await?;
-            found = self.query(query::identities(Some(name))).await?;
-        }
-        Ok(found.pop().map(|(_, identity)| identity))
+        self.read_current_record(name, |name| query::identities(Some(name))).await
     }
 
-    /// All stored records, ordered by name.
+    /// All stored identities, ordered by name.
     pub(super) async fn identities(&self) -> Result<Vec<(Name, Identity)>, S3Error> {
         self.rely_on_catalog().await?;
         let mut all = self.query(query::identities(None)).await?;
@@ -54,34 +38,22 @@ impl Service {
         Ok(all)
     }
 
-    /// Replaces a record by what `edit` makes of it, and waits for the change log. Returns the record from before and the new one.
+    /// Replaces an identity by what `edit` makes of it, and waits for the change log.
     pub(super) async fn change_identity<E: From<S3Error>>(
         &self,
         name: &Name,
         edit: impl Fn(Option<&Identity>) -> Result<Option<Identity>, E>,
-    ) -> Result<(Option<Identity>, Option<Identity>), E> {
-        // The change log stores whole records, so changing a stale record would bring back all that was revoked in it since.
-        self.rely_on_catalog().await?;
-        for _ in 0..ATTEMPTS {
-            let old = self.identity(name).await?;
-            let new = edit(old.as_ref())?;
-            if new == old {
-                // An earlier attempt of this client may have made the change, and failed to log it.
-                self.log_for_client().await.map_err(S3Error::from)?;
-                return Ok((old, new));
-            }
-            let new = new.map(|new| new.updated_at(self.host.time_of_day()));
-            let swapped = self.in_steps().query(query::swap_identity(name.clone(), old.clone(), new.clone())).await;
-            // The cache is cleared even after a failure, because the record may have changed nevertheless.
-            self.forget_members();
-            if swapped? {
-                self.log_for_client().await.map_err(S3Error::from)?;
-                return Ok((old, new));
-            }
-        }
-        Err(S3Error::new(ErrorCode::SlowDown)
-            .with_message(format!("Too many requests change the {name} at the same time."))
-            .into())
+    ) -> Result<RecordChange<Identity>, E> {
+        let name = RecordName::Identity(name.clone());
+        let edit_record = move |old: Option<&AdminRecord>| {
+            let new = edit(old.and_then(AdminRecord::as_identity))?;
+            Ok::<_, E>(new.map(AdminRecord::Identity))
+        };
+        let RecordChange { old, new } = self.change_admin_record(&name, edit_record).await?;
+        Ok(RecordChange {
+            old: old.and_then(AdminRecord::into_identity),
+            new: new.and_then(AdminRecord::into_identity),
+        })
     }
 
     /// 40 random characters.

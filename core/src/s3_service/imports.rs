@@ -1,4 +1,4 @@
-//! Notes which object keys clients change in an [imported bucket](crate::auth::import_record).
+//! Notes which object keys clients change in an [imported bucket](crate::catalog::import_record).
 //!
 //! The note comes before the change. So an import that has seen the change, and then reads the record, finds the note.
 //! New objects need none, because an import sees that they have no origin. A delete marker does, because it may expire.
@@ -6,12 +6,11 @@
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
-use alloc::sync::Arc;
 
 use super::{Request, Service};
 use crate::api_server::messages::versions::VersionOperation;
-use crate::auth::identity::{Identity, Name};
-use crate::auth::import_record::{ImportedBucket, MAX_CHANGED_KEYS, TRACKING, digest};
+use crate::catalog::admin_record::{AdminRecord, RecordName};
+use crate::catalog::import_record::{ImportedBucket, MAX_CHANGED_KEYS, TRACKING, digest};
 use crate::catalog::{BucketSettings, query};
 use crate::http::refusal::Refusal;
 use crate::object::{Bucket, Key};
@@ -88,11 +87,11 @@ impl Service {
     /// Adds these digests of object keys to the bucket's import record. If the record would grow too large, or if other requests
     /// keep changing it, this ends the tracking instead.
     async fn add_changed_keys(&self, bucket: &Bucket, digests: &BTreeSet<String>) -> Result<(), S3Error> {
-        let name = Name::ImportedBucket(bucket.clone());
+        let name = RecordName::ImportedBucket(bucket.clone());
         let steps = self.in_steps();
         for _ in 0..ATTEMPTS {
-            let old = self.identity(&name).await?;
-            let Some(Identity::ImportedBucket(record)) = &old else { return Ok(()) };
+            let old = self.admin_record(&name).await?;
+            let Some(record) = old.as_ref().and_then(AdminRecord::as_imported_bucket) else { return Ok(()) };
             if digests.is_subset(&record.changed_keys) {
                 return Ok(());
             }
@@ -101,8 +100,8 @@ impl Service {
             if record.changed_keys.len() > MAX_CHANGED_KEYS {
                 break;
             }
-            let new = Identity::ImportedBucket(Arc::new(record));
-            if steps.query(query::swap_identity(name.clone(), old, Some(new))).await? {
+            let new = AdminRecord::from(record);
+            if steps.query(query::swap_admin_record(name.clone(), old, Some(new))).await? {
                 return Ok(());
             }
         }

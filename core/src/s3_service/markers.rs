@@ -43,7 +43,7 @@ impl Service {
 
     async fn adopt_listed(&self, marker: &Listed, bucket: &Bucket) -> Result<(), S3Error> {
         let path = ObjectPath { bucket: Bucket::uploads(), key: marker.key.clone() };
-        let head = match self.look_at(path.clone(), None, head_only()).await {
+        let head = match self.read_head(path.clone(), None, head_only()).await {
             Err(error) if error.code() == ErrorCode::NoSuchKey => return Ok(()),
             head => head?,
         };

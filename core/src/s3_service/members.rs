@@ -152,18 +152,7 @@ impl Service {
         let member = match reader.record(Name::Key(id.clone())).await?.as_deref() {
             Some(Identity::User(user)) => Some(reader.user(&id, user, None).await?),
             Some(Identity::ServiceAccount(account)) => reader.service_account(&id, account).await?,
-            Some(
-                Identity::Group(_)
-                | Identity::Policy(_)
-                | Identity::Tokens(_)
-                | Identity::Target(_)
-                | Identity::Progress(_)
-                | Identity::Replica(_)
-                | Identity::Standing(_)
-                | Identity::ImportedBucket(_)
-                | Identity::ImportedUsers(_),
-            )
-            | None => None,
+            Some(Identity::Group(_) | Identity::Policy(_) | Identity::Tokens(_)) | None => None,
         };
         Ok(member.map(|member| reader.cache_member(member, None)))
     }

@@ -41,7 +41,7 @@ impl Service {
         version: Option<Version>,
         part: PartNumber,
     ) -> Result<SelectedPart, S3Error> {
-        let head = self.look_at(path.clone(), version, head_only()).await?;
+        let head = self.read_head(path.clone(), version, head_only()).await?;
         let version = head.version;
         let Some(manifest) = self.manifest_of_parts(path, &head).await? else {
             // An object whose data was copied counts as one part.

@@ -54,7 +54,7 @@ impl Service {
         if error.code() != ErrorCode::PreconditionFailed {
             return error;
         }
-        match self.look_at(path.clone(), None, head_only()).await {
+        match self.read_head(path.clone(), None, head_only()).await {
             Err(missing) if missing.code() == ErrorCode::NoSuchKey => missing,
             Ok(_) | Err(_) => error,
         }
@@ -68,7 +68,7 @@ impl Service {
         body: ReceivedBody,
         sealing: Option<Sealing>,
     ) -> Result<Reply, S3Error> {
-        let new = self.marked(new).await?;
+        let new = self.prepare_version(new).await?;
         let path = new.path.clone();
         let (written, sums) = self.receive_version(cx, new, body, sealing).await?;
         self.reply_of_put(&path, &written, sums.as_ref()).await
@@ -86,7 +86,7 @@ impl Service {
         self.check_quota(&new.path.bucket, new.object_bytes().or(cx.request.body_bytes)).await?;
         let Stored { response, sums, refused } = cx.exchange.receive(new, body, sealing).await;
         // If the body was refused, the client gets that reason instead of the state machine's error.
-        let written = answer::granted(response).map_err(|error| refused.unwrap_or(error))?;
+        let written = answer::unless_refused(response).map_err(|error| refused.unwrap_or(error))?;
         Ok((written, sums))
     }
 
@@ -186,14 +186,14 @@ impl Service {
     }
 
     /// Reads the properties of an object.
-    pub(super) async fn look_at(
+    pub(super) async fn read_head(
         &self,
         path: ObjectPath,
         version: Option<Version>,
         selection: Selection,
     ) -> Result<VersionHead, S3Error> {
         let bucket = path.bucket.clone();
-        match answer::granted(self.host.ask(VersionOperation::Get { path, version, selection }).await) {
+        match answer::unless_refused(self.host.ask(VersionOperation::Get { path, version, selection }).await) {
             Ok(VersionResponse::Head(head)) => Ok(head),
             Ok(_) => Err(answer::unexpected()),
             Err(error) if error.code() == ErrorCode::NoSuchKey => {

@@ -66,7 +66,7 @@ impl Service {
             Some(other) => Some(other.clone()),
         };
         if update(stored.as_ref()) != stored {
-            (_, stored) = self.change_identity(&name, |old| Ok::<_, S3Error>(update(old))).await?;
+            stored = self.change_identity(&name, |old| Ok::<_, S3Error>(update(old))).await?.new;
         }
         // Another server may have changed the user a moment ago.
         self.forget_record(&name);

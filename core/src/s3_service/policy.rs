@@ -185,17 +185,8 @@ impl Service {
         head: &'a RequestHead<'a>,
         client: Client<'a>,
     ) -> RequestContext<'a> {
-        RequestContext {
-            head,
-            signer: client.signer(),
-            address: request.address,
-            tls: request.tls,
-            now: self.host.time_of_day(),
-            existing_tags: None,
-            existing_acl: None,
-            new_tags: None,
-            new_lock: None,
-        }
+        let anonymous = RequestContext::anonymous(head, request.address, self.host.time_of_day());
+        RequestContext { signer: client.signer(), tls: request.tls, ..anonymous }
     }
 
     /// Decides about an action that is about no bucket. Both `Ok` and `Err` hold a sentence that explains the decision.
@@ -535,18 +526,7 @@ mod tests {
         let target = format!("/photos/{}", "a".repeat(1024));
         let head = RequestHead { method: "GET", target: target.as_bytes(), headers: &[] };
         let call = Call::read(&head, &[]).unwrap();
-        let address = Ipv4Addr::LOCALHOST.into();
-        let context = RequestContext {
-            head: &head,
-            signer: None,
-            address,
-            tls: None,
-            now: WallTime::EPOCH,
-            existing_tags: None,
-            existing_acl: None,
-            new_tags: None,
-            new_lock: None,
-        };
+        let context = RequestContext::anonymous(&head, Ipv4Addr::LOCALHOST.into(), WallTime::EPOCH);
         let began = Instant::now();
         assert_eq!(policy.evaluate(&Need::for_call(&call).unwrap(), &context), Decision::Silent);
         assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());

@@ -1,6 +1,6 @@
 //! Runs replication inside the server, and reports its state to clients and operators.
 //!
-//! A [replica](crate::auth::replica) has a rule, which names the target, and a [`Standing`], which is its stored progress. Every
+//! A [replica](crate::catalog::replica) has a rule, which names the target, and its stored [`ReplicaProgress`]. Every
 //! change for it either waits in one of its [queues](Lane), or will be found by a [scan] that is due or running. So code that drops
 //! queue entries requests a scan first. A [courier] is the task that empties the queues.
 
@@ -26,11 +26,11 @@ use self::ledger::CatalogLedger;
 use self::own_bucket::OpenedSource;
 use super::{Service, State};
 use crate::auth::access_key::SecretKey;
-use crate::auth::identity::{Identity, Name};
-use crate::auth::replica::{Replica, Standing};
-use crate::auth::target::{DEFAULT_QUEUE_LIMIT, TargetId};
+use crate::catalog::admin_record::{AdminRecord, RecordName, ReplicationRecord};
 use crate::catalog::outbox::{Backlogs, Feed, Lane, Queue, REPLICAS, ReplicaReport};
 use crate::catalog::query::{self, outbox};
+use crate::catalog::replica::{Replica, ReplicaProgress};
+use crate::catalog::target::{DEFAULT_QUEUE_LIMIT, TargetId};
 use crate::catalog::{BucketRecord, BucketSettings};
 use crate::object::origin::Site;
 use crate::object::{Bucket, ObjectPath, Version};
@@ -82,15 +82,18 @@ impl Service {
     /// Makes the reports from the records of all targets and from the queues, which were read after them, and remembers them.
     pub(super) async fn report_replicas(
         &self,
-        records: &[(Name, Identity)],
+        records: &[(RecordName, AdminRecord)],
         queues: &Backlogs,
         errors: &[(TargetId, String)],
     ) -> Result<Vec<ReplicaReport>, S3Error> {
         let rules: BTreeMap<_, _> = rules_in(records).collect();
         let mut reports = Vec::new();
         for record in records {
-            let (Name::Progress(id), Identity::Standing(standing)) = record else { continue };
-            let bucket = self.query_directly(query::bucket_records(Some(standing.bucket.clone()))).await?.pop();
+            let (RecordName::Progress(id), AdminRecord::Replication(ReplicationRecord::Progress(progress))) = record
+            else {
+                continue;
+            };
+            let bucket = self.query_directly(query::bucket_records(Some(progress.bucket.clone()))).await?.pop();
             let stop_reason = match rules.get(id) {
                 None => Some("its access key is not in the catalog"),
                 Some(rule) => (bucket.as_ref().map(site_of) != Some(rule.site)).then_some("its bucket was deleted"),
@@ -99,7 +102,7 @@ impl Service {
             reports.push(ReplicaReport {
                 id: id.clone(),
                 rule: rules.get(id).copied().cloned(),
-                standing: Standing::clone(standing),
+                progress: ReplicaProgress::clone(progress),
                 backlogs: Lane::ALL.map(|lane| queues.replicas.get(&(id.clone(), lane)).copied()),
                 is_stopped: stop_reason.is_some(),
                 error: stop_reason.or(error).map(String::from),
@@ -109,8 +112,8 @@ impl Service {
         if let Some(any) = reports.first() {
             // A recovered catalog has lost its queues. That shows before a courier has stored it.
             let catalog = self.query_directly(outbox::look(&any.id, "")).await?.catalog;
-            for report in reports.iter_mut().filter(|report| report.standing.catalog != catalog) {
-                report.standing.start_over(queues.now);
+            for report in reports.iter_mut().filter(|report| report.progress.catalog != catalog) {
+                report.progress.start_over(queues.now);
             }
         }
         reports.sort_by(|one, other| (one.bucket(), one.url()).cmp(&(other.bucket(), other.url())));
@@ -135,7 +138,7 @@ impl Service {
                 let oldest = self.query_directly(outbox::excess(queue.clone(), limit)).await?;
                 let Some(since) = oldest.iter().map(|(_, time)| *time).min() else { break };
                 excess = excess.saturating_sub(oldest.len() as u64);
-                self.change_standing(id, &|standing| standing.miss(since)).await?;
+                self.change_replica_progress(id, &|progress| progress.miss(since)).await?;
                 let sequences = oldest.into_iter().map(|(sequence, _)| sequence).collect();
                 self.query_directly(outbox::remove(queue.clone(), sequences)).await?;
             }
@@ -149,27 +152,29 @@ impl Service {
 
     /// Edits a replica's stored progress, and returns the result. It does not wait for the change log, because replication starts
     /// over after a recovery anyway.
-    pub(super) async fn change_standing(
+    pub(super) async fn change_replica_progress(
         &self,
         id: &TargetId,
-        edit: &(dyn Fn(&mut Standing) + Sync),
-    ) -> Result<Standing, S3Error> {
+        edit: &(dyn Fn(&mut ReplicaProgress) + Sync),
+    ) -> Result<ReplicaProgress, S3Error> {
         for _ in 0..ATTEMPTS {
             self.rely_on_catalog().await?;
             let sight = self.query_directly(outbox::look(id, "")).await?;
             if sight.is_stale {
                 break;
             }
-            let Some(old) = sight.standing() else { break };
-            let mut new = Standing { catalog: sight.catalog, ..old.clone() };
+            let Some(old) = sight.progress() else { break };
+            let mut new = ReplicaProgress { catalog: sight.catalog, ..old.clone() };
             if new.catalog != old.catalog {
                 // The catalog was recovered, and has lost its queues.
                 new.start_over(self.host.time_of_day());
                 new.lacks_events = true;
             }
             edit(&mut new);
-            let [from, to] = [old, new.clone()].map(|standing| Some(Identity::Standing(standing.into())));
-            if from == to || self.query_directly(query::swap_identity(Name::Progress(id.clone()), from, to)).await? {
+            let [from, to] = [old, new.clone()].map(|progress| Some(AdminRecord::from(progress)));
+            if from == to
+                || self.query_directly(query::swap_admin_record(RecordName::Progress(id.clone()), from, to)).await?
+            {
                 return Ok(new);
             }
         }
@@ -193,7 +198,8 @@ impl Service {
             }
             // The scan is asked for first, in case this server dies. It begins only when its feed is there.
             for feed in wanted.iter().filter(|feed| !present.contains(feed)) {
-                self.change_standing(&feed.id, &|standing| standing.start_over(self.host.time_of_day())).await?;
+                self.change_replica_progress(&feed.id, &|progress| progress.start_over(self.host.time_of_day()))
+                    .await?;
             }
             self.set_setting_named(bucket, REPLICAS, Feed::text_of(&wanted).as_deref()).await?;
         }
@@ -248,15 +254,15 @@ impl Service {
         let mut worst = None;
         for Feed { id, .. } in feeds {
             let Ok(sight) = self.query_directly(outbox::look(&id, key)).await else { return Some(Status::UNKNOWN) };
-            let Some(standing) = sight.standing() else { continue };
-            let is_sure = standing.covers(key) && standing.catalog == sight.catalog && !sight.is_stale;
+            let Some(progress) = sight.progress() else { continue };
+            let is_sure = progress.covers(key) && progress.catalog == sight.catalog && !sight.is_stale;
             // These are the key's entries in the three queues: changes, found by a scan, and failed.
             match sight.entries {
                 [.., Some(_)] => return Some(Status { version, value: "FAILED" }),
                 // This key may be one of those whose failures were dropped.
-                [None, None, None] if is_sure && standing.dropped > 0 => return None,
+                [None, None, None] if is_sure && progress.dropped > 0 => return None,
                 // Nothing is known about an old version there.
-                [None, None, None] if is_sure && version != current && !standing.keeps_versions => {}
+                [None, None, None] if is_sure && version != current && !progress.keeps_versions => {}
                 [None, None, None] if is_sure => worst = worst.or(Some("COMPLETED")),
                 _ => worst = Some("PENDING"),
             }
@@ -265,9 +271,9 @@ impl Service {
     }
 }
 
-fn rules_in(records: &[(Name, Identity)]) -> impl Iterator<Item = (&TargetId, &Arc<Replica>)> {
+fn rules_in(records: &[(RecordName, AdminRecord)]) -> impl Iterator<Item = (&TargetId, &Arc<Replica>)> {
     records.iter().filter_map(|record| match record {
-        (Name::Target(id), Identity::Replica(rule)) => Some((id, rule)),
+        (RecordName::Target(id), AdminRecord::Replication(ReplicationRecord::Rule(rule))) => Some((id, rule)),
         (_, _) => None,
     })
 }

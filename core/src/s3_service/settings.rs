@@ -232,7 +232,7 @@ impl Service {
     }
 
     /// Adds to a new object its cause, and what it gets from its bucket, so that the state machine need not look that up.
-    pub(super) async fn marked(&self, mut new: NewVersion) -> Result<NewVersion, S3Error> {
+    pub(super) async fn prepare_version(&self, mut new: NewVersion) -> Result<NewVersion, S3Error> {
         if !is_reserved(&new.path.bucket) {
             let settings = self.settings(&new.path.bucket).await?;
             new.prepare_for(&settings.record);

@@ -36,7 +36,7 @@ impl Service {
                 break;
             };
             let stored = self.host.store(new, vec![Source::Bytes(text)], Vec::new(), None).await;
-            match answer::granted(stored.response) {
+            match answer::unless_refused(stored.response) {
                 Err(error) if error.code() != ErrorCode::PreconditionFailed => return Err(error),
                 // Another copy may have been faster.
                 Ok(_) | Err(_) => from = self.look_again(path, &from).await?,
@@ -86,7 +86,7 @@ impl Service {
     }
 
     async fn look_again(&self, path: &ObjectPath, from: &VersionHead) -> Result<VersionHead, S3Error> {
-        self.look_at(path.clone(), Some(from.version), head_only()).await.map_err(|error| {
+        self.read_head(path.clone(), Some(from.version), head_only()).await.map_err(|error| {
             let is_gone = matches!(error.code(), ErrorCode::NoSuchKey | ErrorCode::NoSuchVersion);
             if is_gone { ErrorCode::NoSuchUpload.into() } else { error }
         })

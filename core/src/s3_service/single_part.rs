@@ -117,7 +117,7 @@ impl Service {
                 // After a server error the object may have been written, so its part must stay. If it was not, the catalog
                 // removes the part later.
                 if error.status() < 500
-                    && let Err(error) = self.remove_for_good(part.path, version).await
+                    && let Err(error) = self.remove_permanently(part.path, version).await
                 {
                     self.host.report(Event::DataLeft(&error));
                 }

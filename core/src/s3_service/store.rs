@@ -30,10 +30,10 @@ impl Service {
         algorithms: Vec<ChecksumAlgorithm>,
         sealing: Option<Sealing>,
     ) -> Result<(VersionResponse, Option<BodySums>), S3Error> {
-        let new = self.marked(new).await?;
+        let new = self.prepare_version(new).await?;
         self.check_quota(&new.path.bucket, new.object_bytes()).await?;
         let Stored { response, sums, .. } = self.host.store(new, sources, algorithms, sealing).await;
-        let written = answer::granted(response).map_err(|error| {
+        let written = answer::unless_refused(response).map_err(|error| {
             if error.code() != ErrorCode::IncompleteBody {
                 return error;
             }

@@ -184,8 +184,7 @@ impl Service {
             None => {
                 let new = Identity::Tokens(self.random_secret()?);
                 let keep_or_create = |old: Option<&Identity>| Ok::<_, S3Error>(Some(old.unwrap_or(&new).clone()));
-                let (_, stored) = self.change_identity(&Name::Tokens, keep_or_create).await?;
-                stored
+                self.change_identity(&Name::Tokens, keep_or_create).await?.new
             }
             found => found,
         };

@@ -58,7 +58,7 @@ impl Service {
             head
         } else {
             let number = self.number_of(path, version).await?;
-            match self.look_at(path.clone(), number, head_only()).await {
+            match self.read_head(path.clone(), number, head_only()).await {
                 Ok(head) => head,
                 Err(error) => return Err(self.missing(path, number, error).await),
             }

@@ -1,4 +1,4 @@
-//! Manages event notifications for [targets](crate::auth::target), such as webhooks: the buckets' rules, and the delivery tasks.
+//! Manages event notifications for [targets](crate::catalog::target), such as webhooks: the buckets' rules, and the delivery tasks.
 //!
 //! The catalog queues events in its [outbox](crate::catalog::outbox). Each API server runs a [courier] for each target, which
 //! delivers them. It also runs a periodic *survey*, which keeps the queues bounded and records *gaps*: spans of time whose events
@@ -31,12 +31,12 @@ use futures_util::stream::FuturesUnordered;
 pub(super) use self::courier::{Courier, MAX_BACKOFF, MIN_BACKOFF, POLL, TURN};
 pub(super) use self::sending::{SEND_TIMEOUT, no_answer};
 use super::{Reply, Service, State, answer, replicas};
-use crate::auth::identity::{Identity, Name};
-use crate::auth::target::{DEFAULT_QUEUE_LIMIT, Progress, TargetId};
 use crate::base::time::WallTime;
 use crate::catalog::BucketSettings;
+use crate::catalog::admin_record::{AdminRecord, EventTargetRecord, RecordName};
 use crate::catalog::outbox::{Backlogs, Queue, ReplicaReport, Rule, SETTING, TargetReport};
 use crate::catalog::query::{self, outbox};
+use crate::catalog::target::{DEFAULT_QUEUE_LIMIT, Progress, TargetId};
 use crate::object::Bucket;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::notification::{self, Publisher};
@@ -55,6 +55,14 @@ pub(super) struct Targets {
     /// The time of the last event that this server has delivered to each target. The progress is not advanced beyond that, so an
     /// idle store writes nothing.
     latest: BTreeMap<TargetId, WallTime>,
+}
+
+/// The state of everything to which the outbox delivers.
+pub(super) struct OutboxStatus {
+    /// The event targets, ordered by ID.
+    pub(super) targets: Vec<TargetReport>,
+    pub(super) replicas: Vec<ReplicaReport>,
+    pub(super) backlogs: Backlogs,
 }
 
 impl State {
@@ -102,7 +110,8 @@ impl Service {
         // The catalog's ID is read first, so that what was read before a recovery does not count for the recovered catalog.
         let is_used = self.host.state(|state| !state.targets.reports.is_empty());
         let catalog = if is_used { self.current_catalog().await.ok() } else { None };
-        let (reports, queues @ Backlogs { now, .. }) = self.read_targets().await?;
+        let OutboxStatus { targets: reports, backlogs: queues, .. } = self.read_outbox().await?;
+        let now = queues.now;
         self.host.state(|state| state.targets.has_listeners = queues.has_listeners);
         self.bound_replicas(&queues).await?;
         for id in queues.expired {
@@ -176,23 +185,23 @@ impl Service {
     }
 
     async fn progress(&self, id: &TargetId) -> Result<Option<Progress>, S3Error> {
-        Ok(self.identity(&Name::Progress(id.clone())).await?.and_then(|record| record.as_progress()))
+        Ok(self.admin_record(&RecordName::Progress(id.clone())).await?.and_then(|record| record.as_event_progress()))
     }
 
     /// Replaces the progress if it is still `old`. It does not wait for the change log, because an older progress only makes a gap wider.
     async fn swap_progress(&self, id: &TargetId, old: Option<Progress>, new: Progress) -> Result<bool, S3Error> {
-        let old = old.map(Identity::Progress);
-        let new = Some(Identity::Progress(new));
-        self.query_directly(query::swap_identity(Name::Progress(id.clone()), old, new)).await
+        let old = old.map(AdminRecord::from);
+        let new = Some(AdminRecord::from(new));
+        self.query_directly(query::swap_admin_record(RecordName::Progress(id.clone()), old, new)).await
     }
 
     /// Reads the state of all targets, in order, and remembers it.
-    pub(super) async fn read_targets(&self) -> Result<(Vec<TargetReport>, Backlogs), S3Error> {
-        self.read_outbox().await.map(|(targets, _, queues)| (targets, queues))
+    pub(super) async fn read_targets(&self) -> Result<Vec<TargetReport>, S3Error> {
+        Ok(self.read_outbox().await?.targets)
     }
 
-    /// Like [`read_targets`](Self::read_targets), and also returns the replicas.
-    pub(super) async fn read_outbox(&self) -> Result<(Vec<TargetReport>, Vec<ReplicaReport>, Backlogs), S3Error> {
+    /// Reads the state of all targets, replicas and queues, and remembers that of the targets and replicas.
+    pub(super) async fn read_outbox(&self) -> Result<OutboxStatus, S3Error> {
         fn entry<'a>(all: &'a mut BTreeMap<TargetId, TargetReport>, id: &TargetId) -> &'a mut TargetReport {
             let new = TargetReport {
                 id: id.clone(),
@@ -215,9 +224,9 @@ impl Service {
             records.extract_if(.., |(name, _)| name.as_target().is_some_and(TargetId::is_replica)).collect();
         for (name, record) in records {
             let Some(report) = name.as_target().map(|id| entry(&mut all, id)) else { continue };
-            report.progress = report.progress.or(record.as_progress());
+            report.progress = report.progress.or(record.as_event_progress());
             // A target from the server's environment variables takes precedence over a stored one with the same ID.
-            if let (None, Identity::Target(target)) = (&report.target, record) {
+            if let (None, AdminRecord::EventTarget(EventTargetRecord::Settings(target))) = (&report.target, record) {
                 report.target = Some(target);
                 report.is_stored = true;
             }
@@ -238,7 +247,8 @@ impl Service {
         }
         let reports: Vec<_> = all.into_values().collect();
         self.host.state(|state| state.targets.reports.clone_from(&reports));
-        Ok((reports, self.report_replicas(&replicas, &backlogs, &errors).await?, backlogs))
+        let replicas = self.report_replicas(&replicas, &backlogs, &errors).await?;
+        Ok(OutboxStatus { targets: reports, replicas, backlogs })
     }
 
     /// The buckets whose rules name this target.
@@ -262,7 +272,7 @@ impl Service {
             rules.iter().filter(|rule| !before.contains(rule)).map(|rule| rule.target.clone()).collect();
         if !new.is_empty() {
             let catalog = self.current_catalog().await?;
-            let (reports, Backlogs { now, .. }) = self.read_targets().await?;
+            let OutboxStatus { targets: reports, backlogs: Backlogs { now, .. }, .. } = self.read_outbox().await?;
             let is_known = |id: &TargetId| reports.iter().any(|report| report.id == *id && report.target.is_some());
             if let Some(unknown) = new.iter().find(|id| !is_known(id)) {
                 return Err(notification::no_such_target(&unknown.arn()));

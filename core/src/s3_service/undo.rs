@@ -100,7 +100,7 @@ impl Service {
         if let Action::Copy { from, .. } = &key.action {
             return self.write_again(path, from, conditions).await;
         }
-        answer::granted(self.host.ask(VersionOperation::MarkDeleted { path, conditions }).await).map(drop)
+        answer::unless_refused(self.host.ask(VersionOperation::MarkDeleted { path, conditions }).await).map(drop)
     }
 
     /// Shares the content of a version, and stores its blob again: that is a manifest then. A small encrypted object cannot be
@@ -108,7 +108,7 @@ impl Service {
     async fn write_again(&self, path: ObjectPath, from: &VersionRecord, conditions: Conditions) -> Result<(), S3Error> {
         let State::Object(old) = &from.state else { return Err(answer::unexpected()) };
         let version = from.version;
-        let head = self.look_at(path.clone(), Some(version), head_only()).await?;
+        let head = self.read_head(path.clone(), Some(version), head_only()).await?;
         let head = self.share(&path, head).await?;
         let mut properties = old.metadata.properties().clone();
         let extents = head.metadata.properties().get(Properties::PIECES);
@@ -126,8 +126,8 @@ impl Service {
         };
         let Stored { content_type, metadata, .. } = stored;
         let new = NewVersion { path, declared_bytes: Some(length_bytes), conditions, content_type, metadata };
-        let written = self.host.store(self.marked(new).await?, alloc::vec![source], Vec::new(), None).await;
-        answer::granted(written.response).map(drop).map_err(|error| {
+        let written = self.host.store(self.prepare_version(new).await?, alloc::vec![source], Vec::new(), None).await;
+        answer::unless_refused(written.response).map(drop).map_err(|error| {
             if error.code() != ErrorCode::IncompleteBody {
                 return error;
             }

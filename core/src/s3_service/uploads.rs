@@ -186,8 +186,8 @@ impl Service {
     }
 
     /// Permanently removes one version, without leaving a tombstone.
-    pub(super) async fn remove_for_good(&self, path: ObjectPath, version: Version) -> Result<(), S3Error> {
-        match answer::granted(self.host.ask(VersionOperation::Remove { path, version }).await) {
+    pub(super) async fn remove_permanently(&self, path: ObjectPath, version: Version) -> Result<(), S3Error> {
+        match answer::unless_refused(self.host.ask(VersionOperation::Remove { path, version }).await) {
             Err(error) if !matches!(error.code(), ErrorCode::NoSuchKey | ErrorCode::NoSuchVersion) => Err(error),
             Ok(_) | Err(_) => Ok(()),
         }

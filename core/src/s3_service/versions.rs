@@ -61,7 +61,7 @@ impl Service {
     ) -> Result<Option<VersionHead>, S3Error> {
         let Some(number) = likely_number(id) else { return Ok(None) };
         let selection = Selection { conditions: selection.conditions.by_own_id(), ..selection };
-        match self.look_at(path.clone(), Some(number), selection).await {
+        match self.read_head(path.clone(), Some(number), selection).await {
             Err(error) if error.status() == 404 => Ok(None),
             head => head.map(Some),
         }

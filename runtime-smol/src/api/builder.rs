@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lode_core::auth::openid::Provider;
-use lode_core::auth::target::Target;
 use lode_core::base::address::DiskId;
+use lode_core::catalog::target::Target;
 use lode_core::cluster::config::ApiConfig;
 use lode_core::cluster::wire::FolderName;
 use lode_core::data_server::disk_set::DiskSet;

@@ -26,7 +26,7 @@ use crate::http::client::HttpClient;
 use crate::node::audit::AuditLog;
 use crate::tls::external::ExternalCas;
 use lode_core::auth::openid::Provider;
-use lode_core::auth::target::Target;
+use lode_core::catalog::target::Target;
 
 /// Time limit for the check whether the catalog answers.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(1);

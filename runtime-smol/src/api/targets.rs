@@ -7,8 +7,8 @@ use std::time::Duration;
 use async_io::Timer;
 use http_types::Method;
 use lode_core::auth::openid::WebUrl;
-use lode_core::auth::target::{Endpoint, Exchange, SendError, SendErrorKind, Target, TargetId};
 use lode_core::base::address::ServerAddress;
+use lode_core::catalog::target::{Endpoint, Exchange, SendError, SendErrorKind, Target, TargetId};
 use smol::lock::OnceCell;
 
 use crate::bus::EventPublisher;

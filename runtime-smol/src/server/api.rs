@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use lode_core::auth::target::Target;
 use lode_core::catalog::query;
+use lode_core::catalog::target::Target;
 use lode_core::cluster::config::{ApiConfig, ConfigError, Timing};
 use lode_smol::api::s3::S3Endpoint;
 use lode_smol::api::{ApiServer, ApiServerBuilder};

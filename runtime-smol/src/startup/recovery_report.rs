@@ -143,6 +143,7 @@ impl<'a> Reporter<'a> {
             Event::Key(id) => _ = report.access_keys.insert(id.to_string()),
             Event::KeyUnreadable(id) => _ = report.unreadable_keys.insert(id.to_string()),
             Event::BatchUnreadable(_) => report.unreadable_batches += 1,
+            Event::RecordUnreadable(error) => tracing::warn!("in the change log: {error}"),
             _ => tracing::debug!(?event),
         }
     }

@@ -1,6 +1,6 @@
 //! The targets of events, from MinIO's variables.
 
-use lode_core::auth::target::Target;
+use lode_core::catalog::target::Target;
 
 /// Logs what [`Target::from_variables`] has found. An invalid target does not stop the start, since earlier releases ignored it.
 pub(crate) fn logged(found: &[Result<Target, String>]) -> Vec<Target> {

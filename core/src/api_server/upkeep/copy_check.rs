@@ -22,6 +22,7 @@
 mod agenda;
 mod census;
 mod conversion;
+mod findings;
 mod page;
 mod verdict;
 
@@ -225,13 +226,13 @@ impl CopyCheck {
     }
 
     /// Schedules a check of all blobs that the catalog lists on this server.
-    pub(super) fn look_at(&mut self, server: ServerAddress) {
+    pub(super) fn schedule_server(&mut self, server: ServerAddress) {
         self.has_loss = self.has_unchecked_loss();
         self.agenda.add_server(server);
     }
 
     /// The same for a server whose copies are gone for good.
-    pub(super) fn look_at_lost(&mut self, server: ServerAddress, now: Instant) {
+    pub(super) fn schedule_lost_server(&mut self, server: ServerAddress, now: Instant) {
         self.agenda.add_server(server);
         self.has_loss = true;
         self.lost_at = Some(now);

@@ -63,8 +63,8 @@ impl Tasks {
             context.state.processes.insert(server.clone(), process);
         }
         self.telling.forget(server);
-        self.check.look_at(server.clone());
-        self.sweep.look_at(server.clone());
+        self.check.schedule_server(server.clone());
+        self.sweep.schedule_server(server.clone());
     }
 
     /// Whether copies can be spread differently than they were counted, for example because there is a new machine.
@@ -81,16 +81,16 @@ impl Tasks {
         context.state.absent_holders.remove(&server);
         // A drained server is still a member, and one of another store is only dismissed.
         if context.membership.member(&server).is_none() && context.membership.is_forgotten(&server) {
-            self.check.look_at_lost(server, context.now);
+            self.check.schedule_lost_server(server, context.now);
         } else {
-            self.check.look_at(server);
+            self.check.schedule_server(server);
         }
         self.check.figures_change(context.now);
     }
 
     /// Copies on this server must be replaced elsewhere, because it is being drained or has found damage.
     pub(in crate::api_server) fn is_to_be_moved(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
-        self.check.look_at(server.clone());
+        self.check.schedule_server(server.clone());
         context.state.damaged.remove(server);
         // At its end, `lode drain` asks this server whom to tell. It may not have heard of those that joined after it.
         let leaves = context.is_asked(server) && !context.stays(server);
@@ -119,8 +119,8 @@ impl Tasks {
         let Some((gone_at, word)) = context.gone_at(server, found_since) else {
             if context.state.sick.forget(server) {
                 self.catalog.joined(server, context);
-                self.check.look_at(server.clone());
-                self.sweep.look_at(server.clone());
+                self.check.schedule_server(server.clone());
+                self.sweep.schedule_server(server.clone());
                 self.check.figures_change(context.now);
             }
             return;
@@ -132,7 +132,7 @@ impl Tasks {
             context.state.sick.all_are_replaced();
         }
         if context.state.sick.gives_up(server, context.membership.len(), word) {
-            self.check.look_at(server.clone());
+            self.check.schedule_server(server.clone());
             self.check.figures_change(context.now);
         }
     }
@@ -149,7 +149,7 @@ impl Tasks {
         if *again_at <= now && !context.state.queue.has_repairs() {
             *again_at = now + (now - *since);
             self.check.figures_change(now);
-            self.sweep.look_at(server.clone());
+            self.sweep.schedule_server(server.clone());
         }
     }
 }

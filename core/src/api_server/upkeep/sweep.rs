@@ -44,7 +44,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde_json::json;
+use serde_json::Value;
 
 use self::inquiry::{Inquiry, Unknown, Verdict};
 use super::context::UpkeepContext;
@@ -58,6 +58,7 @@ use crate::api_server::messages::upkeep::UpkeepInput;
 use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::{Incarnation, OperationId};
+use crate::base::json::{self, array_struct};
 use crate::base::time::Instant;
 use crate::catalog::BlobOutcome;
 use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, ServerAnswer, ServerRequest};
@@ -137,6 +138,28 @@ enum Step {
 
 /// The ids of whole blobs, by what a server has of them: a shard, or a copy.
 type Found = BTreeMap<Option<Shard>, BTreeSet<BlobId>>;
+
+array_struct! {
+    /// What the sweep of one data server has found. It is left in the catalog for the other API servers.
+    #[derive(Default)]
+    struct Findings {
+        /// How many blobs the sweep has met.
+        listed: Option<u64>,
+        set_aside_copies: u64,
+        set_aside_bytes: u64,
+        foreign_copies: u64,
+    }
+}
+
+impl Findings {
+    /// Findings that are malformed, or that lack the number of blobs, are read as if nothing had been found.
+    fn from_json(value: &Value) -> Self {
+        match json::read::<Self>(value) {
+            Ok(findings) if findings.listed.is_some() => findings,
+            Ok(_) | Err(_) => Self::default(),
+        }
+    }
+}
 
 impl Task for Sweep {
     const ID: TaskId = inquiry::TASK;
@@ -299,7 +322,7 @@ impl Sweep {
     }
 
     /// Schedules a sweep of this server, because it has come back and may hold old blobs.
-    pub(super) fn look_at(&mut self, server: ServerAddress) {
+    pub(super) fn schedule_server(&mut self, server: ServerAddress) {
         self.servers.insert(server);
     }
 
@@ -315,19 +338,25 @@ impl Sweep {
         }
         if let Some(server) = self.ending.take() {
             let SetAside { copies, bytes } = self.set_aside.get(&server).copied().unwrap_or_default();
-            let findings = json!([self.listed.get(&server), copies, bytes, self.foreign.on(&server)]);
+            let findings = json::to_value(&Findings {
+                listed: self.listed.get(&server).copied(),
+                set_aside_copies: copies,
+                set_aside_bytes: bytes,
+                foreign_copies: self.foreign.on(&server),
+            });
             context.pass_ends(&Duty::Sweep(server), Some(findings));
         }
         for (server, turn) in core::mem::take(&mut self.turns) {
             self.at.take_if(|(at, _)| *at == server);
             match turn {
                 Turn::Wait => {}
-                Turn::Resume => self.look_at(server),
+                Turn::Resume => self.schedule_server(server),
                 Turn::Adopt { findings, .. } => {
-                    let [listed, copies, bytes, foreign] = serde_json::from_value(findings).unwrap_or([0; 4]);
-                    self.listed.insert(server.clone(), listed);
-                    self.set_aside.insert(server.clone(), SetAside { copies, bytes });
-                    self.foreign.adopt(server, foreign);
+                    let findings = Findings::from_json(&findings);
+                    let set_aside = SetAside { copies: findings.set_aside_copies, bytes: findings.set_aside_bytes };
+                    self.listed.insert(server.clone(), findings.listed.unwrap_or(0));
+                    self.set_aside.insert(server.clone(), set_aside);
+                    self.foreign.adopt(server, findings.foreign_copies);
                 }
             }
         }
@@ -491,4 +520,20 @@ impl Sweep {
 fn set_aside_for(server: &ServerAddress, context: &UpkeepContext<'_>) -> Duration {
     let is_nearly_full = context.live(server).is_none_or(|member| member.is_nearly_full());
     if is_nearly_full { Duration::ZERO } else { context.state.config.set_aside_for }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::ToString as _;
+
+    use super::*;
+
+    #[test]
+    fn findings_keep_their_bytes() {
+        let findings = Findings { listed: Some(1), set_aside_copies: 2, set_aside_bytes: 3, foreign_copies: 4 };
+        assert_eq!(json::to_value(&findings).to_string(), "[1,2,3,4]");
+        for (stored, foreign_copies) in [("[1,2,3,4]", 4), ("[null,2,3,4]", 0), ("[1,2,3,4,5]", 0), ("null", 0)] {
+            assert_eq!(Findings::from_json(&stored.parse().unwrap()).foreign_copies, foreign_copies, "{stored}");
+        }
+    }
 }

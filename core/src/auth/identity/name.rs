@@ -1,4 +1,4 @@
-//! The names of records, and the names that administrators give to groups and policies.
+//! The names of identities, and the names that administrators give to groups and policies.
 
 use alloc::collections::BTreeSet;
 use core::fmt;
@@ -7,10 +7,8 @@ use core::str::FromStr;
 use smol_str::SmolStr;
 
 use crate::auth::access_key::KeyId;
-use crate::auth::target::TargetId;
-use crate::object::Bucket;
 
-/// The name under which a [record](super::Identity) is stored. `Display` writes the stored text.
+/// The name under which an [`Identity`](super::Identity) is stored. `Display` writes the stored text.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Name {
     /// A user or a service account. They share one namespace, because both use their name as an access key ID.
@@ -19,12 +17,6 @@ pub enum Name {
     Policy(Label),
     /// The secret that signs session tokens.
     Tokens,
-    /// The settings of an event target or a replica.
-    Target(TargetId),
-    /// The progress of an event target or a replica.
-    Progress(TargetId),
-    ImportedBucket(Bucket),
-    ImportedUsers,
 }
 
 /// The name of a group or a policy: 1 to 128 bytes without control characters and commas, and without a space at either end.
@@ -50,12 +42,6 @@ impl Name {
         if let Self::Group(name) | Self::Policy(name) = self { Some(name) } else { None }
     }
 
-    /// The event target or replica that the record is about.
-    #[must_use]
-    pub const fn as_target(&self) -> Option<&TargetId> {
-        if let Self::Target(id) | Self::Progress(id) = self { Some(id) } else { None }
-    }
-
     /// Reads what `Display` writes.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
@@ -66,10 +52,6 @@ impl Name {
             ("key", id) => id.parse().ok().map(Self::Key),
             ("group", name) => name.parse().ok().map(Self::Group),
             ("policy", name) => name.parse().ok().map(Self::Policy),
-            ("target", id) => TargetId::read(id).map(Self::Target),
-            ("progress", id) => TargetId::read(id).map(Self::Progress),
-            ("import", "users") => Some(Self::ImportedUsers),
-            ("import", rest) => rest.strip_prefix("bucket ")?.parse().ok().map(Self::ImportedBucket),
             _ => None,
         }
     }
@@ -82,10 +64,6 @@ impl fmt::Display for Name {
             Self::Group(name) => write!(f, "group {name}"),
             Self::Policy(name) => write!(f, "policy {name}"),
             Self::Tokens => f.write_str("tokens"),
-            Self::Target(id) => write!(f, "target {id}"),
-            Self::Progress(id) => write!(f, "progress {id}"),
-            Self::ImportedBucket(bucket) => write!(f, "import bucket {bucket}"),
-            Self::ImportedUsers => f.write_str("import users"),
         }
     }
 }

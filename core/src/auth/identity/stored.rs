@@ -1,4 +1,4 @@
-//! The JSON in which [records](Identity) are stored.
+//! The JSON in which [identities](Identity) are stored.
 //!
 //! A record is a JSON object whose field `kind` says what it is. Its other fields are those of a struct:
 //!
@@ -9,12 +9,6 @@
 //! | `group NAME` | `group` | [`StoredGroup`] |
 //! | `policy NAME` | `policy` | [`StoredPolicy`] |
 //! | `tokens` | `tokens` | [`StoredTokenSecret`] |
-//! | `target ID` | `target` | [`StoredTarget`] |
-//! | `target ID` | `replica` | [`StoredReplica`] |
-//! | `progress ID` | `progress` | `StoredProgress` in `target/progress.rs` |
-//! | `progress ID` | `standing` | `StoredStanding` in `replica/standing.rs` |
-//! | `import bucket NAME` | `imported bucket` | `StoredImportedBucket` in `import_record.rs` |
-//! | `import users` | `imported users` | [`StoredImportedUsers`] |
 //!
 //! Times are milliseconds since 1970. The module [`json`] explains the attributes that say how strictly a field is read.
 //!
@@ -23,7 +17,6 @@
 
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString as _};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Not;
 
@@ -33,9 +26,6 @@ use serde_json::Value;
 use super::{Group, Identity, Label, Name, NamedPolicy, Owner, ServiceAccount, SignIn, SignOn, User};
 use crate::auth::access_key::SecretKey;
 use crate::auth::claims::{Profile, StoredClaims};
-use crate::auth::import_record::{Digests, ImportedBucket};
-use crate::auth::replica::{Replica, Standing};
-use crate::auth::target::{Progress, Target};
 use crate::base::json::{self, FieldError, or_default};
 use crate::base::time::WallTime;
 
@@ -52,26 +42,12 @@ impl Identity {
             Self::Group(group) => json::to_value(&StoredGroup::new(group)),
             Self::Policy(policy) => json::to_value(&StoredPolicy::new(policy)),
             Self::Tokens(secret) => json::to_value(&StoredTokenSecret { secret: secret.expose().into() }),
-            Self::Target(target) => json::to_value(&StoredTarget { settings: target.settings.clone() }),
-            Self::Progress(progress) => progress.to_json(),
-            Self::Replica(replica) => json::to_value(&StoredReplica { settings: replica.settings.clone() }),
-            Self::Standing(standing) => standing.to_json(),
-            Self::ImportedBucket(record) => record.to_json(),
-            Self::ImportedUsers(digests) => json::to_value(&StoredImportedUsers { digests: digests.clone() }),
         }
     }
 
-    /// Reads the stored form of the record with this name. Returns `None` if it is invalid, or if its kind does not match the
-    /// name.
-    #[must_use]
-    pub fn of_json(name: &Name, value: &Value) -> Option<Self> {
-        Self::from_json(name, value).ok()
-    }
-
-    /// Like [`of_json`](Self::of_json), but says which field is wrong.
+    /// Reads the stored form of the identity with this name. A record whose kind does not match its name is an error.
     pub(crate) fn from_json(name: &Name, value: &Value) -> Result<Self, FieldError> {
-        let StoredKind { kind } = json::read(value)?;
-        Ok(match (name, kind.as_str()) {
+        Ok(match (name, json::read_kind(value)?.as_str()) {
             (Name::Key(_), "user") => Self::User(json::read::<StoredUser>(value)?.into_user()?),
             (Name::Key(_), "service account") => {
                 Self::ServiceAccount(json::read::<StoredServiceAccount>(value)?.into_service_account()?)
@@ -79,33 +55,16 @@ impl Identity {
             (Name::Group(_), "group") => Self::Group(json::read::<StoredGroup>(value)?.into_group()?),
             (Name::Policy(_), "policy") => Self::Policy(json::read::<StoredPolicy>(value)?.into_policy()),
             (Name::Tokens, "tokens") => Self::Tokens(SecretKey::new(json::read::<StoredTokenSecret>(value)?.secret)),
-            (Name::Target(id), "target") => {
-                let StoredTarget { settings } = json::read(value)?;
-                let target = Target::new(id.name(), &settings).map_err(|_| FieldError::invalid("settings"))?;
-                Self::Target(Arc::new(target))
-            }
-            (Name::Target(_), "replica") => {
-                let StoredReplica { settings } = json::read(value)?;
-                let replica = Replica::new(&settings).map_err(|_| FieldError::invalid("settings"))?;
-                Self::Replica(Arc::new(replica))
-            }
-            (Name::Progress(_), "progress") => Self::Progress(Progress::from_json(value)?),
-            (Name::Progress(_), "standing") => Self::Standing(Arc::new(Standing::from_json(value)?)),
-            (Name::ImportedBucket(_), "imported bucket") => {
-                Self::ImportedBucket(Arc::new(ImportedBucket::try_from_json(value)?))
-            }
-            (Name::ImportedUsers, "imported users") => {
-                Self::ImportedUsers(json::read::<StoredImportedUsers>(value)?.digests)
-            }
             _ => return Err(FieldError::invalid("kind")),
         })
     }
 }
 
-/// The field that all records have. A struct's attribute `tag` writes it, but does not check it when reading.
-#[derive(Deserialize)]
-struct StoredKind {
-    kind: String,
+impl Owner {
+    /// Returns the field `owner` of a service account's record. Catalogs find the accounts of an owner by its text.
+    pub(crate) fn to_json(&self) -> Value {
+        json::to_value(&StoredOwner::new(self))
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -327,26 +286,6 @@ struct StoredTokenSecret {
     secret: String,
 }
 
-#[derive(Serialize, Deserialize)]
-#[serde(tag = "kind", rename = "target")]
-struct StoredTarget {
-    /// The argument of [`Target::new`], unchanged.
-    settings: Value,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(tag = "kind", rename = "replica")]
-struct StoredReplica {
-    /// The argument of [`Replica::new`], unchanged.
-    settings: Value,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(tag = "kind", rename = "imported users")]
-struct StoredImportedUsers {
-    digests: Digests,
-}
-
 fn label_texts(labels: &BTreeSet<Label>) -> Vec<String> {
     labels.iter().map(Label::to_string).collect()
 }
@@ -416,7 +355,7 @@ mod tests {
             for (name, identity) in &all {
                 prop_assert_eq!(Name::read(&name.to_string()), Some(name.clone()));
                 for (other, _) in &all {
-                    prop_assert_eq!(Identity::of_json(other, &identity.to_json()), (other == name).then(|| identity.clone()));
+                    prop_assert_eq!(Identity::from_json(other, &identity.to_json()).ok(), (other == name).then(|| identity.clone()));
                 }
             }
         }

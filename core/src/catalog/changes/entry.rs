@@ -6,8 +6,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Change, KEPT_FOR, Subject};
-use crate::auth::identity::Identity;
 use crate::base::time::WallTime;
+use crate::catalog::admin_record::AdminRecord;
 use crate::catalog::history::Whereabouts;
 use crate::catalog::settings_copy::Series;
 use crate::catalog::{BucketSettings, Completion, State, UploadRecord, VersionRecord};
@@ -57,8 +57,9 @@ pub enum Fact {
     Upload(Box<UploadRecord>),
     /// The upload was completed, and a client may still repeat that.
     Completion(Box<Completion>),
+    /// An admin record of any kind.
     #[doc(hidden)]
-    Identity(LoggedIdentity),
+    Identity(LoggedRecord),
     #[doc(hidden)]
     Kept(Box<Whereabouts>),
     /// The version is a delete marker from another store.
@@ -73,12 +74,12 @@ pub enum Fact {
 impl Fact {
     /// Whether this is stored encrypted, or would be by a server with a secret.
     pub(crate) const fn has_secret(&self) -> bool {
-        matches!(self, Self::Key(_) | Self::Identity(LoggedIdentity::Sealed(_)))
+        matches!(self, Self::Key(_) | Self::Identity(LoggedRecord::Sealed(_)))
     }
 
-    /// The encrypted access key or identity, if there is one.
+    /// The encrypted access key or admin record, if there is one.
     pub(crate) fn ciphertext(&self) -> Option<&str> {
-        let (Self::Key(LoggedKey { sealed, .. }) | Self::Identity(LoggedIdentity::Sealed(sealed))) = self else {
+        let (Self::Key(LoggedKey { sealed, .. }) | Self::Identity(LoggedRecord::Sealed(sealed))) = self else {
             return None;
         };
         sealed.as_deref()
@@ -95,12 +96,12 @@ impl Fact {
     }
 }
 
-/// A user, group, policy or service account in the log.
+/// An admin record in the log.
 #[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LoggedIdentity {
+pub enum LoggedRecord {
     /// It has no secret.
-    Plain(Box<Identity>),
+    Plain(Box<AdminRecord>),
     /// Its JSON, as the driver has encrypted it. `None` if that has nothing to encrypt with.
     Sealed(Option<String>),
 }

@@ -87,3 +87,11 @@ fn damaged_entries_are_refused() {
         assert_eq!(rewrite(&line), None, "{line}");
     }
 }
+
+#[test]
+fn an_unreadable_admin_record_is_named_with_its_field() {
+    let entry = r#"{"identity":{"enabled":"s3cret","kind":"group"},"revision":1,"subject":"identity group staff"}"#;
+    let error = super::Batch::read(&["lode-changes 1", entry, ""].join("\n")).unwrap_err();
+    let message = alloc::format!("{error}");
+    assert!(message.ends_with(r#": cannot read the record "group staff": the field enabled is invalid"#), "{message}");
+}

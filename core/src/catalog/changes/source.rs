@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use futures_util::future::{BoxFuture, try_join_all};
 
-use super::{Change, ChangePage, Entry, Fact, LoggedIdentity, LoggedKey, Subject};
+use super::{Change, ChangePage, Entry, Fact, LoggedKey, LoggedRecord, Subject};
 use crate::auth::access_key::AccessKey;
 use crate::catalog::history::Neighbours;
 use crate::catalog::interface::{Answer, Request};
@@ -91,11 +91,11 @@ async fn read_fact(subject: &Subject, page: &ChangePage, source: &impl Source) -
             Some(key) => Some(Fact::Key(LoggedKey { is_enabled: key.is_enabled, sealed: source.seal(key).await })),
             None => None,
         },
-        Subject::Identity(name) => match fetch(source, query::identities(Some(&name))).await?.pop() {
-            Some((_, identity)) if identity.has_secret() => {
-                Some(Fact::Identity(LoggedIdentity::Sealed(source.seal_text(identity.to_json().to_string()).await)))
+        Subject::Identity(name) => match fetch(source, query::admin_record(&name)).await?.pop() {
+            Some((_, record)) if record.has_secret() => {
+                Some(Fact::Identity(LoggedRecord::Sealed(source.seal_text(record.to_json().to_string()).await)))
             }
-            found => found.map(|(_, identity)| Fact::Identity(LoggedIdentity::Plain(identity.into()))),
+            found => found.map(|(_, record)| Fact::Identity(LoggedRecord::Plain(record.into()))),
         },
         Subject::Version { path, version } | Subject::VersionField { path, version, .. } => {
             read_version(path, version, source).await?

@@ -9,9 +9,8 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::json_forms::{Extensible, Object, Text, array_struct, present};
 use crate::base::checksum::Checksum;
-use crate::base::json::{self, or_default};
+use crate::base::json::{self, Extensible, Object, Text, array_struct, or_default, present};
 use crate::base::time::WallTime;
 use crate::catalog::history::{Neighbours, Whereabouts};
 use crate::catalog::{
@@ -143,7 +142,7 @@ pub(crate) fn record_to_json(record: &VersionRecord) -> Value {
 }
 
 /// Reads what [`record_to_json`] writes.
-pub(crate) fn record_of(value: &Value) -> Option<VersionRecord> {
+pub(crate) fn record_from_json(value: &Value) -> Option<VersionRecord> {
     let stored: StoredVersion<'_> = read_object(value)?;
     let state = match stored.object {
         Some(Object(content)) => State::Object(content.into_stored()?),
@@ -221,7 +220,7 @@ pub(super) fn whereabouts_from_json(value: &Value) -> Option<Whereabouts> {
         .map(|Extensible(absence)| (WallTime::from_millis(absence.gone), WallTime::from_millis(absence.back)));
     let StoredNeighbours { below, above, last } = kept.neighbours.0;
     Some(Whereabouts {
-        record: record_of(value)?,
+        record: record_from_json(value)?,
         is_null_marker: marker.is_null?,
         marker_origin,
         gone: kept.gone.map(WallTime::from_millis),

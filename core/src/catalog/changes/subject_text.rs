@@ -5,9 +5,9 @@ use core::fmt;
 use core::str::FromStr;
 
 use super::{BucketField, ParseChangeError, Subject, VersionField};
-use crate::auth::identity::Name;
 use crate::base::decimal;
 use crate::base::time::WallTime;
+use crate::catalog::admin_record::RecordName;
 use crate::catalog::history::BucketId;
 use crate::catalog::runs::BlobRange;
 use crate::catalog::uploads::id::UploadId;
@@ -91,7 +91,7 @@ fn read_subject(text: &str) -> Option<Subject> {
             Subject::Kept { id: BucketId { bucket, created }, key, version, written }
         }
         "key" => Subject::Key(rest.parse().ok()?),
-        "identity" => Subject::Identity(Name::read(rest)?),
+        "identity" => Subject::Identity(RecordName::read(rest)?),
         "upload" => Subject::Upload(UploadId::new(rest)?),
         "void" => {
             let (first, last) = rest.split_once(' ')?;

@@ -7,15 +7,14 @@ use core::str::FromStr;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::json_forms::Text;
 use super::stored::{
     KeptFields, MarkerFields, StoredBucket, StoredCompletion, StoredKey, StoredVersion, bucket_from_json, read_object,
-    record_of, whereabouts_from_json,
+    record_from_json, whereabouts_from_json,
 };
-use super::{Batch, Change, Entry, Fact, LoggedIdentity, LoggedKey, ParseChangeError, Subject};
-use crate::auth::identity::Identity;
-use crate::base::json;
+use super::{Batch, Change, Entry, Fact, LoggedKey, LoggedRecord, ParseChangeError, Subject};
+use crate::base::json::{self, Text};
 use crate::catalog::UploadRecord;
+use crate::catalog::admin_record::{AdminRecord, UnreadableRecord};
 use crate::catalog::history::BucketId;
 use crate::cluster::inventory::text::{committed_from_text, committed_to_text};
 use crate::object::Version;
@@ -40,12 +39,28 @@ impl FromStr for Batch {
     type Err = ParseChangeError;
 
     fn from_str(text: &str) -> Result<Self, ParseChangeError> {
+        Self::read(text).map_err(|_| ParseChangeError)
+    }
+}
+
+/// A [`ParseChangeError`], with the name and the invalid field of an admin record if that is the cause.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ReadError {
+    #[error(transparent)]
+    Format(#[from] ParseChangeError),
+    #[error("{}: {}", ParseChangeError, .0)]
+    Record(UnreadableRecord),
+}
+
+impl Batch {
+    /// Like `from_str`, with a more detailed error.
+    pub(crate) fn read(text: &str) -> Result<Self, ReadError> {
         let mut lines = text.strip_suffix('\n').ok_or(ParseChangeError)?.split('\n');
         let series = match lines.next().and_then(|line| line.strip_prefix(FIRST_LINE)).ok_or(ParseChangeError)? {
             "" => None,
             rest => Some(rest.strip_prefix(' ').and_then(|series| series.parse().ok()).ok_or(ParseChangeError)?),
         };
-        Ok(Self { series, entries: lines.map(str::parse).collect::<Result<_, _>>()? })
+        Ok(Self { series, entries: lines.map(read_entry).collect::<Result<_, _>>()? })
     }
 }
 
@@ -77,7 +92,7 @@ enum StoredFact<'a> {
     Bucket(StoredBucket<'a>),
     Key(StoredKey),
     Identity(Value),
-    /// An encrypted identity.
+    /// An encrypted admin record.
     Sealed(Option<&'a str>),
     Version {
         #[serde(flatten)]
@@ -105,8 +120,8 @@ impl<'a> StoredFact<'a> {
             Fact::GoneAfter(below) => Self::After(below.map_or(0, Version::number)),
             Fact::Bucket(settings) => Self::Bucket(StoredBucket::new(settings)),
             Fact::Key(key) => Self::Key(StoredKey { enabled: key.is_enabled, sealed: key.sealed.clone() }),
-            Fact::Identity(LoggedIdentity::Plain(identity)) => Self::Identity(identity.to_json()),
-            Fact::Identity(LoggedIdentity::Sealed(sealed)) => Self::Sealed(sealed.as_deref()),
+            Fact::Identity(LoggedRecord::Plain(record)) => Self::Identity(record.to_json()),
+            Fact::Identity(LoggedRecord::Sealed(sealed)) => Self::Sealed(sealed.as_deref()),
             Fact::Version(record) => version(record, MarkerFields::default()),
             Fact::NullMarker(record) => version(record, MarkerFields { is_null: Some(true), origin: None }),
             Fact::ForeignMarker { record, is_null, origin } => {
@@ -137,23 +152,31 @@ impl FromStr for Entry {
     type Err = ParseChangeError;
 
     fn from_str(text: &str) -> Result<Self, ParseChangeError> {
-        let value = serde_json::from_str(text).map_err(|_| ParseChangeError)?;
-        read_entry(&value).ok_or(ParseChangeError)
+        read_entry(text).map_err(|_| ParseChangeError)
     }
 }
 
-fn read_entry(entry: &Value) -> Option<Entry> {
-    let header: Header<'_> = read_object(entry)?;
-    let subject: Subject = header.subject.parse().ok()?;
+fn read_entry(text: &str) -> Result<Entry, ReadError> {
+    let entry: Value = serde_json::from_str(text).map_err(|_| ParseChangeError)?;
+    let header: Header<'_> = read_object(&entry).ok_or(ParseChangeError)?;
+    let subject: Subject = header.subject.parse()?;
     if header.revision >= REVISION_LIMIT {
-        return None;
+        return Err(ParseChangeError.into());
     }
     // An entry with any third field is never taken for `Gone`, even if this release does not know the field.
-    let has_only_subject_and_revision = entry.as_object()?.len() == 2;
-    let is_gone = has_only_subject_and_revision && !matches!(subject, Subject::All);
-    let fact = if is_gone { Fact::Gone } else { read_fact(&subject, entry)? };
-    let labels = committed_from_text(header.labels.as_bytes()).ok()?;
-    Some(Entry { change: Change { subject, revision: header.revision }, fact, labels })
+    let has_only_subject_and_revision = entry.as_object().ok_or(ParseChangeError)?.len() == 2;
+    let fact = if has_only_subject_and_revision && !matches!(subject, Subject::All) {
+        Fact::Gone
+    } else if let Subject::Identity(name) = &subject
+        && let Some(value) = entry.get("identity")
+    {
+        let record = AdminRecord::from_json(name, value).map_err(ReadError::Record)?;
+        Fact::Identity(LoggedRecord::Plain(record.into()))
+    } else {
+        read_fact(&subject, &entry).ok_or(ParseChangeError)?
+    };
+    let labels = committed_from_text(header.labels.as_bytes()).map_err(|_| ParseChangeError)?;
+    Ok(Entry { change: Change { subject, revision: header.revision }, fact, labels })
 }
 
 /// Reads the [`StoredFact`] that the subject calls for, and ignores the entry's other fields.
@@ -174,10 +197,11 @@ fn read_fact(subject: &Subject, entry: &Value) -> Option<Fact> {
             let key: StoredKey = read_object(entry.get("key")?)?;
             Some(Fact::Key(LoggedKey { is_enabled: key.enabled, sealed: key.sealed }))
         }
-        Subject::Identity(name) => Some(Fact::Identity(match entry.get("identity") {
-            Some(value) => LoggedIdentity::Plain(Identity::of_json(name, value)?.into()),
-            None => LoggedIdentity::Sealed(Option::<String>::deserialize(entry.get("sealed")?).ok()?),
-        })),
+        // The caller has already handled an admin record that is not encrypted.
+        Subject::Identity(_) => {
+            let sealed = Option::<String>::deserialize(entry.get("sealed")?).ok()?;
+            Some(Fact::Identity(LoggedRecord::Sealed(sealed)))
+        }
         Subject::Upload(id) => match entry.get("completion") {
             Some(value) => {
                 let completion = read_object::<StoredCompletion>(value)?.into_completion()?;
@@ -190,7 +214,7 @@ fn read_fact(subject: &Subject, entry: &Value) -> Option<Fact> {
         },
         Subject::Version { version, .. } | Subject::VersionField { version, .. } | Subject::Sharing { version, .. } => {
             let value = entry.get("version")?;
-            let record = record_of(value).filter(|record| record.version == *version)?;
+            let record = record_from_json(value).filter(|record| record.version == *version)?;
             let marker: MarkerFields = read_object(value)?;
             let origin = match &marker.origin {
                 Some(text) => Some(Origin::read(text)?),

@@ -4,9 +4,9 @@ use alloc::vec::Vec;
 
 use super::{BucketField, Subject, VersionField};
 use crate::auth::access_key::KeyId;
-use crate::auth::identity::Name;
+use crate::catalog::admin_record::RecordName;
 use crate::catalog::interface::{
-    Answer, BucketAnswer, BucketRequest, Commit, IdentityAnswer, RecoveryRequest, Request, VersionAnswer,
+    AdminRecordAnswer, Answer, BucketAnswer, BucketRequest, Commit, RecoveryRequest, Request, VersionAnswer,
     VersionRequest,
 };
 use crate::catalog::{
@@ -28,7 +28,7 @@ pub(crate) enum Target<'a> {
     Setting(&'a Bucket, &'a SettingName),
     Deletion(&'a Bucket),
     Key(&'a KeyId),
-    Identity(&'a Name),
+    AdminRecord(&'a RecordName),
     Version(&'a ObjectPath, Version, Option<VersionField>),
     Removal(&'a ObjectPath, Version),
     Sharing { path: &'a ObjectPath, version: Version, manifest: BlobId, state: &'a State },
@@ -124,7 +124,7 @@ impl<'a> Target<'a> {
             | Self::Setting(bucket, _)
             | Self::Deletion(bucket) => Some(bucket),
             Self::Version(path, ..) | Self::Removal(path, _) | Self::Sharing { path, .. } => Some(&path.bucket),
-            Self::Key(_) | Self::Identity(_) => None,
+            Self::Key(_) | Self::AdminRecord(_) => None,
         }
     }
 }
@@ -141,7 +141,7 @@ impl<'a> Watched<'a> {
             Request::Lock(request) => Target::in_lock_request(request),
             Request::Lifecycle(request) => Target::in_lifecycle_request(request)?,
             Request::AccessKey(request) => Target::in_key_request(request)?,
-            Request::Identity(request) => Target::Identity(request.changed()?),
+            Request::AdminRecord(request) => Target::AdminRecord(request.changed()?),
             Request::List(_)
             | Request::Upload(_)
             | Request::Origins(_)
@@ -174,7 +174,7 @@ impl<'a> Watched<'a> {
             Target::Bucket(_)
             | Target::Setting(..)
             | Target::Key(_)
-            | Target::Identity(_)
+            | Target::AdminRecord(_)
             | Target::Version(..)
             | Target::Removal(..)
             | Target::Sharing { .. } => None,
@@ -205,7 +205,7 @@ impl<'a> Watched<'a> {
             Answer::Done
                 | Answer::Bucket(BucketAnswer::Created | BucketAnswer::Deleted)
                 | Answer::AccessKey(KeyAnswer::Done)
-                | Answer::Identity(IdentityAnswer::Swapped(true))
+                | Answer::AdminRecord(AdminRecordAnswer::Swapped(true))
         );
         match self.0 {
             Target::Sharing { path, version, manifest, state } => {
@@ -227,7 +227,7 @@ impl<'a> Watched<'a> {
             | Target::Setting(..)
             | Target::Deletion(_)
             | Target::Key(_)
-            | Target::Identity(_)
+            | Target::AdminRecord(_)
             | Target::Version(..)
                 if !is_done =>
             {
@@ -253,7 +253,7 @@ impl<'a> Watched<'a> {
                 Subject::Deletion { bucket: bucket.clone(), created: before.and_then(|before| before.created) },
             ],
             Target::Key(id) => alloc::vec![Subject::Key(id.clone())],
-            Target::Identity(name) => alloc::vec![Subject::Identity(name.clone())],
+            Target::AdminRecord(name) => alloc::vec![Subject::Identity(name.clone())],
             Target::Version(path, version, field) => alloc::vec![Subject::of_version(path.clone(), version, field)],
         }
     }

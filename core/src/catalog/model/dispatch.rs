@@ -42,7 +42,7 @@ impl Catalog {
             }
             Request::Origins(request) => self.with_origins(request),
             Request::Task(request) => self.run(now, records::task_leases(request)),
-            Request::Identity(request) => self.run(now, records::identities(request)),
+            Request::AdminRecord(request) => self.run(now, records::admin_records(request)),
             Request::Courier(request) => self.run(now, records::couriers(request)),
             Request::Unmarked(request) => self.carry_out(now, request),
             // `execute` handles these itself. They get here only inside another wrapper, where they have no meaning.

@@ -9,9 +9,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{Entry, Notice, OutboxAnswer, Queue, Tables, ranges_of};
-use crate::auth::target::TargetId;
 use crate::base::time::WallTime;
 use crate::catalog::profile::Effect;
+use crate::catalog::target::TargetId;
 use crate::object::ObjectPath;
 use crate::object::origin::Site;
 

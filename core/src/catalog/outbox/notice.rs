@@ -7,8 +7,8 @@ use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
 use super::Entry;
+use crate::base::json::array_struct;
 use crate::base::time::WallTime;
-use crate::catalog::changes::json_forms::array_struct;
 use crate::catalog::lock::Lock;
 use crate::catalog::{State, VersionRecord};
 use crate::object::event::{Event, EventKind, Source};

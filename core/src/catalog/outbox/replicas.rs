@@ -1,4 +1,4 @@
-//! The queues of [replicas](crate::auth::replica).
+//! The queues of [replicas](crate::catalog::replica).
 //!
 //! Each replication rule has three queues, its [lanes](Lane). An entry says what has happened to one object key. [`stored`] has
 //! the text of an entry.
@@ -15,11 +15,11 @@ use alloc::vec::Vec;
 
 use self::stored::digest;
 use super::{ALL_SEQUENCES, Backlog, OutboxAnswer, Tables, notice, ranges_of};
-use crate::auth::identity::Name;
-use crate::auth::replica::{Replica, Standing};
-use crate::auth::target::TargetId;
 use crate::base::time::WallTime;
+use crate::catalog::admin_record::RecordName;
 use crate::catalog::history;
+use crate::catalog::replica::{Replica, ReplicaProgress};
+use crate::catalog::target::TargetId;
 use crate::object::Bucket;
 use crate::object::event::{Event, EventKind};
 use crate::object::origin::Site;
@@ -118,7 +118,7 @@ pub struct Sight {
     pub catalog: u64,
     pub is_stale: bool,
     pub may_lack_objects: bool,
-    /// The text of its [`Standing`].
+    /// The text of its [`ReplicaProgress`].
     pub record: Option<String>,
     /// For each [`Lane`], the sequence of some entry of the key.
     pub entries: [Option<u64>; 3],
@@ -132,7 +132,7 @@ pub enum ReplicaRequest {
     Look { key: String },
     /// Removes entries, and adds others: as failed if they have an error, and else as found. Those with the sequence 0 get one.
     Settle { done: Vec<(Lane, u64)>, new: Vec<(u64, WallTime, Change)> },
-    /// Empties the queues, unless the replica still has its record of progress, the [`Standing`].
+    /// Empties the queues, unless the replica still has its [`ReplicaProgress`].
     Clear,
 }
 
@@ -142,7 +142,7 @@ pub struct ReplicaReport {
     pub id: TargetId,
     /// `None` if a recovery could not decrypt it.
     pub rule: Option<Arc<Replica>>,
-    pub standing: Standing,
+    pub progress: ReplicaProgress,
     /// For each [`Lane`].
     pub backlogs: [Option<Backlog>; 3],
     /// Whether it lacks its rule or its bucket.
@@ -222,13 +222,15 @@ impl Change {
 }
 
 impl Sight {
-    pub(crate) fn standing(&self) -> Option<Standing> {
-        Standing::from_json(&self.record.as_ref()?.parse().ok()?).ok()
+    pub(crate) fn progress(&self) -> Option<ReplicaProgress> {
+        ReplicaProgress::from_json(&self.record.as_ref()?.parse().ok()?).ok()
     }
 }
 
 async fn look<T: Tables>(tables: &mut T, id: &TargetId, key: &str) -> Result<Sight, T::Error> {
-    tables.sight(&Name::Progress(id.clone()).to_string(), &Lane::ALL.map(|lane| lane.queue(id)), &digest(key)).await
+    tables
+        .sight(&RecordName::Progress(id.clone()).to_string(), &Lane::ALL.map(|lane| lane.queue(id)), &digest(key))
+        .await
 }
 
 pub(super) async fn answer<T: history::Tables>(
@@ -252,8 +254,8 @@ pub(super) async fn answer<T: history::Tables>(
             Ok(OutboxAnswer::Done)
         }
         ReplicaRequest::Clear => {
-            let has_standing = look(tables, id, "").await?.record.is_some();
-            if !has_standing {
+            let has_progress = look(tables, id, "").await?.record.is_some();
+            if !has_progress {
                 for lane in Lane::ALL {
                     tables.dequeue(&lane.queue(id), &[ALL_SEQUENCES]).await?;
                 }
@@ -294,12 +296,12 @@ async fn add_entry<T: history::Tables>(
 impl ReplicaReport {
     #[must_use]
     pub const fn bucket(&self) -> &Bucket {
-        &self.standing.bucket
+        &self.progress.bucket
     }
 
     #[must_use]
     pub fn url(&self) -> &str {
-        &self.standing.url
+        &self.progress.url
     }
 
     pub(crate) fn count(&self, lane: Lane) -> u64 {
@@ -320,16 +322,16 @@ impl ReplicaReport {
 
     #[must_use]
     pub const fn held_removals(&self) -> u64 {
-        self.standing.held
+        self.progress.held
     }
 
     #[must_use]
     pub fn is_scanning(&self) -> bool {
-        self.standing.open_since().is_some()
+        self.progress.open_since().is_some()
     }
 
     pub(crate) fn oldest(&self) -> Option<WallTime> {
-        self.backlogs.iter().flatten().map(|backlog| backlog.oldest).chain(self.standing.open_since()).min()
+        self.backlogs.iter().flatten().map(|backlog| backlog.oldest).chain(self.progress.open_since()).min()
     }
 
     /// The age of the oldest change, failed key or open scan.

@@ -4,10 +4,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::Notice;
-use crate::auth::target::TargetId;
+use crate::base::json::array_struct;
 use crate::base::name::escape::unescape;
 use crate::catalog::BucketSettings;
-use crate::catalog::changes::json_forms::array_struct;
+use crate::catalog::target::TargetId;
 use crate::object::event::{EventKind, Source};
 
 /// The setting with the rules of a bucket. It is a JSON array, because commits read it.

@@ -5,16 +5,16 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Answer, Query};
-use crate::auth::identity::{Identity, Name};
-use crate::auth::target::TargetId;
 use crate::base::time::WallTime;
 use crate::catalog::CatalogFailure;
-use crate::catalog::interface::{self, IdentityAnswer};
+use crate::catalog::admin_record::{AdminRecord, RecordName};
+use crate::catalog::interface;
 use crate::catalog::outbox::{
     Backlogs, Batch, Change, Entry, HeldEvent, HeldRequest, Hold, Lane, OutboxAnswer, OutboxRequest, Queue,
     ReplicaRequest, Sight,
 };
-use crate::catalog::records::{CourierRequest, CourierStep, IdentityRequest};
+use crate::catalog::records::{AdminRecordRequest, CourierRequest, CourierStep};
+use crate::catalog::target::TargetId;
 use crate::object::{Bucket, Key, ObjectPath};
 
 macro_rules! of_outbox {
@@ -94,7 +94,7 @@ pub fn errors() -> Query<Vec<(TargetId, String)>> {
     of_outbox!(CourierRequest::ERRORS, OutboxAnswer::Errors(all) => all)
 }
 
-/// The stored targets, and the progress of all.
-pub fn targets() -> Query<Vec<(Name, Identity)>> {
-    query!(IdentityRequest::TARGETS, interface::Answer::Identity(IdentityAnswer::Found(all)) => all)
+/// The stored event targets and replication rules, and the progress of all.
+pub fn targets() -> Query<Vec<(RecordName, AdminRecord)>> {
+    super::admin_records(AdminRecordRequest::TARGETS)
 }

@@ -7,9 +7,8 @@ use serde_json::Value;
 
 use super::Procedure;
 use crate::auth::access_key::{Access, AccessKey, MetricsScope, SecretKey};
-use crate::base::json;
+use crate::base::json::{self, Text, present};
 use crate::base::time::WallTime;
-use crate::catalog::changes::json_forms::{Text, present};
 use crate::catalog::interface::Answer;
 use crate::catalog::{KeyAnswer, KeyRequest};
 

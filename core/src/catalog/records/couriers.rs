@@ -8,11 +8,11 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Procedure, Records};
-use crate::auth::target::TargetId;
 use crate::base::json::{self, or_default};
 use crate::base::time::WallTime;
 use crate::catalog::interface::Answer;
 use crate::catalog::outbox::OutboxAnswer;
+use crate::catalog::target::TargetId;
 
 /// How long a lease lasts, and so how long events wait after their courier has died.
 pub const COURIER_LEASE: Duration = Duration::from_secs(10);

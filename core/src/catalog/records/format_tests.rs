@@ -6,13 +6,13 @@ use alloc::string::String;
 use core::time::Duration;
 
 use super::{CourierRequest, CourierStep, Procedure};
-use crate::auth::target::TargetId;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 use crate::catalog::CatalogRequest;
 use crate::catalog::interface::{Request, ServerRequest, TaskRequest};
 use crate::catalog::runs::{BlobRange, RunRequest};
 use crate::catalog::stale::CatalogId;
+use crate::catalog::target::TargetId;
 use crate::catalog::upkeep::UpkeepRequest;
 use crate::catalog::upkeep::{MoveProgress, Owners, PassResult};
 use crate::catalog::{KeyRequest, records};

@@ -12,9 +12,8 @@ use serde_json::{Map, Value};
 
 use super::Procedure;
 use crate::base::id::Incarnation;
-use crate::base::json::{self, or_default};
+use crate::base::json::{self, Text, or_default, present};
 use crate::base::time::WallTime;
-use crate::catalog::changes::json_forms::{Text, present};
 use crate::catalog::interface::{Answer, TaskAnswer, TaskRequest};
 use crate::catalog::upkeep::{LeaseAnswer, MoveProgress, PassResult};
 

@@ -6,9 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Procedure;
 use crate::base::id::Incarnation;
-use crate::base::json;
+use crate::base::json::{self, Text};
 use crate::base::time::WallTime;
-use crate::catalog::changes::json_forms::Text;
 
 const TASK: &str = "lifecycle";
 

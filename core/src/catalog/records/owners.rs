@@ -7,8 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Procedure, parse_set, to_texts};
-use crate::base::json::{self, or_default};
-use crate::catalog::changes::json_forms::Text;
+use crate::base::json::{self, Text, or_default};
 use crate::catalog::interface::{Answer, ServerAnswer};
 use crate::catalog::upkeep::Owners;
 use crate::cluster::wire::OwnerId;

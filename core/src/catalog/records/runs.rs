@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::Procedure;
-use crate::base::json;
-use crate::catalog::changes::json_forms::Text;
+use crate::base::json::{self, Text};
 use crate::catalog::interface::{Answer, RunAnswer};
 use crate::catalog::runs::{BlobRange, Lease, RunRequest};
 use crate::object::BlobId;

@@ -149,7 +149,7 @@ conversions! {
         Request::Unmarked(request) => CatalogRequest::Changes(ChangeRequest::Unmarked(Box::new((*request).into()))),
         internal @ (Request::Server(ServerRequest::AddOwners(_))
         | Request::Run(_)
-        | Request::Identity(_)
+        | Request::AdminRecord(_)
         | Request::History(_)
         | Request::Outbox(_)
         | Request::Courier(_)
@@ -219,7 +219,7 @@ conversions! {
         Answer::Repairs(steps) => CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(steps.into_iter().map(Into::into).collect())),
         internal @ (Answer::Server(ServerAnswer::Owners(_))
         | Answer::Run(_)
-        | Answer::Identity(_)
+        | Answer::AdminRecord(_)
         | Answer::History(_)
         | Answer::Outbox(_)
         | Answer::Origins(_)) => CatalogAnswer::Upkeep(UpkeepAnswer::Internal(Box::new(internal))),

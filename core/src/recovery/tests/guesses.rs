@@ -69,7 +69,7 @@ fn a_void_blob_stays_out_after_every_recovery_unless_the_operator_asks_for_it() 
     store.lose_catalog();
     store.recover();
     assert_eq!(store.history(), [(1, "acknowledged".into())]);
-    let subjects = at_once(Io::new(&store).fetch(query::changes(false, None, PAGE))).unwrap().changes;
+    let subjects = at_once(Io::new(&store).fetch(query::all_changes(None, PAGE))).unwrap().changes;
     assert!(subjects.iter().any(|change| matches!(change.subject, Subject::Void(_))), "the next checkpoint has it");
     let mut recovery = store.begin(false).unwrap();
     recovery.options.believes_void_blobs = true;

@@ -2,7 +2,7 @@
 //!
 //! This is the whole plan if either bucket has no versioning. For a replica with versioning, it is the last step.
 
-use super::identity::{DELETED, original_time, version_ids};
+use super::matching::{DELETED, original_time, version_ids};
 use super::{Append, Pair, Plan, Planner, Removal, foreign_version};
 use crate::object::origin::{OriginId, Way};
 use crate::replication::{Difference, Kind};

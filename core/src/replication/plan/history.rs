@@ -7,7 +7,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec;
 use alloc::vec::Vec;
 
-use super::identity::{DELETED, NULL, origin_id, source_id, version_ids};
+use super::matching::{DELETED, NULL, origin_id, source_id, version_ids};
 use super::{Append, Pair, Plan, Planner, Removal, foreign_version};
 use crate::base::time::WallTime;
 use crate::replication::Kind;

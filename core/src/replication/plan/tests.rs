@@ -3,7 +3,7 @@ use alloc::string::ToString as _;
 
 use proptest::prelude::*;
 
-use super::identity::version_ids;
+use super::matching::version_ids;
 use super::*;
 use crate::base::time::WallTime;
 use crate::catalog::outbox::LatestEvent;

@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Job, Make, State};
-use crate::replication::{admin, json};
+use crate::base::json::{self, lenient};
+use crate::replication::admin;
 use crate::s3::client::{Error, Store};
 
 /// The response to `get-bucket-quota`. The limit in bytes is in either field, and 0 means that there is none.
@@ -33,7 +34,7 @@ struct NewQuota {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct UndoWindows {
-    #[serde(deserialize_with = "json::objects")]
+    #[serde(deserialize_with = "lenient::objects")]
     windows: Vec<UndoWindow>,
 }
 
@@ -43,7 +44,7 @@ struct UndoWindow {
     #[serde(deserialize_with = "json::or_default")]
     seconds: u64,
     /// A shorter length that was requested, but is not in effect yet.
-    #[serde(deserialize_with = "json::nested")]
+    #[serde(deserialize_with = "lenient::nested")]
     shorter: RequestedLength,
     /// This is `null`, unless the window belongs to a deleted bucket of the same name.
     deleted: Value,
@@ -164,7 +165,7 @@ mod tests {
 
     #[test]
     fn a_quota_is_read_from_the_first_usable_field() {
-        let limit = |text: &str| json::object::<Quota>(&text.parse().unwrap()).limit_bytes();
+        let limit = |text: &str| lenient::object::<Quota>(&text.parse().unwrap()).limit_bytes();
         assert_eq!(limit(r#"{"size": 7, "quota": 8}"#), Some(7));
         assert_eq!(limit(r#"{"size": 0, "quota": 8}"#), Some(8));
         assert_eq!(limit(r#"{"size": "7", "quota": 8, "quotatype": "hard"}"#), Some(8));

@@ -9,8 +9,8 @@ use alloc::vec::Vec;
 use roxmltree::{Document, Node};
 
 use super::{Notes, State};
-use crate::auth::target::TargetId;
 use crate::catalog::outbox::Rule;
+use crate::catalog::target::TargetId;
 use crate::replication::admin::unusable_document;
 use crate::s3::body::MAX_XML_BYTES;
 use crate::s3::call::BucketSetting;

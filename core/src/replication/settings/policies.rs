@@ -13,9 +13,9 @@ use serde_json::Value;
 
 use self::statement::Statement;
 use super::{Make, Notes, State};
+use crate::base::json;
 use crate::object::Bucket;
 use crate::replication::admin::unusable_document;
-use crate::replication::json;
 use crate::s3::access::{BucketPolicy, IdentityPolicy};
 use crate::s3::client::Error;
 use crate::s3::error::S3Error;

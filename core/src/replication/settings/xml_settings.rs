@@ -9,9 +9,10 @@ use serde::Deserialize;
 
 use super::documents::{self, element_texts};
 use super::{Documents, Job, Make, State};
+use crate::base::json::{self, lenient};
 use crate::catalog::Versioning;
 use crate::catalog::outbox::Rule;
-use crate::replication::{admin, json};
+use crate::replication::admin;
 use crate::s3::call::BucketSetting::{self, Encryption, ObjectLock, PublicAccessBlock, Tagging};
 use crate::s3::client::Error;
 use crate::s3::{answer, notification};
@@ -20,7 +21,7 @@ use crate::s3::{answer, notification};
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct EventTargets {
-    #[serde(deserialize_with = "json::objects")]
+    #[serde(deserialize_with = "lenient::objects")]
     targets: Vec<EventTarget>,
 }
 

@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::item::{Declaration, Item, ItemKind};
+use crate::base::json::{self, lenient};
 use crate::base::name::escape::{escape_except, is_unreserved};
 use crate::replication::admin::{self, Caller};
-use crate::replication::json;
 use crate::replication::settings::policies::sorted;
 use crate::s3::client::{Error, Store};
 
@@ -37,7 +37,7 @@ struct User {
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct OwnedKeys {
-    #[serde(deserialize_with = "json::objects")]
+    #[serde(deserialize_with = "lenient::objects")]
     service_accounts: Vec<ServiceAccount>,
 }
 
@@ -73,9 +73,9 @@ impl Existing {
         Ok(Self {
             caller,
             policies,
-            groups: json::string_items(&groups),
-            users: json::object_members(&users),
-            keys_by_owner: json::object_members(&keys_by_owner),
+            groups: lenient::string_items(&groups),
+            users: lenient::object_members(&users),
+            keys_by_owner: lenient::object_members(&keys_by_owner),
         })
     }
 

@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 
 pub use super::item::Item;
 use super::item::{Declaration, ItemKind};
-use crate::replication::json;
+use crate::base::json::{self, lenient};
 use crate::replication::settings::policies::translate_identity_policy;
 use crate::replication::settings::{Notes, State};
 
@@ -32,24 +32,24 @@ pub struct Export(pub Value);
 pub(super) struct Contents {
     #[serde(deserialize_with = "json::or_default")]
     policies: BTreeMap<String, Value>,
-    #[serde(deserialize_with = "json::named_objects")]
+    #[serde(deserialize_with = "lenient::named_objects")]
     groups: BTreeMap<String, Group>,
-    #[serde(deserialize_with = "json::named_objects")]
+    #[serde(deserialize_with = "lenient::named_objects")]
     users: BTreeMap<String, User>,
-    #[serde(rename = "svcaccts", deserialize_with = "json::named_objects")]
+    #[serde(rename = "svcaccts", deserialize_with = "lenient::named_objects")]
     service_accounts: BTreeMap<String, ServiceAccount>,
-    #[serde(deserialize_with = "json::named_objects")]
+    #[serde(deserialize_with = "lenient::named_objects")]
     group_mappings: BTreeMap<String, PolicyMapping>,
-    #[serde(deserialize_with = "json::named_objects")]
+    #[serde(deserialize_with = "lenient::named_objects")]
     user_mappings: BTreeMap<String, PolicyMapping>,
-    #[serde(rename = "stsuser_mappings", deserialize_with = "json::named_objects")]
+    #[serde(rename = "stsuser_mappings", deserialize_with = "lenient::named_objects")]
     sts_user_mappings: BTreeMap<String, PolicyMapping>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Group {
-    #[serde(deserialize_with = "json::strings")]
+    #[serde(deserialize_with = "lenient::strings")]
     members: Vec<String>,
     #[serde(deserialize_with = "json::or_default")]
     status: String,
@@ -122,7 +122,7 @@ impl Export {
     }
 
     pub(super) fn contents(&self) -> Contents {
-        json::object(&self.0)
+        lenient::object(&self.0)
     }
 }
 

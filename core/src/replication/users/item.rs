@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::replication::json;
+use crate::base::json;
 
 /// In the text of [`declared_state`], the first item is on this line.
 pub(super) const FIRST_ITEM_LINE: usize = 2;

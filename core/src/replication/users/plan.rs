@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use super::existing::Existing;
 use super::item::{FIRST_ITEM_LINE, Item, declared_state};
+use crate::base::json::{self, lenient};
+use crate::replication::admin;
 use crate::replication::settings::{Notes, State};
-use crate::replication::{admin, json};
 use crate::s3::client::{Error, Store};
 use crate::s3::declared::Declared;
 
@@ -38,7 +39,7 @@ struct ApplyRequest {
 #[serde(default)]
 pub(super) struct Changes {
     /// Each is a verb and a subject, such as `add the user ada`.
-    #[serde(rename = "changes", deserialize_with = "json::strings")]
+    #[serde(rename = "changes", deserialize_with = "lenient::strings")]
     lines: Vec<String>,
 }
 
@@ -152,7 +153,7 @@ fn find_mistake(item: &Item) -> Option<String> {
 
 async fn send(here: &Store, request: ApplyRequest) -> Result<Changes, Error> {
     let response = admin::call(here, "POST", "/-/admin/apply", json::to_bytes(&request)).await?;
-    Ok(json::object(&response))
+    Ok(lenient::object(&response))
 }
 
 #[cfg(test)]

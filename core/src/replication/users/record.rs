@@ -8,9 +8,9 @@ use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
-use crate::auth::import_record::Digests;
+use crate::base::json;
+use crate::catalog::import_record::Digests;
 use crate::replication::admin::{self, old_release, unusable_document};
-use crate::replication::json;
 use crate::s3::client::{Error, Store};
 
 const PATH: &str = "/-/admin/imported-users";

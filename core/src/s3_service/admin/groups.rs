@@ -61,7 +61,7 @@ impl Admin<'_> {
             let mut group = old.and_then(Identity::as_group).cloned().ok_or_else(|| no_such_group(name))?;
             edit(&mut group).map(|()| Some(Identity::Group(group)))
         });
-        let (old, _) = changed.await?;
+        let old = changed.await?.old;
         old.as_ref().and_then(Identity::as_group).cloned().ok_or_else(|| no_such_group(name))
     }
 
@@ -109,7 +109,7 @@ impl Admin<'_> {
             let message = format!("The specified group is not empty: remove its members first, such as {first}.");
             return Err(Failure::named("XMinioAdminGroupNotEmpty", 400, message));
         }
-        let (old, _) = self.service.change_identity(&Name::Group(name.clone()), |_| Ok::<_, S3Error>(None)).await?;
+        let old = self.service.change_identity(&Name::Group(name.clone()), |_| Ok::<_, S3Error>(None)).await?.old;
         old.map(|_| Value::Null).ok_or_else(|| no_such_group(name))
     }
 

@@ -1,17 +1,16 @@
-//! The calls with which `lode import` reads and writes its [records](crate::auth::import_record).
+//! The calls with which `lode import` reads and writes its [records](crate::catalog::import_record).
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString as _};
-use alloc::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Admin, Failure, read_fields};
-use crate::auth::identity::{Identity, Name};
-use crate::auth::import_record::{Digests, ImportedBucket, TRACKING, digest, read_digests};
 use crate::base::json::{or_default, to_value};
+use crate::catalog::admin_record::{AdminRecord, ImportRecord, RecordName};
+use crate::catalog::import_record::{Digests, ImportedBucket, TRACKING, digest, read_digests};
 use crate::catalog::{BucketRecord, BucketSettings, query};
 use crate::object::origin::Site;
 use crate::object::{ObjectPath, Retention};
@@ -84,8 +83,8 @@ impl Admin<'_> {
     pub(super) async fn describe_imported_bucket(&self) -> Result<Value, Failure> {
         let bucket = self.bucket()?;
         self.service.rely_on_catalog().await?;
-        let stored = self.service.identity(&Name::ImportedBucket(bucket.clone())).await?;
-        let Some(Identity::ImportedBucket(record)) = stored else {
+        let stored = self.service.admin_record(&RecordName::ImportedBucket(bucket.clone())).await?;
+        let Some(AdminRecord::Import(ImportRecord::Bucket(record))) = stored else {
             return Ok(to_value(&ImportedBucketInfo { state: ImportState::New, record: None }));
         };
         let state = match self.service.query(query::bucket_configuration(bucket)).await? {
@@ -111,15 +110,15 @@ impl Admin<'_> {
         if restarts {
             self.service.in_steps().set_setting_named(&bucket, TRACKING, Some("on")).await?;
         }
-        let edit = |old: Option<&Identity>| {
-            let changed_keys = match old {
-                Some(Identity::ImportedBucket(old)) if old.site == site && !restarts => old.changed_keys.clone(),
+        let edit = |old: Option<&AdminRecord>| {
+            let changed_keys = match old.and_then(AdminRecord::as_imported_bucket) {
+                Some(old) if old.site == site && !restarts => old.changed_keys.clone(),
                 Some(_) | None => BTreeSet::new(),
             };
             let record = ImportedBucket { site, source, changed_keys, settings: settings.clone() };
-            Ok::<_, Failure>(Some(Identity::ImportedBucket(Arc::new(record))))
+            Ok::<_, Failure>(Some(AdminRecord::from(record)))
         };
-        self.service.change_identity(&Name::ImportedBucket(bucket), edit).await?;
+        self.service.change_admin_record(&RecordName::ImportedBucket(bucket), edit).await?;
         Ok(Value::Null)
     }
 
@@ -136,16 +135,18 @@ impl Admin<'_> {
             let kind = stored["kind"].as_str().unwrap_or_default();
             current.insert(format!("the {kind} {name}"), digest(&stored.to_string()));
         }
-        let imported = match self.service.identity(&Name::ImportedUsers).await? {
-            Some(Identity::ImportedUsers(digests)) => digests,
+        let imported = match self.service.admin_record(&RecordName::ImportedUsers).await? {
+            Some(AdminRecord::Import(ImportRecord::Users(digests))) => digests,
             Some(_) | None => Digests::new(),
         };
         Ok(to_value(&ImportedUsersInfo { imported, current }))
     }
 
     pub(super) async fn set_imported_users(&self) -> Result<Value, Failure> {
-        let record = Identity::ImportedUsers(parse_digests(&self.json()?, "imported")?);
-        self.service.change_identity(&Name::ImportedUsers, |_| Ok::<_, Failure>(Some(record.clone()))).await?;
+        let record = AdminRecord::Import(ImportRecord::Users(parse_digests(&self.json()?, "imported")?));
+        self.service
+            .change_admin_record(&RecordName::ImportedUsers, |_| Ok::<_, Failure>(Some(record.clone())))
+            .await?;
         Ok(Value::Null)
     }
 }

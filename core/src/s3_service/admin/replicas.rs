@@ -18,13 +18,13 @@ use serde_json::Value;
 use self::probe::Probed;
 use super::targets::MAX_TARGETS;
 use super::{Admin, Failure, TextField, parse_text, read_fields};
-use crate::auth::identity::{Identity, Name};
-use crate::auth::replica::{Replica, Standing};
-use crate::auth::target::TargetId;
 use crate::base::json::to_value;
+use crate::catalog::admin_record::{AdminRecord, RecordName};
 use crate::catalog::outbox::{Change, Lane, ReplicaReport};
 use crate::catalog::query::outbox;
 use crate::catalog::records::CourierStep;
+use crate::catalog::replica::{Replica, ReplicaProgress};
+use crate::catalog::target::TargetId;
 use crate::object::Bucket;
 use crate::replication::{Difference, Kind, Mode, Pass, Tally};
 use crate::s3::client::Endpoint;
@@ -186,14 +186,16 @@ impl Admin<'_> {
             // The backlog may belong to an earlier bucket of the same name.
             self.forget_replica(&id, &bucket).await?;
         }
-        let new = Identity::Standing(Standing::new(&rule, catalog, self.now()).into());
+        let new = AdminRecord::from(ReplicaProgress::new(&rule, catalog, self.now()));
         service
-            .change_identity(&Name::Progress(id.clone()), |old| Ok::<_, Failure>(old.or(Some(&new)).cloned()))
+            .change_admin_record(&RecordName::Progress(id.clone()), |old| Ok::<_, Failure>(old.or(Some(&new)).cloned()))
             .await?;
-        let stored = Identity::Replica(rule);
-        service.change_identity(&Name::Target(id.clone()), |_| Ok::<_, Failure>(Some(stored.clone()))).await?;
+        let stored = AdminRecord::from(rule);
+        service
+            .change_admin_record(&RecordName::Target(id.clone()), |_| Ok::<_, Failure>(Some(stored.clone())))
+            .await?;
         service.align_feeds(&bucket).await?;
-        service.change_standing(&id, &|standing| _ = standing.due.get_or_insert(self.now())).await?;
+        service.change_replica_progress(&id, &|progress| _ = progress.due.get_or_insert(self.now())).await?;
         service.query_directly(outbox::courier(&id, 0, CourierStep::Release(None))).await?;
         // The new access key or options may fix earlier failures. Reading the rules again lets this server's sender use them
         // for the retry.
@@ -220,8 +222,8 @@ impl Admin<'_> {
 
     /// Deletes the rule's records. Its progress record is deleted after the rule, so that a failed removal can be repeated.
     async fn forget_replica(&self, id: &TargetId, bucket: &Bucket) -> Result<(), Failure> {
-        for name in [Name::Target(id.clone()), Name::Progress(id.clone())] {
-            self.service.change_identity(&name, |_| Ok::<_, Failure>(None)).await?;
+        for name in [RecordName::Target(id.clone()), RecordName::Progress(id.clone())] {
+            self.service.change_admin_record(&name, |_| Ok::<_, Failure>(None)).await?;
             self.service.align_feeds(bucket).await?;
         }
         self.service.query_directly(outbox::courier(id, 0, CourierStep::Release(None))).await?;
@@ -233,13 +235,13 @@ impl Admin<'_> {
         let (id, _) = self.running_replica().await?;
         let is_agreed = self.optional("removals")? == Some(true);
         let agreed_limit = self.optional("limit")?;
-        let start_over = |standing: &mut Standing| {
-            standing.start_over(self.now());
-            standing.is_agreed = is_agreed;
-            standing.agreed_limit = agreed_limit;
-            standing.lacks_events |= is_agreed;
+        let start_over = |progress: &mut ReplicaProgress| {
+            progress.start_over(self.now());
+            progress.is_agreed = is_agreed;
+            progress.agreed_limit = agreed_limit;
+            progress.lacks_events |= is_agreed;
         };
-        self.service.change_standing(&id, &start_over).await?;
+        self.service.change_replica_progress(&id, &start_over).await?;
         self.service.resolve_failures(&self.named_replica().await?, None, Resolution::Retry).await?;
         self.replicas().await.map(|_| to_value(&ResyncResponse { id: id.to_string() }))
     }
@@ -288,8 +290,7 @@ impl Admin<'_> {
     }
 
     async fn replicas(&self) -> Result<Vec<ReplicaReport>, Failure> {
-        let (_, replicas, _) = self.service.read_outbox().await?;
-        Ok(replicas)
+        Ok(self.service.read_outbox().await?.replicas)
     }
 
     async fn named_replica(&self) -> Result<ReplicaReport, Failure> {

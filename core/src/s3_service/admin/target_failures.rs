@@ -8,10 +8,10 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{Admin, Failure, parsed, time};
-use crate::auth::target::TargetId;
 use crate::base::json::to_value;
 use crate::catalog::outbox::{HeldEvent, Notice};
 use crate::catalog::query::{Query, outbox};
+use crate::catalog::target::TargetId;
 use crate::object::ObjectPath;
 
 const PAGE: usize = 1000;

@@ -3,19 +3,18 @@
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use serde::Serialize;
 use serde_json::Value;
 
 use super::{Admin, Failure, time};
-use crate::auth::identity::{Identity, Name};
-use crate::auth::target::{Progress, SendErrorKind, Target, TargetId};
 use crate::base::json::to_value;
+use crate::catalog::admin_record::{AdminRecord, RecordName};
 use crate::catalog::outbox::{Queue, TargetReport};
 use crate::catalog::query::outbox;
 use crate::catalog::records::CourierStep;
+use crate::catalog::target::{Progress, SendErrorKind, Target, TargetId};
 use crate::s3_service::targets::{SEND_TIMEOUT, no_answer};
 
 /// The number of targets is limited, because each has a sending task on every server, and its own series in the metrics.
@@ -47,7 +46,7 @@ struct TestEvent {
 
 impl Admin<'_> {
     pub(super) async fn list_targets(&self) -> Result<Value, Failure> {
-        let (reports, _) = self.service.read_targets().await?;
+        let reports = self.service.read_targets().await?;
         Ok(to_value(&TargetList { targets: reports.iter().map(TargetReport::to_json).collect() }))
     }
 
@@ -56,13 +55,15 @@ impl Admin<'_> {
         let target = Target::new(&self.parameter::<String>("name")?, &self.json()?);
         let target = target.map_err(|why| Failure::invalid(format!("The target is invalid: {why}.")))?;
         let id = target.id.clone();
-        let record = Identity::Target(Arc::new(target));
+        let record = AdminRecord::from(target);
         self.refuse_environment_target(&id)?;
-        let (existing, _) = self.service.read_targets().await?;
+        let existing = self.service.read_targets().await?;
         if existing.iter().filter(|other| other.id != id).count() >= MAX_TARGETS {
             return Err(Failure::invalid(format!("A store can have at most {MAX_TARGETS} targets. Remove one first.")));
         }
-        self.service.change_identity(&Name::Target(id.clone()), |_| Ok::<_, Failure>(Some(record.clone()))).await?;
+        self.service
+            .change_admin_record(&RecordName::Target(id.clone()), |_| Ok::<_, Failure>(Some(record.clone())))
+            .await?;
         Ok(to_value(&AddTargetResponse { id: id.to_string(), arn: id.arn() }))
     }
 
@@ -83,8 +84,8 @@ impl Admin<'_> {
             }
         }
         service.query_directly(outbox::courier(&id, 0, CourierStep::Release(None))).await?;
-        for name in [Name::Target(id.clone()), Name::Progress(id)] {
-            service.change_identity(&name, |_| Ok::<_, Failure>(None)).await?;
+        for name in [RecordName::Target(id.clone()), RecordName::Progress(id)] {
+            service.change_admin_record(&name, |_| Ok::<_, Failure>(None)).await?;
         }
         service.read_targets().await?;
         Ok(Value::Null)
@@ -114,10 +115,12 @@ impl Admin<'_> {
 
     /// Clears the record that the target has missed events.
     pub(super) async fn clear_target_gap(&self) -> Result<Value, Failure> {
-        let name = Name::Progress(self.named_target().await?.id);
-        let cleared = |old| Identity::Progress(Progress { gap: None, ..old });
+        let name = RecordName::Progress(self.named_target().await?.id);
+        let cleared = |old| AdminRecord::from(Progress { gap: None, ..old });
         self.service
-            .change_identity(&name, |old| Ok::<_, Failure>(old.and_then(Identity::as_progress).map(cleared)))
+            .change_admin_record(&name, |old| {
+                Ok::<_, Failure>(old.and_then(AdminRecord::as_event_progress).map(cleared))
+            })
             .await?;
         self.service.read_targets().await?;
         Ok(Value::Null)
@@ -126,7 +129,7 @@ impl Admin<'_> {
     pub(super) async fn named_target(&self) -> Result<TargetReport, Failure> {
         let name: String = self.parameter("name")?;
         let id = TargetId::of_arn(&name).or_else(|| TargetId::read(&name));
-        let (mut found, _) = self.service.read_targets().await?;
+        let mut found = self.service.read_targets().await?;
         found.retain(|report| id.as_ref() == Some(&report.id) || report.id.name_and_kind().0 == name);
         if found.len() > 1 {
             return Err(Failure::invalid(format!("Two targets have this name. Write {name}:webhook or {name}:amqp.")));

@@ -12,12 +12,12 @@ use serde_json::Value;
 
 use super::history::{BucketHistory, exact_time};
 use super::{Admin, Failure};
-use crate::auth::import_record::TRACKING;
 use crate::base::json::to_value;
 use crate::base::time::WallTime;
 use crate::catalog::State;
 use crate::catalog::changes::{Change, Subject};
 use crate::catalog::history::{Action, BucketId, EventQuery, KeyUndo, Keys, Refused, SETTING, Undo, UndoPage};
+use crate::catalog::import_record::TRACKING;
 use crate::catalog::query::{self, history};
 use crate::object::event::Source;
 use crate::object::{Bucket, Key};
@@ -54,19 +54,22 @@ const NO_ROOM: &str = "With versioning, an undo adds versions, and the disks hav
 pub(super) const RECOVERED: &str =
     "The catalog was recovered since then, so older tags and ACLs are unknown: objects keep their last ones.";
 
+/// One page of an undo or of a restore into another bucket. Each of the two has its own description of the bucket, `B`, and its
+/// own counts, `C`.
 #[derive(Serialize)]
-struct UndoResponse<'a> {
-    to: String,
-    now: String,
-    /// Only the first page of a plan has this.
+pub(super) struct PageResponse<'a, B, C> {
+    pub(super) to: String,
+    pub(super) now: String,
+    /// Only a first page has this.
     #[serde(skip_serializing_if = "Option::is_none")]
-    bucket: Option<BucketPlan<'a>>,
-    counts: Counts,
-    keys: Vec<KeyReport<'a>>,
-    notes: Vec<String>,
-    /// The catalog's sequence number, which the client sends back when it applies the plan.
-    plan: String,
-    cursor: Option<&'a str>,
+    pub(super) bucket: Option<B>,
+    pub(super) counts: C,
+    pub(super) keys: Vec<KeyReport<'a>>,
+    pub(super) notes: Vec<String>,
+    /// The catalog's sequence number, which the client sends back when it applies the plan. Only an undo has this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) plan: Option<String>,
+    pub(super) cursor: Option<&'a str>,
 }
 
 /// What the operator should know about the bucket before its objects are restored.
@@ -156,14 +159,14 @@ impl Admin<'_> {
             notes.push("To restore blocked objects into another bucket, use `lode undo --into BUCKET`.".into());
         }
         let keys = page.keys.iter().map(report_key).collect::<Result<Vec<_>, _>>()?;
-        Ok(to_value(&UndoResponse {
+        Ok(to_value(&PageResponse {
             to: exact_time(to),
             now: exact_time(source.now),
             bucket,
             counts: counts(&keys),
             keys,
             notes,
-            plan: page.sequence.to_string(),
+            plan: Some(page.sequence.to_string()),
             cursor: page.next.as_ref().map(Key::as_str),
         }))
     }
@@ -285,7 +288,7 @@ impl Admin<'_> {
     /// The settings that were changed after this time. The undo window is left out, because its record changes as time passes.
     async fn changed_settings(&self, of: &Bucket, since: WallTime) -> Result<Vec<ChangedSetting>, Failure> {
         let page =
-            self.service.query_directly(query::changes(false, Some(Subject::Bucket(of.clone())), MAX_SETTINGS)).await?;
+            self.service.query_directly(query::all_changes(Some(Subject::Bucket(of.clone())), MAX_SETTINGS)).await?;
         let changed = page.changes.into_iter().filter_map(|Change { subject, revision }| {
             let Subject::BucketField { bucket, field } = subject else { return None };
             let name = field.to_string().replace("setting ", "").replace("retention", "old-versions");

@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::history::{BucketHistory, exact_time, outside_window};
-use super::undo::{KeyReport, RECOVERED, TIME_PER_REQUEST, note_gaps};
+use super::undo::{KeyReport, PageResponse, RECOVERED, TIME_PER_REQUEST, note_gaps};
 use super::{Admin, Failure};
 use crate::base::json::to_value;
 use crate::base::time::WallTime;
@@ -76,19 +76,6 @@ impl Outcome {
             Self::Unreadable => "unreadable",
         }
     }
-}
-
-#[derive(Serialize)]
-struct RestoreResponse<'a> {
-    to: String,
-    now: String,
-    /// Only the first page has this.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    bucket: Option<BucketPlan<'a>>,
-    counts: Counts,
-    keys: Vec<KeyReport<'a>>,
-    notes: Vec<String>,
-    cursor: Option<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -159,13 +146,14 @@ impl Restore<'_> {
             self.prepare_destination(exists).await?;
             page.next = self.apply(&mut steps).await?.or(page.next);
         }
-        Ok(to_value(&RestoreResponse {
+        Ok(to_value(&PageResponse {
             to: exact_time(self.to),
             now: exact_time(self.source.now),
             bucket,
             counts: counts(&steps),
             keys: steps.iter().map(Step::report).collect(),
             notes,
+            plan: None,
             cursor: page.next.as_ref().map(Key::as_str),
         }))
     }

@@ -87,7 +87,7 @@ impl Admin<'_> {
             let mut user = old.and_then(Identity::as_user).cloned().ok_or_else(|| no_such_user(name))?;
             edit(&mut user).map(|()| Some(Identity::User(user)))
         });
-        let (old, _) = changed.await?;
+        let old = changed.await?.old;
         old.as_ref().and_then(Identity::as_user).cloned().ok_or_else(|| no_such_user(name))
     }
 
@@ -228,7 +228,7 @@ impl Admin<'_> {
         let service = self.service;
         let name = self.other_user(&self.parameter::<String>("accessKey")?).await?;
         let unless_user = |old: Option<&Identity>| Ok::<_, S3Error>(old.filter(|old| old.as_user().is_none()).cloned());
-        let (old, _) = service.change_identity(&Name::Key(name.clone()), unless_user).await?;
+        let old = service.change_identity(&Name::Key(name.clone()), unless_user).await?.old;
         let all = service.identities().await?;
         // A new user of the same name may have been created meanwhile. Their service accounts must stay.
         let successor = all

@@ -117,7 +117,7 @@ impl Service {
                 }
             }
             if shown.client_key.is_some()
-                && let Ok(head) = Box::pin(self.look_at(path.clone(), wanted, head_only())).await
+                && let Ok(head) = Box::pin(self.read_head(path.clone(), wanted, head_only())).await
             {
                 shown.check_key(&head)?;
             }
@@ -136,7 +136,7 @@ impl Service {
                 response => response,
             };
             let Some(response) = response else { return Ok(Response::Sent) };
-            match answer::granted(response) {
+            match answer::unless_refused(response) {
                 Ok(VersionResponse::Head(head)) => {
                     return shown.without_content(&head, self.last_modified(modified(&head)));
                 }

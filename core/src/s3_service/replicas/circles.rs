@@ -8,8 +8,8 @@ use core::time::Duration;
 use futures_util::future::join_all;
 
 use super::rules_in;
-use crate::auth::replica::Replica;
 use crate::catalog::query::outbox;
+use crate::catalog::replica::Replica;
 use crate::object::origin::Site;
 use crate::s3::client::{Error, Remote};
 use crate::s3::error::S3Error;

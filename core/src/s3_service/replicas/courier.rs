@@ -23,14 +23,14 @@ use super::failures::{NEW_SEQUENCE, Queued};
 use super::job::{Job, LARGE_BYTES, Link};
 use super::own_bucket::SOURCE_CHANGED;
 use super::{find_circle, scan};
-use crate::auth::identity::{Identity, Name};
-use crate::auth::replica::{Replica, Standing};
-use crate::auth::target::TargetId;
 use crate::base::time::Instant;
 use crate::catalog::Versioning;
+use crate::catalog::admin_record::{AdminRecord, RecordName, ReplicationRecord};
 use crate::catalog::outbox::{Lane, ReplicaReport};
 use crate::catalog::query::outbox;
 use crate::catalog::records::CourierStep;
+use crate::catalog::replica::{Replica, ReplicaProgress};
+use crate::catalog::target::TargetId;
 use crate::replication::Features;
 use crate::s3::client::{Error, Remote, Store};
 use crate::s3_service::targets::{Courier, MAX_BACKOFF, MIN_BACKOFF, POLL, TURN};
@@ -256,12 +256,12 @@ impl<'a> Dispatcher<'a> {
         if now < self.rest.until {
             return Ok(None);
         }
-        let mut standing = service.change_standing(id, &|_| ()).await?;
+        let mut progress = service.change_replica_progress(id, &|_| ()).await?;
         let may_scan =
             !self.turn.is_scanning && self.turn.scan_error.as_ref().is_none_or(|failure| now >= failure.retry_at);
-        let is_due = standing.due.is_some() && standing.scan.is_none();
+        let is_due = progress.due.is_some() && progress.scan.is_none();
         if may_scan && is_due && self.turn.link.as_ref().is_some_and(|link| link.is_whole) {
-            service.change_standing(id, &Standing::begin_scan).await?;
+            service.change_replica_progress(id, &ReplicaProgress::begin_scan).await?;
             // The buckets are opened again, because the scan must see the rule and the feed that it is meant for.
             self.turn.link = None;
             self.features = Arc::default();
@@ -270,14 +270,14 @@ impl<'a> Dispatcher<'a> {
         let link = if let Some(link) = self.turn.link.take().filter(|link| now < link.opened + REOPEN_WHEN_BUSY) {
             link
         } else {
-            let (link, current_standing) = Box::pin(self.open()).await?;
-            standing = current_standing;
+            let (link, current_progress) = Box::pin(self.open()).await?;
+            progress = current_progress;
             Arc::new(link)
         };
         self.turn.link = Some(Arc::clone(&link));
         let mut jobs = self.read_jobs().await?;
         Box::pin(find_absent(&link, &mut jobs)).await;
-        let scan = if may_scan { standing.scan } else { None };
+        let scan = if may_scan { progress.scan } else { None };
         let scan_step = scan.map(|scan| -> BoxFuture<'a, _> {
             Box::pin(async move {
                 let outcome = scan::step(service, id, &link.mirror, scan).await;
@@ -289,9 +289,11 @@ impl<'a> Dispatcher<'a> {
     }
 
     /// Opens both buckets, and asks for a scan if anything has changed on which the last one relied.
-    async fn open(&mut self) -> Result<(Link, Standing), Error> {
+    async fn open(&mut self) -> Result<(Link, ReplicaProgress), Error> {
         let Courier { service, id, .. } = self.courier;
-        let Some(Identity::Replica(rule)) = service.identity(&Name::Target(id.clone())).await? else {
+        let Some(AdminRecord::Replication(ReplicationRecord::Rule(rule))) =
+            service.admin_record(&RecordName::Target(id.clone())).await?
+        else {
             return Err(Error::refused(409, SOURCE_CHANGED, "the rule was removed"));
         };
         service.align_feeds(&rule.bucket).await?;
@@ -322,18 +324,18 @@ impl<'a> Dispatcher<'a> {
             rule.target.allows_unlocked,
             rule.target.prefix
         );
-        let note = |standing: &mut Standing| {
-            if standing.terms != terms || !is_whole {
-                let is_agreed = standing.is_agreed && is_whole;
-                standing.start_over(service.host.time_of_day());
-                standing.terms = terms.clone();
-                standing.keeps_versions = keeps_versions;
-                standing.is_agreed = is_agreed;
+        let note = |progress: &mut ReplicaProgress| {
+            if progress.terms != terms || !is_whole {
+                let is_agreed = progress.is_agreed && is_whole;
+                progress.start_over(service.host.time_of_day());
+                progress.terms = terms.clone();
+                progress.keeps_versions = keeps_versions;
+                progress.is_agreed = is_agreed;
             }
         };
         let link =
             Link { service: Service::clone(service), id: id.clone(), mirror, is_whole, opened: service.host.now() };
-        Ok((link, service.change_standing(id, &note).await?))
+        Ok((link, service.change_replica_progress(id, &note).await?))
     }
 
     /// Makes jobs of the next entries of each queue whose workers have room.
@@ -430,18 +432,18 @@ impl<'a> Dispatcher<'a> {
             return stop;
         }
         let omitted: Vec<_> = self.features.omitted().collect();
-        let note = |standing: &mut Standing| {
-            standing.omitted.extend(omitted.iter().cloned());
+        let note = |progress: &mut ReplicaProgress| {
+            progress.omitted.extend(omitted.iter().cloned());
             if let Some(since) = missed_since {
-                standing.miss(since);
+                progress.miss(since);
             }
             // If the operator is being asked already, the answer starts a scan.
-            if standing.held == 0 || standing.scan.is_some() {
-                standing.due = standing.due.or(held_since);
+            if progress.held == 0 || progress.scan.is_some() {
+                progress.due = progress.due.or(held_since);
             }
         };
         if missed_since.is_some() || held_since.is_some() || !omitted.is_empty() {
-            service.change_standing(id, &note).await?;
+            service.change_replica_progress(id, &note).await?;
         }
         service.query_directly(outbox::settle(id, done, new)).await?;
         stop

@@ -3,11 +3,11 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::auth::replica::Standing;
-use crate::auth::target::TargetId;
 use crate::base::time::WallTime;
 use crate::catalog::outbox::{Change, Entry, Lane, ReplicaReport, Sight};
 use crate::catalog::query::outbox;
+use crate::catalog::replica::ReplicaProgress;
+use crate::catalog::target::TargetId;
 use crate::s3::error::S3Error;
 use crate::s3_service::Service;
 
@@ -117,11 +117,11 @@ impl Service {
             }
             Resolution::Drop => {
                 let first = self.query_directly(outbox::read(id, Lane::Failed, 0, failures.len() + 1)).await?;
-                let note = |standing: &mut Standing| {
-                    standing.dropped += count;
-                    standing.has_skipped &= first.len() > failures.len();
+                let note = |progress: &mut ReplicaProgress| {
+                    progress.dropped += count;
+                    progress.has_skipped &= first.len() > failures.len();
                 };
-                self.change_standing(id, &note).await?;
+                self.change_replica_progress(id, &note).await?;
             }
         }
         self.query_directly(outbox::settle(id, done, retries)).await?;

@@ -6,9 +6,9 @@ use alloc::vec::Vec;
 use core::mem::take;
 
 use super::failures::{HOURLY_REFUSALS, Queued};
-use crate::auth::target::TargetId;
 use crate::base::time::{Instant, WallTime};
 use crate::catalog::outbox::{Change, Lane};
+use crate::catalog::target::TargetId;
 use crate::replication::{Difference, KeyEvents, Kind, Mirror};
 use crate::s3::client::{At, Error};
 use crate::s3_service::Service;

@@ -6,10 +6,10 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::failures::NEW_SEQUENCE;
-use crate::auth::target::TargetId;
 use crate::catalog::State;
 use crate::catalog::outbox::{Change, Lane};
 use crate::catalog::query::{self, outbox};
+use crate::catalog::target::TargetId;
 use crate::object::{Bucket, ObjectPath, Retention};
 use crate::replication::{KeyRecord, Ledger, Tombstone};
 use crate::s3::client::{BoxFuture, Error, Listed};
@@ -54,14 +54,16 @@ impl Ledger for CatalogLedger {
 
     fn record_omissions(&self, names: Vec<String>) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            self.service.change_standing(&self.id, &|standing| standing.omitted.extend(names.iter().cloned())).await?;
+            self.service
+                .change_replica_progress(&self.id, &|progress| progress.omitted.extend(names.iter().cloned()))
+                .await?;
             Ok(())
         })
     }
 
     fn record_skip<'a>(&'a self, version: &'a Listed, reason: &'a Error) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            self.service.change_standing(&self.id, &|standing| standing.has_skipped = true).await?;
+            self.service.change_replica_progress(&self.id, &|progress| progress.has_skipped = true).await?;
             let failure = Change {
                 key: version.key.clone(),
                 refused: [(version.id.clone(), reason.to_string())].into(),

@@ -48,8 +48,8 @@ impl ReplicaReport {
     #[must_use]
     pub fn to_json(&self) -> Value {
         let rule = self.rule.as_ref();
-        let running_scan = self.standing.scan.as_ref();
-        let scan = self.standing.open_since().map(|since| ScanJson {
+        let running_scan = self.progress.scan.as_ref();
+        let scan = self.progress.open_since().map(|since| ScanJson {
             since: Timestamp(since).to_string(),
             keys: running_scan.map_or(0, |scan| scan.keys),
             bytes: running_scan.map_or(0, |scan| scan.bytes),
@@ -73,8 +73,8 @@ impl ReplicaReport {
             failures: [],
             held_removals: self.held_removals(),
             error: self.error.as_deref(),
-            omitted: &self.standing.omitted,
-            dropped: self.standing.dropped,
+            omitted: &self.progress.omitted,
+            dropped: self.progress.dropped,
         })
     }
 

@@ -6,10 +6,10 @@
 use alloc::vec::Vec;
 
 use super::failures::NEW_SEQUENCE;
-use crate::auth::replica::{Scan, Standing};
-use crate::auth::target::TargetId;
 use crate::catalog::outbox::{Change, Lane, LatestEvent, Queue};
 use crate::catalog::query::outbox;
+use crate::catalog::replica::{ReplicaProgress, Scan};
+use crate::catalog::target::TargetId;
 use crate::replication::{Difference, Kind, Mirror, Mode, Pass, Tally};
 use crate::s3::client::Error;
 use crate::s3_service::Service;
@@ -32,10 +32,10 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
     {
         service.host.sleep(MIN_BACKOFF).await;
     }
-    let standing = service.change_standing(id, &|_| ()).await?;
+    let progress = service.change_replica_progress(id, &|_| ()).await?;
     let pass = Pass {
         is_thorough: true,
-        counts_queued: standing.is_agreed || scan.is_confirmed,
+        counts_queued: progress.is_agreed || scan.is_confirmed,
         after: scan.after.clone(),
         max_keys: Some(PAGE),
         ..Pass::new(Mode::Plan)
@@ -45,8 +45,8 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
     // The engine reports running totals after each key, so a key's own counts are the difference to the totals before it.
     let mut before = Tally::default();
     let mut has_gaps = false;
-    let latest = if standing.lacks_events { LatestEvent::Lost } else { LatestEvent::None };
-    let may_have_lost_refusals = standing.has_skipped && standing.lacks_events;
+    let latest = if progress.lacks_events { LatestEvent::Lost } else { LatestEvent::None };
+    let may_have_lost_refusals = progress.has_skipped && progress.lacks_events;
     let mut note_key = |total: &Tally, differences: &[Difference]| {
         let removals = total.removals - before.removals;
         let unconfirmed = if scan.is_confirmed { 0 } else { total.unconfirmed - before.unconfirmed };
@@ -94,12 +94,12 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
     next.target_versions += tally.target_versions;
     service.query_directly(outbox::settle(id, Vec::new(), found)).await?;
     service
-        .change_standing(id, &|standing| {
-            standing.keeps_versions &= !has_gaps;
-            standing.omitted.extend(mirror.features.omitted());
+        .change_replica_progress(id, &|progress| {
+            progress.keeps_versions &= !has_gaps;
+            progress.omitted.extend(mirror.features.omitted());
             // Somebody may have started over meanwhile.
-            if standing.scan.as_ref() == Some(&scan) {
-                advance(standing, &next);
+            if progress.scan.as_ref() == Some(&scan) {
+                advance(progress, &next);
             }
         })
         .await?;
@@ -107,23 +107,23 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
 }
 
 /// Records a scan's progress. After its last page, this either starts the scan that queues the removals, or holds them.
-fn advance(standing: &mut Standing, scan: &Scan) {
+fn advance(progress: &mut ReplicaProgress, scan: &Scan) {
     let Scan { removals, unconfirmed, target_versions, .. } = *scan;
-    let is_confirmed = standing.is_agreed && standing.agreed_limit.is_none_or(|limit| unconfirmed <= limit);
+    let is_confirmed = progress.is_agreed && progress.agreed_limit.is_none_or(|limit| unconfirmed <= limit);
     let allowed = if is_confirmed { removals } else { removals.saturating_sub(unconfirmed) };
     let is_too_much = Tally { removals: allowed, target_versions, ..Tally::default() }.removes_too_much();
     if scan.after.is_some() {
-        standing.scan = Some(scan.clone());
+        progress.scan = Some(scan.clone());
     } else if allowed > 0 && (is_confirmed || !is_too_much) {
         // This round is also the scan that may be due.
-        standing.scan = Some(Scan { is_confirmed, ..Scan::new(scan.since, allowed) });
-        standing.due = None;
-        standing.held = 0;
-        standing.is_agreed = false;
+        progress.scan = Some(Scan { is_confirmed, ..Scan::new(scan.since, allowed) });
+        progress.due = None;
+        progress.held = 0;
+        progress.is_agreed = false;
     } else {
-        standing.scan = None;
-        standing.held = removals;
-        standing.is_agreed = false;
-        standing.lacks_events &= standing.due.is_some() || removals > 0;
+        progress.scan = None;
+        progress.held = removals;
+        progress.is_agreed = false;
+        progress.lacks_events &= progress.due.is_some() || removals > 0;
     }
 }

@@ -3,10 +3,10 @@
 //! If a whole batch fails with a status such as 502, only another event can show whether the target is down, or just fails on
 //! these events.
 
-use crate::auth::target::TargetId;
 use crate::base::time::Instant;
 use crate::catalog::outbox::{Notice, Queue};
 use crate::catalog::query::outbox;
+use crate::catalog::target::TargetId;
 use crate::object::ObjectPath;
 use crate::s3::error::S3Error;
 use crate::s3_service::Service;

@@ -13,9 +13,9 @@ use core::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
-use crate::auth::target::{Endpoint, SendError, SendErrorKind, Target};
 use crate::base::time::Instant;
 use crate::catalog::outbox::{Hold, Notice};
+use crate::catalog::target::{Endpoint, SendError, SendErrorKind, Target};
 use crate::s3::notification::{Publisher, message};
 use crate::s3_service::Service;
 

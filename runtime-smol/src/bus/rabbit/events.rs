@@ -3,7 +3,7 @@
 use lapin::options::{BasicPublishOptions, ConfirmSelectOptions, ExchangeDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Confirmation, Connection, ExchangeKind};
-use lode_core::auth::target::{Exchange, SendError, SendErrorKind};
+use lode_core::catalog::target::{Exchange, SendError, SendErrorKind};
 use serde::Deserialize;
 use smol::lock::Mutex;
 

@@ -44,7 +44,7 @@ pub(super) async fn carry_out_unmarked(
         Request::Outbox(request) => Box::pin(outbox::answer(session, request)).await,
         Request::Origins(request) => Box::pin(versions::with_origins(session, request)).await,
         Request::Task(request) => run(session, records::task_leases(request)).await,
-        Request::Identity(request) => run(session, records::identities(request)).await,
+        Request::AdminRecord(request) => run(session, records::admin_records(request)).await,
         Request::Courier(request) => run(session, records::couriers(request)).await,
         Request::Unmarked(request) => change_log::unmarked(session, request, locked).await,
         // `change_log::carry_out` handles these itself. They get here only inside another wrapper, where they have no meaning.

@@ -30,7 +30,7 @@ pub(super) async fn run<T>(session: &mut Session, procedure: Procedure<'_, T>) -
     let rows = session.rows(read).await?;
     let now = rows.first().ok_or_else(|| DbError::Refused("PostgreSQL did not return the current time".to_owned()))?;
     let found = each(&rows, |row| Ok(row.get::<Option<String>>("key")?.zip(row.get("value")?)))?;
-    let decided = procedure.decide(Reading(now).time("now")?, found.into_iter().flatten().collect());
+    let decided = procedure.decide_or_report(Reading(now).time("now")?, found.into_iter().flatten().collect());
     let (writes, answer) = decided.map_err(|error| DbError::Refused(error.to_string()))?;
     for (number, write) in (1..).zip(&writes) {
         let on = |statement: &'static str| sqlx::query(statement).bind(kind).bind(&write.key);

@@ -25,7 +25,7 @@ pub(super) fn run<T>(connection: &Connection, now: WallTime, procedure: Procedur
         (None, None) => connection.prepare_cached(READ_ALL)?.query_map([kind], record)?.collect::<Result<_>>()?,
     };
     let damaged = |error| rusqlite::Error::FromSqlConversionFailure(1, Type::Text, Box::new(error));
-    let (writes, answer) = procedure.decide(now, found).map_err(damaged)?;
+    let (writes, answer) = procedure.decide_or_report(now, found).map_err(damaged)?;
     for write in writes {
         match write.new {
             Some(value) => connection.prepare_cached(PUT)?.execute(params![kind, write.key, value])?,

@@ -71,7 +71,7 @@ pub(super) fn carry_out_unmarked(connection: &Connection, now: WallTime, request
         Request::Outbox(request) => at_once(outbox::answer(&mut At { connection, now }, now, request)),
         Request::Origins(request) => versioning::with_origins(connection, request),
         Request::Task(request) => run(connection, now, records::task_leases(request)),
-        Request::Identity(request) => run(connection, now, records::identities(request)),
+        Request::AdminRecord(request) => run(connection, now, records::admin_records(request)),
         Request::Courier(request) => run(connection, now, records::couriers(request)),
         Request::Unmarked(request) => carry_out_unmarked(connection, now, request),
         // `change_log::carry_out` handles these itself. They get here only inside another wrapper, where they have no meaning.

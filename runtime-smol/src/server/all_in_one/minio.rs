@@ -15,7 +15,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use lode_core::auth::openid::Provider;
-use lode_core::auth::target::Target;
+use lode_core::catalog::target::Target;
 use lode_core::s3::cors::CorsOrigin;
 use lode_core::s3::encryption::OperatorKeys;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lode_core::auth::openid::Provider;
-use lode_core::auth::target::Target;
+use lode_core::catalog::target::Target;
 use lode_core::cluster::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
 use lode_core::cluster::config::{ApiConfig, ConfigError, DataConfig};
 use lode_core::redundancy::copies::Copies;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use async_io::Timer;
 use futures::future::{join, join_all};
-use lode_core::auth::target::Target;
+use lode_core::catalog::target::Target;
 use lode_core::cluster::config::ApiConfig;
 use lode_core::s3::proxy::TrustedProxies;
 use lode_smol::api::{ApiServer, Readiness};

@@ -121,7 +121,7 @@ pub(crate) fn catalog_request(request: &Request) -> String {
         | Request::Server(ServerRequest::AddOwners(_))
         | Request::Task(_)
         | Request::Run(_)
-        | Request::Identity(_)
+        | Request::AdminRecord(_)
         | Request::History(_)
         | Request::Outbox(_)
         | Request::Courier(_)
@@ -221,7 +221,7 @@ pub(super) fn catalog_answer(answer: &Answer) -> String {
         | Answer::Server(ServerAnswer::Owners(_))
         | Answer::Task(_)
         | Answer::Run(_)
-        | Answer::Identity(_)
+        | Answer::AdminRecord(_)
         | Answer::History(_)
         | Answer::Outbox(_)
         | Answer::Origins(_) => format!("{answer:?}"),

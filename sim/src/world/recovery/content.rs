@@ -97,7 +97,7 @@ impl Content {
         }
         for name in self.identities.keys().chain(recovered.identities.keys()) {
             let (real, back) = (self.identities.get(name), recovered.identities.get(name));
-            if real != back && !self.marked.contains(&Subject::Identity(name.clone())) {
+            if real != back && !self.marked.contains(&Subject::Identity(name.clone().into())) {
                 return Some(format!("the {name} is {back:?}, and not {real:?}"));
             }
         }
@@ -162,10 +162,9 @@ impl Content {
         })
     }
 
-    /// Whether the log has never heard of a target of events.
-    pub(super) fn has_unlogged_target(&self, recovered: &Self) -> bool {
-        let is_lost = |name: &Name| name.as_target().is_some() && !recovered.identities.contains_key(name);
-        self.marked.iter().any(|subject| matches!(subject, Subject::Identity(name) if is_lost(name)))
+    /// Whether the log lacks the latest change of an event target or a replication rule, or of its progress.
+    pub(super) fn has_unlogged_target(&self) -> bool {
+        self.marked.iter().any(|subject| matches!(subject, Subject::Identity(name) if name.as_target().is_some()))
     }
 
     pub(super) fn of_key(&self, path: &ObjectPath) -> &[VersionRecord] {

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use lode_core::auth::access_key::{AccessKey, KeyId, SecretKey};
-use lode_core::auth::identity::{Group, Identity, Name, Owner, ServiceAccount};
+use lode_core::auth::identity::{Group, Identity, Owner, ServiceAccount};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
+use lode_core::catalog::admin_record::{AdminRecord, RecordName};
 use lode_core::catalog::interface::{
     BlobRequest, BucketRequest, Commit, GarbageRequest, ListRequest, RecoveryRequest, Request, ServerRequest,
     TaskRequest, VersionRequest,
@@ -15,7 +16,7 @@ use lode_core::catalog::interface::{
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::lock::LockRetention;
 use lode_core::catalog::origins::OriginRequest;
-use lode_core::catalog::records::IdentityRequest;
+use lode_core::catalog::records::AdminRecordRequest;
 use lode_core::catalog::runs::{BlobRange, Lease, RunRequest};
 use lode_core::catalog::upkeep::{MoveProgress, RepairStep};
 use lode_core::catalog::version_listing::{VersionMarker, VersionQuery, WhichVersion};
@@ -113,27 +114,28 @@ fn about_upkeep() -> impl Strategy<Value = Request> {
         (bucket(), version_up_to(1 << 62))
             .prop_map(|(bucket, last)| Request::Run(RunRequest::SkipNumbers { bucket, last })),
         about_runs().prop_map(Request::Run),
-        about_identities().prop_map(|request| Request::Identity(request.into())),
+        about_identities().prop_map(|request| Request::AdminRecord(request.into())),
     ]
 }
 
-fn about_identities() -> impl Strategy<Value = IdentityRequest> {
-    let name =
-        || select(vec!["group staff", "group it's ünï %"]).prop_map(|name| Name::read(name).expect("it is a name"));
+fn about_identities() -> impl Strategy<Value = AdminRecordRequest> {
+    let name = || {
+        select(vec!["group staff", "group it's ünï %"]).prop_map(|name| RecordName::read(name).expect("it is a name"))
+    };
     let group = || {
-        option::of(
-            any::<bool>().prop_map(|is_enabled| Identity::Group(Group { is_enabled, ..Group::new(WallTime::EPOCH) })),
-        )
+        option::of(any::<bool>().prop_map(|is_enabled| {
+            AdminRecord::from(Identity::Group(Group { is_enabled, ..Group::new(WallTime::EPOCH) }))
+        }))
     };
     prop_oneof![
-        1 => name().prop_map(|name| IdentityRequest::read(Some(&name))),
-        3 => (name(), group(), group()).prop_map(|(name, old, new)| IdentityRequest::swap(name, old, new)),
+        1 => name().prop_map(|name| AdminRecordRequest::read(&name)),
+        3 => (name(), group(), group()).prop_map(|(name, old, new)| AdminRecordRequest::swap(name, old, new)),
         4 => about_service_accounts(),
     ]
 }
 
-fn about_service_accounts() -> impl Strategy<Value = IdentityRequest> {
-    let name = select(vec!["key one", "key two"]).prop_map(|name| Name::read(name).expect("it is a name"));
+fn about_service_accounts() -> impl Strategy<Value = AdminRecordRequest> {
+    let name = select(vec!["key one", "key two"]).prop_map(|name| RecordName::read(name).expect("it is a name"));
     let user = |serial| Owner::User { name: "root".parse().expect("it is an ID"), serial };
     let owner = || select(vec![Owner::Root, user(u64::MAX - 1), user(u64::MAX)]);
     let account = || {
@@ -141,12 +143,12 @@ fn about_service_accounts() -> impl Strategy<Value = IdentityRequest> {
             let mut account = ServiceAccount::new(SecretKey::new("a-secret".into()), owner, WallTime::EPOCH);
             // Neither part may confuse the index of owners.
             account.description = "\0 \"owner\":\"root\"".into();
-            Identity::ServiceAccount(account)
+            AdminRecord::from(Identity::ServiceAccount(account))
         }))
     };
     prop_oneof![
-        owner().prop_map(|owner| IdentityRequest::read_owned_by(&owner)),
-        (name, account(), account()).prop_map(|(name, old, new)| IdentityRequest::swap(name, old, new)),
+        owner().prop_map(|owner| AdminRecordRequest::read_owned_by(&owner)),
+        (name, account(), account()).prop_map(|(name, old, new)| AdminRecordRequest::swap(name, old, new)),
     ]
 }
 

@@ -5,17 +5,15 @@
 //! figures are corrected whenever the check sees them again.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use core::str::FromStr;
 
-use serde_json::{Value, from_value, json};
+use serde_json::Value;
 
+use super::findings::Findings;
 use super::verdict::{BlobStatus, Verdict};
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::report::{Amount, CodingTally, Tally};
 use crate::base::address::ServerAddress;
-use crate::base::id::Incarnation;
 use crate::base::time::Instant;
 use crate::cluster::membership::{Membership, Trust};
 use crate::object::BlobId;
@@ -26,20 +24,6 @@ use crate::redundancy::placement::position::{OwnedPosition, Position};
 const MOST_REMEMBERED: usize = 10_000;
 /// If more blobs need a repair, the other API servers count for themselves, and so take part in the repairs.
 const MOST_SHARED: usize = 100;
-
-impl BlobStatus {
-    fn to_json(self) -> Value {
-        let Self { copies, wanted, awaits_others, spread: Domains { disks, machines, zones }, code, lacks_room } = self;
-        json!([copies, wanted, awaits_others, disks, machines, zones, code.map(|code| code.to_string()), lacks_room])
-    }
-
-    fn from_json(value: &Value) -> Option<Self> {
-        let (copies, wanted, awaits_others, disks, machines, zones, code, lacks_room) =
-            from_value(value.clone()).ok()?;
-        let code = Option::map(code, |code: String| code.parse()).transpose().ok()?;
-        Some(Self { copies, wanted, awaits_others, spread: Domains { disks, machines, zones }, code, lacks_room })
-    }
-}
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Census {
@@ -112,40 +96,39 @@ impl Census {
 
     /// All that another API server would have learned from a count of its own.
     pub(super) fn findings(&self, context: &UpkeepContext<'_>) -> Value {
-        fn texts<T: ToString>(values: impl IntoIterator<Item = T>) -> Value {
-            values.into_iter().map(|value| value.to_string()).collect()
-        }
-        let statuses: Value = self.statuses.iter().map(|(seen, blobs)| json!([seen.to_json(), blobs])).collect();
-        let short =
-            self.suspects.iter().filter_map(|blob| Some(json!([blob.to_string(), self.short.get(blob)?.0.to_json()])));
-        let conversion = [self.to_convert, self.blocked].map(|amount| [amount.blobs, amount.bytes]);
-        json!({
-            "sightings": statuses, "short": short.collect::<Value>(), "suspects": texts(&self.suspects),
-            "holders": texts(self.holders.keys()), "absent": texts(&context.state.absent_holders),
-            "uploaders": texts(&context.state.uploaders), "conversion": conversion,
-        })
+        let with_status = |blob: &BlobId| self.short.get(blob).map(|(status, _)| (*blob, *status));
+        let findings = Findings {
+            statuses: self.statuses.iter().map(|(status, blobs)| (*status, *blobs)).collect(),
+            suspects: self.suspects.clone(),
+            short: self.suspects.iter().filter_map(with_status).collect(),
+            holders: self.holders.keys().cloned().collect(),
+            absent_holders: context.state.absent_holders.iter().cloned().collect(),
+            uploaders: context.state.uploaders.iter().copied().collect(),
+            to_convert: self.to_convert,
+            blocked: self.blocked,
+        };
+        findings.into_json()
     }
 
     /// Takes over the [findings](Self::findings) of another API server. `None` if they are malformed.
     pub(super) fn adopt(findings: &Value, context: &mut UpkeepContext<'_>) -> Option<Self> {
-        fn parsed<T: FromStr>(texts: &Value) -> Option<Vec<T>> {
-            texts.as_array()?.iter().map(|text| text.as_str()?.parse().ok()).collect()
-        }
-        let mut census = Self { suspects: parsed(&findings["suspects"])?, ..Self::default() };
-        let conversion: [[u64; 2]; 2] = from_value(findings["conversion"].clone()).ok()?;
-        [census.to_convert, census.blocked] = conversion.map(|[blobs, bytes]| Amount { blobs, bytes });
-        for pair in findings["sightings"].as_array()? {
-            census.statuses.insert(BlobStatus::from_json(&pair[0])?, pair[1].as_u64().filter(|blobs| *blobs > 0)?);
-        }
-        for pair in findings["short"].as_array()? {
-            census.short.insert(pair[0].as_str()?.parse().ok()?, (BlobStatus::from_json(&pair[1])?, false));
-        }
+        let findings = Findings::from_json(findings)?;
+        let mut census = Self {
+            statuses: findings.statuses.into_iter().collect(),
+            suspects: findings.suspects,
+            short: findings.short.into_iter().map(|(blob, status)| (blob, (status, false))).collect(),
+            to_convert: findings.to_convert,
+            blocked: findings.blocked,
+            ..Self::default()
+        };
         let membership = context.membership;
-        parsed(&findings["holders"])?.iter().for_each(|holder| census.note_holder(membership.position(holder)));
+        for holder in &findings.holders {
+            census.note_holder(membership.position(holder));
+        }
         let is_absent =
             |server: &ServerAddress| membership.member(server).is_none() && !membership.is_forgotten(server);
-        context.state.absent_holders.extend(parsed(&findings["absent"])?.into_iter().filter(is_absent));
-        context.state.uploaders.extend(parsed::<Incarnation>(&findings["uploaders"])?);
+        context.state.absent_holders.extend(findings.absent_holders.into_iter().filter(is_absent));
+        context.state.uploaders.extend(findings.uploaders);
         Some(census)
     }
 

@@ -7,9 +7,8 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Hold, MAX_WINDOW, Moment, Window};
-use crate::base::json::{self, or_default};
+use crate::base::json::{self, Extensible, Text, array_struct, or_default};
 use crate::base::time::WallTime;
-use crate::catalog::changes::json_forms::{Extensible, Text, array_struct};
 use crate::redundancy::erasure::Redundancy;
 
 #[derive(Serialize, Deserialize)]

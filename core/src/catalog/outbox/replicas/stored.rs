@@ -12,12 +12,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Change, Feed, LatestEvent, REPLICAS};
-use crate::auth::target::TargetId;
-use crate::base::json::{self, or_default};
+use crate::base::json::{self, array_struct, or_default};
 use crate::base::time::WallTime;
 use crate::catalog::BucketSettings;
-use crate::catalog::changes::json_forms::array_struct;
 use crate::catalog::outbox::Entry;
+use crate::catalog::target::TargetId;
 use crate::object::origin::Site;
 
 /// A digest has this many hexadecimal digits.

@@ -10,7 +10,8 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::replication::json::{self, items};
+use crate::base::json;
+use crate::base::json::lenient::items;
 
 #[derive(Clone, Serialize)]
 #[serde(transparent)]

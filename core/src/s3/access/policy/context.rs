@@ -73,6 +73,21 @@ pub enum SignaturePlace {
 }
 
 impl<'a> RequestContext<'a> {
+    /// An unsigned request over plain HTTP, about whose object and body nothing is known.
+    pub(crate) const fn anonymous(head: &'a RequestHead<'a>, address: IpAddr, now: WallTime) -> Self {
+        Self {
+            head,
+            signer: None,
+            address,
+            tls: None,
+            now,
+            existing_tags: None,
+            existing_acl: None,
+            new_tags: None,
+            new_lock: None,
+        }
+    }
+
     /// What the request says about a key, for one action of this need.
     pub(super) fn answer(&self, key: &ConditionKey, need: &'a Need<'_>, action: &str) -> Answer<'a> {
         if !key.is_about(action) {

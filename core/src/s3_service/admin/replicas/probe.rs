@@ -4,9 +4,9 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use super::{Admin, Failure, failed, invalid};
-use crate::auth::replica::Replica;
 use crate::catalog::listing::ListQuery;
 use crate::catalog::lock::LockMode;
+use crate::catalog::replica::Replica;
 use crate::catalog::version_listing::VersionQuery;
 use crate::catalog::{BucketRecord, Versioning, query};
 use crate::object::origin::{Origin, Way};

@@ -55,7 +55,7 @@ impl Restore<'_> {
         if step.missing.is_deleted {
             let mut conditions = on_top_of(latest.as_ref());
             writer.attribute_commit(&mut conditions);
-            answer::granted(writer.host.ask(VersionOperation::MarkDeleted { path, conditions }).await)?;
+            answer::unless_refused(writer.host.ask(VersionOperation::MarkDeleted { path, conditions }).await)?;
         }
         Ok(())
     }
@@ -87,8 +87,8 @@ impl Restore<'_> {
             content_type: stored.content_type.clone(),
             metadata: stored.metadata.clone().with_properties(properties),
         };
-        let written = writer.host.store(writer.marked(new).await?, vec![source], Vec::new(), None).await;
-        let VersionResponse::Written { version, .. } = answer::granted(written.response)? else {
+        let written = writer.host.store(writer.prepare_version(new).await?, vec![source], Vec::new(), None).await;
+        let VersionResponse::Written { version, .. } = answer::unless_refused(written.response)? else {
             return Err(answer::unexpected());
         };
         Ok(version)

@@ -84,7 +84,7 @@ impl World<'_> {
         let records = self.look_into_catalog(&request).and_then(|answer| reader.read(answer).ok()).unwrap_or_default();
         let gap_of = |id: &str| {
             let mut own = records.iter().filter(|(name, _)| name.as_target().is_some_and(|of| of.to_string() == id));
-            own.find_map(|(_, record)| record.as_progress()?.gap)
+            own.find_map(|(_, record)| record.as_event_progress()?.gap)
         };
         let is_recovered = self.s3.records.past.borrow().recovered.is_some();
         if let Some(gap) = gap_of(STEADY).filter(|_| !is_recovered) {

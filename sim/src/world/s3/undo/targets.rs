@@ -10,8 +10,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lode_core::auth::target::{Gap, Target};
 use lode_core::base::time::{Instant, WallTime};
+use lode_core::catalog::target::{Gap, Target};
 use serde_json::{Value, json};
 
 use super::past::Span;

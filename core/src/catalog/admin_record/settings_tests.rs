@@ -1,16 +1,15 @@
-//! The settings of event targets and replicas, which administrators send and MinIO's variables describe.
+//! Golden tests of the settings of event targets and replicas, which administrators send and MinIO's variables describe.
 
 use alloc::string::{String, ToString as _};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use serde_json::{Value, json};
 
-use super::Rule::{Defaults, Optional, Required};
-use super::{check_rules, with_field};
-use crate::auth::identity::Identity;
-use crate::auth::replica::Replica;
-use crate::auth::target::{Endpoint, Target};
+use super::AdminRecord;
+use crate::base::json::field_rules::Rule::{Defaults, Optional, Required};
+use crate::base::json::field_rules::{check_rules, with_field};
+use crate::catalog::replica::Replica;
+use crate::catalog::target::{Endpoint, Target};
 
 const BAD_URL: &str =
     "the URL must be like https://host/path or amqp://user:password@host/vhost, with special characters written as %XX";
@@ -107,7 +106,7 @@ fn minios_variables_become_these_settings() {
         ("MINIO_NOTIFY_WEBHOOK_QUEUE_LIMIT_E", "many"),
     ];
     let describe = |found: Result<Target, String>| match found {
-        Ok(target) => Identity::Target(Arc::new(target)).to_json().to_string(),
+        Ok(target) => AdminRecord::from(target).to_json().to_string(),
         Err(message) => message,
     };
     let found: Vec<_> = Target::from_variables(variables.into_iter()).into_iter().map(describe).collect();

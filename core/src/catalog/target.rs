@@ -19,7 +19,7 @@ use serde_json::Value;
 pub use self::id::TargetId;
 pub use self::progress::{Gap, Progress};
 pub use self::send_error::{SendError, SendErrorKind};
-use super::openid::WebUrl;
+use crate::auth::openid::WebUrl;
 
 /// How many events may wait for a target, unless its settings say otherwise.
 pub const DEFAULT_QUEUE_LIMIT: u64 = 100_000;

@@ -7,8 +7,8 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Replica, TargetOptions};
-use crate::auth::target::{DEFAULT_QUEUE_LIMIT, MAX_QUEUE_LIMIT};
 use crate::base::json::{self, Setting, or_default};
+use crate::catalog::target::{DEFAULT_QUEUE_LIMIT, MAX_QUEUE_LIMIT};
 use crate::object::origin::Site;
 
 const MAX_STRING_BYTES: usize = 1024;

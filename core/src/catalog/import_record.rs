@@ -61,11 +61,7 @@ impl ImportedBucket {
         })
     }
 
-    pub(crate) fn from_json(value: &Value) -> Option<Self> {
-        Self::try_from_json(value).ok()
-    }
-
-    pub(super) fn try_from_json(value: &Value) -> Result<Self, FieldError> {
+    pub(crate) fn from_json(value: &Value) -> Result<Self, FieldError> {
         let stored: StoredImportedBucket = json::read(value)?;
         Ok(Self {
             site: Site::read(&stored.site).ok_or_else(|| FieldError::invalid("site"))?,
@@ -98,7 +94,7 @@ mod tests {
         #[test]
         fn a_record_is_stored_whole(changed_keys: BTreeSet<String>, settings: Digests) {
             let record = ImportedBucket { site: Site::of("a", "b"), source: Site::of("c", "d"), changed_keys, settings };
-            prop_assert_eq!(ImportedBucket::from_json(&record.to_json()), Some(record));
+            prop_assert_eq!(ImportedBucket::from_json(&record.to_json()), Ok(record));
         }
     }
 }

@@ -15,13 +15,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::Replica;
-use crate::base::json::{self, FieldError, or_default};
+use crate::base::json::{self, FieldError, array_struct, or_default};
 use crate::base::time::WallTime;
 use crate::object::Bucket;
 
 /// The progress of a rule, apart from its queues. It has no secret, so a recovery can always restore it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Standing {
+pub struct ReplicaProgress {
     /// The rule's local bucket.
     pub bucket: Bucket,
     /// The URL of the rule's target.
@@ -94,7 +94,7 @@ impl Scan {
     }
 }
 
-impl Standing {
+impl ReplicaProgress {
     /// Creates the progress of a new rule, whose first scan is due.
     pub(crate) fn new(rule: &Replica, catalog: u64, now: WallTime) -> Self {
         Self {
@@ -150,8 +150,8 @@ impl Standing {
         self.due.is_none() && self.scan.as_ref().is_none_or(has_passed_key)
     }
 
-    pub(in crate::auth) fn to_json(&self) -> Value {
-        json::to_value(&StoredStanding {
+    pub(in crate::catalog) fn to_json(&self) -> Value {
+        json::to_value(&StoredReplicaProgress {
             bucket: self.bucket.to_string(),
             url: self.url.clone(),
             catalog: self.catalog,
@@ -172,7 +172,7 @@ impl Standing {
     }
 
     pub(crate) fn from_json(value: &Value) -> Result<Self, FieldError> {
-        let stored: StoredStanding = json::read(value)?;
+        let stored: StoredReplicaProgress = json::read(value)?;
         Ok(Self {
             scan: stored.to_scan(),
             bucket: json::parse_field("bucket", &stored.bucket)?,
@@ -195,7 +195,7 @@ impl Standing {
 /// Times are milliseconds since 1970.
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "kind", rename = "standing")]
-struct StoredStanding {
+struct StoredReplicaProgress {
     bucket: String,
     url: String,
     catalog: u64,
@@ -222,9 +222,9 @@ struct StoredStanding {
     scan_confirmed: Option<bool>,
 }
 
-impl StoredStanding {
+impl StoredReplicaProgress {
     fn to_scan(&self) -> Option<Scan> {
-        let StoredScan(since, after, keys, bytes, target_versions, removals, allowed) = self.scan.clone()?;
+        let StoredScan { since, after, keys, bytes, target_versions, removals, allowed } = self.scan.clone()?;
         Some(Scan {
             since: WallTime::from_millis(since),
             after,
@@ -239,15 +239,25 @@ impl StoredStanding {
     }
 }
 
-/// A scan is stored as an array. Earlier releases require exactly these seven items, so the newer fields of [`Scan`] are stored
-/// in [`StoredStanding`] instead.
-#[derive(Clone, Serialize, Deserialize)]
-struct StoredScan(u64, Option<String>, u64, u64, u64, u64, u64);
+array_struct! {
+    /// Earlier releases require exactly these seven items, so the newer fields of [`Scan`] are stored in
+    /// [`StoredReplicaProgress`] instead.
+    #[derive(Clone)]
+    struct StoredScan {
+        since: u64,
+        after: Option<String>,
+        keys: u64,
+        bytes: u64,
+        target_versions: u64,
+        removals: u64,
+        allowed: u64,
+    }
+}
 
 impl StoredScan {
     fn new(scan: &Scan) -> Self {
         let Scan { since, after, keys, bytes, target_versions, removals, allowed, .. } = scan.clone();
-        Self(since.as_millis(), after, keys, bytes, target_versions, removals, allowed)
+        Self { since: since.as_millis(), after, keys, bytes, target_versions, removals, allowed }
     }
 }
 
@@ -262,21 +272,21 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_standing_is_stored_whole_and_covers_only_what_was_scanned(after in ".{1,4}", key in ".{1,4}", number: u64) {
+        fn the_progress_is_stored_whole_and_covers_only_what_was_scanned(after in ".{1,4}", key in ".{1,4}", number: u64) {
             let settings = json!({ "bucket": "abc", "site": "0123456789abcdef", "url": "http://far/abc", "secret_key": "s3cret" });
             let rule = Replica::new(&settings).unwrap();
             let now = WallTime::from_millis(number);
             let shown = format!("{rule:?}");
             prop_assert!(!shown.contains("s3cret"));
             let scan = Some(Scan { after: Some(after.clone()), keys: 1, bytes: 2, removals: 3, unconfirmed: 2, ..Scan::new(now, number) });
-            let mut standing = Standing { due: None, scan, is_agreed: true, ..Standing::new(&rule, number, now) };
-            standing.omitted.insert("tags".into());
-            standing.agreed_limit = Some(number);
-            standing.has_skipped = true;
-            prop_assert_eq!(Standing::from_json(&standing.to_json()), Ok(standing.clone()));
-            prop_assert_eq!(standing.covers(&key), key <= after);
-            standing.start_over(WallTime::EPOCH);
-            prop_assert!(!standing.covers(&key) && !standing.is_agreed && standing.due == Some(now));
+            let mut progress = ReplicaProgress { due: None, scan, is_agreed: true, ..ReplicaProgress::new(&rule, number, now) };
+            progress.omitted.insert("tags".into());
+            progress.agreed_limit = Some(number);
+            progress.has_skipped = true;
+            prop_assert_eq!(ReplicaProgress::from_json(&progress.to_json()), Ok(progress.clone()));
+            prop_assert_eq!(progress.covers(&key), key <= after);
+            progress.start_over(WallTime::EPOCH);
+            prop_assert!(!progress.covers(&key) && !progress.is_agreed && progress.due == Some(now));
         }
     }
 }

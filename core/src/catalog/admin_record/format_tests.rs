@@ -1,18 +1,22 @@
-//! The records of the catalog and the change log.
+//! Golden tests of the admin records in the catalog and the change log, and of the irregular JSON that is accepted.
+//!
+//! Existing stores hold these bytes. If one of these tests fails, fix the code and leave the test alone.
 
 use alloc::string::ToString as _;
 use alloc::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::Rule::{Defaults, Nullable, Optional, Required};
-use super::{Rule, check_rules, time, with_field};
+use super::{AdminRecord, ImportRecord, RecordName};
 use crate::auth::access_key::SecretKey;
 use crate::auth::claims::TokenClaims;
-use crate::auth::identity::{Group, Identity, Label, Name, NamedPolicy, Owner, ServiceAccount, SignIn, SignOn, User};
-use crate::auth::import_record::{ImportedBucket, digest};
-use crate::auth::replica::{Replica, Scan, Standing};
-use crate::auth::target::{Gap, Progress, Target};
+use crate::auth::identity::{Group, Identity, Label, NamedPolicy, Owner, ServiceAccount, SignIn, SignOn, User};
+use crate::base::json::field_rules::Rule::{Defaults, Nullable, Optional, Required};
+use crate::base::json::field_rules::{Rule, check_rules, with_field};
+use crate::base::time::WallTime;
+use crate::catalog::import_record::{ImportedBucket, digest};
+use crate::catalog::replica::{Replica, ReplicaProgress, Scan};
+use crate::catalog::target::{Gap, Progress, Target};
 use crate::object::origin::Site;
 
 const USER: &str = r#"{"created":2,"enabled":false,"groups":["staff"],"kind":"user","policies":["a","b"],"secret":"s3cret\"é","serial":18446744073709551615,"sign_on":{"claims":{"groups":["y","x"]},"issued":4,"name":"Alice","settings":"abc"},"updated":3}"#;
@@ -24,18 +28,20 @@ const TARGET: &str = r#"{"kind":"target","settings":{"later":[1],"url":" https:/
 const REPLICA: &str =
     r#"{"kind":"replica","settings":{"bucket":"abc","later":null,"site":"0123456789abcdef","url":"http://far/abc"}}"#;
 const PROGRESS: &str = r#"{"catalog":1,"gap":[3,4],"kind":"progress","resend":[5,6],"until":2}"#;
-const STANDING: &str = r#"{"agreed":true,"agreed_limit":11,"bucket":"abc","catalog":1,"dropped":12,"due":2,"has_skipped":true,"held":10,"keeps_versions":true,"kind":"standing","lacks_events":false,"omitted":["locks","tags"],"scan":[3,"key",4,5,6,7,9],"scan_confirmed":true,"scan_unconfirmed":8,"terms":"t","url":"http://far/abc"}"#;
+const REPLICA_PROGRESS: &str = r#"{"agreed":true,"agreed_limit":11,"bucket":"abc","catalog":1,"dropped":12,"due":2,"has_skipped":true,"held":10,"keeps_versions":true,"kind":"standing","lacks_events":false,"omitted":["locks","tags"],"scan":[3,"key",4,5,6,7,9],"scan_confirmed":true,"scan_unconfirmed":8,"terms":"t","url":"http://far/abc"}"#;
 const IMPORTED_BUCKET: &str = r#"{"changed_keys":["ba7816bf8f01cfea"],"kind":"imported bucket","settings":{"tags":"1"},"site":"0123456789abcdef","source":"00000000000000ff"}"#;
 const IMPORTED_USERS: &str = r#"{"digests":{"key alice":"1"},"kind":"imported users"}"#;
 
-fn read(name: &str, stored: &Value) -> Option<Identity> {
-    Identity::of_json(&Name::read(name).unwrap(), stored)
+fn read(name: &str, stored: &Value) -> Option<AdminRecord> {
+    AdminRecord::from_json(&RecordName::read(name).unwrap(), stored).ok()
 }
 
 #[track_caller]
-fn assert_stored_as(name: &str, identity: Identity, text: &str) {
-    assert_eq!(identity.to_json().to_string(), text);
-    assert_eq!(read(name, &text.parse().unwrap()), Some(identity));
+fn assert_stored_as(name: &str, record: impl Into<AdminRecord>, text: &str) {
+    let record: AdminRecord = record.into();
+    assert_eq!(RecordName::read(name).unwrap().to_string(), name);
+    assert_eq!(record.to_json().to_string(), text);
+    assert_eq!(read(name, &text.parse().unwrap()), Some(record));
 }
 
 fn check_record(name: &str, text: &str, rules: &[(&str, Rule)]) {
@@ -50,7 +56,7 @@ fn secret() -> SecretKey {
 
 #[test]
 fn users_keep_their_bytes() {
-    let mut user = User::new(secret(), u64::MAX, time(2));
+    let mut user = User::new(secret(), u64::MAX, WallTime::from_millis(2));
     assert_stored_as(
         "key alice",
         Identity::User(user.clone()),
@@ -58,11 +64,12 @@ fn users_keep_their_bytes() {
     );
 
     let claims = [("groups".into(), ["y".into(), "x".into()].into())].into();
-    let sign_on = SignOn { name: "Alice".into(), claims, issued: time(4), settings: Some("abc".into()) };
+    let sign_on =
+        SignOn { name: "Alice".into(), claims, issued: WallTime::from_millis(4), settings: Some("abc".into()) };
     user.is_enabled = false;
     user.policies = Label::all_in("b,a").unwrap();
     user.groups = Label::all_in("staff").unwrap();
-    user.updated = time(3);
+    user.updated = WallTime::from_millis(3);
     user.sign_on = Some(sign_on.clone());
     assert_stored_as("key alice", Identity::User(user.clone()), USER);
 
@@ -74,7 +81,7 @@ fn users_keep_their_bytes() {
 fn service_accounts_keep_their_bytes() {
     assert_stored_as(
         "key robot",
-        Identity::ServiceAccount(ServiceAccount::new(secret(), Owner::Root, time(2))),
+        Identity::ServiceAccount(ServiceAccount::new(secret(), Owner::Root, WallTime::from_millis(2))),
         r#"{"adds_only":false,"created":2,"description":"","enabled":true,"expires":null,"kind":"service account","name":"","owner":"root","policy":null,"secret":"s3cret\"é"}"#,
     );
 
@@ -87,8 +94,8 @@ fn service_accounts_keep_their_bytes() {
         is_enabled: false,
         name: "backup".into(),
         description: "nightly".into(),
-        expires: Some(time(9)),
-        created: time(2),
+        expires: Some(WallTime::from_millis(9)),
+        created: WallTime::from_millis(2),
         sign_in: Some(SignIn { policies: Label::all_in("a").unwrap(), claims: Some(claims) }),
         is_self_named: true,
     };
@@ -101,9 +108,10 @@ fn service_accounts_keep_their_bytes() {
 
 #[test]
 fn groups_policies_and_the_token_secret_keep_their_bytes() {
-    let group = Group { policies: Label::all_in("a").unwrap(), ..Group::new(time(3)) };
+    let group = Group { policies: Label::all_in("a").unwrap(), ..Group::new(WallTime::from_millis(3)) };
     assert_stored_as("group staff", Identity::Group(group), GROUP);
-    let policy = NamedPolicy { text: "{ }\n".into(), created: time(2), updated: time(3) };
+    let policy =
+        NamedPolicy { text: "{ }\n".into(), created: WallTime::from_millis(2), updated: WallTime::from_millis(3) };
     assert_stored_as("policy a", Identity::Policy(policy), POLICY);
     assert_stored_as("tokens", Identity::Tokens(secret()), TOKENS);
 }
@@ -111,33 +119,33 @@ fn groups_policies_and_the_token_secret_keep_their_bytes() {
 #[test]
 fn targets_and_their_progress_keep_their_bytes() {
     let target = Target::new("a", &json!({ "url": " https://host/hook ", "later": [1] })).unwrap();
-    assert_stored_as("target a:webhook", Identity::Target(Arc::new(target)), TARGET);
+    assert_stored_as("target a:webhook", target, TARGET);
 
-    let mut progress = Progress { catalog: 1, until: time(2), gap: None, resend: None };
+    let mut progress = Progress { catalog: 1, until: WallTime::from_millis(2), gap: None, resend: None };
     assert_stored_as(
         "progress a:webhook",
-        Identity::Progress(progress),
+        progress,
         r#"{"catalog":1,"gap":null,"kind":"progress","resend":null,"until":2}"#,
     );
-    progress.gap = Some(Gap { since: time(3), until: time(4) });
-    progress.resend = Some(Gap { since: time(5), until: time(6) });
-    assert_stored_as("progress a:webhook", Identity::Progress(progress), PROGRESS);
+    progress.gap = Some(Gap { since: WallTime::from_millis(3), until: WallTime::from_millis(4) });
+    progress.resend = Some(Gap { since: WallTime::from_millis(5), until: WallTime::from_millis(6) });
+    assert_stored_as("progress a:webhook", progress, PROGRESS);
 }
 
 #[test]
 fn replicas_and_their_progress_keep_their_bytes() {
     let settings = json!({ "url": "http://far/abc", "site": "0123456789abcdef", "bucket": "abc", "later": null });
     let replica = Replica::new(&settings).unwrap();
-    let new = Standing::new(&replica, 1, time(2));
-    assert_stored_as("target a:replica", Identity::Replica(Arc::new(replica)), REPLICA);
+    let new = ReplicaProgress::new(&replica, 1, WallTime::from_millis(2));
+    assert_stored_as("target a:replica", Arc::new(replica), REPLICA);
     assert_stored_as(
         "progress a:replica",
-        Identity::Standing(Arc::new(new.clone())),
+        new.clone(),
         r#"{"agreed":false,"agreed_limit":null,"bucket":"abc","catalog":1,"dropped":0,"due":2,"has_skipped":false,"held":0,"keeps_versions":false,"kind":"standing","lacks_events":false,"omitted":[],"scan":null,"scan_confirmed":null,"scan_unconfirmed":null,"terms":"","url":"http://far/abc"}"#,
     );
 
     let scan = Scan {
-        since: time(3),
+        since: WallTime::from_millis(3),
         after: Some("key".into()),
         keys: 4,
         bytes: 5,
@@ -147,7 +155,7 @@ fn replicas_and_their_progress_keep_their_bytes() {
         allowed: 9,
         is_confirmed: true,
     };
-    let scanning = Standing {
+    let scanning = ReplicaProgress {
         terms: "t".into(),
         keeps_versions: true,
         scan: Some(scan),
@@ -159,7 +167,7 @@ fn replicas_and_their_progress_keep_their_bytes() {
         dropped: 12,
         ..new
     };
-    assert_stored_as("progress a:replica", Identity::Standing(Arc::new(scanning)), STANDING);
+    assert_stored_as("progress a:replica", scanning, REPLICA_PROGRESS);
 }
 
 #[test]
@@ -170,8 +178,8 @@ fn import_records_keep_their_bytes() {
         changed_keys: [digest("abc")].into(),
         settings: [("tags".into(), "1".into())].into(),
     };
-    assert_stored_as("import bucket abc", Identity::ImportedBucket(Arc::new(bucket)), IMPORTED_BUCKET);
-    let users = Identity::ImportedUsers([("key alice".into(), "1".into())].into());
+    assert_stored_as("import bucket abc", bucket, IMPORTED_BUCKET);
+    let users = AdminRecord::Import(ImportRecord::Users([("key alice".into(), "1".into())].into()));
     assert_stored_as("import users", users, IMPORTED_USERS);
 }
 
@@ -218,7 +226,7 @@ fn irregular_fields_of_users_and_service_accounts() {
 fn irregular_fields_of_progress_records() {
     let progress = [("/catalog", Required), ("/until", Required), ("/gap", Optional), ("/resend", Optional)];
     check_record("progress a:webhook", PROGRESS, &progress);
-    let standing = [
+    let replica_progress = [
         ("/bucket", Required),
         ("/url", Required),
         ("/catalog", Required),
@@ -236,7 +244,7 @@ fn irregular_fields_of_progress_records() {
         ("/scan_unconfirmed", Defaults(json!(0))),
         ("/scan_confirmed", Defaults(json!(false))),
     ];
-    check_record("progress a:replica", STANDING, &standing);
+    check_record("progress a:replica", REPLICA_PROGRESS, &replica_progress);
 }
 
 #[test]
@@ -257,11 +265,11 @@ fn some_irregular_values_are_read_like_regular_ones() {
         ("key alice", USER, "/policies", json!(["b", "a", "b"]), json!(["a", "b"])),
         ("key alice", USER, "/created", json!(u64::MAX), json!(i64::MAX)),
         ("progress a:webhook", PROGRESS, "/gap", json!([3, 4, "more"]), json!([3, 4])),
-        ("progress a:replica", STANDING, "/omitted", json!(["tags", 1]), json!([])),
+        ("progress a:replica", REPLICA_PROGRESS, "/omitted", json!(["tags", 1]), json!([])),
     ] {
         let valid = text.parse().unwrap();
-        let identity = read(name, &with_field(&valid, pointer, irregular)).unwrap();
-        assert_eq!(identity.to_json(), with_field(&valid, pointer, regular), "{pointer}");
+        let record = read(name, &with_field(&valid, pointer, irregular)).unwrap();
+        assert_eq!(record.to_json(), with_field(&valid, pointer, regular), "{pointer}");
     }
 }
 
@@ -278,9 +286,9 @@ fn invalid_names_and_lists_in_place_of_objects_are_refused() {
         ("key robot", SERVICE_ACCOUNT, "/sign_in/claims/values", Value::Null),
         ("progress a:webhook", PROGRESS, "/gap", json!([3])),
         ("progress a:webhook", PROGRESS, "/gap", json!({ "since": 3, "until": 4 })),
-        ("progress a:replica", STANDING, "/bucket", json!("A")),
-        ("progress a:replica", STANDING, "/scan", json!([3, null, 4, 5, 6, 7])),
-        ("progress a:replica", STANDING, "/scan", json!([3, null, 4, 5, 6, 7, 8, 9])),
+        ("progress a:replica", REPLICA_PROGRESS, "/bucket", json!("A")),
+        ("progress a:replica", REPLICA_PROGRESS, "/scan", json!([3, null, 4, 5, 6, 7])),
+        ("progress a:replica", REPLICA_PROGRESS, "/scan", json!([3, null, 4, 5, 6, 7, 8, 9])),
         ("import bucket abc", IMPORTED_BUCKET, "/site", json!("0123")),
     ] {
         assert_eq!(read(name, &with_field(&text.parse().unwrap(), pointer, invalid)), None, "{pointer}");

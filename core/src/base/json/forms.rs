@@ -1,4 +1,4 @@
-//! Field types for the catalog's stored JSON formats, where a plain derive would write or accept something else.
+//! Field types for stored JSON formats, where a plain derive would write or accept something else.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -37,17 +37,15 @@ macro_rules! array_struct {
         }
     };
 }
-pub(in crate::catalog) use array_struct;
+pub(crate) use array_struct;
 
 /// For `default, deserialize_with`: only a missing field is `None`. A null is read as a `T`, and is an error for most types.
-pub(in crate::catalog) fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
-    field: D,
-) -> Result<Option<T>, D::Error> {
+pub(crate) fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(field: D) -> Result<Option<T>, D::Error> {
     T::deserialize(field).map(Some)
 }
 
 /// A value that is stored as a string, through `Display` and `FromStr`. Reading it does not copy the string.
-pub(in crate::catalog) struct Text<T>(pub(in crate::catalog) T);
+pub(crate) struct Text<T>(pub(crate) T);
 
 impl<T: fmt::Display> Serialize for Text<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -78,7 +76,7 @@ impl<'de, T: FromStr> Deserialize<'de> for Text<T> {
 /// A struct that must be a JSON object. Without this, `serde_json` would also accept an array of its fields.
 #[derive(Serialize)]
 #[serde(transparent)]
-pub(super) struct Object<T>(pub(super) T);
+pub(crate) struct Object<T>(pub(crate) T);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
     fn deserialize<D: Deserializer<'de>>(field: D) -> Result<Self, D::Error> {
@@ -103,7 +101,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
 /// An [`array_struct`] whose array may have further elements, which are ignored.
 #[derive(Serialize)]
 #[serde(transparent)]
-pub(in crate::catalog) struct Extensible<T>(pub(in crate::catalog) T);
+pub(crate) struct Extensible<T>(pub(crate) T);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Extensible<T> {
     fn deserialize<D: Deserializer<'de>>(field: D) -> Result<Self, D::Error> {

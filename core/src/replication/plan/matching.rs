@@ -1,7 +1,13 @@
-//! Recognizes which version at the target is the copy of which original, and chooses the IDs of new copies.
+//! Decides whether a version in the target bucket is the *copy* of a given version in the source bucket, its *original*. It also
+//! chooses the version IDs of new copies.
 //!
-//! A copy normally has an [origin](crate::object::origin), which records the source bucket and the original's ID, time and ETag. If
-//! the source is a Lode, it also records the version *number*, which counts up with each write.
+//! Comparing version IDs is not enough. Stores other than Lode give each copy an ID and a time of their own, and the ID `null` is
+//! reused by later writes. So a copy is written with an [origin](crate::object::origin), which records the source bucket and the
+//! original's ID, time and ETag. If the source is a Lode store, the origin also has the original's version *number*, which rises
+//! with each write to the key and so tells two versions with the ID `null` apart.
+//!
+//! [`Planner::is_copy`] compares the origin with the original. For a version without an origin, [`Planner::looks_like_copy`] falls
+//! back on its size and ETag.
 
 use alloc::collections::BTreeSet;
 use alloc::format;

@@ -46,7 +46,7 @@ impl Progress {
         self.resend = Some(missed.merged_with(self.resend));
     }
 
-    pub(in crate::auth) fn to_json(self) -> Value {
+    pub(in crate::catalog) fn to_json(self) -> Value {
         json::to_value(&StoredProgress {
             catalog: self.catalog,
             until: self.until.as_millis(),
@@ -55,7 +55,7 @@ impl Progress {
         })
     }
 
-    pub(in crate::auth) fn from_json(value: &Value) -> Result<Self, FieldError> {
+    pub(in crate::catalog) fn from_json(value: &Value) -> Result<Self, FieldError> {
         let stored: StoredProgress = json::read(value)?;
         let read_gap = |field, array: Vec<Value>| Gap::from_array(&array).ok_or_else(|| FieldError::invalid(field));
         Ok(Self {

@@ -1,17 +1,17 @@
 //! Replication rules. A *replica* is a bucket in another S3 store, the *target*, that receives the objects of one local bucket.
 //!
-//! [`Replica`] holds the settings of a rule, and [`Standing`] holds its progress. They are separate [records](super::identity),
-//! which are both named by the rule's [`TargetId`](super::target::TargetId).
+//! [`Replica`] holds the settings of a rule, and [`ReplicaProgress`] holds its progress. They are separate
+//! [records](super::admin_record), which are both named by the rule's [`TargetId`](super::target::TargetId).
 
+mod progress;
 mod settings;
-mod standing;
 
 use alloc::string::String;
 use core::fmt;
 
 use serde_json::Value;
 
-pub use self::standing::{Scan, Standing};
+pub use self::progress::{ReplicaProgress, Scan};
 use crate::object::Bucket;
 use crate::object::origin::Site;
 
