@@ -445,7 +445,7 @@ impl ApiServer {
         self.deferred.forget(request);
         self.upkeep.iter_mut().for_each(|upkeep| upkeep.request_gone(now, request));
         self.waiting_writes.forget(request);
-        for id in self.pending.of(request) {
+        for id in self.pending.operations_for(request) {
             self.pending.withdraw(id, &mut self.membership);
             self.locate_queries.cancel(id, effects);
         }

@@ -5,6 +5,7 @@
 
 pub(crate) mod catalog;
 pub(crate) mod conditions;
+mod old_names;
 pub(crate) mod old_paths;
 pub(crate) mod rebuild;
 mod s3_calls;

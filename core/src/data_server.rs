@@ -374,7 +374,7 @@ impl DataServer {
         match outcome {
             Ok(Some(BlobInfo { size_bytes, checksum })) => {
                 let etag = ETag::new(checksum);
-                let head = ObjectHead { content: selection.of(size_bytes, Some(etag)), etag: Some(etag) };
+                let head = ObjectHead { content: selection.select(size_bytes, Some(etag)), etag: Some(etag) };
                 let send = self.begin(request, Work::Sending { blob });
                 effects.push(DataEffect::Send { send, request, head, head_only: selection.head_only });
             }

@@ -160,9 +160,10 @@ impl Rules {
     /// The default rules for an import from this bucket.
     #[must_use]
     pub fn import(source: &Remote) -> Self {
-        let bucket = source.site.unwrap_or_else(|| Site::of(&source.store().endpoint().host, &source.name));
+        let bucket = source.site.unwrap_or_else(|| Site::for_bucket(&source.store().endpoint().host, &source.name));
         // The import of one folder must not remove what has come from another one.
-        let site = if source.folder().is_empty() { bucket } else { Site::of(&bucket.to_string(), source.folder()) };
+        let site =
+            if source.folder().is_empty() { bucket } else { Site::for_bucket(&bucket.to_string(), source.folder()) };
         Self { way: Way::Import, removes_versions: true, ..Self::replica(site) }
     }
 

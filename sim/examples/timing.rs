@@ -23,14 +23,14 @@ const CUT_OFF: Scenario = Scenario {
     story: "The only data server with an object is cut off from the network. A locate query waits a second for it, \
             and gets 503 instead of 404. The server expires exactly 10 s after its last heartbeat.",
     plan: || cut_off_at(17.0),
-    expect: |run| check_cut_off(Seen::of(run), 17.0),
+    expect: |run| check_cut_off(Seen::new(run), 17.0),
 };
 
 /// One API server and two data servers. Times are in seconds since the start, and objects have numbers as names.
 fn cut_off_at(cut_at: f64) -> Plan {
     let object = 0;
     let size_bytes = 1000;
-    Story::of(1, 2)
+    Story::new(1, 2)
         .at(7.0)
         .put(Data(2), object, size_bytes)
         .fault(cut_at, cut_at + 20.0, FaultKind::Isolated { node: Data(2) })
@@ -58,7 +58,7 @@ fn main() -> ExitCode {
     println!("{}\n", CUT_OFF.story);
     // Besides our expectation, the simulator checks all of its own rules.
     let run = play(&CUT_OFF, Keep::Nothing);
-    for call in Seen::of(&run).calls(0.0, 60.0) {
+    for call in Seen::new(&run).calls(0.0, 60.0) {
         println!("{}", told(call));
     }
     for violation in &run.violations {
@@ -155,7 +155,7 @@ mod tests {
             let plan = Plan { seed, ..cut_off_at(cut_at) };
             let run = lode_sim::run::run(&plan, Keep::Records);
             prop_assert!(run.violations.is_empty(), "{:#?}", run.violations);
-            prop_assert_eq!(check_cut_off(Seen::of(&run), cut_at), Ok(()));
+            prop_assert_eq!(check_cut_off(Seen::new(&run), cut_at), Ok(()));
         }
     }
 }

@@ -64,7 +64,7 @@ impl Assertion {
         Violation { at, checker: CHECKER, node, text: self.to_string() }
     }
 
-    fn of(info: &PanicHookInfo<'_>) -> Self {
+    fn from_panic(info: &PanicHookInfo<'_>) -> Self {
         let message = info.payload_as_str().unwrap_or("a panic without a message").to_owned();
         let place = info.location().map_or_else(|| UNKNOWN_PLACE.to_owned(), ToString::to_string);
         Self { message, place }
@@ -101,7 +101,7 @@ fn install_hook() {
         let otherwise = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             if CATCHING.get() {
-                LAST.set(Some(Assertion::of(info)));
+                LAST.set(Some(Assertion::from_panic(info)));
             } else {
                 otherwise(info);
             }

@@ -130,7 +130,7 @@ pub fn verdicts(history: &History) -> Vec<Verdict> {
 
 /// The same for a run in which recoveries have changed these names.
 pub(crate) fn verdicts_across(history: &History, recovered: &[Recovered]) -> Vec<Verdict> {
-    let mut facts = Facts::of(history);
+    let mut facts = Facts::from_history(history);
     facts.recovered = recovered;
     let checkers = match &history.catalog {
         None => ALL.as_slice(),

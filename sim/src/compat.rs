@@ -3,4 +3,5 @@
 //! The items here are adapters around the current code, and are exported under their released paths. This module is no layer: it
 //! may use all layers, and they use it only at the crate's public boundary.
 
+mod old_names;
 pub(crate) mod old_paths;

@@ -322,7 +322,7 @@ pub struct Catalogued {
 impl Catalogued {
     /// A catalog that has not done anything yet.
     #[must_use]
-    pub const fn of(setup: CatalogSetup) -> Self {
+    pub const fn new(setup: CatalogSetup) -> Self {
         Self {
             setup,
             blobs: Vec::new(),

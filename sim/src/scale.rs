@@ -69,11 +69,11 @@ pub fn measure(size: Size) -> Row {
     let (published_per_get, delivered_per_get) = per_query(&reading);
     let (versions, violations_of_versions) = versions::measure(size);
     let violations: usize = quiet.iter().chain([&killed, &reading]).map(|run| run.violations.len()).sum();
-    let calls = |wanted: fn(&Call) -> bool| Spread::of(measured::durations(&reading.history, wanted));
+    let calls = |wanted: fn(&Call) -> bool| Spread::from_micros(measured::durations(&reading.history, wanted));
     Row {
         size,
         heartbeats_per_s: heartbeats_per_s(&quiet),
-        detection: Spread::of(measured::detections(&killing, &killed.history)),
+        detection: Spread::from_micros(measured::detections(&killing, &killed.history)),
         located: calls(|call| matches!(call.outcome, Outcome::Located { .. })),
         got: calls(|call| matches!(call.outcome, Outcome::Body(_))),
         missing: calls(|call| call.outcome == Outcome::Missing && matches!(call.asked, Asked::Get { .. })),

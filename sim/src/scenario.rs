@@ -19,9 +19,9 @@
 //!     story: "One of two data servers is cut off. Nobody knows what it holds, so the answer is not 404.",
 //!     plan: || {
 //!         let cut_off = FaultKind::Isolated { node: Data(2) };
-//!         Story::of(1, 2).at(8.0).get(Api(1), 0).fault(7.0, 60.0, cut_off).plan()
+//!         Story::new(1, 2).at(8.0).get(Api(1), 0).fault(7.0, 60.0, cut_off).plan()
 //!     },
-//!     expect: |run| Seen::of(run).refused(8.0, 503, "unanswered"),
+//!     expect: |run| Seen::new(run).refused(8.0, 503, "unanswered"),
 //! };
 //!
 //! assert!(play(&SILENT, Keep::Nothing).violations.is_empty());

@@ -174,7 +174,7 @@ impl<'a> World<'a> {
             datas: (0..datas).map(|_| DataNode::new(plan.cluster.disk_bytes)).collect(),
             seeds: (0..servers.len() - apis - datas).map(|_| SeedNode::default()).collect(),
             broker: Broker::default(),
-            catalog: CatalogNode::of(plan),
+            catalog: CatalogNode::from_plan(plan),
             recoveries: Recoveries::default(),
             s3: S3World::default(),
             exchanges: Window::default(),
@@ -201,7 +201,7 @@ impl<'a> World<'a> {
             history: History {
                 shared_addresses: shared(&twins),
                 outside: plan.outside(),
-                catalog: plan.cluster.catalog.map(Catalogued::of),
+                catalog: plan.cluster.catalog.map(Catalogued::new),
                 asked_after: asked_after_of(plan),
                 calls: Vec::with_capacity(plan.operations.len()),
                 ..History::default()

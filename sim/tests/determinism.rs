@@ -100,7 +100,7 @@ fn known(run: &Run) -> String {
 fn plan_with_faults() -> Plan {
     let (data, api) = (Node::Data(3), Node::Api(2));
     let spread = (100, 20_000);
-    let story = Story::of(2, 3).at_pace(|pace| (pace.link_us, pace.bus_us, pace.disk_us) = (spread, spread, spread));
+    let story = Story::new(2, 3).at_pace(|pace| (pace.link_us, pace.bus_us, pace.disk_us) = (spread, spread, spread));
     let story =
         story.at(6.0).put(Node::Data(1), 1, 100).every(1.0, 7.0, 24.0, |story, _| story.locate(Node::Api(1), 1));
     let story = story

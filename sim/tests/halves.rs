@@ -61,14 +61,14 @@ impl Store {
             .iter_mut()
             .filter(|_| !is_first && self.random.u8(..3) == 0)
             .for_each(|absent| absent.content = Content::Failing);
-        let Plan { roles, mut set, unread, .. } = Plan::of(&folders, false, || self.random.u64(..)).ok()?;
+        let Plan { roles, mut set, unread, .. } = Plan::decide(&folders, false, || self.random.u64(..)).ok()?;
         let id_of = |role: &Role| if let Role::Known(id) | Role::New(id) = role { Some(*id) } else { None };
         let used: BTreeMap<_, _> = roles
             .iter()
             .zip(0..)
             .filter_map(|(role, at)| Some((id_of(role)?, at)))
             .collect::<BTreeMap<DiskId, usize>>();
-        let mut attendance = Attendance::of(used.keys().copied().collect());
+        let mut attendance = Attendance::new(used.keys().copied().collect());
         attendance.unread = unread;
         let found = set.catalog.own().and_then(|own| self.disks[*used.get(&own.disk)?].catalog);
         let (held, known) = (used.values().map(|at| self.disks[*at].value).max()?, found.map_or(0, |(_, value)| value));

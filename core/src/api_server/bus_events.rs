@@ -51,7 +51,9 @@ impl ApiServer {
 
     fn heard(&mut self, now: Instant, message: &Arc<BusMessage>, effects: &mut Effects<ApiEffect>) {
         let parsed = Heartbeat::parse(message).ok();
-        let Some((claim, heartbeat)) = parsed.and_then(|parsed| Some((Claim::of(message, &parsed)?, parsed))) else {
+        let Some((claim, heartbeat)) =
+            parsed.and_then(|parsed| Some((Claim::from_heartbeat(message, &parsed)?, parsed)))
+        else {
             self.counters.malformed_messages += 1;
             return;
         };

@@ -20,7 +20,7 @@ impl ApiServer {
         let folders = self.membership.members().filter(|(_, member)| counts(member)).filter_map(|(address, member)| {
             let space = member.details()?.space;
             let free_bytes = if member.accepts_writes() { member.room_bytes() } else { 0 };
-            Some((Sharing::of(address, member), Space { free_bytes, ..space }))
+            Some((Sharing::for_member(address, member), Space { free_bytes, ..space }))
         });
         // Without a catalog there is no upkeep, and each object has one copy.
         Capacity::with(

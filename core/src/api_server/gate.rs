@@ -94,7 +94,7 @@ pub(super) struct Claim {
 
 impl Claim {
     /// What a heartbeat claims. `None` if it is of a disk and does not tell where that is.
-    pub(super) fn of(heartbeat: &BusMessage, parsed: &Heartbeat) -> Option<Self> {
+    pub(super) fn from_heartbeat(heartbeat: &BusMessage, parsed: &Heartbeat) -> Option<Self> {
         let endpoint = match parsed.address.disk() {
             Some(_) => Some(Whereabouts::told_by(heartbeat)?.endpoint),
             None => None,
@@ -184,7 +184,7 @@ impl Gate {
     /// The server has answered a challenge with this message. Returns its content if it is the server's own heartbeat, and of
     /// a run that was not known.
     pub(super) fn confirm(&mut self, claim: &Claim, message: &BusMessage) -> Option<Heartbeat> {
-        let is_as_claimed = |heartbeat: &Heartbeat| Claim::of(message, heartbeat).as_ref() == Some(claim);
+        let is_as_claimed = |heartbeat: &Heartbeat| Claim::from_heartbeat(message, heartbeat).as_ref() == Some(claim);
         let (heartbeat, server) = (Heartbeat::parse(message).ok().filter(is_as_claimed)?, &claim.server);
         let run = run_of(message, &heartbeat)?;
         if self.known.get(server).is_some_and(|known| known.incarnation == run.incarnation) {

@@ -148,7 +148,7 @@ impl Get {
     /// nodes support neither conditions nor ranges, so both are applied here.
     fn relay_whole(&mut self, size_bytes: Option<u64>, etag: Option<ETag>, context: &mut Context<'_>) {
         let content = match size_bytes {
-            Some(size_bytes) => self.selection.of(size_bytes, etag),
+            Some(size_bytes) => self.selection.select(size_bytes, etag),
             // Without a size no range can be resolved. Sending the whole object is always allowed (RFC 9110 §14.2).
             None => Content::Whole { size_bytes: None },
         };

@@ -150,7 +150,8 @@ impl KnownSettings {
         properties: &Properties,
         bytes: Option<u64>,
     ) -> Wanted {
-        let wanted = Wanted::by(self.get().and_then(|settings| settings.of(path, properties, configured)), configured);
+        let wanted =
+            Wanted::by(self.get().and_then(|settings| settings.for_blob(path, properties, configured)), configured);
         let is_large = bytes.is_none_or(|bytes| bytes >= self.coded_from_bytes);
         Wanted { code: wanted.code.filter(|_| is_large && ShardNote::fits(properties)), ..wanted }
     }

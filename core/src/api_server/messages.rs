@@ -240,7 +240,7 @@ pub enum ApiResponse {
     Located(ServerAddress),
     /// These data servers hold the object (200).
     AllLocated {
-        /// Never empty. For a shard, the address is an [entry](crate::redundancy::erasure::Holder::of), and size and checksum are
+        /// Never empty. For a shard, the address is an [entry](crate::redundancy::erasure::Holder::from_entry), and size and checksum are
         /// those of the shard.
         holders: Vec<Holder>,
         /// Data servers that are believed to be alive but did not answer.

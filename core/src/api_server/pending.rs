@@ -100,7 +100,7 @@ struct Assignment {
 }
 
 impl Entry {
-    const fn of(owner: Owner) -> Self {
+    const fn new(owner: Owner) -> Self {
         Self { owner, assignment: None, is_body_held: false, watched_since: None }
     }
 
@@ -112,7 +112,7 @@ impl Entry {
 impl Pending {
     /// Records who waits for this completion.
     pub(super) fn waits(&mut self, id: OperationId, owner: Owner) {
-        self.waiting.insert(id, Entry::of(owner));
+        self.waiting.insert(id, Entry::new(owner));
     }
 
     pub(super) fn owner(&self, id: OperationId) -> Option<&Owner> {
@@ -141,7 +141,7 @@ impl Pending {
     }
 
     /// The operations that this request waits for.
-    pub(super) fn of(&self, request: RequestId) -> Vec<OperationId> {
+    pub(super) fn operations_for(&self, request: RequestId) -> Vec<OperationId> {
         let is_of_it = |owner: &Owner| matches!(owner, Owner::Request(waits) if *waits == request);
         self.waiting.iter().filter(|(_, entry)| is_of_it(&entry.owner)).map(|(id, _)| *id).collect()
     }
@@ -219,7 +219,7 @@ impl Pending {
     /// Records the work that this effect gives to data servers, right before the driver carries it out.
     pub(super) fn begins(&mut self, now: Instant, effect: &ApiEffect, membership: &mut Membership) {
         let mut gives = |id: &OperationId, server: &ServerAddress, work, timed_since: Option<Instant>| {
-            let entry = self.waiting.entry(*id).or_insert_with(|| Entry::of(Owner::Other));
+            let entry = self.waiting.entry(*id).or_insert_with(|| Entry::new(Owner::Other));
             let timed_since = timed_since.or(entry.is_body_held.then_some(now));
             entry.assignment = Some(Assignment { server: server.clone(), work, timed_since });
             if let Some(since) = timed_since {

@@ -98,7 +98,7 @@ impl Polling {
         let Answer::Blob(BlobAnswer::Listed(blobs)) = page else { return BTreeSet::new() };
         self.after = blobs.last().filter(|_| blobs.len() == MAX_BLOBS_AT_A_TIME).map(|held| held.record.blob);
         let entries = blobs.iter().flat_map(|held| held.holders.iter().chain(&held.retired));
-        entries.map(|entry| Holder::of(entry).server).collect()
+        entries.map(|entry| Holder::from_entry(entry).server).collect()
     }
 }
 

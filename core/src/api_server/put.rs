@@ -39,7 +39,7 @@ impl Put {
         };
         let upload = context.await_for(self.request);
         self.target = Some((upload, server.clone()));
-        let mut terms = UploadTerms::of(self.declared_bytes, context.config);
+        let mut terms = UploadTerms::for_body(self.declared_bytes, context.config);
         let has_others = self.attempts.len() + 1 < context.config.max_attempts
             && context.membership.members().any(|(other, member)| *other != server && self.is_usable(other, member));
         if !has_others {
@@ -89,7 +89,7 @@ impl Put {
                 .filter(|(address, member)| self.is_usable(address, member) && context.trust_in(member) == trust);
             let candidates = wanted.map(|(address, member)| {
                 let space = member.details().map(|details| details.space);
-                Candidate { address, weight: Weight::of(space) }
+                Candidate { address, weight: Weight::from_space(space) }
             });
             best(self.name.as_bytes(), candidates).cloned()
         })

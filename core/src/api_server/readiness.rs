@@ -85,7 +85,7 @@ pub(super) enum Sharing<'a> {
 }
 
 impl<'a> Sharing<'a> {
-    pub(super) fn of(address: &'a ServerAddress, member: &'a Member) -> Self {
+    pub(super) fn for_member(address: &'a ServerAddress, member: &'a Member) -> Self {
         member.hardware().map_or(Self::Unknown(address), |hardware| Self::FileSystem {
             machine: &hardware.machine,
             name: hardware.file_system().or(hardware.disk.as_ref()),

@@ -75,7 +75,7 @@ pub(crate) fn is_change(request: &Request) -> bool {
 #[must_use]
 pub fn removal_by_limit(path: &ObjectPath, version: Version) -> Request {
     let request = Request::Version(VersionRequest::Remove { path: path.clone(), version });
-    Request::Attributed { cause: Cause::of(Source::Lifecycle), request: Box::new(request) }
+    Request::Attributed { cause: Cause::from_source(Source::Lifecycle), request: Box::new(request) }
 }
 
 /// Whether [`answer`] carries out this request, which has [no cause](Request::without_cause) around it.

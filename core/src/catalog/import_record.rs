@@ -93,7 +93,7 @@ mod tests {
     proptest! {
         #[test]
         fn a_record_is_stored_whole(changed_keys: BTreeSet<String>, settings: Digests) {
-            let record = ImportedBucket { site: Site::of("a", "b"), source: Site::of("c", "d"), changed_keys, settings };
+            let record = ImportedBucket { site: Site::for_bucket("a", "b"), source: Site::for_bucket("c", "d"), changed_keys, settings };
             prop_assert_eq!(ImportedBucket::from_json(&record.to_json()), Ok(record));
         }
     }

@@ -81,7 +81,7 @@ pub struct Listed {
 
 impl TaggedRow {
     /// Returns the row for this version, and whether the version has an origin. `None` for a tombstone, which is not listed.
-    pub(super) fn of(key: &Key, record: &VersionRecord) -> Option<(Self, bool)> {
+    pub(super) fn from_record(key: &Key, record: &VersionRecord) -> Option<(Self, bool)> {
         let Stored { size_bytes, checksum, ref metadata, .. } = *record.stored()?;
         let listed =
             Listed { key: key.clone(), version: record.version, size_bytes, checksum, written: record.modified() };

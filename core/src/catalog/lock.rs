@@ -77,7 +77,7 @@ impl LockChange {
         now: WallTime,
         bypasses: bool,
     ) -> Result<Properties, Answer> {
-        if !Lock::of(properties).allows(self, written, now, bypasses) {
+        if !Lock::from_properties(properties).allows(self, written, now, bypasses) {
             return Err(Answer::Locked);
         }
         let mut changed = properties.clone();

@@ -134,7 +134,7 @@ impl Catalog {
         {
             return Answer::PreconditionFailed;
         }
-        let needed = NeededUpload::of(&commit.path, &commit.state);
+        let needed = NeededUpload::for_write(&commit.path, &commit.state);
         if !self.are_met(&needed) {
             return Answer::NoSuchUpload;
         }
@@ -205,7 +205,10 @@ impl Catalog {
         let lies_before = |key: &Key| scan.until.as_ref().is_none_or(|until| key.as_str() < until.as_str());
         let in_bucket = self.keys.iter().filter(|(path, _)| path.bucket == *bucket && counts(&path.key));
         let in_range = in_bucket.filter(|(path, _)| lies_behind(&path.key) && lies_before(&path.key));
-        in_range.filter_map(|(path, versions)| TaggedRow::of(&path.key, versions.current()?)).take(scan.most).collect()
+        in_range
+            .filter_map(|(path, versions)| TaggedRow::from_record(&path.key, versions.current()?))
+            .take(scan.most)
+            .collect()
     }
 
     fn kept_blobs(&self, on: Option<&ServerAddress>, after: Option<BlobId>, limit: usize) -> Answer {

@@ -215,7 +215,7 @@ impl Audience {
     ///
     /// # Errors
     /// If the tables fail.
-    pub async fn of<T: Tables>(tables: &mut T, settings: &BucketSettings) -> Result<Self, T::Error> {
+    pub async fn load<T: Tables>(tables: &mut T, settings: &BucketSettings) -> Result<Self, T::Error> {
         if settings.record.bucket.is_hidden() {
             return Ok(Self::default());
         }
@@ -321,7 +321,7 @@ async fn announce<T: history::Tables>(
         rows.retain(|row| row.held.record.written >= since);
         for row in rows {
             let record = &row.held.record;
-            let cause = Cause::of(Source::Recovery);
+            let cause = Cause::from_source(Source::Recovery);
             let mut event = row.event(versioning, EventKind::of_write(record, versioning), record.written, &cause);
             event.sequence = tables.next_sequence().await?;
             audience.tell(tables, &event, record).await?;

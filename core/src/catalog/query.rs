@@ -231,7 +231,8 @@ pub fn all_changes(after: Option<Subject>, limit: usize) -> Query<ChangePage> {
 }
 
 /// A page of the subjects whose latest change is not in the change log yet.
-pub(crate) fn unlogged_changes(after: Option<Subject>, limit: usize) -> Query<ChangePage> {
+#[doc(hidden)]
+pub fn unlogged_changes(after: Option<Subject>, limit: usize) -> Query<ChangePage> {
     changes(ChangeLogRequest::List { only_marked: true, after, limit })
 }
 

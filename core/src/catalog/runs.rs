@@ -41,7 +41,7 @@ impl BlobRange {
 
     /// The range with only this blob.
     #[must_use]
-    pub const fn of(blob: BlobId) -> Self {
+    pub const fn single(blob: BlobId) -> Self {
         Self { first: blob, last: blob }
     }
 

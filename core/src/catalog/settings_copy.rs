@@ -136,7 +136,7 @@ impl Series {
 
     /// The series of the copy with this metadata.
     #[must_use]
-    pub fn of(metadata: &Metadata) -> Option<Self> {
+    pub fn from_metadata(metadata: &Metadata) -> Option<Self> {
         metadata.iter().find(|(name, _)| *name == SERIES)?.1.parse().ok()
     }
 
@@ -144,7 +144,7 @@ impl Series {
     #[must_use]
     pub fn of_version(record: &VersionRecord) -> Option<Self> {
         let State::Object(stored) = &record.state else { return None };
-        Self::of(&stored.metadata)
+        Self::from_metadata(&stored.metadata)
     }
 
     /// The metadata of a copy of this series that is written for this catalog.

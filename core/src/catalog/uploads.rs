@@ -117,7 +117,7 @@ pub enum NeededUpload {
 impl NeededUpload {
     /// The uploads that a write of this state to this path depends on.
     #[must_use]
-    pub fn of(path: &ObjectPath, state: &State) -> Vec<Self> {
+    pub fn for_write(path: &ObjectPath, state: &State) -> Vec<Self> {
         let State::Object(stored) = state else { return Vec::new() };
         let mut needed = Vec::new();
         if let Some(OfUpload::Part(upload)) = OfUpload::at(path) {
@@ -215,19 +215,19 @@ mod tests {
         let mut properties = Properties::default().with_pieces(&extents).unwrap();
         let path = ObjectPath { bucket: Bucket::objects(), key: "a".parse().unwrap() };
         let completed = [1, 2].map(|number| NeededUpload::Completed(id(number)));
-        assert_eq!(NeededUpload::of(&path, &object(properties.clone())), completed);
+        assert_eq!(NeededUpload::for_write(&path, &object(properties.clone())), completed);
         properties.insert("s3-upload", id(2).as_str()).unwrap();
         let completes_one = [NeededUpload::Completed(id(1)), NeededUpload::Open(id(2))];
-        assert_eq!(NeededUpload::of(&path, &object(properties)), completes_one);
+        assert_eq!(NeededUpload::for_write(&path, &object(properties)), completes_one);
         let part = ObjectPath {
             key: alloc::format!("{}1", parts_prefix(&id(3))).parse().unwrap(),
             ..upload_path(&id(3)).unwrap()
         };
-        assert_eq!(NeededUpload::of(&part, &object(Properties::default())), [NeededUpload::Open(id(3))]);
-        assert_eq!(NeededUpload::of(&part, &State::Tombstone), []);
-        assert_eq!(NeededUpload::of(&path, &object(Properties::default())), []);
+        assert_eq!(NeededUpload::for_write(&part, &object(Properties::default())), [NeededUpload::Open(id(3))]);
+        assert_eq!(NeededUpload::for_write(&part, &State::Tombstone), []);
+        assert_eq!(NeededUpload::for_write(&path, &object(Properties::default())), []);
         let mut copied = Properties::default();
         copied.insert("s3-upload", id(4).as_str()).unwrap();
-        assert_eq!(NeededUpload::of(&path, &object(copied)), [NeededUpload::Open(id(4))]);
+        assert_eq!(NeededUpload::for_write(&path, &object(copied)), [NeededUpload::Open(id(4))]);
     }
 }

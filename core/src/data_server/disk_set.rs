@@ -151,7 +151,7 @@ impl Plan {
     ///
     /// # Errors
     /// If the folders do not make one store.
-    pub fn of(folders: &[Folder], is_shared: bool, mut random: impl FnMut() -> u64) -> Result<Self, Objection> {
+    pub fn decide(folders: &[Folder], is_shared: bool, mut random: impl FnMut() -> u64) -> Result<Self, Objection> {
         let known = known_disks(folders, is_shared)?;
         let leader = known.iter().rev().max_by_key(|(_, _, set)| (set.catalog.generation(), set.revision));
         let mut set = leader.map_or_else(|| DiskSet::new(StoreId(random()), is_shared), |(_, _, set)| (*set).clone());
@@ -178,7 +178,7 @@ impl Plan {
 }
 
 /// Makes a store whose catalog was moved to a shared database one of several machines. Call it before a start with that
-/// database is [planned](Plan::of). `id_if_moved` gives the id of the catalog in the folder at a position, if that was moved.
+/// database is [planned](Plan::decide). `id_if_moved` gives the id of the catalog in the folder at a position, if that was moved.
 /// Only the latest catalog of the store counts: a disk that was away may have an outdated one.
 ///
 /// Returns the id that the database must have, if no disk has followed the move yet. One that has tells the others of its

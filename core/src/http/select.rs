@@ -105,7 +105,7 @@ impl Selection {
     /// Decides what to send of an object with this size and tag. Conditions are checked before the range, as in RFC
     /// 9110 §13.2.2.
     #[must_use]
-    pub fn of(&self, size_bytes: u64, etag: Option<ETag>) -> Content {
+    pub fn select(&self, size_bytes: u64, etag: Option<ETag>) -> Content {
         let current = etag.map_or(Current::Untagged, Current::Tagged);
         match self.conditions.evaluate(Access::Read, current) {
             Evaluated::NotModified => return Content::NotModified,
@@ -171,7 +171,7 @@ mod tests {
             (&[("If-Range", ours.as_str())], "bytes=2-4", part),
             (&[("If-Range", other.as_str())], "bytes=2-4", whole),
         ] {
-            assert_eq!(selection(headers, range).of(10, Some(TAG)), expected, "{headers:?} {range}");
+            assert_eq!(selection(headers, range).select(10, Some(TAG)), expected, "{headers:?} {range}");
         }
     }
 }

@@ -123,7 +123,7 @@ impl Event {
 impl Cause {
     /// A cause without a client.
     #[must_use]
-    pub fn of(source: Source) -> Arc<Self> {
+    pub fn from_source(source: Source) -> Arc<Self> {
         Arc::new(Self { source, ..Self::default() })
     }
 

@@ -55,7 +55,7 @@ pub struct OriginId(SmolStr);
 impl Site {
     /// `store` is any text that tells this bucket from others of its name.
     #[must_use]
-    pub fn of(store: &str, bucket: &str) -> Self {
+    pub fn for_bucket(store: &str, bucket: &str) -> Self {
         let hash = Sha256::digest(format!("{store}/{bucket}"));
         Self(hash.iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte)))
     }
@@ -63,7 +63,7 @@ impl Site {
     /// A bucket of this store. A recovery keeps its site, and a new bucket of the same name has another one.
     #[must_use]
     pub fn own(bucket: &str, created: Option<WallTime>) -> Self {
-        Self::of(&created.map_or(0, WallTime::as_millis).to_string(), bucket)
+        Self::for_bucket(&created.map_or(0, WallTime::as_millis).to_string(), bucket)
     }
 
     /// Reads what `Display` writes.

@@ -241,8 +241,8 @@ impl Log {
         let deleted = self.deleted_buckets.iter().filter(|(id, _)| id.bucket == *name).map(|(_, logged)| logged);
         let mut windows = BTreeMap::new();
         for settings in deleted.filter_map(SourcedEntry::bucket_settings).chain(live) {
-            if let Some(window) = Window::of(settings) {
-                let created = BucketId::of(&settings.record).created;
+            if let Some(window) = Window::from_settings(settings) {
+                let created = BucketId::from_record(&settings.record).created;
                 windows.insert(created, UndoSettings { rules: settings.record.rules(), window });
             }
         }

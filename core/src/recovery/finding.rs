@@ -126,9 +126,14 @@ impl Finding {
         if field == Some(VersionField::Retention)
             && let Some(earlier) = self.fields.get(&field).or_else(|| self.fields.get(&None))
         {
-            let change = LockChange::Retention(Lock::of(new).retention);
+            let change = LockChange::Retention(Lock::from_properties(new).retention);
             let bypasses_governance = true;
-            if !Lock::of(earlier).allows(change, written, WallTime::from_millis(revision), bypasses_governance) {
+            if !Lock::from_properties(earlier).allows(
+                change,
+                written,
+                WallTime::from_millis(revision),
+                bypasses_governance,
+            ) {
                 return;
             }
         }

@@ -63,7 +63,7 @@ impl HistoryPlan {
             path: timeline.path,
             moves,
             bucket,
-            live_bucket: bucket.wanted.as_ref().map(|wanted| BucketId::of(&wanted.record)),
+            live_bucket: bucket.wanted.as_ref().map(|wanted| BucketId::from_record(&wanted.record)),
             times: Times::new(timeline.write_times, moves),
             plan: Self::default(),
             removal_events: Vec::new(),
@@ -182,7 +182,7 @@ impl Planner<'_> {
 
 /// For the return of a version, `gone` says since when it had been away.
 fn event(row: &Row, undo: &UndoSettings, kind: EventKind, time: WallTime, gone: Option<WallTime>) -> Event {
-    Event { gone, ..row.event(undo.rules, kind, time, &Cause::of(Source::Recovery)) }
+    Event { gone, ..row.event(undo.rules, kind, time, &Cause::from_source(Source::Recovery)) }
 }
 
 /// The times at which a key changed. One of them ended each version whose end is not in the log.

@@ -56,7 +56,7 @@ impl Moved {
         if are_all_listed_found {
             return None;
         }
-        let is_missing = |entry: &&ServerAddress| !is_found(entry) && read.contains(&Holder::of(entry).server);
+        let is_missing = |entry: &&ServerAddress| !is_found(entry) && read.contains(&Holder::from_entry(entry).server);
         Some(Self {
             blob: record.blob,
             found,
@@ -67,7 +67,7 @@ impl Moved {
 
 /// Whether nothing at all was found of one listed layout: of the full copies, or of the shards of one erasure coding.
 fn has_lost_a_layout(holders: &[ServerAddress], copies: &[FoundCopy]) -> bool {
-    let code_of = |entry: &ServerAddress| Holder::of(entry).shard.map(Shard::code);
+    let code_of = |entry: &ServerAddress| Holder::from_entry(entry).shard.map(Shard::code);
     holders.iter().any(|entry| copies.iter().all(|copy| code_of(&copy.on) != code_of(entry)))
 }
 

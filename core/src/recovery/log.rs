@@ -196,7 +196,7 @@ impl Log {
         // An undo window may last longer than the log remembers a deletion.
         for (id, logged) in &self.deleted_buckets {
             if let Some(settings) = logged.bucket_settings()
-                && let Some(moment) = Window::of(settings).and_then(|window| window.deleted)
+                && let Some(moment) = Window::from_settings(settings).and_then(|window| window.deleted)
             {
                 let deleted = moment.time.min(WallTime::from_millis(logged.revision()));
                 let deletion = Deletion { created: settings.record.created, deleted };

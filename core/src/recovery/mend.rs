@@ -235,7 +235,7 @@ impl Survey<'_> {
         }
         for (id, logged) in &self.log.deleted_buckets {
             let wanted = buckets.get(&id.bucket).and_then(|plan| plan.wanted.as_ref());
-            let is_live_again = wanted.is_some_and(|wanted| BucketId::of(&wanted.record) == *id);
+            let is_live_again = wanted.is_some_and(|wanted| BucketId::from_record(&wanted.record) == *id);
             let settings = if is_live_again { None } else { logged.bucket_settings().cloned() };
             self.io.recover_history(alloc::vec![Recovered::Deleted(id.clone(), settings)]).await?;
         }

@@ -219,7 +219,8 @@ impl Survey<'_> {
             return Ok(BTreeSet::new());
         }
         for held in referring {
-            let copies = held.holders.iter().filter(|entry| Holder::of(entry).shard.is_none()).cloned().collect();
+            let copies =
+                held.holders.iter().filter(|entry| Holder::from_entry(entry).shard.is_none()).cloned().collect();
             let text = self.io.driver.read(held.record.blob, copies).await.unwrap_or_default();
             match String::from_utf8_lossy(&text).parse::<Manifest>() {
                 Ok(manifest) => {

@@ -58,7 +58,8 @@ impl Log {
         let last_logged = deletions.map(|deletion| deletion.deleted).max();
         let deleted_bucket = self.deleted_buckets.get(id)?;
         let Some(settings) = deleted_bucket.bucket_settings() else { return last_logged };
-        let deleted = Window::of(settings)?.deleted?.time.max(WallTime::from_millis(deleted_bucket.revision()));
+        let deleted =
+            Window::from_settings(settings)?.deleted?.time.max(WallTime::from_millis(deleted_bucket.revision()));
         last_logged.max(Some(deleted))
     }
 
@@ -69,7 +70,7 @@ impl Log {
         if let Some(under_name) = self.buckets.get(&id.bucket) {
             if let Some(live) = under_name.bucket_settings() {
                 // Another bucket has the name, or the log knows of the revival already.
-                if BucketId::of(&live.record) != *id || under_name.revision() > revision {
+                if BucketId::from_record(&live.record) != *id || under_name.revision() > revision {
                     return;
                 }
                 // A checkpoint has read the bucket after its return, but under the revision of its deletion.
@@ -87,7 +88,7 @@ impl Log {
 }
 
 fn settings_after_revival(deleted: &BucketSettings) -> Option<BucketSettings> {
-    let mut window = Window::of(deleted)?;
+    let mut window = Window::from_settings(deleted)?;
     window.deleted = None;
     let mut settings = deleted.clone();
     for (name, value) in changed_settings(deleted) {

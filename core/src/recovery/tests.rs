@@ -414,7 +414,7 @@ fn a_restored_catalog_cannot_weaken_the_locks_that_it_lacks() {
     store.recover();
     let record = store.settings(bucket()).record;
     assert_eq!((record.lock.is_some(), record.rules().mode()), (true, Some(Versioning::Enabled)));
-    assert_eq!(Lock::of(store.object().metadata.properties()), retention("COMPLIANCE", 2040).new_lock());
+    assert_eq!(Lock::from_properties(store.object().metadata.properties()), retention("COMPLIANCE", 2040).new_lock());
 }
 
 #[test]
@@ -520,5 +520,5 @@ fn a_restored_catalog_cannot_weaken_a_lock_that_an_earlier_release_has_logged() 
     store.set_back(|| store.logged_as(lock(retention("COMPLIANCE", 2040)), Some(whole)));
     store.logged(lock(retention("GOVERNANCE", 2030)));
     store.recover();
-    assert_eq!(Lock::of(store.object().metadata.properties()), retention("COMPLIANCE", 2040).new_lock());
+    assert_eq!(Lock::from_properties(store.object().metadata.properties()), retention("COMPLIANCE", 2040).new_lock());
 }

@@ -74,7 +74,7 @@ impl Weight {
 
     /// The weight for the size of this disk, or [`UNKNOWN`](Self::UNKNOWN).
     #[must_use]
-    pub fn of(space: Option<Space>) -> Self {
+    pub fn from_space(space: Option<Space>) -> Self {
         space.map_or(Self::UNKNOWN, |space| Self::from_bytes(space.total_bytes))
     }
 

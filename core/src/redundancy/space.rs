@@ -35,11 +35,11 @@ impl Capacity {
     /// A folder holds at most one copy of an object, so there are no more copies than folders. Copies share a file system
     /// only if there are fewer file systems than copies. So three copies on 1, 1 and 10 TB hold 1 TB.
     #[must_use]
-    pub fn of<Id: Ord>(folders: impl IntoIterator<Item = (Id, Space)>, copies: usize) -> Self {
+    pub fn with_copies<Id: Ord>(folders: impl IntoIterator<Item = (Id, Space)>, copies: usize) -> Self {
         Self::with(folders, Redundancy::Copies(copies))
     }
 
-    /// Like [`of`](Self::of), also for a code. Shards are placed as copies are.
+    /// Like [`with_copies`](Self::with_copies), also for a code. Shards are placed as copies are.
     #[must_use]
     pub fn with<Id: Ord>(folders: impl IntoIterator<Item = (Id, Space)>, form: Redundancy) -> Self {
         let (mut whole, mut free) = (FileSystems::default(), FileSystems::default());
@@ -104,7 +104,7 @@ mod tests {
     }
 
     fn usable(disks: &[u64], copies: usize) -> u64 {
-        Capacity::of(disks.iter().copied().map(empty).enumerate(), copies).usable_bytes
+        Capacity::with_copies(disks.iter().copied().map(empty).enumerate(), copies).usable_bytes
     }
 
     #[test]
@@ -127,14 +127,15 @@ mod tests {
 
     #[test]
     fn there_are_no_more_copies_than_folders() {
-        let capacity = Capacity::of([(1, empty(100)), (2, empty(300))], 3);
+        let capacity = Capacity::with_copies([(1, empty(100)), (2, empty(300))], 3);
         assert_eq!((capacity.usable_bytes, capacity.copies), (100, 2));
         assert_eq!(usable(&[], 3), 0);
     }
 
     #[test]
     fn copies_share_a_file_system_only_if_they_must() {
-        let usable = |folders: &[(char, u64)]| Capacity::of(folders.iter().map(|&(id, bytes)| (id, empty(bytes))), 3);
+        let usable =
+            |folders: &[(char, u64)]| Capacity::with_copies(folders.iter().map(|&(id, bytes)| (id, empty(bytes))), 3);
         assert_eq!(usable(&[('a', 900); 6]).usable_bytes, 300);
         assert_eq!(usable(&[('a', 900), ('a', 900), ('a', 900), ('b', 100)]).usable_bytes, 100);
         assert_eq!(usable(&[('a', 900), ('a', 900), ('b', 100), ('c', 100)]).usable_bytes, 100);
@@ -144,7 +145,7 @@ mod tests {
     fn a_folder_that_takes_no_writes_adds_nothing_free() {
         let closed = Space { free_bytes: 0, total_bytes: 90 };
         let figures = |open: usize| {
-            let capacity = Capacity::of((0..4).map(|id| (id, if id < open { empty(90) } else { closed })), 3);
+            let capacity = Capacity::with_copies((0..4).map(|id| (id, if id < open { empty(90) } else { closed })), 3);
             (capacity.usable_bytes, capacity.free_bytes)
         };
         assert_eq!([4, 3, 2].map(figures), [(120, 120), (120, 90), (120, 0)]);
@@ -171,11 +172,11 @@ mod tests {
             let space = |a: u32, b: u32| Space { free_bytes: a.min(b).into(), total_bytes: a.max(b).into() };
             let spaces: Vec<_> = disks.iter().map(|&(a, b, folders)| (space(a, b), folders)).collect();
             let folders = spaces.iter().enumerate().flat_map(|(id, &(space, folders))| (0..folders).map(move |_| (id, space)));
-            let capacity = Capacity::of(folders.clone(), copies);
+            let capacity = Capacity::with_copies(folders.clone(), copies);
             let copies = capacity.copies as u64;
             prop_assert!(capacity.usable_bytes * copies <= spaces.iter().map(|(space, _)| space.total_bytes).sum());
             prop_assert!(capacity.free_bytes * copies <= spaces.iter().map(|(space, _)| space.free_bytes).sum());
-            prop_assert_eq!(Capacity::of(folders.rev(), capacity.copies), capacity);
+            prop_assert_eq!(Capacity::with_copies(folders.rev(), capacity.copies), capacity);
         }
     }
 }

@@ -43,7 +43,7 @@ impl Need {
     /// What a request with this method and target needs. A target that is invalid or unknown needs a key that may do
     /// everything, so that a path that is forgotten here is not open.
     #[must_use]
-    pub fn of(method: &str, target: &[u8]) -> Self {
+    pub fn for_request(method: &str, target: &[u8]) -> Self {
         Routed::find(method, target, Offer::PLAIN).need(method, target)
     }
 
@@ -223,14 +223,14 @@ mod tests {
     fn each_request_needs_its_rights() {
         for (line, expected) in CASES {
             let (method, target) = line.split_once(' ').unwrap();
-            let need = Need::of(method, target.as_bytes());
+            let need = Need::for_request(method, target.as_bytes());
             assert_ne!(need, Need::Nothing, "{line}");
             let may = KEYS.iter().filter(|(_, access)| need.is_met_by(&access.parse().unwrap()));
             let may: Vec<_> = may.map(|(name, _)| *name).collect();
             assert_eq!(may.join(" "), *expected, "{line}");
         }
         for target in ["/healthz", "/readyz", "/readyz?x"] {
-            assert_eq!(Need::of("GET", target.as_bytes()), Need::Nothing, "{target}");
+            assert_eq!(Need::for_request("GET", target.as_bytes()), Need::Nothing, "{target}");
         }
     }
 
@@ -304,7 +304,7 @@ mod tests {
 
         #[test]
         fn no_text_makes_it_panic(method: String, target: Vec<u8>, header: String) {
-            let _needed = (Need::of(&method, &target), AccessResource::parse(&target));
+            let _needed = (Need::for_request(&method, &target), AccessResource::parse(&target));
             let _read = (BasicLogin::read(&header), is_of_another_page(Some(&method), Some(&header), None));
         }
     }

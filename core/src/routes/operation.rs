@@ -23,7 +23,7 @@ pub struct Operation {
 impl Operation {
     /// Parses a target, as far as it is valid.
     #[must_use]
-    pub fn of(target: &[u8]) -> Self {
+    pub fn from_target(target: &[u8]) -> Self {
         Self::routed(Routed::find("GET", target, Offer::PLAIN), target)
     }
 
@@ -115,7 +115,7 @@ mod tests {
             ("/else/where", "unknown", None, None),
             ("", "unknown", None, None),
         ] {
-            let operation = Operation::of(target.as_bytes());
+            let operation = Operation::from_target(target.as_bytes());
             let bucket_name = operation.bucket.as_ref().map(Bucket::as_str);
             assert_eq!((operation.name, bucket_name, operation.key.as_deref()), (name, bucket, key), "{target}");
         }

@@ -26,7 +26,7 @@ pub(crate) fn equivalent_call(method: &str, target: &[u8]) -> Option<Call> {
                 "DELETE" => ObjectOperation::Delete,
                 _ => ObjectOperation::Put,
             };
-            let version = version.map(|version: Version| VersionId::of(version, false));
+            let version = version.map(|version: Version| VersionId::from_version(version, false));
             Some(Call::Object { path, version, call })
         }
         VersionResource::Locate { path, .. } => Some(Call::Object { path, version: None, call: get(true) }),

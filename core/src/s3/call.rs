@@ -181,7 +181,7 @@ impl VersionId {
 
     /// The id of a version: its number, or `null`.
     #[must_use]
-    pub fn of(version: Version, is_null: bool) -> Self {
+    pub fn from_version(version: Version, is_null: bool) -> Self {
         if is_null { Self::NULL } else { Self(alloc::format!("{version}").into()) }
     }
 

@@ -151,7 +151,7 @@ impl Encryption {
     ///
     /// # Errors
     /// If a later release has encrypted it in a way that this one does not know.
-    pub fn of(properties: &Properties) -> Result<Option<Self>, S3Error> {
+    pub fn from_properties(properties: &Properties) -> Result<Option<Self>, S3Error> {
         Self::of_property(properties, Properties::ENCRYPTION)
     }
 

@@ -137,7 +137,7 @@ impl VersionId {
     /// The id that clients see.
     pub(crate) fn shown(version: Version, is_null: bool, origin: Option<&Origin>) -> Self {
         let foreign = origin.and_then(Origin::foreign_id).filter(|_| !is_null);
-        foreign.and_then(|id| Self::read(id.as_str()).ok()).unwrap_or_else(|| Self::of(version, is_null))
+        foreign.and_then(|id| Self::read(id.as_str()).ok()).unwrap_or_else(|| Self::from_version(version, is_null))
     }
 
     /// Checks an id that no version has.

@@ -24,7 +24,7 @@ pub(super) fn stamp(time: WallTime) -> [u8; 16] {
 
 /// Writes a time into a form. `places` are the positions of year, month, day, hour, minute and second.
 fn filled<const N: usize>(mut form: [u8; N], places: [usize; 6], time: WallTime) -> [u8; N] {
-    let Parts { year, month, day, hour, minute, second } = Parts::of(time);
+    let Parts { year, month, day, hour, minute, second } = Parts::from_time(time);
     let numbers = [(4, year), (2, month + 1), (2, day), (2, hour), (2, minute), (2, second)];
     for (at, (digits, number)) in places.into_iter().zip(numbers) {
         let mut rest = number;
@@ -63,7 +63,7 @@ struct Parts {
 }
 
 impl Parts {
-    fn of(time: WallTime) -> Self {
+    fn from_time(time: WallTime) -> Self {
         // The last second of the year 9999. These formats have no room for a fifth digit.
         let seconds = (time.as_millis() / 1000).min(253_402_300_799);
         let (days, second_of_day) = (seconds / 86_400, seconds % 86_400);
@@ -93,7 +93,7 @@ impl fmt::Display for HttpDate {
         let name = |names: &[&'static str], at: u64| names.get(usize::try_from(at).ok()?)?.get(..3);
         // The first day of 1970 was a Thursday.
         let weekday = name(&WEEKDAYS, (self.0.as_millis() / DAY_MILLIS + 3) % 7).unwrap_or_default();
-        let month = name(&MONTHS, Parts::of(self.0).month).unwrap_or_default();
+        let month = name(&MONTHS, Parts::from_time(self.0).month).unwrap_or_default();
         let date = [weekday, ", ", digits(6..8), " ", month, " ", digits(0..4), " "];
         let time = [digits(9..11), ":", digits(11..13), ":", digits(13..15), " GMT"];
         date.into_iter().chain(time).try_for_each(|text| f.write_str(text))

@@ -38,7 +38,7 @@ impl Service {
         bucket: &Bucket,
         action: SettingAction,
     ) -> Result<Reply, S3Error> {
-        let guard = BucketGuard::of(&self.current_settings(bucket).await?);
+        let guard = BucketGuard::from_settings(&self.current_settings(bucket).await?);
         let private = Acl::private(User::BucketOwner);
         if action == SettingAction::Get {
             return Ok(answer::xml(guard.acl().unwrap_or(&private).to_xml(&self.owner)));
@@ -58,7 +58,7 @@ impl Service {
         version: Option<&VersionId>,
         action: SettingAction,
     ) -> Result<Reply, S3Error> {
-        let guard = BucketGuard::of(&self.current_settings(&path.bucket).await?);
+        let guard = BucketGuard::from_settings(&self.current_settings(&path.bucket).await?);
         let (head, id) = self.look_at_version(path, version).await?;
         // The object may have been replaced since the request was authorized, and the new version may have another owner.
         cx.permit.check(head.version)?;

@@ -92,7 +92,7 @@ impl Service {
         if need == Need::Nothing || self.admits_at_once(method, routed, is_console) {
             return Ok(Admission::default());
         }
-        let purpose = Purpose::of(routed, method, target);
+        let purpose = Purpose::classify(routed, method, target);
         let mut rule = if is_console { KeyRule::Closed } else { self.key_rule() };
         let mut catalog_failure = None;
         if matches!(rule, KeyRule::Unknown | KeyRule::Doubtful) && purpose != Purpose::Operating {

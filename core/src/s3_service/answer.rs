@@ -223,7 +223,7 @@ impl Service {
 
     /// The response with the document for an error.
     pub(super) fn refusal(&self, request: &Request<'_>, error: S3Error) -> Reply {
-        let subject = ErrorSubject::of(&request.head, &self.domains_of(request));
+        let subject = ErrorSubject::from_head(&request.head, &self.domains_of(request));
         let error = subject.complete(error);
         let mut head =
             self.with_request_id(request.id, Head::new(error.status())).header("content-type", "application/xml");

@@ -144,7 +144,7 @@ impl<'a> Client<'a> {
     /// The permissions of any client with a key, as grants.
     pub(super) fn as_grants(self) -> Option<Cow<'a, Grants>> {
         let of_key = |login: &Login| {
-            Cow::Owned(Grants { access: Some(login.key.access.clone()), ..Grants::of(login.key.id.clone()) })
+            Cow::Owned(Grants { access: Some(login.key.access.clone()), ..Grants::empty(login.key.id.clone()) })
         };
         self.grants().map(Cow::Borrowed).or_else(|| self.0.map(of_key))
     }

@@ -1,7 +1,7 @@
 //! Decides whether a copied object may refer to its source's data, instead of storing that data again.
 //!
 //! Between buckets with different redundancy settings, the data is copied. But a setting can change later. So each bucket records
-//! its *lenders*, the buckets to whose data it refers, and the lenders' parts follow [the stronger setting](Settings::of).
+//! its *lenders*, the buckets to whose data it refers, and the lenders' parts follow [the stronger setting](Settings::for_blob).
 
 use alloc::format;
 
@@ -40,7 +40,9 @@ impl Service {
         let held = |window: Option<Window>| Some(window?.hold?.keeps);
         let has_same_redundancy =
             source_settings.get(Settings::OF_BUCKET) == destination_settings.get(Settings::OF_BUCKET);
-        if !has_same_redundancy || held(Window::of(&source_settings)) != held(Window::of(&destination_settings)) {
+        if !has_same_redundancy
+            || held(Window::from_settings(&source_settings)) != held(Window::from_settings(&destination_settings))
+        {
             return Ok(false);
         }
         self.note_lenders(to, &source_settings).await?;

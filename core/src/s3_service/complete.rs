@@ -131,7 +131,8 @@ impl Service {
             && let Some(origin) = properties.origin()
         {
             let call = ObjectOperation::CompleteUpload { upload: upload.clone() };
-            Box::pin(self.check_copier(request, client, &path, call, &origin, Lock::of(properties))).await?;
+            Box::pin(self.check_copier(request, client, &path, call, &origin, Lock::from_properties(properties)))
+                .await?;
         }
         let Finished { made, written } = match self.find_completed_upload(&path, &upload, &found).await? {
             Some(finished) => finished,
@@ -158,7 +159,7 @@ impl Service {
         let origin = made.properties.origin();
         let etag = made.properties.s3_tag().unwrap_or(etag);
         let document = documents::upload_completed(&completion.location, &path, &etag, checksum.as_ref());
-        let encryption = Encryption::of(&made.properties).ok().flatten();
+        let encryption = Encryption::from_properties(&made.properties).ok().flatten();
         let encryption = encryption.map(|encryption| encryption.headers(completion.key.as_ref()).collect());
         let expiration = self.expiration_of_completed(&path, &made, written).await;
         let id = made.has_id.then(|| VersionId::shown(made.version, false, origin.as_ref()));

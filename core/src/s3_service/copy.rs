@@ -138,7 +138,7 @@ impl Service {
         let (content_type, metadata) =
             upload.clone().of_copy(from.content_type.as_ref(), &from.metadata, *directives).into_metadata()?;
         self.check_lock(&path.bucket, &metadata).await?;
-        let of_source = Encryption::of(from.metadata.properties())?;
+        let of_source = Encryption::from_properties(from.metadata.properties())?;
         let new_key = self.new_key_of_copy(&path.bucket, encryption, of_source.as_ref()).await?;
         let sharing = new_key.zip(of_source).and_then(|(key, other)| shared(key, encryption.client(), &other));
         let can_refer = sharing.is_some() || (new_key.is_none() && of_source.is_none());

@@ -206,7 +206,7 @@ impl Service {
                 if found.as_ref().is_some_and(|found| found.is_null) {
                     logging = Logging::Needed;
                 }
-                found.map(|found| VersionId::of(version, found.is_null))
+                found.map(|found| VersionId::from_version(version, found.is_null))
             }
         };
         Ok(Deleted { version: None, marker, has_tombstone: true, number: self.number_for_copier(version), logging })

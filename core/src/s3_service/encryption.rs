@@ -212,7 +212,7 @@ impl Service {
         properties: &Properties,
         client: Option<&CustomerKey>,
     ) -> Result<Option<ObjectKey>, S3Error> {
-        match Encryption::of(properties)? {
+        match Encryption::from_properties(properties)? {
             Some(encryption) => {
                 let key = encryption.open(client, self.config.operator_keys.as_deref());
                 if let Err(error) = &key
@@ -247,7 +247,9 @@ impl Service {
         properties: &Properties,
         client: Option<&CustomerKey>,
     ) -> Result<Option<ObjectKey>, S3Error> {
-        if request.is_plain() && Encryption::of(properties)?.is_some_and(|found| found.keeper == Keeper::Client) {
+        if request.is_plain()
+            && Encryption::from_properties(properties)?.is_some_and(|found| found.keeper == Keeper::Client)
+        {
             let message = "the object is encrypted with a customer-provided key (SSE-C): read it through the S3 API, \
                  with that key";
             return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));

@@ -112,7 +112,7 @@ impl Service {
     ) -> Result<(), UnknownOutcome> {
         let mut by_server: BTreeMap<ServerAddress, Vec<CommittedBlob>> = BTreeMap::new();
         for HeldBlob { record, holders, .. } in versions {
-            for holder in holders.iter().map(Holder::of).filter(|holder| !failed.contains(&holder.server)) {
+            for holder in holders.iter().map(Holder::from_entry).filter(|holder| !failed.contains(&holder.server)) {
                 let label = CommittedBlob { blob: holder.stored_id(record.blob), ..record.label() };
                 by_server.entry(holder.server).or_default().push(label);
             }
@@ -127,7 +127,7 @@ impl Service {
             }
         }
         // A version that all its holders lack was replaced or moved meanwhile.
-        let has_answered = |entry: &ServerAddress| !failed.contains(&Holder::of(entry).server);
+        let has_answered = |entry: &ServerAddress| !failed.contains(&Holder::from_entry(entry).server);
         let is_settled =
             |held: &HeldBlob| labelled.contains(&held.record.blob) || held.holders.iter().all(has_answered);
         if versions.iter().all(is_settled) { Ok(()) } else { Err(UnknownOutcome::NotLogged) }

@@ -107,7 +107,7 @@ impl Service {
                     return Err(answer::unexpected());
                 }
             };
-            let holders: Vec<_> = holders.iter().map(|holder| Holder::of(&holder.address)).collect();
+            let holders: Vec<_> = holders.iter().map(|holder| Holder::from_entry(&holder.address)).collect();
             copies.push(equivalent_copies(&holders));
             codes.extend(holders.iter().filter_map(|holder| Some(holder.shard?.code().to_string())));
             let servers: BTreeSet<_> = holders.iter().map(|holder| holder.server.to_string()).collect();

@@ -113,7 +113,7 @@ impl Service {
 fn headers_of(stored: &Stored, written: WallTime, hidden: HiddenDetails) -> Vec<(String, String)> {
     let properties = stored.metadata.properties();
     let mut all = Vec::new();
-    let Ok(encryption) = Encryption::of(properties) else { return all };
+    let Ok(encryption) = Encryption::from_properties(properties) else { return all };
     if let Some(encryption) = encryption {
         all.extend(encryption.headers_of(properties, None).map(|(name, value)| (capitalized(name), value)));
         // Without the client's key, a HEAD tells nothing either.
@@ -127,7 +127,7 @@ fn headers_of(stored: &Stored, written: WallTime, hidden: HiddenDetails) -> Vec<
     all.extend(
         user_metadata(&stored.metadata).map(|(name, value)| (capitalized(&format!("x-amz-meta-{name}")), value.into())),
     );
-    let lock = hidden.leave_of(Lock::of(properties));
+    let lock = hidden.leave_of(Lock::from_properties(properties));
     all.extend(lock.headers(written).into_iter().map(|(name, value)| (name.into(), value)));
     all
 }

@@ -224,9 +224,9 @@ impl Service {
             lease.relayed.clear();
         }
         let entries = self.query_directly(query::outbox::peek(Queue::Listener(lease.id), 0, PAGE)).await?;
-        let notices = entries
-            .iter()
-            .map(|entry| Some(BufferedEvent { notice: Arc::new(Notice::of(entry)?), bytes: entry.notice.len() }));
+        let notices = entries.iter().map(|entry| {
+            Some(BufferedEvent { notice: Arc::new(Notice::from_entry(entry)?), bytes: entry.notice.len() })
+        });
         let Some(notices) = notices.collect::<Option<Vec<_>>>() else { return Ok(Relayed::Ended) };
         if !(notices.is_empty() && newcomers.is_empty()) {
             self.update_and_wake_listeners(|listeners| {

@@ -46,7 +46,7 @@ impl Service {
         }
         // An imported or replicated version may have a retention that has already expired.
         if self.origin().is_none() {
-            Lock::of(metadata.properties()).check_new(self.host.time_of_day())?;
+            Lock::from_properties(metadata.properties()).check_new(self.host.time_of_day())?;
         }
         self.require_locks(bucket).await
     }
@@ -90,7 +90,7 @@ impl Service {
         self.require_locks(&path.bucket).await?;
         if action == SettingAction::Get {
             let (head, id) = self.look_at_version(&path, version.as_ref()).await?;
-            let lock = Lock::of(head.metadata.properties());
+            let lock = Lock::from_properties(head.metadata.properties());
             let document = match setting {
                 ObjectSetting::Retention => lock.retention_to_xml(head.written)?,
                 ObjectSetting::LegalHold => lock.legal_hold_to_xml()?,
@@ -110,7 +110,7 @@ impl Service {
         // Authorize again, because policy conditions can refer to the new lock, which is known only now that the body is read.
         let call = ObjectOperation::Setting { setting, action };
         let call = Call::Object { path: path.clone(), version: version.clone(), call };
-        self.authorize(cx.request, cx.client.0, Action::of(&call, Details::Lock(change.new_lock()))).await?;
+        self.authorize(cx.request, cx.client.0, Action::for_call(&call, Details::Lock(change.new_lock()))).await?;
         let bypasses = self.bypasses(cx.request, cx.client, &call).await?;
         // Imports need not be told about a stronger lock, because they never weaken a lock without consent.
         if bypasses || change == LockChange::LegalHold(false) {

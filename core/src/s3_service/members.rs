@@ -298,7 +298,7 @@ impl Reader<'_> {
         let holder = holder_of(id, user.sign_on.as_ref());
         let mut member = Member {
             key: member_key(id.clone(), user.secret.clone(), user.is_enabled, user.created, holder),
-            grants: Grants::of(id.clone()),
+            grants: Grants::empty(id.clone()),
             kind: if user.sign_on.is_some() { Kind::Person } else { Kind::User },
             owner: Some(user.as_owner(id)),
             expires: false,
@@ -416,7 +416,7 @@ struct DerivedKey {
 impl Member {
     /// The root key or an access key, as the parent of another key.
     fn from_access_key(key: Arc<AccessKey>, owner: Option<Owner>) -> Self {
-        let grants = Grants { access: Some(key.access.clone()), ..Grants::of(key.id.clone()) };
+        let grants = Grants { access: Some(key.access.clone()), ..Grants::empty(key.id.clone()) };
         Self { key, grants, kind: Kind::User, owner, expires: false, sign_in: None, claims: None }
     }
 

@@ -146,7 +146,7 @@ impl Service {
                     // Authorize again, because policy conditions can refer to the new tags, which are known only now.
                     let call = ObjectOperation::Setting { setting: ObjectSetting::Tagging, action };
                     let call = Call::Object { path: path.clone(), version: version.clone(), call };
-                    permit = self.authorize(request, client.0, Action::of(&call, Details::Tags(tags))).await?;
+                    permit = self.authorize(request, client.0, Action::for_call(&call, Details::Tags(tags))).await?;
                 }
                 if action != SettingAction::Get {
                     self.note_client_change(request, &[&path.key]).await?;
@@ -216,7 +216,7 @@ pub(super) fn get_of(path: &ObjectPath) -> Call {
 /// # Errors
 /// If the right key of the client is missing, or if the object does not need one.
 pub(super) fn check_key(head: &VersionHead, client: Option<&CustomerKey>) -> Result<(), S3Error> {
-    match Encryption::of(head.metadata.properties())? {
+    match Encryption::from_properties(head.metadata.properties())? {
         Some(encryption) => encryption.check(client),
         None => check_unencrypted(client),
     }

@@ -116,7 +116,7 @@ impl Service {
         let settings = read.settings.as_ref();
         let is_confirmed = confirmed.is_ok();
         // A stale catalog must not lift the policy either.
-        let denies = || settings.is_some_and(|settings| BucketGuard::of(settings).can_deny());
+        let denies = || settings.is_some_and(|settings| BucketGuard::from_settings(settings).can_deny());
         if is_confirmed || self.objects_policy_can_deny() != Some(true) || denies() {
             self.learn_objects_bucket(asked, settings);
         }
@@ -147,7 +147,7 @@ impl Service {
 
     /// The catalog has answered a question about the settings of the bucket `objects` that was sent at `asked`.
     pub fn learn_objects_bucket(&self, asked: Instant, settings: Option<&BucketSettings>) {
-        let guard = settings.map(BucketGuard::of).filter(BucketGuard::can_deny).map(Arc::new);
+        let guard = settings.map(BucketGuard::from_settings).filter(BucketGuard::can_deny).map(Arc::new);
         self.host.state(|state| {
             // Answers may overtake each other. The one to the latest question counts.
             if state.objects.since <= Some(asked) {

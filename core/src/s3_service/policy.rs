@@ -46,7 +46,7 @@ impl<'a> Action<'a> {
         Self(Kind::Route(need))
     }
 
-    pub(super) const fn of(call: &'a Call, details: Details<'a>) -> Self {
+    pub(super) const fn for_call(call: &'a Call, details: Details<'a>) -> Self {
         Self(Kind::Call(call, details))
     }
 }

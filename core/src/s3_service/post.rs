@@ -53,7 +53,7 @@ impl Service {
         writer.check_lock(&path.bucket, &new.metadata).await?;
         let mut cx = Context::new(request, exchange, Payload::Unsigned, Client(None), Permit::default())?;
         let stored = writer.receive_object(&mut cx, new, body, &encryption).await?;
-        Ok(reply_of_form(&Success::of(&form), &path, &self.url_of(request, &path), stored))
+        Ok(reply_of_form(&Success::from_form(&form), &path, &self.url_of(request, &path), stored))
     }
 
     /// Refuses a form whose bucket must belong to somebody else.
@@ -84,7 +84,7 @@ impl Service {
         }
         self.refuse_view(Client(login.as_ref()), &path.bucket).await?;
         let writer = self.for_write(&path.bucket).await?.caused_by(cause_of(request, login.as_ref(), Source::Form));
-        writer.authorize(request, login.as_ref(), Action::of(&call, Details::Form(form))).await?;
+        writer.authorize(request, login.as_ref(), Action::for_call(&call, Details::Form(form))).await?;
         let lengths = match &login {
             Some(login) => Policy::read(&login.form_policy)?.check(form, &path.bucket, self.host.time_of_day())?,
             None => 0..=u64::MAX,

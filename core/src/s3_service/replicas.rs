@@ -53,7 +53,7 @@ impl Status {
     const UNKNOWN: Self = Self { version: None, value: "" };
 
     /// The header's value for this version. Any other than the expected one was written after the queues were read, and is pending.
-    pub(super) fn of(&self, version: Version) -> &'static str {
+    pub(super) fn header_for(&self, version: Version) -> &'static str {
         if self.version == Some(version) { self.value } else { "PENDING" }
     }
 }

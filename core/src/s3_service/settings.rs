@@ -64,7 +64,7 @@ impl KnownSettings {
             let text = |setting: BucketSetting| settings.get(setting.name()).map(str::as_bytes);
             Arc::new(Parsed {
                 cors: text(BucketSetting::Cors).and_then(|text| CorsRules::read(text).ok()),
-                guard: BucketGuard::of(&settings),
+                guard: BucketGuard::from_settings(&settings),
                 lifecycle: text(BucketSetting::Lifecycle).and_then(|text| Lifecycle::read(text).ok()),
                 website: text(BucketSetting::Website).and_then(|text| Website::read(text).ok()),
             })

@@ -136,7 +136,7 @@ impl Service {
         if let Some(key) = key
             && properties.has_encrypted_blob()
         {
-            let segments = Frames::of(head.object.content.size_bytes().unwrap_or(0), first, length_bytes);
+            let segments = Frames::for_range(head.object.content.size_bytes().unwrap_or(0), first, length_bytes);
             let source = segments.map(|segments| {
                 encrypted(path.clone(), Some(head.version), key.of_content(), segments, kept::tags(properties))
             });

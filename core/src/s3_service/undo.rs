@@ -185,7 +185,7 @@ impl Service {
         let settings = self.current_settings(bucket).await?;
         let is_repeated = settings.size.is_some_and(|size| size.objects == 0)
             && settings.record.created.is_some_and(|created| self.host.time_of_day() < created + REPEATED_WITHIN);
-        if Window::of(&settings).is_some() || !(is_new || is_repeated) {
+        if Window::from_settings(&settings).is_some() || !(is_new || is_repeated) {
             return Ok(());
         }
         let at_once = false;

@@ -149,7 +149,8 @@ impl Visitor<'_> {
     /// Checks that an object exists and is public.
     async fn find(&mut self, key: &Key) -> Result<PublicObject, S3Error> {
         let path = ObjectPath { bucket: self.bucket.clone(), key: key.clone() };
-        let permit = self.service.authorize(&self.request, None, Action::of(&get_of(&path), Details::Head)).await?;
+        let permit =
+            self.service.authorize(&self.request, None, Action::for_call(&get_of(&path), Details::Head)).await?;
         let head = self.service.read_head(path.clone(), permit.version, head_only()).await;
         let head = if permit.version.is_some() { head.map_err(replaced) } else { head }?;
         let moved = head.metadata.properties().get(REDIRECT).map(|location| Moved::to(301, location));

@@ -120,7 +120,7 @@ fn check_selection(selection: &Selection) {
         let (Current::Untagged | Current::Tagged(_)) = current else { continue };
         let tag = if let Current::Tagged(tag) = current { Some(tag) } else { None };
         for size_bytes in SIZES {
-            let content = selection.of(size_bytes, tag);
+            let content = selection.select(size_bytes, tag);
             if let Some((first, length_bytes)) = content.body() {
                 let end = u128::from(first) + u128::from(length_bytes);
                 assert!(end <= u128::from(size_bytes), "{content:?} of {size_bytes}");

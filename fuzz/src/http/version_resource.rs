@@ -51,12 +51,12 @@ fn check_console(data: &[u8]) {
 
 /// A key that may do everything is always enough, and one for another bucket never is for what has a name.
 fn check_rights(target: &[u8]) {
-    let need = Need::of("GET", target);
+    let need = Need::for_request("GET", target);
     assert!(need.is_met_by(&Access::FULL));
     if let Need::Objects { bucket, .. } = &need {
         let others = Access { buckets: [Bucket::uploads()].into(), ..Access::FULL };
         assert!(!need.is_met_by(&others), "{bucket}");
-        assert_eq!(Operation::of(target).bucket.as_ref(), Some(bucket));
+        assert_eq!(Operation::from_target(target).bucket.as_ref(), Some(bucket));
     }
 }
 

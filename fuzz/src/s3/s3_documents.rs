@@ -83,7 +83,7 @@ fn check_lock(change: LockChange) {
     let mut properties = Properties::default();
     change.new_lock().add_to(&mut properties).expect("there is room");
     let properties = properties.to_string().parse().expect("it was written");
-    assert_eq!(Lock::of(&properties), change.new_lock());
+    assert_eq!(Lock::from_properties(&properties), change.new_lock());
 }
 
 /// What the rules answer to a browser fits into headers.

@@ -27,7 +27,7 @@ pub fn s3_form(data: &[u8]) {
 }
 
 fn check(form: &Form) {
-    if let Success::Redirect { url } = Success::of(form) {
+    if let Success::Redirect { url } = Success::from_form(form) {
         assert!(url.bytes().all(|byte| byte.is_ascii_graphic()), "{url:?} fits into a header");
     }
     if let Ok(headers) = form.headers() {

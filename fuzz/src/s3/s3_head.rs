@@ -34,7 +34,7 @@ pub fn s3_head(data: &[u8]) {
         Ok(call) => check_call(&head, &call),
         Err(error) => assert!(error.to_xml("/", "1").ends_with("</Error>") && error.status() >= 400),
     }
-    let subject = ErrorSubject::of(&head, &DOMAINS);
+    let subject = ErrorSubject::from_head(&head, &DOMAINS);
     assert!(subject.complete(ErrorCode::NoSuchVersion.into()).to_xml("/", "1").ends_with("</Error>"));
     check_signature(&head);
     check_forwarded(&head);

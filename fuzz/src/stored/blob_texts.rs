@@ -17,14 +17,14 @@ pub fn blob_texts(data: &[u8]) {
         if let Ok(properties) = text.parse::<Properties>() {
             assert!(text.len() <= MAX_PROPERTIES_BYTES);
             assert_eq!(properties.to_string(), text);
-            if let Some(note) = ShardNote::of(&properties) {
+            if let Some(note) = ShardNote::from_properties(&properties) {
                 let mut again = properties.clone();
                 assert_eq!((note.add_to(&mut again), again), (Ok(()), properties));
                 assert_eq!(note.layout().range_to_decode(0..u64::MAX).end, note.layout().shard_bytes());
             }
         }
         if let Ok(holder) = text.parse::<Holder>() {
-            assert_eq!(Holder::of(&holder.entry()).to_string(), text);
+            assert_eq!(Holder::from_entry(&holder.entry()).to_string(), text);
         }
         if let Ok(redundancy) = text.parse::<Redundancy>() {
             assert_eq!(redundancy.to_string(), text);

@@ -66,7 +66,7 @@ pub(super) struct Admitted {
 }
 
 impl Admitted {
-    fn of(Admission { payload, is_sandboxed, writer, .. }: Admission) -> Result<Self, Box<Reply>> {
+    fn from_admission(Admission { payload, is_sandboxed, writer, .. }: Admission) -> Result<Self, Box<Reply>> {
         match payload.unwrap_or(Payload::Unsigned) {
             Payload::Unsigned => Ok(Self { body_sha256: None, is_sandboxed, writer }),
             Payload::Hashed(sha256) => Ok(Self { body_sha256: Some(sha256), is_sandboxed, writer }),
@@ -140,11 +140,11 @@ impl Auth {
         }
         // Boxed, so that the futures of other requests stay small.
         Box::pin(async move {
-            let head = HeadCopy::of(exchange);
+            let head = HeadCopy::from_exchange(exchange);
             let note_login = &|login: &Login| note_login(&self.engine, exchange.noted(), &login.key, login.is_root);
             let arrival = Arrival { routed, is_console, is_of_another_page: is_of_another(exchange), note_login };
             let decided = self.service.admit_plain(&head.request(&head.headers(), Entrance::Plain), arrival).await;
-            Admitted::of(decided.map_err(|rejection| reply_to(exchange, &rejection))?)
+            Admitted::from_admission(decided.map_err(|rejection| reply_to(exchange, &rejection))?)
         })
         .await
     }
@@ -158,7 +158,7 @@ impl Auth {
         exchange: &Exchange,
         login: &BasicLogin,
     ) -> Result<Arc<AccessKey>, Box<Reply>> {
-        let head = HeadCopy::of(exchange);
+        let head = HeadCopy::from_exchange(exchange);
         let outcome = self.service.log_in_to_console(&head.request(&[], Entrance::Plain), login).await;
         let login = outcome.map_err(|rejection| reply_to(exchange, &rejection))?;
         note_login(&self.engine, exchange.noted(), &login.key, login.is_root);
@@ -171,7 +171,7 @@ impl Auth {
         exchange: &Exchange,
         back: &SignOnReturn<'_>,
     ) -> Result<Arc<AccessKey>, S3Error> {
-        let head = HeadCopy::of(exchange);
+        let head = HeadCopy::from_exchange(exchange);
         let login = self.service.end_sign_on(&head.request(&head.headers(), Entrance::Plain), back).await?;
         note_login(&self.engine, exchange.noted(), &login.key, login.is_root);
         Ok(login.key)
@@ -182,7 +182,7 @@ impl Auth {
         let is_required = match (exchange.method(), access.is_key_required) {
             (Method::Get | Method::Head, None) => {
                 return match self.service.is_key_required().await {
-                    Ok(is_required) => Reply::json(StatusCode::Ok, &Rules::of(is_required)),
+                    Ok(is_required) => Reply::json(StatusCode::Ok, &Rules::new(is_required)),
                     Err(refusal) => Reply::refusal(&refusal),
                 };
             }
@@ -221,7 +221,7 @@ struct Rules {
 }
 
 impl Rules {
-    const fn of(is_required: bool) -> Self {
+    const fn new(is_required: bool) -> Self {
         Self { key: if is_required { "required" } else { "none" } }
     }
 }

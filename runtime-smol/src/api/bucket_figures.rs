@@ -31,7 +31,7 @@ struct Snapshot {
 }
 
 /// The figures of the `visible` buckets, or else of all. `None` if the catalog does not know them yet or does not answer.
-pub(super) async fn of(engine: &Engine<Node>, visible: Option<&BTreeSet<Bucket>>) -> Option<Arc<BucketMetrics>> {
+pub(super) async fn collect(engine: &Engine<Node>, visible: Option<&BTreeSet<Bucket>>) -> Option<Arc<BucketMetrics>> {
     let snapshot = recent_snapshot(engine).await?;
     let Some(visible) = visible else { return Some(Arc::clone(&snapshot.encoded)) };
     let sizes = visible.iter().filter_map(|bucket| Some((bucket.clone(), *snapshot.sizes.get(bucket)?)));

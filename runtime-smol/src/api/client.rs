@@ -123,7 +123,7 @@ impl s3_service::Exchange for Client<'_> {
 
     fn send(&mut self, head: Head, sources: Vec<Source>) -> BoxFuture<'_, Result<(), Refusal>> {
         Box::pin(async move {
-            let first = FirstBytes::of(self.engine, sources, self.waiting.as_deref().map(client_of)).await?;
+            let first = FirstBytes::open(self.engine, sources, self.waiting.as_deref().map(client_of)).await?;
             let start = |exchange: Box<Exchange>| exchange.start(head_of(&head), Some(first.length_bytes()));
             if let Some(writer) = self.waiting.take().map(start).and_then(unless_gone) {
                 first.pass_on(writer).await;

@@ -37,20 +37,20 @@ enum Origin {
 
 impl ClientBody {
     pub(super) fn new(declared_bytes: Option<u64>, digests: RequestedDigests) -> Self {
-        Self::of(declared_bytes, Origin::Digests(Box::new(Digesting::new(digests))))
+        Self::from_origin(declared_bytes, Origin::Digests(Box::new(Digesting::new(digests))))
     }
 
     /// Creates the body of an S3 upload.
     pub(crate) fn of_s3(body: ReceivedBody) -> Self {
-        Self::of(body.declared_bytes(), Origin::S3(Box::new(body)))
+        Self::from_origin(body.declared_bytes(), Origin::S3(Box::new(body)))
     }
 
     /// Creates a body from stored objects.
     pub(crate) fn of_stored(body: StoredBody) -> Self {
-        Self::of(Some(body.length_bytes()), Origin::Stored(Box::new(body)))
+        Self::from_origin(Some(body.length_bytes()), Origin::Stored(Box::new(body)))
     }
 
-    const fn of(declared_bytes: Option<u64>, origin: Origin) -> Self {
+    const fn from_origin(declared_bytes: Option<u64>, origin: Origin) -> Self {
         Self { declared_bytes, taken_bytes: 0, origin, sealer: None, md5: None }
     }
 

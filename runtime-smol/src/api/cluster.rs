@@ -125,7 +125,7 @@ struct Whereabouts {
 }
 
 impl Whereabouts {
-    fn of(server: &ServerAddress, machine: &Machine) -> Self {
+    fn for_server(server: &ServerAddress, machine: &Machine) -> Self {
         Self {
             endpoint: machine.endpoint_of(server).map(ToString::to_string),
             folder: machine.folder_of(server).map(ToString::to_string),
@@ -213,7 +213,7 @@ struct DataServer {
 
 impl Cluster {
     /// Takes a snapshot of the state machine.
-    pub(super) fn of(
+    pub(super) fn snapshot(
         machine: &Machine,
         now: Instant,
         address: String,
@@ -261,11 +261,11 @@ impl Cluster {
             },
             space: machine.capacity(now).into(),
             undo: windows_to_json(&observed.histories),
-            redundancy: Redundancy::of(machine, now),
+            redundancy: Redundancy::snapshot(machine, now),
             upkeep: machine
                 .upkeep()
                 .zip(machine.backlog())
-                .map(|(report, backlog)| Upkeep::of(&report, backlog, machine.rebalancing(), now)),
+                .map(|(report, backlog)| Upkeep::from_report(&report, backlog, machine.rebalancing(), now)),
             catalog: catalog.map(|view| Catalog {
                 place: view.place,
                 state: if view.trouble.is_none() { "up" } else { "down" },
@@ -355,7 +355,7 @@ fn missed(machine: &Machine, now: Instant) -> Vec<Missed> {
     let missed = membership.missed().filter(|(server, _)| !is_heard(server));
     let row = |(address, last_heard)| Missed {
         gone: gone(address, last_heard, now),
-        whereabouts: Whereabouts::of(address, machine),
+        whereabouts: Whereabouts::for_server(address, machine),
         never_heard: last_heard == Instant::START,
     };
     missed.map(row).collect()
@@ -373,7 +373,7 @@ fn absent(machine: &Machine, now: Instant) -> Vec<String> {
 fn row_without_details(address: &ServerAddress, known: &TurnedAway, machine: &Machine, now: Instant) -> DataServer {
     DataServer {
         address: address.to_string(),
-        whereabouts: Whereabouts::of(address, machine),
+        whereabouts: Whereabouts::for_server(address, machine),
         kind: "lode",
         state: "suspected",
         health: "sick",
@@ -400,7 +400,7 @@ fn row(address: &ServerAddress, member: &Member, machine: &Machine, now: Instant
     let is_distrusted = member.health().distrust().is_some();
     DataServer {
         address: address.to_string(),
-        whereabouts: Whereabouts::of(address, machine),
+        whereabouts: Whereabouts::for_server(address, machine),
         kind: if member.is_of_the_seed() { "seed" } else { "lode" },
         state: if member.is_suspected(now) { "suspected" } else { "live" },
         health: match machine.membership().trust_in(now, member) {

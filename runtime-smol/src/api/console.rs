@@ -178,7 +178,7 @@ impl Console {
             return Ok(Reply::json(StatusCode::Ok, &ProviderList { providers: rows.collect() }));
         }
         let Chosen { provider, basic_scopes } = read_json(exchange, r#"{"provider": "_"}"#).await?;
-        let head = HeadCopy::of(exchange);
+        let head = HeadCopy::from_exchange(exchange);
         let start = SignOnStart { provider: &provider, basic_scopes };
         let begun = auth.service.begin_sign_on(&head.request(&head.headers(), Entrance::Plain), &start).await;
         let (url, verifier) = begun.map_err(|error| not_signed_on(&error))?;
@@ -193,7 +193,7 @@ impl Console {
     pub(super) fn describe(&self, engine: &Engine<Node>, s3: Option<&S3Handler>, exchange: &Exchange) -> Reply {
         let login = exchange.noted().login();
         let description = SessionDescription {
-            key: login.map(|login| KeyRow::of(&login.key)),
+            key: login.map(|login| KeyRow::from_key(&login.key)),
             user: login.and_then(|login| login.key.holder.as_ref()).map(|holder| holder.principal.as_str()),
             is_root: login.is_some_and(|login| login.is_root),
             software: lode_core::cluster::wire::SoftwareVersion::of_this_crate().to_string(),
@@ -235,7 +235,7 @@ impl Console {
             let message = format!("ask about at most {MAX_QUESTIONS} requests at a time");
             return Err(Reply::error(StatusCode::BadRequest, "bad_body", &message).into());
         }
-        let head = HeadCopy::of(exchange);
+        let head = HeadCopy::from_exchange(exchange);
         let (request, mut answers) = (head.request(&[], Entrance::Console { key }), Vec::new());
         for (method, target) in &questions {
             answers.push(s3.service.would_allow(&request, key, method, target).await);

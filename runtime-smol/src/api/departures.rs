@@ -51,7 +51,7 @@ pub(super) async fn watch(engine: &Engine<Node>) {
     let mut told = Told::default();
     loop {
         Timer::after(PERIOD).await;
-        let view = engine.driver.look(View::of);
+        let view = engine.driver.look(View::snapshot);
         told.pass_on(engine, &view).await;
         for server in &view.draining {
             // The catalog comes first, because a data server counts all of its files to answer.
@@ -69,11 +69,11 @@ pub(super) async fn watch(engine: &Engine<Node>) {
 
 /// The members that can be asked.
 pub(super) fn working(machine: &Machine, now: Instant) -> Vec<ServerAddress> {
-    View::of(machine, now).working.into_keys().collect()
+    View::snapshot(machine, now).working.into_keys().collect()
 }
 
 impl View {
-    fn of(machine: &Machine, now: Instant) -> Self {
+    fn snapshot(machine: &Machine, now: Instant) -> Self {
         let membership = machine.membership();
         let has_failed = |server| membership.confirmed_sick_since(server).is_some();
         let failed = membership.members().filter(|(server, _)| has_failed(server));

@@ -68,7 +68,7 @@ pub(super) async fn relay(
         (Some(response), RelayBody::Cut { skip_bytes, .. }) => (response, skip_bytes),
     };
     let mut left_bytes = head.content.body().map(|(_, length_bytes)| length_bytes);
-    let mut relay = Relay::of(&response);
+    let mut relay = Relay::for_response(&response);
     relay.skip(&mut response, skip_bytes).await?;
     let mut writer =
         exchange.start(reply::object_head(head, reply::OBJECT_TYPE), left_bytes).map_err(|_| RelayFailure::Client)?;

@@ -25,7 +25,11 @@ const SICK: &str = "sick";
 
 /// Collects the metrics of this API server. `catalog` is `None` if it has none. With `visible`, they tell nothing about
 /// other buckets.
-pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>, visible: Option<&BTreeSet<Bucket>>) -> Figures {
+pub(super) fn collect(
+    engine: &Engine<Node>,
+    catalog: Option<&CatalogView>,
+    visible: Option<&BTreeSet<Bucket>>,
+) -> Figures {
     let mut observed = observe(engine, catalog);
     let is_ready =
         !engine.driver.has_failed() && engine.driver.look(|machine, now| machine.check(now, WRITES, &observed)).is_ok();
@@ -119,7 +123,7 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>, visible: 
     if catalog.is_some_and(|catalog| catalog.histories.is_some()) {
         figures = with_kept(figures, &observed.histories);
     }
-    if let Some(redundancy) = engine.driver.look(Redundancy::of) {
+    if let Some(redundancy) = engine.driver.look(Redundancy::snapshot) {
         figures = redundancy.add_to(figures);
     }
     let figures = match &engine.own.audit {

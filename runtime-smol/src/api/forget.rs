@@ -219,7 +219,7 @@ async fn readable_elsewhere(engine: &Engine<Node>, page: &[HeldBlob]) -> BTreeSe
     let servers = engine.driver.look(working).into_iter();
     let mut questions: BTreeMap<_, Vec<CommittedBlob>> = servers.map(|server| (server, Vec::new())).collect();
     for HeldBlob { record, holders, .. } in page {
-        for holder in holders.iter().map(Holder::of) {
+        for holder in holders.iter().map(Holder::from_entry) {
             if let Some(blobs) = questions.get_mut(&holder.server) {
                 let blob = holder.stored_id(record.blob);
                 blobs.push(CommittedBlob { blob, version: record.version, written: record.written });

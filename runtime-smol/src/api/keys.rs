@@ -58,7 +58,9 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
     };
     Ok(match answer {
         KeyAnswer::Done => Reply::empty(StatusCode::NoContent),
-        KeyAnswer::Keys(keys) => Reply::json(StatusCode::Ok, &Keys { keys: keys.iter().map(KeyRow::of).collect() }),
+        KeyAnswer::Keys(keys) => {
+            Reply::json(StatusCode::Ok, &Keys { keys: keys.iter().map(KeyRow::from_key).collect() })
+        }
         KeyAnswer::NoSuchKey => Reply::error(StatusCode::NotFound, "no_such_key", NO_SUCH_KEY),
         KeyAnswer::IsTaken => {
             Reply::error(StatusCode::Conflict, "key_exists", "an access key with this ID already exists")
@@ -115,7 +117,7 @@ pub(super) struct KeyRow<'a> {
 }
 
 impl<'a> KeyRow<'a> {
-    pub(super) fn of(key: &'a AccessKey) -> Self {
+    pub(super) fn from_key(key: &'a AccessKey) -> Self {
         let limited_scope = key.buckets_in_metrics().map(|_| key.metrics.as_str());
         Self {
             id: key.id.as_str(),

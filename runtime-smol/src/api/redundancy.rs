@@ -51,7 +51,7 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
         Some(change) => change_alone(engine, &change).await,
         None => read(engine).await.map(drop),
     };
-    Ok(outcome.err().unwrap_or_else(|| Reply::json(StatusCode::Ok, &engine.driver.look(Redundancy::of))))
+    Ok(outcome.err().unwrap_or_else(|| Reply::json(StatusCode::Ok, &engine.driver.look(Redundancy::snapshot))))
 }
 
 /// The exclusive right to change the redundancy or to start a drain.
@@ -124,7 +124,7 @@ pub(super) fn refused(refusal: ChangeRefusal) -> Reply {
 
 impl Redundancy {
     /// `None` without a catalog, and until that has told the settings.
-    pub(super) fn of(machine: &Machine, now: Instant) -> Option<Self> {
+    pub(super) fn snapshot(machine: &Machine, now: Instant) -> Option<Self> {
         let (settings, coding) = (machine.redundancy()?, machine.coding()?);
         let amount = |report::Amount { blobs, bytes, .. }| Amount { blobs, bytes };
         let cluster = settings.cluster.map(|setting| setting.to_string());

@@ -20,7 +20,7 @@ pub(super) struct Relay {
 
 impl Relay {
     /// Creates the buffer for the body of this response, including any part to be skipped.
-    pub(super) fn of(response: &Response) -> Self {
+    pub(super) fn for_response(response: &Response) -> Self {
         Self { chunk: Buffer::default(), room: ChunkRoom::of_answer(response.body_bytes()) }
     }
 

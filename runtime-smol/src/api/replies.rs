@@ -69,7 +69,7 @@ struct HolderRow {
 
 impl From<Holder> for HolderRow {
     fn from(holder: Holder) -> Self {
-        let erasure::Holder { server, shard } = erasure::Holder::of(&holder.address);
+        let erasure::Holder { server, shard } = erasure::Holder::from_entry(&holder.address);
         Self {
             address: server.to_string(),
             shard: shard.map(|shard| shard.to_string()),

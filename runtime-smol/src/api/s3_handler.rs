@@ -78,7 +78,7 @@ impl S3Handler {
 
     /// Handles a request whose target is [that of S3](Exchange::pass_to_s3). `session` is the key of a console's session.
     pub(super) async fn serve(&self, mut exchange: Box<Exchange>, session: Option<&Arc<AccessKey>>) {
-        let head = HeadCopy::of(&exchange);
+        let head = HeadCopy::from_exchange(&exchange);
         let entrance = match (session, &head.passed_target) {
             (Some(key), _) => Entrance::Console { key },
             (None, Some(sent)) => Entrance::Passage { sent_target: sent.as_bytes() },

@@ -246,16 +246,18 @@ impl Service {
         let (catalog, usage) = join(self.engine.own.describe_catalog(), usage(&self.engine)).await;
         let observed = observe(&self.engine, catalog.as_ref());
         let (address, can_encrypt) = (self.address.clone(), self.engine.own.encryption.is_some());
-        let cluster =
-            self.engine.driver.look(|machine, now| Cluster::of(machine, now, address, catalog, &observed, can_encrypt));
+        let cluster = self
+            .engine
+            .driver
+            .look(|machine, now| Cluster::snapshot(machine, now, address, catalog, &observed, can_encrypt));
         Reply::json(StatusCode::Ok, &cluster.using(usage))
     }
 
     async fn metrics(&self, exchange: &Exchange) -> Reply {
         let engine = &self.engine;
         let visible = exchange.noted().login().and_then(|login| login.key.buckets_in_metrics());
-        let (buckets, catalog) = join(bucket_figures::of(engine, visible), engine.own.describe_catalog()).await;
-        request::metrics(exchange, figures::of(engine, catalog.as_ref(), visible).of_buckets(buckets))
+        let (buckets, catalog) = join(bucket_figures::collect(engine, visible), engine.own.describe_catalog()).await;
+        request::metrics(exchange, figures::collect(engine, catalog.as_ref(), visible).of_buckets(buckets))
     }
 }
 

@@ -56,7 +56,7 @@ impl Handler for WebsiteHandler {
     async fn handle(&self, exchange: Exchange) {
         exchange.note_proxies(&self.engine.own.proxies);
         exchange.noted().note_label(WEBSITE);
-        let head = HeadCopy::of(&exchange);
+        let head = HeadCopy::from_exchange(&exchange);
         let mut client = Client::new(&self.engine, Box::new(exchange));
         let response = self.service.serve_website(&head.request(&head.headers(), Entrance::S3), &mut client).await;
         // This counts only if no site was found, and so nothing is noted yet.

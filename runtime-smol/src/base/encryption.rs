@@ -148,7 +148,7 @@ mod tests {
                 let expected = if tags.is_empty() { stored_bytes(bytes) } else { bytes };
                 prop_assert_eq!(stored.len() as u64, expected);
                 prop_assert_ne!(stored.get(..length), Some(&content[..]));
-                let segments = Frames::of(bytes, first, count).unwrap();
+                let segments = Frames::for_range(bytes, first, count).unwrap();
                 let read = open(&stored, tags, segments, chunk).unwrap();
                 prop_assert!(read == content[range.clone()]);
             }
@@ -157,7 +157,7 @@ mod tests {
         #[test]
         fn a_change_is_noticed(length in 1_usize..200_000, at: usize, chunk in 1_000_usize..100_000) {
             let (mut stored, _) = seal(&content(length), Tags::Between, chunk);
-            let segments = Frames::of(length as u64, 0, length as u64).unwrap();
+            let segments = Frames::for_range(length as u64, 0, length as u64).unwrap();
             let at = at % stored.len();
             stored[at] ^= 1;
             prop_assert_eq!(open(&stored, Vec::new(), segments, chunk), Err(Damaged));
@@ -169,9 +169,9 @@ mod tests {
     fn a_cut_between_frames_is_noticed() {
         let frame = usize::try_from(FRAME_BYTES).unwrap();
         let (stored, _) = seal(&content(2 * frame), Tags::Between, 9_999);
-        let shorter = Frames::of(FRAME_BYTES, 0, FRAME_BYTES).unwrap();
+        let shorter = Frames::for_range(FRAME_BYTES, 0, FRAME_BYTES).unwrap();
         assert_eq!(open(&stored[..frame + TAG_BYTES], Vec::new(), shorter, 9_999), Err(Damaged));
-        let whole = Frames::of(2 * FRAME_BYTES, 0, 2 * FRAME_BYTES).unwrap();
+        let whole = Frames::for_range(2 * FRAME_BYTES, 0, 2 * FRAME_BYTES).unwrap();
         let swapped = [&stored[frame + TAG_BYTES..], &stored[..frame + TAG_BYTES]].concat();
         assert_eq!(open(&swapped, Vec::new(), whole, 9_999), Err(Damaged));
         assert!(open(&stored, Vec::new(), whole, 9_999).is_ok());

@@ -29,7 +29,7 @@ impl RootKey {
     /// # Errors
     /// If a client could not sign with it, or if the secret is too short.
     pub fn new(access_key: String, secret: String) -> Result<Self, RootKeyError> {
-        Self::of(access_key.parse().map_err(|_| RootKeyError::AccessKey)?, secret)
+        Self::from_parts(access_key.parse().map_err(|_| RootKeyError::AccessKey)?, secret)
     }
 
     /// Like [`new`](Self::new), but the id may have spaces and symbols, as MinIO's root user may. No catalog takes such a key.
@@ -38,10 +38,10 @@ impl RootKey {
     /// The same.
     #[doc(hidden)]
     pub fn with_any_id(access_key: &str, secret: String) -> Result<Self, RootKeyError> {
-        Self::of(access_key.parse::<AnyKeyId>().map_err(|_| RootKeyError::AccessKey)?.0, secret)
+        Self::from_parts(access_key.parse::<AnyKeyId>().map_err(|_| RootKeyError::AccessKey)?.0, secret)
     }
 
-    fn of(id: KeyId, secret: String) -> Result<Self, RootKeyError> {
+    fn from_parts(id: KeyId, secret: String) -> Result<Self, RootKeyError> {
         let key = AccessKey::new(id, SecretKey::new(secret), String::new(), Access::FULL);
         key.map(|key| Self(Arc::new(key))).map_err(|_| RootKeyError::Secret)
     }

@@ -140,7 +140,7 @@ impl SqliteCatalog {
     /// it is removed or the process ends.
     #[must_use]
     pub fn damage(path: &Path) -> Option<String> {
-        damage::of(path)
+        damage::check_file(path)
     }
 
     /// The id of the catalog at `path`, if that was [moved](super::move_to_postgres). Changes nothing. Blocks.

@@ -118,7 +118,7 @@ fn count_blob(held: &HeldBlob, keys: &OperatorKeys, usage: &mut UsageByKey) {
         }
         return;
     }
-    let Some(key) = needed_key(Encryption::of(properties), keys) else { return };
+    let Some(key) = needed_key(Encryption::from_properties(properties), keys) else { return };
     let usage = usage.entry(key).or_default();
     usage.versions += 1;
     if key != CURRENT_KEY && usage.examples.len() < MAX_EXAMPLES {

@@ -5,7 +5,7 @@ use crate::node::engine::Engine;
 use crate::node::metrics::Figures;
 
 /// Collects the current figures.
-pub(super) fn of(engine: &Engine<Node>) -> Figures {
+pub(super) fn collect(engine: &Engine<Node>) -> Figures {
     let dropped = engine.link().dropped();
     let (counters, space, requests, accepts_writes) = engine.driver.look(|machine, _| {
         (machine.counters(), machine.space(), machine.requests_under_way(), machine.accepts_writes())

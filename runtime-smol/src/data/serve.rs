@@ -113,7 +113,7 @@ impl Service {
                 let reason = self.engine.driver.look(|machine, _| machine.unready_reason());
                 request::readyz(reason.as_deref())
             }
-            Resource::Metrics => request::metrics(exchange, figures::of(&self.engine)),
+            Resource::Metrics => request::metrics(exchange, figures::collect(&self.engine)),
             Resource::Healthz
             | Resource::Object(_)
             | Resource::Locate { .. }

@@ -15,7 +15,7 @@ impl Exchange {
         if !proxies.include(peer) {
             return;
         }
-        let head = HeadCopy::of(self);
+        let head = HeadCopy::from_exchange(self);
         if let Some(forwarded) = proxies.forwarded(peer, &head.request(&head.headers(), Entrance::Plain).head) {
             self.noted().note_forwarded(forwarded);
         }

@@ -153,5 +153,5 @@ pub(crate) async fn for_each_version(
 
 /// The data servers on which the catalog has recorded copies or shards of this version, including retired ones.
 pub(crate) fn servers_of(held: &HeldBlob) -> impl Iterator<Item = ServerAddress> {
-    held.holders.iter().chain(&held.retired).map(|entry| Holder::of(entry).server)
+    held.holders.iter().chain(&held.retired).map(|entry| Holder::from_entry(entry).server)
 }

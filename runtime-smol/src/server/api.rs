@@ -38,7 +38,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     let credentials = cluster_key::of_server(&args.cluster_key)?;
     let encryption_keys = encryption_key::of_server(&args.encryption_key)?;
     encryption_key::assert_separate(encryption_keys.as_deref(), credentials.as_ref())?;
-    let providers = providers::of(&Environment::of_process())?;
+    let providers = providers::from_environment(&Environment::of_process())?;
     let Process { workers, shutdown } = Process::prepare(args.log, args.threads.threads)?;
     warn_of_low_rates(args.upkeep.repair_rate, None);
     providers::log(&providers);

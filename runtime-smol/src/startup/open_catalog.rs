@@ -29,7 +29,7 @@ pub(crate) struct Opened {
 }
 
 impl Opened {
-    pub(crate) fn of(catalog: Arc<dyn Catalog>) -> Self {
+    pub(crate) fn new(catalog: Arc<dyn Catalog>) -> Self {
         Self { catalog: Some(catalog), postgres: None, watched: None }
     }
 
@@ -76,7 +76,7 @@ pub(crate) fn open_or_await(catalog: &CatalogUrl) -> Result<Opened, Failure> {
         CatalogUrl::None => return Ok(Opened { catalog: None, postgres: None, watched: None }),
         CatalogUrl::Sqlite(path) => {
             let catalog = Arc::new(SqliteCatalog::open(path).map_err(|error| Failure::Start(error.to_string()))?);
-            return Ok(Opened { watched: Some((Arc::clone(&catalog), path.clone())), ..Opened::of(catalog) });
+            return Ok(Opened { watched: Some((Arc::clone(&catalog), path.clone())), ..Opened::new(catalog) });
         }
         CatalogUrl::Postgres(url) => url,
     };
@@ -87,7 +87,7 @@ pub(crate) fn open_or_await(catalog: &CatalogUrl) -> Result<Opened, Failure> {
             return Err(Failure::Start(error.to_string()));
         }
     }
-    Ok(Opened { postgres: Some(Arc::clone(&catalog)), ..Opened::of(catalog) })
+    Ok(Opened { postgres: Some(Arc::clone(&catalog)), ..Opened::new(catalog) })
 }
 
 /// Opens the catalog of a command; `None` for `--catalog none`.

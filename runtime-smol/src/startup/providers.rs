@@ -12,7 +12,7 @@ use super::failure::Failure;
 ///
 /// # Errors
 /// If a variable is invalid, or lacks another one.
-pub(crate) fn of(environment: &Environment) -> Result<Vec<Provider>, Failure> {
+pub(crate) fn from_environment(environment: &Environment) -> Result<Vec<Provider>, Failure> {
     let all = environment.iter().map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()));
     let mut variables = BTreeMap::new();
     for (name, value) in all.filter(|(_, value)| !value.is_empty()) {

@@ -47,7 +47,7 @@ impl Chance {
     }
 
     /// The stream of one node for a purpose.
-    pub fn of(&mut self, node: Node, purpose: Purpose) -> &mut Rng {
+    pub fn stream(&mut self, node: Node, purpose: Purpose) -> &mut Rng {
         self.between(node, node, purpose)
     }
 
@@ -100,11 +100,11 @@ mod tests {
     #[test]
     fn streams_do_not_shift_each_other() {
         let (mut alone, mut beside) = (Chance::new(1), Chance::new(1));
-        let _other = beside.of(Node::Api(2), Purpose::Latency).u64(..);
+        let _other = beside.stream(Node::Api(2), Purpose::Latency).u64(..);
         for _ in 0..10 {
-            let one = alone.of(Node::Api(1), Purpose::Latency).u64(..);
-            assert_eq!(one, beside.of(Node::Api(1), Purpose::Latency).u64(..));
-            let _other = beside.of(Node::Api(1), Purpose::Disk).u64(..);
+            let one = alone.stream(Node::Api(1), Purpose::Latency).u64(..);
+            assert_eq!(one, beside.stream(Node::Api(1), Purpose::Latency).u64(..));
+            let _other = beside.stream(Node::Api(1), Purpose::Disk).u64(..);
         }
         assert_ne!(stream(1, "a").u64(..), stream(2, "a").u64(..));
         assert_ne!(stream(1, "a").u64(..), stream(1, "b").u64(..));

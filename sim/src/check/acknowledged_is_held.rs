@@ -16,10 +16,12 @@ use crate::history::{Asked, Call, ContentId, Holding, HoldingEnd, Outcome};
 /// Checks every PUT that was answered with "stored".
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("acknowledged_is_held");
+    let mut verdict = Verdict::new("acknowledged_is_held");
     for name in facts.names() {
         for call in &name.calls {
-            let (Some(span), Asked::Put { content, sound: true, .. }) = (Span::of(call), call.asked) else { continue };
+            let (Some(span), Asked::Put { content, sound: true, .. }) = (Span::from_call(call), call.asked) else {
+                continue;
+            };
             if call.outcome != Outcome::Stored || !is_ours(call.server) {
                 continue;
             }

@@ -11,7 +11,7 @@ use crate::history::{Asked, Call, Outcome};
 /// Checks every call that has an outcome.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("answers_fit");
+    let mut verdict = Verdict::new("answers_fit");
     for call in &facts.history.calls {
         match &call.outcome {
             Outcome::Pending | Outcome::Unknown | Outcome::HungUp => {}

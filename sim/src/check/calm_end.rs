@@ -20,10 +20,10 @@ use crate::history::{Asked, Call, ContentId, Holding, Outcome};
 /// Checks that every call has ended, and judges every read after the end of the faults.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("calm_end");
+    let mut verdict = Verdict::new("calm_end");
     for name in facts.names() {
         for call in &name.calls {
-            match Span::of(call) {
+            match Span::from_call(call) {
                 None => verdict.judge_call(call, Err("it had not ended at the end of the run".to_owned())),
                 Some(span) if is_last_look(facts, name, call) => {
                     verdict.judge_call(call, judge(facts, name, call, span));
@@ -43,7 +43,7 @@ fn is_last_look(facts: &Facts<'_>, name: &Name<'_>, call: &Call) -> bool {
 }
 
 fn judge(facts: &Facts<'_>, name: &Name<'_>, call: &Call, span: Span) -> Result<(), String> {
-    let copies = Copies::of(facts, name, call, span);
+    let copies = Copies::for_call(facts, name, call, span);
     if copies.at_shared_address(facts, call) {
         return Ok(());
     }
@@ -83,7 +83,7 @@ struct Copies<'a> {
 }
 
 impl<'a> Copies<'a> {
-    fn of(facts: &Facts<'_>, name: &Name<'a>, call: &Call, span: Span) -> Self {
+    fn for_call(facts: &Facts<'_>, name: &Name<'a>, call: &Call, span: Span) -> Self {
         let in_reach = |holding: &&Holding| !is_our_data_server(call.server) || holding.node == call.server;
         let held: Vec<_> = name.held_during(span).filter(in_reach).collect();
         let in_core = |holding: &&Holding| in_reach(holding) && !facts.is_outside(holding.node);

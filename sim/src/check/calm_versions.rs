@@ -21,14 +21,14 @@ use crate::history::{Asked, Call, Catalogued, Committed, NameId, Outcome, Recove
 /// Checks the final reads.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("calm_versions");
+    let mut verdict = Verdict::new("calm_versions");
     let Some(catalogued) = facts.history.catalog.as_ref().filter(|_| facts.history.promises_calm) else {
         return verdict;
     };
     let current = current(catalogued, facts.recovered);
     let is_last_read = |call: &&Call| call.operation.is_none() && matches!(call.asked, Asked::Get { .. });
     for call in facts.history.calls.iter().filter(is_last_read) {
-        if let Some(span) = Span::of(call) {
+        if let Some(span) = Span::from_call(call) {
             verdict.judge_call(call, judge(facts, current.get(&call.name).copied(), call, span));
         }
     }

@@ -15,7 +15,7 @@ use crate::history::{Asked, Belief, Call, ContentId, Holding, Outcome};
 /// Checks the records themselves.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("coherent_history");
+    let mut verdict = Verdict::new("coherent_history");
     let mut contents = BTreeSet::new();
     for call in &facts.history.calls {
         verdict.judge_call(call, judge_call(facts, call, &mut contents));

@@ -22,7 +22,7 @@ use crate::history::{Committed, ContentId, Holding, HoldingEnd, NameId};
 /// Checks all copies of blobs.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("copies_are_kept");
+    let mut verdict = Verdict::new("copies_are_kept");
     let Some(catalogued) = &facts.history.catalog else { return verdict };
     let made_for: BTreeMap<NameId, ContentId> = catalogued.blobs.iter().copied().collect();
     // A blob that a recovery has brought back goes twice. Its commit counts until the first time.

@@ -78,7 +78,7 @@ pub(super) const fn content_seen(outcome: &Outcome) -> Option<ContentId> {
 impl<'a> Facts<'a> {
     /// Collects the facts of a history.
     #[must_use]
-    pub fn of(history: &'a History) -> Self {
+    pub fn from_history(history: &'a History) -> Self {
         let mut facts = Self {
             history,
             recovered: &[],
@@ -236,7 +236,7 @@ mod tests {
     }
 
     fn throughout(sample: &Sample, began: u64, ended: u64) -> bool {
-        let facts = Facts::of(&sample.history);
+        let facts = Facts::from_history(&sample.history);
         let mut servers = facts.names().flat_map(Name::by_server);
         servers.any(|holdings| held_throughout(holdings, span(began, ended)))
     }
@@ -264,7 +264,7 @@ mod tests {
     fn whom_a_server_had_to_know() {
         let mut sample = Sample::new().believes_until(API, DATA, (1, 9)).believes(API, Node::SeedData(1));
         sample.history.beliefs[0].until = Some(at(9));
-        let facts = Facts::of(&sample.history);
+        let facts = Facts::from_history(&sample.history);
         assert!(facts.had_to_know(API, DATA, span(2, 8)));
         assert!(!facts.had_to_know(API, DATA, span(1, 8)) && !facts.had_to_know(API, DATA, span(2, 9)));
         assert!(!facts.had_to_know(Node::Api(2), DATA, span(2, 8)));
@@ -274,15 +274,15 @@ mod tests {
 
         let mut taken_for_the_seed = sample.clone();
         taken_for_the_seed.history.beliefs[0].of_the_seed = true;
-        assert!(!Facts::of(&taken_for_the_seed.history).had_to_know(API, DATA, span(2, 8)));
+        assert!(!Facts::from_history(&taken_for_the_seed.history).had_to_know(API, DATA, span(2, 8)));
         sample.history.shared_addresses.push(DATA);
-        assert!(!Facts::of(&sample.history).had_to_know(API, DATA, span(2, 8)));
+        assert!(!Facts::from_history(&sample.history).had_to_know(API, DATA, span(2, 8)));
     }
 
     #[test]
     fn what_the_seed_was_asked_to_store_is_tainted() {
         let through = |server| Sample::new().put_through(server, 1, (0, 1), Outcome::Stored);
-        let tainted = |sample: &Sample| Facts::of(&sample.history).names().any(|name| name.tainted);
+        let tainted = |sample: &Sample| Facts::from_history(&sample.history).names().any(|name| name.tainted);
         assert!(!tainted(&through(API)) && !tainted(&through(DATA)));
         assert!(tainted(&through(Node::SeedApi(1))) && tainted(&through(Node::SeedData(1))));
         assert!(tainted(&Sample::new().holds(Node::SeedData(1), 1, 0)));

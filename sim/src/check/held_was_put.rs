@@ -15,7 +15,7 @@ use crate::history::Holding;
 /// Checks everything that was on the disks of Lode data servers.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("held_was_put");
+    let mut verdict = Verdict::new("held_was_put");
     for name in facts.names().filter(|name| !name.tainted) {
         for holding in name.holdings() {
             verdict.judge_holding(holding, judge(facts, holding));

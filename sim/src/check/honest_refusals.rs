@@ -18,10 +18,10 @@ use crate::history::{Asked, Call, Outcome};
 /// Checks every refusal by a Lode server.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("honest_refusals");
+    let mut verdict = Verdict::new("honest_refusals");
     for name in facts.names() {
         for call in name.calls.iter().filter(|call| is_ours(call.server)) {
-            if let (Some(span), Outcome::Refused { code, .. }) = (Span::of(call), &call.outcome) {
+            if let (Some(span), Outcome::Refused { code, .. }) = (Span::from_call(call), &call.outcome) {
                 let judgement = match *code {
                     "busy" | "broken_body" => judge_nothing_stored(name, call),
                     "length_mismatch" | "digest_mismatch" => {

@@ -14,7 +14,7 @@ use crate::history::{Asked, Call, Committed, ContentId, Outcome};
 /// Checks every PUT, and every DELETE that wrote a tombstone.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("honest_writes");
+    let mut verdict = Verdict::new("honest_writes");
     let Some(catalogued) = &facts.history.catalog else { return verdict };
     let by_content: BTreeMap<ContentId, &Committed> =
         catalogued.commits.iter().filter_map(|commit| Some((commit.content?, commit))).collect();

@@ -19,7 +19,7 @@ use crate::history::{Asked, Call, Holding, HoldingEnd};
 /// Checks everything durable on the disks of Lode data servers.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("kept_until_the_end");
+    let mut verdict = Verdict::new("kept_until_the_end");
     for name in facts.names() {
         for holdings in name.by_server().filter(|holdings| !is_at_shared_address(facts, holdings)) {
             for (index, holding) in holdings.iter().enumerate() {

@@ -46,7 +46,7 @@ const MAX_CONFIGURATIONS: usize = 20_000;
 /// Looks for an order for each name that was only on one data server.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("linearizable");
+    let mut verdict = Verdict::new("linearizable");
     for name in facts.names() {
         if let Some(holdings) = only_copy(facts, name) {
             verdict.judged += 1;
@@ -163,7 +163,7 @@ fn events_of_calls<'a>(facts: &Facts<'_>, name: &Name<'a>, holdings: &[&Holding]
 
 /// The read that the answer of this call implies; `None` if the answer says nothing about the register.
 fn read(facts: &Facts<'_>, name: &Name<'_>, call: &Call, holder: Option<Node>) -> Option<Op> {
-    let span = Span::of(call)?;
+    let span = Span::from_call(call)?;
     match &call.outcome {
         Outcome::Body(_) | Outcome::Described { .. } => content_seen(&call.outcome).map(|seen| Op::Read(Some(seen))),
         Outcome::Missing => {

@@ -11,7 +11,7 @@ use crate::history::{Asked, Call, NameId, Outcome};
 /// Checks every page.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("listing_pages");
+    let mut verdict = Verdict::new("listing_pages");
     for call in &facts.history.calls {
         if let (Asked::List { limit, after }, Outcome::Listed { objects, next }) = (call.asked, &call.outcome) {
             let names: Vec<String> = objects.iter().map(|(name, ..)| text(*name)).collect();

@@ -20,10 +20,10 @@ use crate::history::{Asked, Call, Outcome};
 /// Checks every answer to a locate.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("located_holders");
+    let mut verdict = Verdict::new("located_holders");
     for name in facts.names() {
         for call in &name.calls {
-            if let (Some(span), Outcome::Located { holders, unanswered }) = (Span::of(call), &call.outcome) {
+            if let (Some(span), Outcome::Located { holders, unanswered }) = (Span::from_call(call), &call.outcome) {
                 let judgement = judge_count(call, holders, unanswered)
                     .and_then(|()| judge_holders(facts, name, holders, span))
                     .and_then(|()| judge_unanswered(facts, call, unanswered, span));

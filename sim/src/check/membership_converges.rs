@@ -20,7 +20,7 @@ use crate::history::{Belief, History};
 /// Checks which data servers each API server believes to be alive at the end.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("membership_converges");
+    let mut verdict = Verdict::new("membership_converges");
     if !facts.history.promises_calm {
         return verdict;
     }
@@ -82,7 +82,8 @@ mod tests {
 
     #[test]
     fn it_is_told_at_the_end() {
-        let violations = check(&Facts::of(&Sample::new().believes_until(API, DATA, (0, 1)).history)).violations;
+        let violations =
+            check(&Facts::from_history(&Sample::new().believes_until(API, DATA, (0, 1)).history)).violations;
         assert_eq!((violations[0].at, violations[0].node), (at(2 * CALM), API));
     }
 }

@@ -19,10 +19,10 @@ use crate::history::{Asked, Call, Outcome};
 /// Checks every 404 from a Lode server.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("no_false_missing");
+    let mut verdict = Verdict::new("no_false_missing");
     for name in facts.names() {
         for call in &name.calls {
-            if let Some(span) = Span::of(call)
+            if let Some(span) = Span::from_call(call)
                 && call.outcome == Outcome::Missing
                 && is_ours(call.server)
                 && !is_locate_at_data_server(call)

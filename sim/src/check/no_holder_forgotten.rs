@@ -15,10 +15,10 @@ use crate::history::{Asked, Call, Outcome};
 /// Checks every answer to a locate of all holders.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("no_holder_forgotten");
+    let mut verdict = Verdict::new("no_holder_forgotten");
     for name in facts.names() {
         for call in &name.calls {
-            if let (Some(span), Outcome::Located { holders, unanswered }) = (Span::of(call), &call.outcome)
+            if let (Some(span), Outcome::Located { holders, unanswered }) = (Span::from_call(call), &call.outcome)
                 && call.asked == (Asked::Locate { all: true })
             {
                 verdict.judge_call(call, judge(facts, name, call, span, &[holders, unanswered]));

@@ -22,14 +22,14 @@ const TOLD_AFTER: Duration = Duration::from_secs(3);
 /// Checks everything that was committed before a backup was restored, and all writes.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("nothing_lost");
+    let mut verdict = Verdict::new("nothing_lost");
     let Some(catalogued) = &facts.history.catalog else { return verdict };
     let Some(set_back) = catalogued.set_back else { return verdict };
     let by_content: BTreeMap<ContentId, &Committed> =
         catalogued.commits.iter().filter_map(|commit| Some((commit.content?, commit))).collect();
     let gone: BTreeSet<NameId> = catalogued.gone.iter().map(|gone| gone.blob).collect();
     for call in &facts.history.calls {
-        let Some(span) = Span::of(call) else { continue };
+        let Some(span) = Span::from_call(call) else { continue };
         if let (Asked::Put { content, .. }, Outcome::Stored) = (call.asked, &call.outcome)
             && span.ended + TOLD_AFTER <= set_back
             && let Some(commit) = by_content.get(&content).filter(|commit| !gone.contains(&commit.blob))

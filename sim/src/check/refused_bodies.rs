@@ -15,7 +15,7 @@ use crate::history::{Asked, Call, ContentId, Outcome};
 /// Checks every PUT with a faulty body, everything on the disks, and everything that clients saw.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("refused_bodies");
+    let mut verdict = Verdict::new("refused_bodies");
     // If all bodies were sound, there is nothing to check.
     if !facts.names().flat_map(|name| &name.calls).any(|call| matches!(call.asked, Asked::Put { sound: false, .. })) {
         return verdict;

@@ -21,12 +21,12 @@ use crate::history::{Call, Holding, Outcome};
 /// Checks every DELETE that was answered with "removed".
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("removed_is_gone");
+    let mut verdict = Verdict::new("removed_is_gone");
     for name in facts.names() {
         // If each content was there only once, nothing can have come back. This is nearly always the case.
         let comes_back = name.by_server().any(holds_one_twice);
         for call in &name.calls {
-            if let Some(span) = Span::of(call)
+            if let Some(span) = Span::from_call(call)
                 && call.outcome == Outcome::Removed
                 && is_ours(call.server)
             {

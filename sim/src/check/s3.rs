@@ -86,9 +86,9 @@ fn without_unjudged(log: &Log) -> Log {
 }
 
 fn judge(log: &Log) -> Vec<Verdict> {
-    let facts = Facts::of(log);
+    let facts = Facts::from_log(log);
     let judge = |(name, rules): &(&'static str, &[Rule])| {
-        let mut verdict = Verdict::of(name);
+        let mut verdict = Verdict::new(name);
         for call in log.calls.iter().chain(log.of_views.iter().filter(|_| *name == CHECKERS[0].0)) {
             for judgement in rules.iter().filter_map(|rule| rule(&facts, call)) {
                 verdict.judged += 1;

@@ -11,7 +11,7 @@ use crate::history::s3::{S3Answer, S3Asked, S3Call, S3History, S3Version, cut};
 /// Checks all bytes that clients got, and the last reads.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("s3_bodies");
+    let mut verdict = Verdict::new("s3_bodies");
     let history = &facts.history.s3;
     for call in &history.calls {
         verdict.judged += 1;

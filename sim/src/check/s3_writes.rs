@@ -22,7 +22,7 @@ use crate::history::s3::{S3Answer, S3Asked, S3Call, S3History, S3Version};
 /// Checks all calls and all versions.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("s3_writes");
+    let mut verdict = Verdict::new("s3_writes");
     let history = &facts.history.s3;
     for call in &history.calls {
         verdict.judged += 1;

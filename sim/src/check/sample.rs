@@ -164,7 +164,7 @@ impl Sample {
     pub(super) fn versioned() -> Self {
         let mut sample = Self::new();
         let setup = CatalogSetup { old_versions: Some(1), ..CatalogSetup::usual() };
-        sample.history.catalog = Some(Catalogued::of(setup));
+        sample.history.catalog = Some(Catalogued::new(setup));
         sample
     }
 
@@ -175,7 +175,7 @@ impl Sample {
     }
 
     /// The last call was about this version.
-    pub(super) fn of(mut self, version: u64) -> Self {
+    pub(super) fn with_version(mut self, version: u64) -> Self {
         self.last_call().version = Some(version);
         self
     }
@@ -256,7 +256,7 @@ impl Sample {
     /// The checker has judged something and found no violation.
     #[track_caller]
     pub(super) fn passes(&self, check: fn(&Facts<'_>) -> Verdict) {
-        let verdict = check(&Facts::of(&self.history));
+        let verdict = check(&Facts::from_history(&self.history));
         assert_eq!(verdict.violations, []);
         assert!(verdict.judged > 0, "no rule was checked");
     }
@@ -264,7 +264,7 @@ impl Sample {
     /// The checker has judged nothing.
     #[track_caller]
     pub(super) fn is_passed_over(&self, check: fn(&Facts<'_>) -> Verdict) {
-        let verdict = check(&Facts::of(&self.history));
+        let verdict = check(&Facts::from_history(&self.history));
         assert_eq!(verdict.violations, []);
         assert_eq!(verdict.judged, 0, "a rule was checked");
     }
@@ -272,7 +272,7 @@ impl Sample {
     /// The checker finds exactly one violation, and its text contains `text`.
     #[track_caller]
     pub(super) fn is_caught(&self, check: fn(&Facts<'_>) -> Verdict, text: &str) {
-        let violations = check(&Facts::of(&self.history)).violations;
+        let violations = check(&Facts::from_history(&self.history)).violations;
         assert_eq!(violations.len(), 1, "{violations:?}");
         assert!(violations[0].text.contains(text), "{violations:?}");
     }
@@ -280,7 +280,7 @@ impl Sample {
     /// The checker finds violations, and the text of one of them contains `text`.
     #[track_caller]
     pub(super) fn is_caught_among(&self, check: fn(&Facts<'_>) -> Verdict, text: &str) {
-        let violations = check(&Facts::of(&self.history)).violations;
+        let violations = check(&Facts::from_history(&self.history)).violations;
         assert!(violations.iter().any(|violation| violation.text.contains(text)), "{violations:?}");
     }
 
@@ -288,7 +288,7 @@ impl Sample {
     #[track_caller]
     pub(super) fn is_good(&self) {
         for check in ALL {
-            assert_eq!(check(&Facts::of(&self.history)).violations, []);
+            assert_eq!(check(&Facts::from_history(&self.history)).violations, []);
         }
     }
 

@@ -16,10 +16,10 @@ use crate::history::{Call, Holding, Outcome};
 /// Checks everything that clients saw of objects.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("seen_was_held");
+    let mut verdict = Verdict::new("seen_was_held");
     for name in facts.names().filter(|name| !name.tainted) {
         for call in &name.calls {
-            let Some(span) = Span::of(call) else { continue };
+            let Some(span) = Span::from_call(call) else { continue };
             if let Some(held) = was_held(facts, name, call, span)
                 && (held || !facts.is_any_shared())
             {

@@ -22,7 +22,7 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    pub(super) const fn of(checker: &'static str) -> Self {
+    pub(super) const fn new(checker: &'static str) -> Self {
         Self { checker, judged: 0, undecided: 0, violations: Vec::new() }
     }
 
@@ -113,7 +113,7 @@ pub(super) struct Span {
 
 impl Span {
     /// The span of the call; `None` if the call never ended.
-    pub(super) fn of(call: &Call) -> Option<Self> {
+    pub(super) fn from_call(call: &Call) -> Option<Self> {
         call.ended.map(|ended| Self { began: call.began, ended })
     }
 

@@ -46,7 +46,7 @@ const MAX_CONFIGURATIONS: usize = 20_000;
 /// Looks for an order for each name.
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("version_order");
+    let mut verdict = Verdict::new("version_order");
     let is_page = |call: &&Call| matches!(call.outcome, Outcome::Listed { .. });
     let pages: Vec<&Call> = facts.history.calls.iter().filter(is_page).collect();
     if let Some(catalogued) = &facts.history.catalog {
@@ -98,7 +98,7 @@ fn event(call: &Call) -> Option<Entry<Op>> {
             (Op::ReadAll(versions.clone()), true)
         }
     };
-    let ended = Span::of(call).map(|span| span.ended);
+    let ended = Span::from_call(call).map(|span| span.ended);
     Some(Entry { op, began: call.began, ended: ended.filter(|_| certain) })
 }
 
@@ -162,7 +162,7 @@ fn listed(call: &Call, name: NameId) -> Option<Entry<Op>> {
         Some((_, version, content)) => Op::ReadCurrent { version: *version, content: *content },
         None => Op::ReadNone,
     };
-    Some(Entry { op, began: call.began, ended: Some(Span::of(call)?.ended) })
+    Some(Entry { op, began: call.began, ended: Some(Span::from_call(call)?.ended) })
 }
 
 fn blame(name: &Name<'_>, order: &[usize], calls: &[&Call], entries: &[Entry<Op>], verdict: &mut Verdict) {

@@ -20,10 +20,10 @@ use crate::history::{Asked, Body, Call, ContentId, Outcome};
 /// Checks every body, every description of an object, and every answer "range not satisfiable".
 #[must_use]
 pub fn check(facts: &Facts<'_>) -> Verdict {
-    let mut verdict = Verdict::of("whole_bodies");
+    let mut verdict = Verdict::new("whole_bodies");
     for name in facts.names() {
         for call in &name.calls {
-            let Some(span) = Span::of(call) else { continue };
+            let Some(span) = Span::from_call(call) else { continue };
             let seen = Seen { facts, name, call, span };
             let judgement = match &call.outcome {
                 Outcome::Body(body) => seen.judge_body(body),

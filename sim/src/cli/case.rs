@@ -42,11 +42,11 @@ pub(super) fn drawn(simulator: &Simulator, seed: u64) -> Case {
 
 /// The plan of the scenario of this name.
 pub(super) fn of_scenario(simulator: &Simulator, name: &str, seed: Option<u64>) -> Result<Case, Failure> {
-    of(simulator, &scenarios::find(simulator, name)?, seed)
+    build(simulator, &scenarios::find(simulator, name)?, seed)
 }
 
 /// The plan of the scenario, with another seed if one is given.
-pub(super) fn of(simulator: &Simulator, scenario: &Scenario, seed: Option<u64>) -> Result<Case, Failure> {
+pub(super) fn build(simulator: &Simulator, scenario: &Scenario, seed: Option<u64>) -> Result<Case, Failure> {
     let mut case = Case {
         title: format!("scenario {}", scenario.name),
         plan: simulator.demanding((scenario.plan)()),

@@ -108,7 +108,7 @@ pub(super) enum Exit {
 
 impl Exit {
     /// The result of one or more runs.
-    pub(super) const fn of(violated: bool) -> Self {
+    pub(super) const fn from_violated(violated: bool) -> Self {
         if violated { Self::Violated } else { Self::Held }
     }
 

@@ -43,11 +43,11 @@ pub(super) fn run(
     }
     let first = pursue_first(&found, simulator, wishes, output);
     if output.is_json() {
-        output.print_json(&SwarmSummary::of(swarm, &found, &missed, first.as_ref()))?;
+        output.print_json(&SwarmSummary::new(swarm, &found, &missed, first.as_ref()))?;
     } else if let Some(first) = &first {
         output.print(&report::made_of(first))?;
     }
-    let exit = Exit::of(found.totals.failed_runs > 0 || !missed.is_empty());
+    let exit = Exit::from_violated(found.totals.failed_runs > 0 || !missed.is_empty());
     Ok(first.filter(|first| first.trouble.is_some()).map_or(exit, |first| first.exit(output)))
 }
 
@@ -74,7 +74,7 @@ fn pursue_first(found: &Report, simulator: &Simulator, wishes: &WishArgs, output
     if run.violations != failure.violations {
         output.remark(&format!("{} gave a different run when it was repeated", case.title));
     }
-    Some(pursuit::pursue(Outcome::of(case, run), simulator, wishes, output))
+    Some(pursuit::pursue(Outcome::new(case, run), simulator, wishes, output))
 }
 
 /// The coverage points that should have been hit but were not. Nothing is expected of a swarm with few runs or one that

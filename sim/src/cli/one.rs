@@ -29,9 +29,9 @@ pub(super) fn run(
         output.print(&report::verdict(&case, &run))?;
         output.flush()?;
     }
-    let outcome = pursuit::pursue(Outcome { saved, ..Outcome::of(case, run) }, simulator, wishes, output);
+    let outcome = pursuit::pursue(Outcome { saved, ..Outcome::new(case, run) }, simulator, wishes, output);
     if output.is_json() {
-        output.print_json(&RunSummary::of(&outcome))?;
+        output.print_json(&RunSummary::new(&outcome))?;
     } else {
         output.print(&report::made_of(&outcome))?;
     }

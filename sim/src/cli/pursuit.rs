@@ -51,7 +51,7 @@ pub(super) struct Smaller {
 
 impl Outcome {
     /// The result of a run, before any further actions.
-    pub(super) const fn of(case: Case, run: Run) -> Self {
+    pub(super) const fn new(case: Case, run: Run) -> Self {
         Self { case, run, smaller: None, saved: None, drawn: None, trouble: None }
     }
 
@@ -65,7 +65,7 @@ impl Outcome {
                 }
                 trouble.exit()
             }
-            None => Exit::of(!self.run.violations.is_empty()),
+            None => Exit::from_violated(!self.run.violations.is_empty()),
         }
     }
 }

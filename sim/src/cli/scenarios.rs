@@ -63,7 +63,7 @@ pub(super) fn run_all(
 ) -> Result<Exit, Failure> {
     let (mut ran, mut failed, mut exit) = (Vec::new(), 0, Exit::Held);
     for scenario in (simulator.scenarios)() {
-        let case = case::of(simulator, &scenario, seed)?;
+        let case = case::build(simulator, &scenario, seed)?;
         let run = pursuit::run_of(simulator, &case);
         if !output.is_json() {
             output.print(&report::verdict(&case, &run))?;
@@ -72,15 +72,15 @@ pub(super) fn run_all(
         let violated = !run.violations.is_empty();
         failed += usize::from(violated);
         if violated && failed == 1 {
-            let outcome = pursuit::pursue(Outcome::of(case, run), simulator, wishes, output);
+            let outcome = pursuit::pursue(Outcome::new(case, run), simulator, wishes, output);
             exit = outcome.exit(output);
             ran.push(outcome);
         } else {
-            ran.push(Outcome::of(case, run));
+            ran.push(Outcome::new(case, run));
         }
     }
     if output.is_json() {
-        output.print_json(&ScenariosSummary::of(&ran))?;
+        output.print_json(&ScenariosSummary::new(&ran))?;
     } else {
         output.print(&ran.iter().map(report::made_of).collect::<String>())?;
         output.print(&report::scenarios(ran.len(), failed))?;

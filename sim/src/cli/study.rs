@@ -29,7 +29,7 @@ pub(super) fn scale(plot: Option<&Path>, output: &mut Output<'_>) -> Result<Exit
         output.print(&scale::table(&rows))?;
         output.print(&told(violations, plot))?;
     }
-    Ok(Exit::of(violations > 0))
+    Ok(Exit::from_violated(violations > 0))
 }
 
 fn told(violations: usize, plot: Option<&Path>) -> String {

@@ -33,7 +33,7 @@ pub(super) struct RunSummary<'a> {
 
 impl<'a> RunSummary<'a> {
     /// The summary of one run.
-    pub(super) fn of(outcome: &'a Outcome) -> Self {
+    pub(super) fn new(outcome: &'a Outcome) -> Self {
         let Outcome { case, run, .. } = outcome;
         Self {
             kind: "run",
@@ -41,11 +41,11 @@ impl<'a> RunSummary<'a> {
             violated: !run.violations.is_empty(),
             violations: violations(&run.violations),
             command: &case.command,
-            plan: PlanSummary::of(&case.plan),
+            plan: PlanSummary::new(&case.plan),
             steps: run.steps,
             simulated_us: run.lasted.as_micros(),
             trace_hash: format!("{:016x}", run.trace.hash()),
-            made: MadeSummary::of(outcome),
+            made: MadeSummary::new(outcome),
             coverage: run.coverage.rows().collect(),
         }
     }
@@ -60,8 +60,8 @@ pub(super) struct ScenariosSummary<'a> {
 
 impl<'a> ScenariosSummary<'a> {
     /// The summary of all scenarios.
-    pub(super) fn of(outcomes: &'a [Outcome]) -> Self {
-        let scenarios: Vec<_> = outcomes.iter().map(RunSummary::of).collect();
+    pub(super) fn new(outcomes: &'a [Outcome]) -> Self {
+        let scenarios: Vec<_> = outcomes.iter().map(RunSummary::new).collect();
         Self { kind: "scenarios", violated: scenarios.iter().any(|run| run.violated), scenarios }
     }
 }
@@ -88,7 +88,12 @@ pub(super) struct SwarmSummary<'a> {
 
 impl<'a> SwarmSummary<'a> {
     /// The summary of a swarm. `first` is the first run that failed, with the files that were made from it.
-    pub(super) fn of(swarm: &Swarm, found: &'a Report, missed: &'a [&'static str], first: Option<&'a Outcome>) -> Self {
+    pub(super) fn new(
+        swarm: &Swarm,
+        found: &'a Report,
+        missed: &'a [&'static str],
+        first: Option<&'a Outcome>,
+    ) -> Self {
         let Report { totals, failures, checkers, .. } = found;
         let tally = |tally: &Tally| TallySummary { runs: tally.runs, first_seed: tally.first_seed };
         Self {
@@ -99,13 +104,13 @@ impl<'a> SwarmSummary<'a> {
             violated: totals.failed_runs > 0 || !missed.is_empty(),
             runs: totals.runs,
             failed_runs: totals.failed_runs,
-            failures: failures.iter().map(FailureSummary::of).collect(),
+            failures: failures.iter().map(FailureSummary::new).collect(),
             checkers: checkers.iter().map(|(checker, of)| (*checker, tally(of))).collect(),
             missed,
             steps: totals.steps,
             simulated_us: totals.simulated.as_micros(),
             wall_us: totals.wall.as_micros(),
-            made: first.map(MadeSummary::of).unwrap_or_default(),
+            made: first.map(MadeSummary::new).unwrap_or_default(),
             coverage: found.coverage.rows().collect(),
         }
     }
@@ -119,7 +124,7 @@ struct FailureSummary<'a> {
 }
 
 impl<'a> FailureSummary<'a> {
-    fn of(failure: &'a Failure) -> Self {
+    fn new(failure: &'a Failure) -> Self {
         let Failure { seed, violations: found } = failure;
         Self { seed: *seed, command: case::seed_command(*seed), violations: violations(found) }
     }
@@ -140,14 +145,14 @@ struct ViolationSummary<'a> {
 }
 
 impl<'a> ViolationSummary<'a> {
-    fn of(violation: &'a Violation) -> Self {
+    fn new(violation: &'a Violation) -> Self {
         let Violation { at, checker, node, text } = violation;
         Self { checker, at_us: Duration::from_nanos(at.as_nanos()).as_micros(), node: *node, text }
     }
 }
 
 fn violations(found: &[Violation]) -> Vec<ViolationSummary<'_>> {
-    found.iter().map(ViolationSummary::of).collect()
+    found.iter().map(ViolationSummary::new).collect()
 }
 
 #[derive(Debug, Serialize)]
@@ -158,7 +163,7 @@ struct PlanSummary {
 }
 
 impl PlanSummary {
-    const fn of(plan: &Plan) -> Self {
+    const fn new(plan: &Plan) -> Self {
         Self { seed: plan.seed, faults: plan.faults.len(), operations: plan.operations.len() }
     }
 }
@@ -173,11 +178,11 @@ struct MadeSummary<'a> {
 }
 
 impl<'a> MadeSummary<'a> {
-    fn of(outcome: &'a Outcome) -> Self {
+    fn new(outcome: &'a Outcome) -> Self {
         let Outcome { saved, smaller, drawn, trouble, .. } = outcome;
         Self {
             saved: saved.as_ref(),
-            shrunk: smaller.as_ref().map(ShrunkSummary::of),
+            shrunk: smaller.as_ref().map(ShrunkSummary::new),
             html: drawn.as_ref(),
             error: trouble.as_ref().map(failure::Failure::told),
         }
@@ -194,9 +199,9 @@ struct ShrunkSummary<'a> {
 }
 
 impl<'a> ShrunkSummary<'a> {
-    fn of(smaller: &'a Smaller) -> Self {
+    fn new(smaller: &'a Smaller) -> Self {
         let Smaller { case, path, attempts, exhausted, .. } = smaller;
-        let plan = PlanSummary::of(&case.plan);
+        let plan = PlanSummary::new(&case.plan);
         Self { file: path, command: &case.command, plan, attempts: *attempts, exhausted: *exhausted }
     }
 }

@@ -34,7 +34,7 @@ pub(super) fn add_to(plan: &mut Plan, source: &mut impl Source) {
         return;
     }
     let keys: Vec<u16> = (1..=small(source.between(1, 3))).collect();
-    let losses = plan.faults.iter().filter(|fault| CatalogLoss::of(&fault.kind).is_some());
+    let losses = plan.faults.iter().filter(|fault| CatalogLoss::from_fault(&fault.kind).is_some());
     let (recovered_us, end_us) = (losses.map(|fault| fault.until_us).collect::<Vec<_>>(), plan.calm_at_us);
     let mut actions = draw_actions(source, &keys, end_us);
     for at_us in &recovered_us {

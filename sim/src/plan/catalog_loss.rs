@@ -18,7 +18,7 @@ impl CatalogLoss {
     pub(crate) const ALL: [Self; 3] = [Self::Everything, Self::LatestCommits, Self::OneEntry];
 
     /// `None` for all other faults.
-    pub(crate) fn of(fault: &FaultKind) -> Option<Self> {
+    pub(crate) fn from_fault(fault: &FaultKind) -> Option<Self> {
         Self::ALL.into_iter().find(|loss| loss.fault() == *fault)
     }
 

@@ -82,7 +82,7 @@ macro_rules! kinds {
             /// The node or link that the fault affects.
             #[must_use]
             pub const fn subject(&self) -> Subject {
-                match *self { $(Self::$kind { $($node,)* .. } => Subject::of(&[$($node),*]),)* }
+                match *self { $(Self::$kind { $($node,)* .. } => Subject::from_nodes(&[$($node),*]),)* }
             }
 
             /// The nodes that the fault names.
@@ -240,7 +240,7 @@ mod tests {
             assert_eq!((fault.kind(), fault.subject()), (*kind, subject));
             assert_eq!(fault.strength(), if kind.measure().is_some() { 7 } else { 0 }, "{kind}");
             let named: Vec<Node> = fault.nodes_mut().into_iter().map(|node| *node).collect();
-            assert_eq!(Subject::of(&named), subject);
+            assert_eq!(Subject::from_nodes(&named), subject);
         }
     }
 

@@ -301,7 +301,7 @@ fn check_subject(cluster: &Cluster, fault: &FaultKind) -> Result<(), FaultError>
     if let Some(node) = [a, b].into_iter().find(|node| !takes_part(cluster, *node)) {
         return Err(FaultError::NoSuchNode { node });
     }
-    if !place.takes(subject) && super::CatalogLoss::of(fault).is_none() {
+    if !place.takes(subject) && super::CatalogLoss::from_fault(fault).is_none() {
         return Err(FaultError::WrongPlace { subject, place });
     }
     Ok(())

@@ -26,7 +26,7 @@ pub struct Spread {
 impl Spread {
     /// The distribution of these durations, in microseconds.
     #[must_use]
-    pub fn of(mut durations_us: Vec<u64>) -> Self {
+    pub fn from_micros(mut durations_us: Vec<u64>) -> Self {
         durations_us.sort_unstable();
         let samples = durations_us.len();
         // The nearest-rank method.
@@ -77,9 +77,12 @@ mod tests {
 
     #[test]
     fn ranks_are_the_nearest() {
-        let spread = Spread::of((1..=200).rev().collect());
+        let spread = Spread::from_micros((1..=200).rev().collect());
         assert_eq!(spread, Spread { samples: 200, least_us: 1, median_us: 100, p99_us: 198, most_us: 200 });
-        assert_eq!(Spread::of(vec![7]), Spread { samples: 1, least_us: 7, median_us: 7, p99_us: 7, most_us: 7 });
-        assert_eq!(Spread::of(Vec::new()), Spread::default());
+        assert_eq!(
+            Spread::from_micros(vec![7]),
+            Spread { samples: 1, least_us: 7, median_us: 7, p99_us: 7, most_us: 7 }
+        );
+        assert_eq!(Spread::from_micros(Vec::new()), Spread::default());
     }
 }

@@ -33,7 +33,7 @@ pub struct Cost {
 /// the difference between two runs is the cost of these requests.
 pub(super) fn measure(size: Size) -> (Versions, usize) {
     let [once, twice, reading] = plans::versions(size).map(|plan| run_of(&plan));
-    let calls = |run: &Run, wanted: fn(&Call) -> bool| Spread::of(measured::durations(&run.history, wanted));
+    let calls = |run: &Run, wanted: fn(&Call) -> bool| Spread::from_micros(measured::durations(&run.history, wanted));
     let versions = Versions {
         stored: calls(&twice, |call| call.outcome == Outcome::Stored),
         got: calls(&reading, |call| matches!(call.outcome, Outcome::Body(_))),

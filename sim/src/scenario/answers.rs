@@ -12,9 +12,9 @@ pub(super) const ONE_ROUND_TRIP: Scenario = Scenario {
     story: "Clients ask for objects that do not exist. With the seed each request takes a second, because its data \
             servers never send a negative answer. Lode's data servers do, so the answer takes only a round trip over \
             the bus, a few milliseconds.",
-    plan: || Story::of(1, 6).every(0.1, 7.0, 12.0, |story, time| story.get(Api(1), time)).plan(),
+    plan: || Story::new(1, 6).every(0.1, 7.0, 12.0, |story, time| story.get(Api(1), time)).plan(),
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         ensure(seen.calls(7.0, 12.0).count() == 50, || "not all clients have sent their requests".to_owned())?;
         for call in seen.calls(7.0, 12.0) {
             expect_outcome(call, &Outcome::Missing)?;
@@ -30,7 +30,7 @@ pub(super) const NO_404_WHILE_ONE_IS_SILENT: Scenario = Scenario {
             objects it has. So a read of an object that the others do not have waits for it, and a search gets 503. \
             The answer to a search for all holders names the silent server, and a DELETE is not confirmed.",
     plan: || {
-        Story::of(1, 3)
+        Story::new(1, 3)
             .at(7.0)
             .put(Data(1), 1, SMALL)
             .fault(10.6, 15.0, FaultKind::Isolated { node: Data(3) })
@@ -47,7 +47,7 @@ pub(super) const NO_404_WHILE_ONE_IS_SILENT: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.missing(11.0)?;
         seen.took_between(11.0, 4.0, 5.1)?;
         seen.refused(12.0, 503, "unanswered")?;
@@ -64,7 +64,7 @@ pub(super) const HEAD_FIRST: Scenario = Scenario {
     story: "The only copies of some objects are damaged. A reader gets an error, or the head of the answer and then a \
             broken connection. In an earlier version of the simulator, the end of a body could overtake the head.",
     plan: || {
-        Story::of(1, 1)
+        Story::new(1, 1)
             .with_catalog(CatalogSetup::usual())
             .every(0.1, 7.0, 9.0, |story, number| story.put(Api(1), number, SMALL))
             .every(0.1, 10.0, 12.0, |story, number| {
@@ -75,7 +75,7 @@ pub(super) const HEAD_FIRST: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let is_whole_or_refused = |get: &&Call| matches!(get.outcome, Outcome::Body(_) | Outcome::Refused { .. });
         let mut cut = seen.calls(13.0, 15.0).filter(|get| !is_whole_or_refused(get)).peekable();
         ensure(cut.peek().is_some(), || "no body ended early".to_owned())?;
@@ -88,7 +88,7 @@ pub(super) const BUSY: Scenario = Scenario {
     story: "An API server is limited to one request at a time, and gets more while it serves one. It refuses them at \
             once and asks the clients to try again later. It queues none, and the first request is not affected.",
     plan: || {
-        Story::of(1, 2)
+        Story::new(1, 2)
             .with(|cluster| cluster.max_requests = 1)
             .at(10.0)
             .put(Api(1), 0, LARGE)
@@ -101,7 +101,7 @@ pub(super) const BUSY: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.stored(10.0)?;
         for at in [10.02, 10.04] {
             seen.refused(at, 503, "busy")?;
@@ -117,7 +117,7 @@ pub(super) const NOBODY_THERE: Scenario = Scenario {
     story: "The only data server is gone and has been removed. Clients are told at once that there is no data server, \
             and not that their object does not exist.",
     plan: || {
-        Story::of(1, 1)
+        Story::new(1, 1)
             .at(7.0)
             .put(Api(1), 0, SMALL)
             .fault(10.0, 40.0, FaultKind::Kill { node: Data(1) })
@@ -130,7 +130,7 @@ pub(super) const NOBODY_THERE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultKill)?;
         for at in [25.0, 26.0] {
             seen.refused(at, 503, "no_data_server")?;

@@ -15,7 +15,7 @@ pub(super) const DOWN_UNDER_LOAD: Scenario = Scenario {
     story: "The broker is down for a minute while clients write and read. No request fails or is slow, and no data \
             server is removed: without the bus, missing heartbeats mean nothing.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .fault(20.0, 80.0, FaultKind::BrokerDown)
             .every(0.5, 15.0, 90.0, |story, time| {
                 let story = story.put(Api(1 + time % 2), time, SMALL);
@@ -24,7 +24,7 @@ pub(super) const DOWN_UNDER_LOAD: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultBrokerDown)?;
         seen.all_served(15.0, 90.0)?;
         seen.all_within(15.0, 90.0, 0.02)?;
@@ -38,7 +38,7 @@ pub(super) const BACK: Scenario = Scenario {
             count the silence during the outage: it removes the data server only after another 10 s, and reads from it \
             over HTTP until then.",
     plan: || {
-        Story::of(1, 3)
+        Story::new(1, 3)
             .at(7.0)
             .put(Data(1), 0, SMALL)
             .fault(20.0, 60.0, FaultKind::BrokerDown)
@@ -50,7 +50,7 @@ pub(super) const BACK: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.nobody_forgotten_before(70.0)?;
         seen.whole(67.0, 7.0)?;
         let expected = seen.first_mark(Api(1), MarkKind::BusUp, 60.0)? + Duration::from_secs(10);
@@ -66,7 +66,7 @@ pub(super) const HANGS: Scenario = Scenario {
             connection after at most 7 s. Until then, data servers that are silent on the bus are asked over HTTP \
             after 250 ms; from then on at once. No data server is removed.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .at(7.0)
             .put(Data(1), 0, SMALL)
             .fault(22.0, 52.0, FaultKind::BrokerHangs)
@@ -81,7 +81,7 @@ pub(super) const HANGS: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         for node in [Api(1), Api(2), Data(1), Data(2), Data(3)] {
             let given_up = seen.first_mark(node, MarkKind::BusDown, 22.0)?;
             ensure(given_up <= second(29.0), || {
@@ -102,7 +102,7 @@ pub(super) const QUEUE_LOST: Scenario = Scenario {
             searches for one of its objects, or for an object that does not exist, it asks this data server over HTTP \
             after 250 ms of silence.",
     plan: || {
-        Story::of(1, 3)
+        Story::new(1, 3)
             .at(7.0)
             .put(Data(1), 0, SMALL)
             .fault(10.0, 30.0, FaultKind::QueueLost { node: Data(1) })
@@ -115,7 +115,7 @@ pub(super) const QUEUE_LOST: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.whole(15.0, 7.0)?;
         seen.missing(16.0)?;
         for at in [15.0, 16.0] {
@@ -132,7 +132,7 @@ pub(super) const LATE_BINDING: Scenario = Scenario {
             so it receives nothing. Meanwhile clients ask for an object that it has. This takes 250 ms longer and is \
             not answered with 404.",
     plan: || {
-        Story::of(1, 2)
+        Story::new(1, 2)
             .fault(0.0, 4.0, FaultKind::LateBinding { node: Data(1) })
             // Delay the first heartbeat, so that an API server is already listening when it is sent.
             .fault(0.0, 0.5, FaultKind::BusCut { node: Data(1) })
@@ -143,7 +143,7 @@ pub(super) const LATE_BINDING: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultLateBinding)?;
         seen.whole(3.0, 2.0)?;
         seen.took_between(3.0, 0.25, 0.26)
@@ -156,7 +156,7 @@ pub(super) const ONE_WAY: Scenario = Scenario {
             write that belongs there takes 5 s and then goes to another data server. The next ones go there at once. \
             Reads from the unreachable data server wait until it can be reached, but not at another API server.",
     plan: || {
-        let story = Story::of(2, 3);
+        let story = Story::new(2, 3);
         let home = story.home_of(0);
         story
             .at(7.0)
@@ -172,7 +172,7 @@ pub(super) const ONE_WAY: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultLinkBlocked)?;
         seen.took_between(10.5, 5.0, 5.1)?;
         seen.all_served(10.0, 20.0)?;
@@ -189,7 +189,7 @@ pub(super) const DOUBLED_AND_REORDERED: Scenario = Scenario {
     story: "Every message on the bus arrives twice, each copy with its own delay of up to 300 ms. No data server is \
             removed because of this, no holder is listed twice, and no answer is attributed to another query.",
     plan: || {
-        let mut story = Story::of(2, 3);
+        let mut story = Story::new(2, 3);
         for node in [Api(1), Api(2), Data(1), Data(2), Data(3)] {
             story = story.fault(8.0, 40.0, FaultKind::BusDuplicates { node, permille: 1000 }).fault(
                 8.0,
@@ -207,7 +207,7 @@ pub(super) const DOUBLED_AND_REORDERED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultBusDelay)?;
         seen.touched(Point::FaultBusDuplicate)?;
         seen.all_served(9.0, 30.0)?;
@@ -225,7 +225,7 @@ pub(super) const LOST_MESSAGES: Scenario = Scenario {
     story: "For four seconds between two heartbeats, all messages to and from one data server are lost on the bus \
             without an error. All its objects are still found, and it is not considered dead.",
     plan: || {
-        Story::of(1, 3)
+        Story::new(1, 3)
             .at(7.0)
             .put(Data(2), 0, SMALL)
             .fault(10.5, 14.5, FaultKind::BusLoss { node: Data(2), permille: 1000 })
@@ -233,7 +233,7 @@ pub(super) const LOST_MESSAGES: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultBusLoss)?;
         let put = seen.call(7.0)?;
         for call in seen.calls(10.5, 14.0) {

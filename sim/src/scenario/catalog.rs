@@ -8,7 +8,7 @@ use crate::history::{Call, Outcome};
 use crate::plan::{CatalogSetup, Condition, FaultKind};
 
 fn cluster() -> Story {
-    Story::of(2, 3).with_catalog(CatalogSetup::usual())
+    Story::new(2, 3).with_catalog(CatalogSetup::usual())
 }
 
 /// Checks that the answer to a PUT agrees with what a much later GET finds.
@@ -36,7 +36,7 @@ pub(super) const BROKEN_OFF: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         for point in [
             Point::CatalogSettledKept,
             Point::CatalogSettledCondemned,
@@ -65,7 +65,7 @@ pub(super) const FAILOVER: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultCatalogFailover)?;
         let puts: Vec<_> = seen.calls(7.9, 8.1).collect();
         let stored = puts.iter().filter(|put| put.outcome == Outcome::Stored).count();
@@ -90,7 +90,7 @@ pub(super) const FAILOVER_ON_THE_WAY: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let stored = seen.calls(7.5, 8.0).filter(|put| put.outcome == Outcome::Stored).count();
         ensure(0 < stored && stored < 50, || format!("{stored} of 50 were stored"))?;
         seen.calls(7.5, 8.0).zip(seen.calls(20.0, 20.5)).try_for_each(|(put, get)| agrees(seen, put, get))
@@ -119,7 +119,7 @@ pub(super) const DELETE_UNKNOWN_TWICE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.refused(8.0, 503, "outcome_unknown")?;
         let again = seen.call(12.0)?;
         ensure(matches!(again.outcome, Outcome::Removed | Outcome::Missing), || told(again))?;
@@ -160,7 +160,7 @@ pub(super) const DOWN: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         for at in [9.0, 10.0, 11.0, 12.0, 13.0, 14.0, 15.0] {
             seen.refused(at, 503, "catalog_unavailable")?;
             seen.within(at, 0.02)?;
@@ -192,7 +192,7 @@ pub(super) const CUT_OFF: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultCatalogOutOfReach)?;
         seen.touched(Point::FaultCatalogGivenUp)?;
         seen.refused(9.0, 503, "catalog_unavailable")?;
@@ -216,7 +216,7 @@ pub(super) const SLOW: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultSlowCatalog)?;
         let puts: Vec<_> = seen.calls(7.0, 40.0).filter(|call| call.outcome == Outcome::Stored).collect();
         ensure(puts.len() == 11, || format!("{} of 11 were stored", puts.len()))?;
@@ -243,7 +243,7 @@ pub(super) const CLOCK_STEPS: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultWallClockStep)?;
         for (at, version) in [(7.0, 1), (10.0, 4), (13.0, 7), (15.0, 9)] {
             seen.wrote(at, version)?;

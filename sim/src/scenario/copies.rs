@@ -15,14 +15,14 @@ fn then(story: Story, from: u8, actions: impl IntoIterator<Item = impl Into<S3Ac
 
 /// From 9 s on, the remote store has versions of each kind.
 fn source() -> Story {
-    let story = Story::of(1, 3).with_catalog(CatalogSetup::kept_up());
+    let story = Story::new(1, 3).with_catalog(CatalogSetup::kept_up());
     then(story, 1, [KeepVersions, Put, Upload, Tag, Delete, SuspendVersions, Put, KeepVersions])
 }
 
 /// Two objects are replicated. The remote store is down from 15 s to 45 s. Meanwhile one is deleted, and the other one written.
 fn outage(queue_limit: u16) -> Story {
     let replicate = CopyAction::Replicate { has_bucket: true, deletes: true, removes_versions: false, queue_limit };
-    let story = Story::of(2, 3).with_catalog(CatalogSetup::kept_up()).at(7.0).s3(Api(1), 2, S3Action::Put);
+    let story = Story::new(2, 3).with_catalog(CatalogSetup::kept_up()).at(7.0).s3(Api(1), 2, S3Action::Put);
     let story = then(story, 8, [S3Action::KeepVersions, S3Action::Put, replicate.into()]);
     let story = then(story, 15, [CopyAction::Trouble { seconds: 30, percent: 100, how: Trouble::Down }]);
     then(story.at(18.0).s3(Api(1), 2, S3Action::Delete), 19, [S3Action::PutTagged; 5])
@@ -37,7 +37,7 @@ pub(super) const KILLED: Scenario = Scenario {
     },
     expect: |run| {
         let points = [InnerPoint::ImportKilled, InnerPoint::ImportRecovered, InnerPoint::ImportEqual];
-        points.into_iter().try_for_each(|point| Seen::of(run).reached(point))
+        points.into_iter().try_for_each(|point| Seen::new(run).reached(point))
     },
 };
 
@@ -60,7 +60,7 @@ pub(super) const TROUBLED: Scenario = Scenario {
     },
     expect: |run| {
         let points = [InnerPoint::FarEmptyListing, InnerPoint::FarCorruptBody, InnerPoint::ImportEqual];
-        points.into_iter().try_for_each(|point| Seen::of(run).reached(point))
+        points.into_iter().try_for_each(|point| Seen::new(run).reached(point))
     },
 };
 
@@ -68,7 +68,7 @@ pub(super) const RIVAL: Scenario = Scenario {
     name: "an-import-spares-what-was-written-here",
     story: "A key is imported, and then written on both sides. The next import leaves it, and tells of a difference.",
     plan: || then(then(source(), 10, [IMPORT]), 15, [CopyAction::WriteHere, CopyAction::WriteThere(Put)]).plan(),
-    expect: |run| Seen::of(run).reached(InnerPoint::ImportSpared),
+    expect: |run| Seen::new(run).reached(InnerPoint::ImportSpared),
 };
 
 pub(super) const FULL: Scenario = Scenario {
@@ -79,8 +79,8 @@ pub(super) const FULL: Scenario = Scenario {
         outage(1).fault(35.0, 37.0, kill(1)).fault(36.0, 38.0, kill(2)).plan()
     },
     expect: |run| {
-        Seen::of(run).touched(Point::FaultKill)?;
-        Seen::of(run).reached(InnerPoint::ReplicaEqual)
+        Seen::new(run).touched(Point::FaultKill)?;
+        Seen::new(run).reached(InnerPoint::ReplicaEqual)
     },
 };
 
@@ -91,12 +91,12 @@ pub(super) const NO_DELETES: Scenario = Scenario {
     plan: || {
         use S3Action::{Delete, KeepVersions, Put, SuspendVersions};
         let rule = CopyAction::Replicate { has_bucket: true, deletes: false, removes_versions: true, queue_limit: 9 };
-        let story = Story::of(1, 3).with_catalog(CatalogSetup::kept_up());
+        let story = Story::new(1, 3).with_catalog(CatalogSetup::kept_up());
         let story = then(then(story, 7, [KeepVersions, rule.into(), Put, SuspendVersions, Put]), 20, [Delete]);
         // The scan of a rule that is added again meets the marker.
         then(story, 22, [rule]).plan()
     },
-    expect: |run| Seen::of(run).reached(InnerPoint::ReplicaEqual),
+    expect: |run| Seen::new(run).reached(InnerPoint::ReplicaEqual),
 };
 
 pub(super) const RECOVERED: Scenario = Scenario {
@@ -104,8 +104,8 @@ pub(super) const RECOVERED: Scenario = Scenario {
     story: "The catalog is lost with all changes that wait for a target which is down. The replica catches up.",
     plan: || outage(1000).fault(35.0, 37.0, FaultKind::BlankDisk { node: Catalog }).plan(),
     expect: |run| {
-        Seen::of(run).reached(InnerPoint::CheckedGoingOn)?;
-        Seen::of(run).reached(InnerPoint::ReplicaEqual)
+        Seen::new(run).reached(InnerPoint::CheckedGoingOn)?;
+        Seen::new(run).reached(InnerPoint::ReplicaEqual)
     },
 };
 
@@ -116,7 +116,7 @@ pub(super) const QUIRKY_SOURCE: Scenario = Scenario {
         let quirks = [Quirk::RawMarkers, Quirk::RepeatsKeyMarker, Quirk::IgnoresPartNumbers, Quirk::Decompresses];
         then(then(source(), 10, quirks.map(CopyAction::Quirk)), 15, [IMPORT]).plan()
     },
-    expect: |run| Seen::of(run).reached(InnerPoint::ImportEqual),
+    expect: |run| Seen::new(run).reached(InnerPoint::ImportEqual),
 };
 
 pub(super) const QUIRKY_TARGET: Scenario = Scenario {
@@ -126,5 +126,5 @@ pub(super) const QUIRKY_TARGET: Scenario = Scenario {
         let quirks = [Quirk::NoTags { refuses: true }, Quirk::RefusesVersions];
         then(outage(1000), 25, quirks.map(CopyAction::Quirk)).plan()
     },
-    expect: |run| Seen::of(run).reached(InnerPoint::ReplicaEqual),
+    expect: |run| Seen::new(run).reached(InnerPoint::ReplicaEqual),
 };

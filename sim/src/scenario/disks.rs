@@ -14,7 +14,7 @@ pub(super) const POWER_LOST_AT_RENAME: Scenario = Scenario {
             after the new file was renamed and before its folder is synced. No client gets 200. Afterwards each data \
             server has the complete old object or the complete new one.",
     plan: || {
-        let mut story = Story::of(1, 8);
+        let mut story = Story::new(1, 8);
         for number in 1..=8 {
             let (node, later) = (Data(number), f64::from(number) / 10.0);
             story = story
@@ -29,7 +29,7 @@ pub(super) const POWER_LOST_AT_RENAME: Scenario = Scenario {
         story.plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let mut between = 0;
         for ((before, after), get) in seen.calls(7.0, 8.0).zip(seen.calls(10.0, 11.0)).zip(seen.calls(60.0, 61.0)) {
             expect_outcome(after, &Outcome::Unknown)?;
@@ -47,7 +47,7 @@ pub(super) const POWER_LOST_AGAIN: Scenario = Scenario {
             failure is durable, so it comes back if the second failure removes its replacement. An earlier version of \
             the simulator considered it lost.",
     plan: || {
-        let mut story = Story::of(1, 60);
+        let mut story = Story::new(1, 60);
         for number in 1..=60 {
             let (node, later) = (Data(number), f64::from(number) / 100.0);
             story = story.at(7.0 + later).put(node, number, HELD).at(60.0 + later).get(Api(1), number);
@@ -59,7 +59,7 @@ pub(super) const POWER_LOST_AGAIN: Scenario = Scenario {
         story.plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let mut came_back = 0;
         let puts = seen.calls(7.0, 8.0).zip(seen.calls(10.0, 11.0)).zip(seen.calls(30.0, 31.0));
         for (((first, second), third), get) in puts.zip(seen.calls(60.0, 61.0)) {
@@ -78,7 +78,7 @@ pub(super) const SYNCED_OUT_OF_ORDER: Scenario = Scenario {
             not one that a synced upload had replaced. An earlier version of the simulator mixed up their sizes and \
             order.",
     plan: || {
-        let mut story = Story::of(1, 8).by_chance(3);
+        let mut story = Story::new(1, 8).by_chance(3);
         for number in 1..=8 {
             let (node, later) = (Data(number), f64::from(number) / 10.0);
             story = story.fault(6.5, 12.0, FaultKind::SlowDisk { node, up_to_us: 3_000_000 });
@@ -92,7 +92,7 @@ pub(super) const SYNCED_OUT_OF_ORDER: Scenario = Scenario {
         story.plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let mut brought_back = 0;
         for number in 1..=8 {
             let puts: Vec<_> = seen.calls(7.0, 8.0).filter(|call| call.name.0 == number).collect();
@@ -112,7 +112,7 @@ pub(super) const KILLED_BETWEEN_EFFECTS: Scenario = Scenario {
             one before it makes the new object durable, and one before it answers. No client gets an answer. The first \
             two have the complete old object, and the third has the complete new one.",
     plan: || {
-        let mut story = Story::of(1, 3);
+        let mut story = Story::new(1, 3);
         for (number, after_effects) in (1..=3).zip(0..) {
             let (node, later) = (Data(number), f64::from(number) / 10.0);
             story = story
@@ -128,7 +128,7 @@ pub(super) const KILLED_BETWEEN_EFFECTS: Scenario = Scenario {
         story.plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultKillBetweenEffects)?;
         seen.all_ended(11.0, 12.0, &Outcome::Unknown)?;
         seen.whole(25.1, 7.1)?;
@@ -143,7 +143,7 @@ pub(super) const KILLED_WHILE_COMMITTING: Scenario = Scenario {
             before. Afterwards some have the old object and others the new one, always complete, and always the new \
             one if the client got 200.",
     plan: || {
-        let mut story = Story::of(1, 12);
+        let mut story = Story::new(1, 12);
         for number in 1..=12 {
             let (node, later) = (Data(number), f64::from(number) / 4.0);
             story = story
@@ -159,7 +159,7 @@ pub(super) const KILLED_WHILE_COMMITTING: Scenario = Scenario {
         story.plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let (mut old, mut new) = (0, 0);
         for ((before, after), get) in seen.calls(7.0, 11.0).zip(seen.calls(11.0, 12.0)).zip(seen.calls(25.0, 29.0)) {
             if after.outcome == Outcome::Stored || seen.whole_of(get, &[before]).is_err() {
@@ -178,7 +178,7 @@ pub(super) const BIT_ROT: Scenario = Scenario {
     story: "A bit of an object flips on the disk. No client receives the damaged object as if it were intact: the body \
             ends early, or the answer is 503. After the next PUT the object is intact.",
     plan: || {
-        Story::of(1, 2)
+        Story::new(1, 2)
             .at(7.0)
             .put(Data(1), 0, HELD)
             .fault(10.0, 10.1, FaultKind::BitRot { node: Data(1) })
@@ -190,7 +190,7 @@ pub(super) const BIT_ROT: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultBitRot)?;
         for get in seen.calls(10.2, 15.0) {
             let refused = matches!(get.outcome, Outcome::CutBody | Outcome::Refused { status: 503, .. });
@@ -206,7 +206,7 @@ pub(super) const FULL_GOES_ELSEWHERE: Scenario = Scenario {
             full disk in a heartbeat at once, and no API server tries it again. When there is space, it accepts \
             objects again without a restart.",
     plan: || {
-        let story = Story::of(2, 3);
+        let story = Story::new(2, 3);
         let home = story.home_of(0);
         story
             .fault(10.6, 30.0, FaultKind::DiskFull { node: home })
@@ -221,8 +221,8 @@ pub(super) const FULL_GOES_ELSEWHERE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
-        let homes = Story::of(2, 3).homes_of(0);
+        let seen = Seen::new(run);
+        let homes = Story::new(2, 3).homes_of(0);
         let [full, second_best, ..] = *homes.as_slice() else { return Err(format!("only {homes:?} accept objects")) };
         for at in [11.0, 12.0, 20.0] {
             seen.stored_on(at, second_best)?;
@@ -239,7 +239,7 @@ pub(super) const READ_ONLY: Scenario = Scenario {
             it accepts no new objects. This remains so when the disk seems to work again, because it cannot be trusted \
             any more. The server still serves its objects. It accepts new ones only after a restart.",
     plan: || {
-        let story = Story::of(2, 3);
+        let story = Story::new(2, 3);
         let home = story.home_of(0);
         story
             .at(7.0)
@@ -259,8 +259,8 @@ pub(super) const READ_ONLY: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
-        let homes = Story::of(2, 3).homes_of(0);
+        let seen = Seen::new(run);
+        let homes = Story::new(2, 3).homes_of(0);
         let [home, second_best, ..] = *homes.as_slice() else { return Err(format!("only {homes:?} accept objects")) };
         seen.touched(Point::FaultDiskWrite)?;
         for at in [11.0, 12.0, 30.0] {
@@ -284,7 +284,7 @@ pub(super) const UNREADABLE: Scenario = Scenario {
     story: "A disk cannot be read for a while. Its objects get 503 and not 404, because nobody can tell whether they \
             exist. When the disk can be read again, all objects are there.",
     plan: || {
-        Story::of(1, 3)
+        Story::new(1, 3)
             .at(7.0)
             .put(Data(1), 0, SMALL)
             .fault(10.0, 20.0, FaultKind::DiskReadError { node: Data(1) })
@@ -294,7 +294,7 @@ pub(super) const UNREADABLE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultDiskRead)?;
         let unanswered = Outcome::Refused { status: 503, code: "unanswered" };
         seen.all_ended(10.5, 19.0, &unanswered)?;
@@ -308,7 +308,7 @@ pub(super) const BLANK: Scenario = Scenario {
             gone, and get 404 because all data servers answer no. No old content is served, and new objects are stored \
             there.",
     plan: || {
-        let story = Story::of(1, 3);
+        let story = Story::new(1, 3);
         let home = story.home_of(0);
         story
             .at(7.0)
@@ -323,8 +323,8 @@ pub(super) const BLANK: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
-        let home = Story::of(1, 3).home_of(0);
+        let seen = Seen::new(run);
+        let home = Story::new(1, 3).home_of(0);
         seen.touched(Point::FaultBlankDisk)?;
         seen.held_by(7.0, &[home])?;
         seen.missing(15.0)?;
@@ -338,7 +338,7 @@ pub(super) const SLOW: Scenario = Scenario {
     story: "Each step of one disk takes up to 2 s. Writes to it and reads from it are slow or get 503, but never 404. \
             Requests for objects on other disks are not affected.",
     plan: || {
-        Story::of(1, 3)
+        Story::new(1, 3)
             .at(7.0)
             .put(Data(1), 0, SMALL)
             .at(8.0)
@@ -350,7 +350,7 @@ pub(super) const SLOW: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultSlowDisk)?;
         seen.stored(11.0)?;
         seen.not_before(11.0, 0.02)?;

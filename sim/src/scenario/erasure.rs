@@ -10,13 +10,13 @@ use crate::history::outcome::Run;
 use crate::plan::{Action, CatalogSetup, FaultKind, Scope, UpkeepSetup};
 
 fn cluster(datas: u16) -> Story {
-    Story::of(2, datas).with_catalog(CatalogSetup::kept_up())
+    Story::new(2, datas).with_catalog(CatalogSetup::kept_up())
 }
 
 /// Two disks share a machine, and a server that is gone is awaited for a minute.
 fn patient_cluster(datas: u16) -> Story {
     let upkeep = Some(UpkeepSetup { zones: 1, repair_after_us: 60_000_000, ..UpkeepSetup::usual() });
-    Story::of(2, datas).with_catalog(CatalogSetup { upkeep, ..CatalogSetup::usual() })
+    Story::new(2, datas).with_catalog(CatalogSetup { upkeep, ..CatalogSetup::usual() })
 }
 
 fn set(story: Story, at: f64, redundancy: &str) -> Story {
@@ -35,7 +35,7 @@ fn read_all(story: Story, at: f64) -> Story {
 /// Checks that each of the four objects had this many copies at that second, and shards on this many servers.
 fn have(run: &Run, at: f64, copies: usize, shards: usize) -> Result<(), String> {
     [7.0, 7.25, 7.5, 7.75].into_iter().try_for_each(|put_at| {
-        let content = Seen::of(run).content(put_at)?;
+        let content = Seen::new(run).content(put_at)?;
         let held = run.history.holdings.iter().filter(|held| {
             held.content == content && held.from <= second(at) && held.until.is_none_or(|until| until > second(at))
         });
@@ -65,7 +65,7 @@ pub(super) const TWO_GONE: Scenario = Scenario {
         read_all(read_all(story, 21.0), 80.0).at(25.0).get_part(Api(1), 1, 262_000, 1_100_000).plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         have(run, 8.0, 0, 6)?;
         have(run, 39.0, 0, 4)?;
         seen.all_served(7.0, 24.0)?;
@@ -86,7 +86,7 @@ pub(super) const THREE_GONE: Scenario = Scenario {
         read_all(story.at(21.0).get(Api(1), 0).at(40.0).get(Api(2), 1), 52.0).plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.refused(21.0, 503, "no_copy")?;
         seen.refused(40.0, 503, "no_copy")?;
         seen.all_served(52.0, 53.0)
@@ -102,7 +102,7 @@ pub(super) const ONE_HANGS: Scenario = Scenario {
         read_all(story.fault(6.9, 100.0, FaultKind::DiskHangs { node: Data(3) }), 140.0).plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.all_served(7.0, 141.0)?;
         seen.all_within(7.0, 8.0, 3.0)?;
         have(run, 20.0, 0, 5)?;
@@ -122,7 +122,7 @@ pub(super) const THERE_AND_BACK: Scenario = Scenario {
         have(run, 29.0, 0, 6)?;
         have(run, 49.0, 0, 3)?;
         have(run, 69.0, 2, 0)?;
-        Seen::of(run).all_served(7.0, 70.0)
+        Seen::new(run).all_served(7.0, 70.0)
     },
 };
 
@@ -137,7 +137,7 @@ pub(super) const NOT_APART: Scenario = Scenario {
     expect: |run| {
         have(run, 49.0, 3, 0)?;
         have(run, 90.0, 0, 6)?;
-        Seen::of(run).all_served(7.0, 91.0)
+        Seen::new(run).all_served(7.0, 91.0)
     },
 };
 
@@ -154,7 +154,7 @@ pub(super) const NOT_COMPLETE: Scenario = Scenario {
         read_all(set(with_objects(story.fault(48.0, 60.0, FaultKind::Kill { node })), 30.0, "4+2"), 150.0).plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::RecodeTargetFailed)?;
         seen.touched(Point::CheckedConversion)?;
         have(run, 150.0, 0, 6)?;
@@ -176,7 +176,7 @@ pub(super) const ONE_MACHINE: Scenario = Scenario {
     expect: |run| {
         have(run, 59.0, 2, 0)?;
         have(run, 100.0, 0, 3)?;
-        Seen::of(run).all_served(7.0, 101.0)
+        Seen::new(run).all_served(7.0, 101.0)
     },
 };
 
@@ -205,7 +205,7 @@ pub(super) const DRAIN_WAITS: Scenario = Scenario {
     },
     expect: |run| {
         [39.0, 59.0, 100.0].into_iter().try_for_each(|at| have(run, at, 3, 0))?;
-        let content = Seen::of(run).content(7.0)?;
+        let content = Seen::new(run).content(7.0)?;
         let drained = run.history.holdings.iter().find(|held| (held.node, held.content) == (Data(1), content));
         let until = drained.and_then(|held| held.until);
         ensure(until > Some(second(60.0)), || format!("the drained server has its copy until {until:?}"))

@@ -19,9 +19,9 @@ pub(super) const EXACT: Scenario = Scenario {
     name: "expiry-is-exact",
     story: "A data server is killed. Each API server removes it exactly 10 s after the last heartbeat that it \
             received, and not at the next regular check.",
-    plan: || Story::of(3, 2).fault(17.0, 40.0, FaultKind::Kill { node: Data(2) }).plan(),
+    plan: || Story::new(3, 2).fault(17.0, 40.0, FaultKind::Kill { node: Data(2) }).plan(),
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         [Api(1), Api(2), Api(3)].into_iter().try_for_each(|api| forgotten_after(seen, api, EXPIRY, Duration::ZERO))
     },
 };
@@ -31,14 +31,14 @@ pub(super) const EXACT_BY_ITS_OWN_CLOCK: Scenario = Scenario {
     story: "The clock of one API server is a quarter too fast, and that of another a fifth too slow. Each removes a \
             dead data server after 10 s of its own time, which are 8 s and 12.5 s of real time.",
     plan: || {
-        Story::of(2, 2)
+        Story::new(2, 2)
             .fault(1.0, 60.0, FaultKind::ClockDrift { node: Api(1), ppm: 250_000 })
             .fault(1.0, 60.0, FaultKind::ClockDrift { node: Api(2), ppm: -200_000 })
             .fault(17.0, 40.0, FaultKind::Kill { node: Data(2) })
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         // Two clocks that count nanoseconds may differ by a nanosecond or two after rounding.
         let rounding = Duration::from_nanos(2);
         forgotten_after(seen, Api(1), Duration::from_secs(8), rounding)?;
@@ -63,7 +63,7 @@ pub(super) const HELLO: Scenario = Scenario {
     story: "An API server starts just after all data servers have sent their heartbeats; the next ones are due in 4 s. \
             It asks for heartbeats and knows all data servers at once. Its first write succeeds half a second later.",
     plan: || {
-        Story::of(2, 4)
+        Story::new(2, 4)
             .fault(20.5, 21.0, FaultKind::Kill { node: Api(1) })
             .at(21.5)
             .put(Api(1), 0, SMALL)
@@ -72,7 +72,7 @@ pub(super) const HELLO: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         for data in (1..=4).map(Data) {
             let beats_itself = seen.heard(Api(2), data, 20.5, 20.99).is_ok();
             ensure(!beats_itself, || format!("{data} sends a regular heartbeat just then"))?;
@@ -89,7 +89,7 @@ pub(super) const JOINS: Scenario = Scenario {
     story: "A data server is started, and no configuration is changed. Half a second later every API server knows it \
             and stores objects there.",
     plan: || {
-        let story = Story::of(2, 3);
+        let story = Story::new(2, 3);
         let home = story.home_of(0);
         story
             .fault(0.0, 20.0, FaultKind::StartsLate { node: home })
@@ -100,8 +100,8 @@ pub(super) const JOINS: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
-        let newcomer = Story::of(2, 3).home_of(0);
+        let seen = Seen::new(run);
+        let newcomer = Story::new(2, 3).home_of(0);
         for api in [Api(1), Api(2)] {
             let from = seen.beliefs(api, newcomer).next().map(|belief| belief.from);
             let in_time = from.is_some_and(|from| second(20.0) < from && from < second(20.5));
@@ -117,7 +117,7 @@ pub(super) const RESTARTED: Scenario = Scenario {
     story: "A data server is restarted and is away for 2 s. It is never removed, and no write fails during that time. \
             Its objects get 503 while it is away, and are complete as soon as it is back.",
     plan: || {
-        let story = Story::of(1, 3);
+        let story = Story::new(1, 3);
         let home = story.home_of(0);
         story
             .at(7.0)
@@ -131,7 +131,7 @@ pub(super) const RESTARTED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.refused(12.5, 503, "unanswered")?;
         seen.within(12.5, 0.3)?;
         seen.all_served(12.6, 14.0)?;
@@ -146,7 +146,7 @@ pub(super) const PAUSED: Scenario = Scenario {
             been removed they get 404, because all known data servers answer no. When it continues, they are complete. \
             The first write waits 5 s for it, and no write fails.",
     plan: || {
-        let story = Story::of(1, 3);
+        let story = Story::new(1, 3);
         let home = story.home_of(0);
         story
             .at(7.0)
@@ -162,8 +162,8 @@ pub(super) const PAUSED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
-        let paused = Story::of(1, 3).home_of(0);
+        let seen = Seen::new(run);
+        let paused = Story::new(1, 3).home_of(0);
         seen.touched(Point::FaultPause)?;
         seen.refused(12.5, 503, "unanswered")?;
         seen.within(12.5, 10.5)?;
@@ -184,7 +184,7 @@ pub(super) const WALL_CLOCKS_STEP: Scenario = Scenario {
             requests succeed.",
     plan: || {
         const DAY_US: i64 = 24 * 60 * 60 * 1_000_000;
-        Story::of(1, 2)
+        Story::new(1, 2)
             .fault(10.0, 50.0, FaultKind::WallClockStep { node: Api(1), by_us: -DAY_US })
             .fault(10.0, 50.0, FaultKind::WallClockStep { node: Data(1), by_us: 365 * DAY_US })
             .every(0.5, 9.0, 30.0, |story, time| story.put(Api(1), time, SMALL))
@@ -194,7 +194,7 @@ pub(super) const WALL_CLOCKS_STEP: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultWallClockStep)?;
         seen.all_served(9.0, 40.0)?;
         seen.nobody_forgotten()
@@ -207,7 +207,7 @@ pub(super) const CLOCK_STANDS_STILL: Scenario = Scenario {
             Without time passing, no silence is noticed, so the data server is removed later by as much as the clock \
             stood still. Reads and writes continue.",
     plan: || {
-        Story::of(2, 2)
+        Story::new(2, 2)
             .fault(17.0, 37.0, FaultKind::ClockPause { node: Api(1) })
             .fault(18.0, 60.0, FaultKind::Kill { node: Data(2) })
             .every(0.5, 19.0, 36.0, |story, time| story.put(Api(1), time, SMALL))
@@ -215,7 +215,7 @@ pub(super) const CLOCK_STANDS_STILL: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let rounding = Duration::from_nanos(2);
         forgotten_after(seen, Api(1), EXPIRY + Duration::from_secs(20), rounding)?;
         forgotten_after(seen, Api(2), EXPIRY, rounding)?;
@@ -230,13 +230,13 @@ pub(super) const CLOCK_CHANGES_IN_A_PAUSE: Scenario = Scenario {
             heartbeats that were due are sent as one, when the process continues and not earlier. An earlier version \
             of the simulator went back in time here.",
     plan: || {
-        Story::of(1, 2)
+        Story::new(1, 2)
             .fault(11.0, 24.0, FaultKind::Pause { node: Data(1) })
             .fault(18.0, 40.0, FaultKind::ClockDrift { node: Data(1), ppm: 1000 })
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let mut said = seen.messages(MessageKind::Heartbeat, Data(1), Api(1)).map(|(sent, _)| sent);
         let next = said.find(|sent| *sent >= second(11.0));
         let goes_on = second(24.0)..second(24.001);

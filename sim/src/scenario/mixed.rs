@@ -14,7 +14,7 @@ pub(super) const SEED_BOTH_WAYS: Scenario = Scenario {
             the seed is alive, because it never sends a negative answer. The seed supports neither ranges nor DELETE: \
             Lode cuts the range out of the whole object, and answers 501 to a DELETE.",
     plan: || {
-        Story::of(1, 2)
+        Story::new(1, 2)
             .beside_the_seed(1, 1)
             .every(0.1, 12.0, 14.0, |story, time| {
                 story.put(if time % 2 == 0 { Api(1) } else { SeedApi(1) }, time, HELD)
@@ -32,7 +32,7 @@ pub(super) const SEED_BOTH_WAYS: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::SeedAnswered)?;
         let puts: Vec<_> = seen.calls(12.0, 14.0).collect();
         puts.iter().try_for_each(|put| expect_outcome(put, &Outcome::Stored))?;
@@ -59,7 +59,7 @@ pub(super) const SEED_KILLED_DURING_GET: Scenario = Scenario {
     story: "A data server of the seed is killed while it sends an object through an API server of Lode. The seed's API \
             server would have ended the body regularly (failure 3). With Lode the connection breaks.",
     plan: || {
-        Story::of(1, 1)
+        Story::new(1, 1)
             .beside_the_seed(0, 1)
             .at(12.0)
             .put(SeedData(1), 0, LARGE)
@@ -71,7 +71,7 @@ pub(super) const SEED_KILLED_DURING_GET: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.cut(13.0)?;
         seen.whole(30.0, 12.0)
     },
@@ -84,7 +84,7 @@ pub(super) const ONE_ADDRESS_FOR_TWO: Scenario = Scenario {
             that it does not exist, and never get anything else. Requests for other data servers are not affected. \
             When the second server is gone, everything is as before.",
     plan: || {
-        Story::of(1, 3)
+        Story::new(1, 3)
             .at(7.0)
             .put(Data(1), 0, HELD)
             .at(8.0)
@@ -96,7 +96,7 @@ pub(super) const ONE_ADDRESS_FOR_TWO: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultSharedAddress)?;
         for get in seen.calls(11.0, 29.0) {
             let put = if get.name.0 == 0 { seen.call(7.0)? } else { seen.call(8.0)? };
@@ -113,7 +113,7 @@ pub(super) const EVERYBODY_RESTARTS: Scenario = Scenario {
     story: "All servers of a cluster are restarted in turn, as for an upgrade. Clients that try another API server, \
             and try again after a 503, all succeed, and nothing is lost.",
     plan: || {
-        let mut story = Story::of(2, 3).every(0.1, 7.0, 8.0, |story, time| story.put(Api(1), time, SMALL));
+        let mut story = Story::new(2, 3).every(0.1, 7.0, 8.0, |story, time| story.put(Api(1), time, SMALL));
         for (node, at) in [(Data(1), 10.0), (Data(2), 20.0), (Data(3), 30.0), (Api(1), 40.0), (Api(2), 50.5)] {
             story = story.fault(at, at + 0.6, FaultKind::Kill { node });
         }
@@ -124,7 +124,7 @@ pub(super) const EVERYBODY_RESTARTS: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultKill)?;
         let mut turned_away = 0;
         for put in seen.calls(10.0, 60.0) {

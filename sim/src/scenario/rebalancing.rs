@@ -13,7 +13,7 @@ const ROOM: [u64; 5] = [60, 60, 60, 60, 90];
 /// Four disks fill up. A fifth, larger one comes at second 40. Five objects move in a second.
 fn full_and_new() -> Story {
     let upkeep = Some(UpkeepSetup { repair_bytes_per_second: 5 * OBJECT_BYTES, ..UpkeepSetup::usual() });
-    Story::of(2, 5)
+    Story::new(2, 5)
         .with_catalog(CatalogSetup { exactly: true, upkeep, ..CatalogSetup::usual() })
         .with(|cluster| (cluster.disk_bytes, cluster.reserve_bytes) = (ROOM[0] * OBJECT_BYTES, 1000))
         .operation(Data(5), 0, Action::ResizeDisk { total_bytes: ROOM[4] * OBJECT_BYTES })
@@ -57,7 +57,7 @@ pub(super) const NEW_DISK: Scenario = Scenario {
             end all disks are equally full. Copies move only to the new disk, and none leaves it.",
     plan: || full_and_new().at(70.0).put(Api(2), 101, OBJECT_BYTES).plan(),
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.refused(39.0, 507, "no_space")?;
         seen.stored(70.0)?;
         let needless = made(run, 40.0, 70.0)
@@ -96,7 +96,7 @@ pub(super) const INTERRUPTED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        Seen::of(run).refused(39.0, 507, "no_space")?;
+        Seen::new(run).refused(39.0, 507, "no_space")?;
         let made = [(40.0, 49.0), (50.0, 300.0)].map(|(from, until)| made(run, from, until).count());
         ensure(!made.contains(&0), || format!("copies before and after the API servers were killed: {made:?}"))?;
         is_even_and_was_safe(run)

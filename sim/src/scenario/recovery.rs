@@ -12,7 +12,7 @@ pub(super) const TWICE: Scenario = Scenario {
     story: "The catalog is lost while an API server is dead that has just acknowledged two writes. The other one refuses \
             requests until the recovery. Clients write again, and the catalog is lost again. Nothing is missing.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .with_catalog(CatalogSetup::kept_up())
             .at(7.0)
             .put(Api(1), 1, BYTES)
@@ -32,7 +32,7 @@ pub(super) const TWICE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.reached(InnerPoint::CheckedSecondRecovery)?;
         seen.refused(13.0, 503, "lost_catalog")?;
         seen.whole(50.0, 30.0)?;
@@ -46,7 +46,7 @@ pub(super) const INTERRUPTED: Scenario = Scenario {
             later the catalog is lost, and the object has the value that was acknowledged.",
     plan: || {
         let upkeep = Some(UpkeepSetup { garbage_age_us: 200_000_000, ..UpkeepSetup::usual() });
-        Story::of(1, 3)
+        Story::new(1, 3)
             .with_catalog(CatalogSetup { upkeep, ..CatalogSetup::usual() })
             .at(7.0)
             .put(Api(1), 1, BYTES)
@@ -61,7 +61,7 @@ pub(super) const INTERRUPTED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.reached(InnerPoint::CheckedGoingOn)?;
         super::ensure(!seen.copies_at(20.0, 122.0)?.is_empty(), || "the write has left no copy".to_owned())?;
         seen.whole(140.0, 7.0)

@@ -24,7 +24,7 @@ pub(super) const TWICE: Scenario = Scenario {
     story: "Two clients complete each upload at the same time, while API servers and a data server are killed. Each \
             upload becomes one version, all answers name it, and all its bytes can be read.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .with_catalog(CatalogSetup::kept_up())
             .fault(7.3, 9.0, FaultKind::Kill { node: Api(1) })
             .fault(9.5, 11.0, FaultKind::Kill { node: Api(2) })
@@ -36,7 +36,7 @@ pub(super) const TWICE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultKill)?;
         seen.touched(Point::S3CompletedAgain)?;
         let completed = completed(run);
@@ -50,7 +50,7 @@ pub(super) const ABORTED: Scenario = Scenario {
             afterwards. Once it did: the first attempt to complete an upload replaces the object that represents it, \
             and the other client then removed the replaced one. A small upload did not need that object at all.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .with_catalog(CatalogSetup::usual())
             .every(0.05, 7.0, 17.0, |story, number| {
                 let part_bytes = if number % 2 == 0 { SMALL } else { LARGE };
@@ -59,7 +59,7 @@ pub(super) const ABORTED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        Seen::of(run).touched(Point::S3Aborted)?;
+        Seen::new(run).touched(Point::S3Aborted)?;
         let completed = completed(run);
         ensure((1..200).contains(&completed), || format!("{completed} of 200 uploads were completed"))
     },
@@ -70,7 +70,7 @@ pub(super) const REMOVED_MEANWHILE: Scenario = Scenario {
     story: "While an upload is completed, another client removes the version that the object had. That is no newer \
             write, so the upload becomes the object. Once it was dropped, and the client was told that it was stored.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .with_catalog(CatalogSetup::usual())
             .every(0.05, 7.0, 17.0, |story, number| {
                 let begins = 7.0 + 0.05 * f64::from(number);
@@ -92,7 +92,7 @@ pub(super) const PARTS_COPIED: Scenario = Scenario {
     story: "Clients copy ranges of an object to parts of their uploads, while another client deletes that object. The \
             finished objects consist of the bytes that it had.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .with_catalog(CatalogSetup::kept_up())
             .every(0.1, 7.0, 17.0, |story, number| {
                 let begins = 7.0 + 0.1 * f64::from(number);
@@ -106,7 +106,7 @@ pub(super) const PARTS_COPIED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::S3PartCopied)?;
         seen.touched(Point::S3PieceLookedUp)?;
         seen.touched(Point::S3PartsCleared)?;
@@ -120,7 +120,7 @@ pub(super) const SHARED: Scenario = Scenario {
     story: "Two clients copy each object at the same time, while a third one replaces it and a data server is down. One \
             copy shares the blob of a large object. All copies have bytes that their source had.",
     plan: || {
-        Story::of(2, 4)
+        Story::new(2, 4)
             .with_catalog(CatalogSetup::kept_up())
             .fault(9.0, 11.0, FaultKind::Kill { node: Data(1) })
             .every(0.1, 7.0, 13.0, |story, number| {
@@ -134,7 +134,7 @@ pub(super) const SHARED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultKill)?;
         seen.touched(Point::S3Shared)?;
         seen.touched(Point::S3NotShared)?;
@@ -148,7 +148,7 @@ pub(super) const TOMBSTONES_EXPIRE: Scenario = Scenario {
     story: "Clients delete objects while a data server is down. The tombstones expire, and other clients store the \
             objects again before, during and after that. No new object is lost, and no version number is used twice.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .with_catalog(CatalogSetup::kept_up())
             .fault(7.9, 20.0, FaultKind::Kill { node: Data(1) })
             .every(0.01, 7.0, 7.5, |story, number| {
@@ -158,7 +158,7 @@ pub(super) const TOMBSTONES_EXPIRE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultKill)?;
         seen.touched(Point::S3TombstoneExpired)?;
         let stored = run.coverage.hits(Point::S3Stored);

@@ -25,7 +25,7 @@ pub fn second(seconds: f64) -> Instant {
 
 impl<'a> Seen<'a> {
     #[must_use]
-    pub const fn of(run: &'a Run) -> Self {
+    pub const fn new(run: &'a Run) -> Self {
         Self { run }
     }
 

@@ -26,7 +26,7 @@ pub const SETTLED: f64 = 6.0;
 /// use lode_sim::base::trace::Keep;
 ///
 /// // Of one API server and two data servers, one that holds an object is killed while it sends it.
-/// let plan = Story::of(1, 2)
+/// let plan = Story::new(1, 2)
 ///     .at(7.0).put(Data(1), 0, 50_000_000)
 ///     .at(10.0).get(Api(1), 0)
 ///     .at(20.0).get(Api(1), 0)
@@ -35,7 +35,7 @@ pub const SETTLED: f64 = 6.0;
 ///
 /// let run = run(&plan, Keep::Nothing);
 /// assert!(run.violations.is_empty());
-/// let seen = Seen::of(&run);
+/// let seen = Seen::new(&run);
 /// seen.cut(10.0)?;
 /// seen.whole(20.0, 7.0)?;
 /// # Ok::<(), String>(())
@@ -50,7 +50,7 @@ pub struct Story {
 impl Story {
     /// A cluster of `apis` API servers and `datas` data servers in which nothing happens yet.
     #[must_use]
-    pub fn of(apis: u16, datas: u16) -> Self {
+    pub fn new(apis: u16, datas: u16) -> Self {
         let cluster = Cluster { apis, datas, ..Cluster::usual() };
         let plan = Plan {
             seed: 1,
@@ -323,7 +323,7 @@ mod tests {
 
     #[test]
     fn what_is_written_in_any_order_happens_in_order_of_time() {
-        let plan = Story::of(1, 2)
+        let plan = Story::new(1, 2)
             .fault(9.0, 30.5, FaultKind::Kill { node: Data(2) })
             .at(8.0)
             .get(Api(1), 3)
@@ -339,14 +339,14 @@ mod tests {
 
     #[test]
     fn again_and_again_ends_before_the_end() {
-        let plan = Story::of(1, 1).every(0.1, 7.0, 7.3, |story, time| story.get(Api(1), time)).plan();
+        let plan = Story::new(1, 1).every(0.1, 7.0, 7.3, |story, time| story.get(Api(1), time)).plan();
         let asked: Vec<_> = plan.operations.iter().map(|operation| (operation.at_us, operation.name)).collect();
         assert_eq!(asked, [(7_000_000, 0), (7_100_000, 1), (7_200_000, 2)]);
     }
 
     #[test]
     fn an_object_gets_where_it_is_at_home() {
-        let story = Story::of(1, 4);
+        let story = Story::new(1, 4);
         let homes: Vec<_> = (0..8).map(|name| story.homes_of(name)).collect();
         for homes in &homes {
             let each: std::collections::BTreeSet<_> = homes.iter().collect();

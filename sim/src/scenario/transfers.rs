@@ -13,7 +13,7 @@ pub(super) const HELD_GOES_ELSEWHERE: Scenario = Scenario {
     story: "A data server is killed during an upload that is held in memory. The body is sent to another data server, \
             the client gets 200 a few milliseconds later, and only the other one has the object.",
     plan: || {
-        let story = Story::of(1, 3);
+        let story = Story::new(1, 3);
         let home = story.home_of(0);
         // The body reaches the API server after 5 ms, and would reach the data server after another 5 ms.
         story
@@ -27,8 +27,8 @@ pub(super) const HELD_GOES_ELSEWHERE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
-        let homes = Story::of(1, 3).homes_of(0);
+        let seen = Seen::new(run);
+        let homes = Story::new(1, 3).homes_of(0);
         let tried = seen.messages(MessageKind::Request, Api(1), homes.first().copied().unwrap_or(Api(1))).count();
         ensure(tried > 0, || "it was never sent to the data server where it belongs".to_owned())?;
         seen.stored(10.0)?;
@@ -44,14 +44,14 @@ pub(super) const STREAMED_IS_REFUSED: Scenario = Scenario {
     story: "All connections with the data servers are reset during uploads that are too large to be held in memory. \
             The clients get 503, and nothing of the interrupted uploads can be read.",
     plan: || {
-        Story::of(1, 3)
+        Story::new(1, 3)
             .fault_of_each((1..=3).map(Data), 10.0, 20.0, |node| FaultKind::Reset { node, permille: 1000 })
             .every(1.0, 10.5, 19.0, |story, time| story.put(Api(1), time, LARGE))
             .every(0.5, 25.0, 29.5, |story, time| story.get(Api(1), time))
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultReset)?;
         let refused = Outcome::Refused { status: 503, code: "not_stored" };
         seen.all_ended(10.5, 20.0, &refused)?;
@@ -72,7 +72,7 @@ pub(super) const SILENT_SERVER_AVOIDED: Scenario = Scenario {
             waits 5 s and is then stored elsewhere. Later writes do not wait, neither before nor after the data server \
             is removed.",
     plan: || {
-        let story = Story::of(1, 3);
+        let story = Story::new(1, 3);
         let home = story.home_of(0);
         story
             .fault(11.0, 40.0, FaultKind::Isolated { node: home })
@@ -82,14 +82,14 @@ pub(super) const SILENT_SERVER_AVOIDED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
-        let silent = Story::of(1, 3).home_of(0);
+        let seen = Seen::new(run);
+        let silent = Story::new(1, 3).home_of(0);
         seen.took_between(11.5, 5.0, 5.1)?;
         seen.all_served(11.0, 30.0)?;
         seen.all_within(16.6, 30.0, 0.01)?;
         let homes: Vec<_> = seen
             .calls(16.6, 22.0)
-            .map(|put| Story::of(1, 3).home_of(u16::try_from(put.name.0).unwrap_or(u16::MAX)))
+            .map(|put| Story::new(1, 3).home_of(u16::try_from(put.name.0).unwrap_or(u16::MAX)))
             .collect();
         ensure(homes.contains(&silent), || format!("no object belongs on {silent}"))
     },
@@ -100,7 +100,7 @@ pub(super) const ANSWER_LOST: Scenario = Scenario {
     story: "A data server stores an object, but its answer is lost. So the body is also sent to another one. The two \
             copies are identical, and both are deleted together with the object.",
     plan: || {
-        let story = Story::of(1, 3);
+        let story = Story::new(1, 3);
         let home = story.home_of(0);
         story
             .fault(10.0, 20.0, FaultKind::AnswerLost { node: home, permille: 1000 })
@@ -115,10 +115,10 @@ pub(super) const ANSWER_LOST: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultAnswerLost)?;
         seen.stored(11.0)?;
-        let mut homes = Story::of(1, 3).homes_of(0);
+        let mut homes = Story::new(1, 3).homes_of(0);
         homes.truncate(2);
         homes.sort_unstable();
         seen.held_by(11.0, &homes)?;
@@ -133,7 +133,7 @@ pub(super) const TRUNCATED: Scenario = Scenario {
     story: "Every body that a data server sends ends early. Readers, through an API server or directly, notice that \
             the body is incomplete and never accept it as the object.",
     plan: || {
-        Story::of(1, 2)
+        Story::new(1, 2)
             .at(7.0)
             .put(Data(1), 0, LARGE)
             .fault(10.0, 20.0, FaultKind::Truncated { node: Data(1), permille: 1000 })
@@ -144,7 +144,7 @@ pub(super) const TRUNCATED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultBodyBroken)?;
         seen.all_ended(10.0, 20.0, &Outcome::CutBody)?;
         seen.whole(21.0, 7.0)
@@ -157,7 +157,7 @@ pub(super) const STALLED_UPLOADS: Scenario = Scenario {
             error after 30 s, and nothing is stored. Uploads with a wrong digest get an error at once.",
     plan: || {
         let stalls = |seconds: u64| BodyFlaw::Stalls { for_us: seconds * 1_000_000 };
-        Story::of(1, 2)
+        Story::new(1, 2)
             .at(10.0)
             .put_flawed(Api(1), 0, HELD, stalls(10))
             .at(11.0)
@@ -171,7 +171,7 @@ pub(super) const STALLED_UPLOADS: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.stored(10.0)?;
         seen.stored(11.0)?;
         for (name, at) in [(2, 12.0), (3, 13.0)] {
@@ -190,7 +190,7 @@ pub(super) const API_KILLED: Scenario = Scenario {
     story: "An API server is killed during an upload and a download. Both clients notice it, nothing of the upload is \
             stored, and another API server serves them.",
     plan: || {
-        Story::of(2, 2)
+        Story::new(2, 2)
             .at(7.0)
             .put(Data(1), 0, LARGE)
             .at(10.0)
@@ -209,7 +209,7 @@ pub(super) const API_KILLED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.outcome(10.0, &Outcome::Unknown)?;
         seen.cut(10.01)?;
         ensure(seen.call(10.0)?.ended < Some(second(10.1)), || "the client did not get the error at once".to_owned())?;

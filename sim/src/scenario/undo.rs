@@ -7,7 +7,7 @@ use crate::plan::{Attack, CatalogSetup, FaultKind, HistoryAction, Outage, S3Acti
 
 /// An object is written at 8 s, overwritten at 9 s, and deleted at 10 s.
 fn accident(setting: HistoryAction) -> Story {
-    let story = Story::of(1, 3).with_catalog(CatalogSetup::kept_up());
+    let story = Story::new(1, 3).with_catalog(CatalogSetup::kept_up());
     let actions = [(7.0, setting.into()), (8.0, S3Action::Put), (9.0, S3Action::Put), (10.0, S3Action::Delete)];
     actions.into_iter().fold(story, |story, (at, action)| story.at(at).s3(Api(1), 1, action))
 }
@@ -26,8 +26,8 @@ pub(super) const RECOVERED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        Seen::of(run).reached(InnerPoint::UndoRestored)?;
-        Seen::of(run).reached(InnerPoint::UndoAcrossRecovery)
+        Seen::new(run).reached(InnerPoint::UndoRestored)?;
+        Seen::new(run).reached(InnerPoint::UndoAcrossRecovery)
     },
 };
 
@@ -43,9 +43,9 @@ pub(super) const JUMP: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        Seen::of(run).reached(Point::FaultWallClockStep.into())?;
-        Seen::of(run).reached(InnerPoint::UndoViewRead)?;
-        Seen::of(run).reached(InnerPoint::UndoWindowPassed)
+        Seen::new(run).reached(Point::FaultWallClockStep.into())?;
+        Seen::new(run).reached(InnerPoint::UndoViewRead)?;
+        Seen::new(run).reached(InnerPoint::UndoWindowPassed)
     },
 };
 
@@ -58,7 +58,7 @@ pub(super) const GAP: Scenario = Scenario {
         let story = accident(HistoryAction::Notify).at(11.0).s3(Api(1), 1, outage.into());
         (12..22).fold(story, |story, at| story.at(at.into()).s3(Api(1), 1, S3Action::Put)).plan()
     },
-    expect: |run| Seen::of(run).reached(InnerPoint::EventGivenUp),
+    expect: |run| Seen::new(run).reached(InnerPoint::EventGivenUp),
 };
 
 pub(super) const THEFT: Scenario = Scenario {
@@ -74,5 +74,5 @@ pub(super) const THEFT: Scenario = Scenario {
         }
         story.plan()
     },
-    expect: |run| Seen::of(run).reached(InnerPoint::UndoRestored),
+    expect: |run| Seen::new(run).reached(InnerPoint::UndoRestored),
 };

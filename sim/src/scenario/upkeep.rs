@@ -11,7 +11,7 @@ use crate::plan::{CatalogSetup, FaultKind};
 
 /// A data server is given up 5 s after it is forgotten. Copies are counted every 10 s, and garbage is kept for 20 s.
 fn cluster(apis: u16, datas: u16) -> Story {
-    Story::of(apis, datas).with_catalog(CatalogSetup::kept_up())
+    Story::new(apis, datas).with_catalog(CatalogSetup::kept_up())
 }
 
 /// When the eight objects are stored that most of these scenarios use.
@@ -41,7 +41,7 @@ pub(super) const GONE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::UpkeepCopied)?;
         let lost = STORED.iter().filter(|at| seen.copies_at(**at, 11.0).is_ok_and(|on| on.contains(&Data(1)))).count();
         ensure(lost > 0, || "the killed server had no objects".to_owned())?;
@@ -62,7 +62,7 @@ pub(super) const BACK: Scenario = Scenario {
         store(cluster(2, 4), HELD).fault(12.0, 50.0, FaultKind::Kill { node: Data(1) }).at(80.0).get(Api(1), 1).plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::CatalogRetired)?;
         each_has(seen, 3, 49.0, &[Data(1)])?;
         ensure(each_has(seen, 3, 49.0, &[]).is_err(), || "there was never a surplus copy".to_owned())?;
@@ -83,7 +83,7 @@ pub(super) const BLANK: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         each_has(seen, 3, 11.0, &[])?;
         each_has(seen, 2, 13.0, &[])?;
         each_has(seen, 3, 40.0, &[])
@@ -111,7 +111,7 @@ pub(super) const FLAPPING: Scenario = Scenario {
             .get(Api(2), 1)
             .plan()
     },
-    expect: |run| Seen::of(run).whole(20.0, 7.0),
+    expect: |run| Seen::new(run).whole(20.0, 7.0),
 };
 
 pub(super) const REPAIRED_BEFORE_GIVEN_UP: Scenario = Scenario {
@@ -133,7 +133,7 @@ pub(super) const REPAIRED_BEFORE_GIVEN_UP: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::UpkeepCopied)?;
         seen.touched(Point::CatalogRetired)?;
         // The drain waits until the second server answers again.
@@ -160,7 +160,7 @@ pub(super) const REPAIRER_KILLED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::CatalogNotClaimed)?;
         seen.touched(Point::FaultKill)?;
         ensure(each_has(seen, 3, 15.0, &[]).is_err(), || "all repairs were finished before the kill".to_owned())?;
@@ -185,7 +185,7 @@ pub(super) const NEVER_COMMITTED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultKillBetweenEffects)?;
         seen.outcome(12.3, &Outcome::Unknown)?;
         ensure(!seen.copies_at(12.3, 25.0)?.is_empty(), || "no copies were left".to_owned())?;
@@ -214,7 +214,7 @@ pub(super) const TAKEN_FOR_OLD: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultWallClockStep)?;
         seen.refused(29.9, 503, "upload_too_old")?;
         ensure(!seen.copies_at(29.9, 30.0)?.is_empty(), || "it was never durable".to_owned())?;
@@ -242,7 +242,7 @@ pub(super) const ASKED_TOO_LATE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::CatalogSettledForgotten)?;
         let unknown = Outcome::Refused { status: 503, code: "outcome_unknown" };
         let was_told = seen.calls(30.0, 30.01).any(|call| call.outcome == unknown);
@@ -266,7 +266,7 @@ pub(super) const DRAINED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::DataDrainingKept)?;
         let held =
             |at| STORED.iter().filter(|put| seen.copies_at(**put, at).is_ok_and(|on| on.contains(&Data(2)))).count();
@@ -291,7 +291,7 @@ pub(super) const ROT: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::RottenScrubbed)?;
         let mut rotten = run.history.holdings.iter().filter(|holding| holding.rotten.is_some());
         let Some(rotten) = rotten.next() else { return Err("no bit flipped".to_owned()) };
@@ -315,7 +315,7 @@ pub(super) const RETIRED_UNHEARD: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultCatalogAnswerLost)?;
         seen.touched(Point::CatalogUnknown)?;
         each_has(seen, 3, 49.0, &[Data(1)])?;
@@ -338,7 +338,7 @@ pub(super) const DISK_FAILED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultDiskSync)?;
         let had = STORED.iter().filter(|at| seen.copies_at(**at, 69.0).is_ok_and(|on| on.contains(&Data(2)))).count();
         ensure(had > 0, || "the disk that fails had no objects".to_owned())?;

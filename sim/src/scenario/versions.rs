@@ -10,7 +10,7 @@ use crate::plan::{CatalogSetup, Condition, FaultKind};
 const PRECONDITION_FAILED: Outcome = Outcome::Refused { status: 412, code: "precondition_failed" };
 
 fn cluster(apis: u16, datas: u16) -> Story {
-    Story::of(apis, datas).with_catalog(CatalogSetup::usual())
+    Story::new(apis, datas).with_catalog(CatalogSetup::usual())
 }
 
 pub(super) const OVERWRITES: Scenario = Scenario {
@@ -30,7 +30,7 @@ pub(super) const OVERWRITES: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultKill)?;
         let calls: Vec<_> = seen.calls(7.0, 14.0).collect();
         let puts: Vec<_> = calls.iter().copied().filter(|call| matches!(call.asked, Asked::Put { .. })).collect();
@@ -74,7 +74,7 @@ pub(super) const ONE_WINNER: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         for (at, version) in [(7.0, 1), (9.0, 2)] {
             let racers: Vec<_> = seen.calls(at, at + 0.5).collect();
             let winners: Vec<_> = racers.iter().copied().filter(|call| call.outcome == Outcome::Stored).collect();
@@ -117,7 +117,7 @@ pub(super) const TOMBSTONE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.wrote(7.0, 1)?;
         seen.wrote(8.0, 2)?;
         seen.outcome(9.0, &PRECONDITION_FAILED)?;
@@ -155,7 +155,7 @@ pub(super) const OLD_VERSIONS: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.whole(10.0, 8.0)?;
         seen.missing(11.0)?;
         let kept = vec![(3, Some(seen.content(9.0)?)), (2, Some(seen.content(8.0)?))];
@@ -184,7 +184,7 @@ pub(super) const PAGES: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         for (at, names, more) in [(10.0, &[1, 2][..], true), (11.0, &[4, 5], false), (12.0, &[], false)] {
             let Outcome::Listed { objects, next } = &seen.call(at)?.outcome else {
                 return Err(told(seen.call(at)?));
@@ -213,7 +213,7 @@ pub(super) const TWO_OF_SIX_KILLED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::RelayGoesOn)?;
         seen.held_by(7.0, &[1, 2, 3, 4, 5, 6].map(Data))?;
         seen.all_served(10.0, 11.0)?;
@@ -235,7 +235,7 @@ pub(super) const COPY_LOST_ON_THE_WAY: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultKill)?;
         seen.wrote(7.0, 1)?;
         seen.held_by(7.0, &[Data(1), Data(3)])?;
@@ -263,7 +263,7 @@ pub(super) const NO_QUORUM: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.wrote(7.0, 1)?;
         seen.refused(8.0, 503, "not_stored")?;
         seen.not_before(8.0, 0.09)?;
@@ -295,7 +295,7 @@ pub(super) const LATE_COPY: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.wrote(7.0, 1)?;
         seen.not_before(7.0, 2.0)?;
         seen.within(7.0, 2.2)?;
@@ -326,7 +326,7 @@ pub(super) const WRONG_NOTES: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultAnswerLost)?;
         seen.wrote(7.0, 1)?;
         seen.whole(30.0, 7.0)?;
@@ -356,7 +356,7 @@ pub(super) const API_KILLED_BEFORE_COMMIT: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultKillBetweenEffects)?;
         seen.outcome(8.0, &Outcome::Unknown)?;
         let holders = seen.holders(8.0)?;
@@ -384,7 +384,7 @@ pub(super) const ANSWER_LOST: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultAnswerLost)?;
         seen.outcome(8.0, &Outcome::Unknown)?;
         seen.whole(10.0, 8.0)?;

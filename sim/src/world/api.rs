@@ -319,7 +319,7 @@ impl World<'_> {
         let left = relay.map(|relay| task.relayed(relay, Err(RelayFailure::Client)));
         // The uploads of a versioned request are independent tasks once the whole body has arrived.
         let uploads = if is_versioned { Vec::new() } else { task.uploads.clone() };
-        let at_once = self.chance.of(node, crate::base::chance::Purpose::Choice).bool();
+        let at_once = self.chance.stream(node, crate::base::chance::Purpose::Choice).bool();
         if let Some(left) = left {
             self.hit(Point::ClientLeftRelay);
             self.forget_task(node, request);

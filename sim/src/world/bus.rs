@@ -211,7 +211,7 @@ impl World<'_> {
         if permille == 0 {
             return letter.clone();
         }
-        let chance = self.chance.of(to, Purpose::MessageFault);
+        let chance = self.chance.stream(to, Purpose::MessageFault);
         if chance.u16(0..1000) >= permille {
             return letter.clone();
         }
@@ -290,7 +290,7 @@ impl World<'_> {
     pub(crate) fn arrange_watch(&mut self, node: Node) {
         let Some(session) = self.process(node).session else { return };
         let more = u64::try_from(WATCH.1.as_micros()).unwrap_or(0);
-        let more = Duration::from_micros(self.chance.of(node, Purpose::Reconnect).u64(0..=more));
+        let more = Duration::from_micros(self.chance.stream(node, Purpose::Reconnect).u64(0..=more));
         self.queue.push(self.now + WATCH.0 + more, Event::Watches { node, session: session.number });
     }
 

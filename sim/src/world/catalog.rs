@@ -168,7 +168,7 @@ pub(crate) enum CatalogStep {
 }
 
 impl CatalogNode {
-    pub(crate) fn of(plan: &Plan) -> Option<Self> {
+    pub(crate) fn from_plan(plan: &Plan) -> Option<Self> {
         let setup = plan.cluster.catalog?;
         let mut model = Catalog::new();
         let bucket = interface::Request::Bucket(BucketRequest::CreateOrUpdate {

@@ -80,7 +80,7 @@ impl World<'_> {
         self.client_hangs_up.push(call);
         let client = self.history.calls.get(call).map_or(Node::Client(1), |call| call.client);
         let most = self.plan.pace.link_us.1.saturating_mul(8).max(2);
-        Duration::from_micros(self.chance.of(client, Purpose::Choice).u64(1..most))
+        Duration::from_micros(self.chance.stream(client, Purpose::Choice).u64(1..most))
     }
 
     /// The client's timeout is over.

@@ -360,7 +360,7 @@ impl World<'_> {
         task.send = Some(send);
         let body = head.content.body().filter(|_| !head_only);
         let rotten = opened.is_some_and(|blob| blob.rotten);
-        let fails_at_once = rotten && body.is_some() && self.chance.of(node, Purpose::Damage).bool();
+        let fails_at_once = rotten && body.is_some() && self.chance.stream(node, Purpose::Damage).bool();
         if let Some(blob) = opened.filter(|blob| blob.rotten && body.is_some()) {
             self.rot_is_found(node, blob.file.name);
         }
@@ -441,7 +441,7 @@ impl World<'_> {
         if receives {
             return self.data_body_ends(node, request, BodyEnd::Broken);
         }
-        if self.chance.of(node, Purpose::Choice).bool() {
+        if self.chance.stream(node, Purpose::Choice).bool() {
             self.hit(Point::RequestGone);
             if !committing {
                 self.discard(node, request);

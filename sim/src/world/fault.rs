@@ -22,7 +22,7 @@ impl World<'_> {
         let Some(Fault { until_us, kind, .. }) = plan.faults.get(index) else { return };
         self.faults.begin(index, super::at(*until_us), kind);
         self.mark(kind.subject().ends().0, MarkKind::FaultBegan, || format!("fault {index} begins: {kind:?}"));
-        if let Some(point) = kind.kind().point().filter(|_| CatalogLoss::of(kind).is_none()) {
+        if let Some(point) = kind.kind().point().filter(|_| CatalogLoss::from_fault(kind).is_none()) {
             self.hit(point);
         }
         if *until_us >= FOREVER_US {
@@ -45,7 +45,7 @@ impl World<'_> {
     /// disks and processes checks whether they are active.
     fn fault_acts(&mut self, fault: &FaultKind, edge: Edge) {
         use Edge::{Begins, Ends};
-        if let Some(loss) = CatalogLoss::of(fault) {
+        if let Some(loss) = CatalogLoss::from_fault(fault) {
             return match (loss, edge) {
                 (CatalogLoss::Everything, Begins) => self.catalog_is_lost(),
                 (CatalogLoss::LatestCommits, Begins) => self.catalog_is_backed_up(),
@@ -159,7 +159,7 @@ impl World<'_> {
 
     /// The power fails either now or, in the worst case, just after the next blob was renamed.
     fn power_goes(&mut self, node: Node) {
-        let waits = matches!(node, Node::Data(_)) && self.chance.of(node, Purpose::Damage).bool();
+        let waits = matches!(node, Node::Data(_)) && self.chance.stream(node, Purpose::Damage).bool();
         if waits {
             self.process_mut(node).power_fails_at_rename = true;
         } else {

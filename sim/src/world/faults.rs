@@ -57,17 +57,17 @@ impl Faults {
 
     /// Whether a fault of this kind is active on the node.
     pub(crate) fn on(&self, kind: Kind, node: Node) -> bool {
-        self.of(kind, node).next().is_some()
+        self.active_on(kind, node).next().is_some()
     }
 
     /// When the last active fault of this kind on the node ends, if there is one.
     pub(crate) fn until(&self, kind: Kind, node: Node) -> Option<Instant> {
-        self.of(kind, node).map(|active| active.until).max()
+        self.active_on(kind, node).map(|active| active.until).max()
     }
 
     /// The strength of the strongest active fault of this kind on the node, in the kind's measure.
     pub(crate) fn strength(&self, kind: Kind, node: Node) -> Option<i128> {
-        self.of(kind, node).map(|active| active.strength).max()
+        self.active_on(kind, node).map(|active| active.strength).max()
     }
 
     /// The probability, in thousandths, of the strongest fault of this kind on either node; 0 if there is none.
@@ -100,7 +100,7 @@ impl Faults {
         self.active.is_empty()
     }
 
-    fn of(&self, kind: Kind, node: Node) -> impl Iterator<Item = &Active> {
+    fn active_on(&self, kind: Kind, node: Node) -> impl Iterator<Item = &Active> {
         self.active.iter().filter(move |active| active.kind == kind && active.subject == Subject::Node(node))
     }
 }

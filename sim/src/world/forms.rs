@@ -45,7 +45,7 @@ pub(crate) fn listed(places: &[Place]) -> String {
 impl World<'_> {
     /// What an entry of the catalog stands for.
     pub(crate) fn place_of(&mut self, blob: BlobId, entry: &ServerAddress) -> Place {
-        let holder = Holder::of(entry);
+        let holder = Holder::from_entry(entry);
         (self.owner_of(&holder.server), self.blob_id(holder.stored_id(blob)))
     }
 
@@ -75,7 +75,7 @@ impl World<'_> {
     }
 
     pub(crate) fn note_of(&self, shard: NameId) -> Option<ShardNote> {
-        ShardNote::of(self.description_of(shard)?.properties())
+        ShardNote::from_properties(self.description_of(shard)?.properties())
     }
 
     /// Records the settings of redundancy if they have changed.
@@ -104,7 +104,7 @@ impl World<'_> {
             State::Object(stored) => (stored.metadata.properties(), stored.blob_bytes()),
             State::Tombstone => (&Properties::default(), 0),
         };
-        let setting = settings.of(&held.path, properties, self.api_config.copies)?;
+        let setting = settings.for_blob(&held.path, properties, self.api_config.copies)?;
         Some(if bytes < CODED_FROM_BYTES { Redundancy::Copies(setting.copies()) } else { setting })
     }
 

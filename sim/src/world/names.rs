@@ -37,7 +37,7 @@ impl World<'_> {
     /// The node that has this address in the plan.
     pub(super) fn owner_of(&self, address: &ServerAddress) -> Node {
         self.addresses.get(address).copied().unwrap_or_else(|| {
-            assert!(Holder::of(address).shard.is_none(), "an entry of the catalog is taken for an address");
+            assert!(Holder::from_entry(address).shard.is_none(), "an entry of the catalog is taken for an address");
             Node::Broker
         })
     }
@@ -58,7 +58,7 @@ impl World<'_> {
         }
         self.hit(Point::FaultSharedAddress);
         let takes_twin =
-            self.run_of(node).is_none() || self.chance.of(node, crate::base::chance::Purpose::Choice).bool();
+            self.run_of(node).is_none() || self.chance.stream(node, crate::base::chance::Purpose::Choice).bool();
         if takes_twin { twin } else { node }
     }
 

@@ -291,7 +291,7 @@ impl World<'_> {
     /// number.
     pub(crate) fn fresh_incarnation(&mut self, node: Node) -> Incarnation {
         let wall = self.wall_us(node);
-        let drawn = self.chance.of(node, Purpose::Incarnation).u64(..);
+        let drawn = self.chance.stream(node, Purpose::Incarnation).u64(..);
         Incarnation::new(drawn ^ wall.unsigned_abs())
     }
 
@@ -321,7 +321,7 @@ impl World<'_> {
 
     pub(crate) fn reconnect_delay(&mut self, node: Node) -> Duration {
         let (low, high) = self.plan.pace.reconnect_us;
-        Duration::from_micros(between(self.chance.of(node, Purpose::Reconnect), low, high))
+        Duration::from_micros(between(self.chance.stream(node, Purpose::Reconnect), low, high))
     }
 
     pub(crate) fn disk_delay(&mut self, node: Node) -> Duration {

@@ -150,7 +150,7 @@ impl World<'_> {
     pub(super) fn catalog_is_damaged(&mut self) {
         let kept = self.kept_blobs();
         let is_fit = self.can_recover() && self.recoveries.damaged.is_none();
-        let chance = self.chance.of(Node::Catalog, Purpose::Damage);
+        let chance = self.chance.stream(Node::Catalog, Purpose::Damage);
         let (in_index, chosen) = (chance.u8(0..3) > 0, chance.choice(kept).filter(|_| is_fit));
         let (Some(held), Some(catalog)) = (chosen, &mut self.catalog) else { return };
         let blob = held.record.blob;
@@ -227,7 +227,7 @@ impl World<'_> {
         }
         let catalog = self.recoveries.empty.take().or(backup).unwrap_or_default();
         if std::mem::take(&mut self.recoveries.has_unchecked_change) {
-            let marked = Content::of(catalog.clone(), self.catalog_wall()).marked;
+            let marked = Content::from_catalog(catalog.clone(), self.catalog_wall()).marked;
             truth.real.marked.extend(marked.into_iter().filter(Subject::is_setting));
         }
         if let Some(recovered) =
@@ -253,7 +253,7 @@ impl World<'_> {
     fn go_on_with(&mut self, mut recovered: Catalog, disks: &Disks, truth: &Truth) {
         let Truth { real, exempt } = truth;
         let (now, Some(catalog)) = (self.catalog_wall(), &mut self.catalog) else { return };
-        let (back, retention) = (Content::of(recovered.clone(), now), catalog.setup().retention());
+        let (back, retention) = (Content::from_catalog(recovered.clone(), now), catalog.setup().retention());
         // The log may have lacked these settings. The operator knows them.
         recovered
             .execute(now, &Request::Bucket(BucketRequest::CreateOrUpdate { bucket: Bucket::objects(), retention }));
@@ -368,7 +368,7 @@ impl World<'_> {
         let mut model = self.catalog.as_ref().map(|catalog| catalog.model.clone()).unwrap_or_default();
         let mut damaged = self.recoveries.damaged.clone();
         let kept = damaged.take_if(|held| keeps(&mut model, held.record.blob)).map(|held| (held.path, held.record));
-        let mut real = Content::of(model, self.catalog_wall());
+        let mut real = Content::from_catalog(model, self.catalog_wall());
         real.kept.extend(kept.filter(|kept| !real.kept.contains(kept)));
         real.marked.retain(|subject| {
             !self.is_told_by_successor(subject) && !self.recoveries.ledger.is_of_displaced_tombstone(subject)

@@ -284,7 +284,7 @@ impl World<'_> {
     /// A client has disconnected. Its handler may notice that at once, or run to its end.
     pub(crate) fn s3_lost_client(&mut self, node: Node, request: RequestId) {
         if let Some(handler) = self.s3.handlers.remove(&(node, request))
-            && self.chance.of(node, Purpose::Choice).bool()
+            && self.chance.stream(node, Purpose::Choice).bool()
         {
             self.hit(Point::S3ClientGone);
             self.s3.tasks.cancel(|task, _| task == handler);

@@ -295,7 +295,7 @@ impl World<'_> {
         let Some(Ask::Put { name, body, .. }) = self.exchanges.get(client.0).map(|open| open.ask.clone()) else {
             return;
         };
-        match self.chance.of(node, Purpose::Choice).choice(known) {
+        match self.chance.stream(node, Purpose::Choice).choice(known) {
             None => self.finish_seed_task(node, request.0, Answer::Status(503)),
             Some(_) if end == BodyEnd::Broken => self.finish_seed_task(node, request.0, Answer::Status(500)),
             Some(server) => {

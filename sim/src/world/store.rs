@@ -133,7 +133,7 @@ impl World<'_> {
             .filter(|(_, _, pending)| now - pending.since < WRITE_BACK)
             .collect();
         for (name, blob, pending) in pending {
-            let chance = self.chance.of(node, Purpose::Damage);
+            let chance = self.chance.stream(node, Purpose::Damage);
             let (is_undone, is_torn) = (chance.bool(), chance.bool());
             if is_undone {
                 self.hit(Point::FaultRenameLost);
@@ -221,7 +221,7 @@ impl World<'_> {
     pub(crate) fn some_blob_rots(&mut self, node: Node) {
         let names: Vec<NameId> =
             self.data(node).map(|data| data.disk.blobs.keys().copied().collect()).unwrap_or_default();
-        if let Some(name) = self.chance.of(node, Purpose::Damage).choice(names) {
+        if let Some(name) = self.chance.stream(node, Purpose::Damage).choice(names) {
             self.hit(Point::FaultBitRot);
             self.rot(node, name);
         }

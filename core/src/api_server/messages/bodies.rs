@@ -22,7 +22,7 @@ pub struct UploadTerms {
 impl UploadTerms {
     /// Returns the terms for a body with this declared length, if any.
     #[must_use]
-    pub fn of(declared_bytes: Option<u64>, config: &ApiConfig) -> Self {
+    pub fn for_body(declared_bytes: Option<u64>, config: &ApiConfig) -> Self {
         let is_too_long = declared_bytes.is_some_and(|bytes| bytes > config.held_body_bytes);
         Self {
             hold_up_to_bytes: if is_too_long { 0 } else { config.held_body_bytes },

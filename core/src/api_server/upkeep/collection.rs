@@ -274,13 +274,13 @@ impl Collection {
     fn remove(&mut self, Cleared { removable, mut needed }: Cleared, context: &mut UpkeepContext<'_>) {
         // Nothing is removed of these blobs. But their holders that were given up are forgotten.
         for garbage in &mut needed {
-            garbage.holders.retain(|entry| !context.is_asked(&Holder::of(entry).server));
+            garbage.holders.retain(|entry| !context.is_asked(&Holder::from_entry(entry).server));
         }
         let mut held: BTreeMap<ServerAddress, Vec<BlobId>> = BTreeMap::new();
         let mut gone: BTreeMap<ServerAddress, Vec<BlobId>> = BTreeMap::new();
         for Garbage { blob, holders } in removable.into_iter().chain(needed) {
             for entry in holders {
-                let holder = Holder::of(&entry);
+                let holder = Holder::from_entry(&entry);
                 if context.state.last_commits.awaits(&holder.server) {
                     // This server may know that the catalog is stale. Its copy stays listed until the next collection.
                 } else if context.is_asked(&holder.server) {

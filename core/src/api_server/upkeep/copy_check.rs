@@ -114,7 +114,8 @@ impl Task for CopyCheck {
             return Some(*until);
         }
         let silent_until = self.silent.as_ref().map(|(_, until)| *until);
-        earliest(self.agenda.next_at(self.count.is_some(), Room::of(state)), silent_until).map(|at| at.max(*until))
+        earliest(self.agenda.next_at(self.count.is_some(), Room::from_state(state)), silent_until)
+            .map(|at| at.max(*until))
     }
 
     /// Requests the next page if it is due.
@@ -132,7 +133,7 @@ impl Task for CopyCheck {
             self.agenda.start_over(context.now);
         }
         self.take_turns(context);
-        let room = Room::of(context.state);
+        let room = Room::from_state(context.state);
         let Some(scope) = self.agenda.next(context.now, self.count.is_some(), room) else { return };
         if scope == Scope::All(None) && self.count.is_none() {
             self.silent = None;
@@ -177,7 +178,7 @@ impl Task for CopyCheck {
             self.censuses().for_each(|census| census.correct(deleted, None));
         }
         if !blobs.is_empty() {
-            let page = Page::of(blobs, context);
+            let page = Page::plan(blobs, context);
             self.step = Step::Asking(scope, Box::new(page));
             self.count_when_all_have_answered(context);
         } else if scope.is_all() {

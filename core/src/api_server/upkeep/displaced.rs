@@ -129,7 +129,7 @@ impl Task for Displaced {
         let garbage = confirming.into_iter().filter(|named| named.by == Some(catalog)).map(|named| named.garbage);
         let mut held: BTreeMap<ServerAddress, Vec<BlobId>> = BTreeMap::new();
         for Garbage { blob, holders } in garbage {
-            for holder in holders.iter().map(Holder::of) {
+            for holder in holders.iter().map(Holder::from_entry) {
                 let stored = holder.stored_id(blob);
                 held.entry(holder.server).or_default().push(stored);
             }

@@ -56,7 +56,7 @@ pub(super) enum Urgency {
 }
 
 impl RepairJob {
-    pub(super) fn of(held: &HeldBlob, copies: usize) -> Self {
+    pub(super) fn for_blob(held: &HeldBlob, copies: usize) -> Self {
         let (checksum, what) = match &held.record.state {
             State::Object(stored) => (
                 Some(stored.blob_checksum()),
@@ -119,7 +119,7 @@ pub(super) fn size_of(held: &HeldBlob) -> u64 {
 }
 
 pub(super) fn has_shards<'a>(entries: impl IntoIterator<Item = &'a ServerAddress>) -> bool {
-    entries.into_iter().any(|entry| Holder::of(entry).shard.is_some())
+    entries.into_iter().any(|entry| Holder::from_entry(entry).shard.is_some())
 }
 
 /// What the repairs of a batch want done. It is empty between two inputs. For data servers, shards have their own ids.

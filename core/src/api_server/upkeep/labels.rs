@@ -104,7 +104,7 @@ impl Task for Labels {
 impl Labels {
     /// Sends a label for which nobody waits. `holders` are entries of the catalog.
     pub(super) fn send(&mut self, label: CommittedBlob, holders: &[ServerAddress], context: &mut UpkeepContext<'_>) {
-        for holder in holders.iter().map(Holder::of) {
+        for holder in holders.iter().map(Holder::from_entry) {
             self.enqueue(Queued { label, ticket: None, has_failed: false }, holder, context);
         }
     }
@@ -116,7 +116,7 @@ impl Labels {
         labelling: &Labelling,
         context: &mut UpkeepContext<'_>,
     ) {
-        let mut holders: Vec<Holder> = labelling.holders.iter().map(Holder::of).collect();
+        let mut holders: Vec<Holder> = labelling.holders.iter().map(Holder::from_entry).collect();
         if !labelling.is_new() {
             // A server that was only given up may return, with a copy that has no label.
             holders.retain(|holder| !context.is_lost(&holder.server));

@@ -450,7 +450,8 @@ impl Pass {
                 context.ask_catalog(Lifecycles::ID, Request::Version(VersionRequest::Read { path, version }))
             }
             Job::Remove(Candidate { path, written, content: Some(content), status: Status::Current, .. }) => {
-                let options = CommitOptions { cause: Some(Cause::of(Source::Lifecycle)), ..CommitOptions::default() };
+                let options =
+                    CommitOptions { cause: Some(Cause::from_source(Source::Lifecycle)), ..CommitOptions::default() };
                 let conditions = Conditions::only_for(*written, &content.s3_tag).carrying(options);
                 context.request(Lifecycles::ID, VersionOperation::MarkDeleted { path: path.clone(), conditions })
             }

@@ -141,7 +141,7 @@ impl Situation<'_> {
 
     /// The servers of a machine that restarts are no members for a while. A new form would be spread without them.
     fn conversion_waits(&self) -> bool {
-        let is_wanted = |holder| self.wanted_form() == Some(Form::of(holder));
+        let is_wanted = |holder| self.wanted_form() == Some(Form::from_holder(holder));
         self.awaited.iter().any(|holder| is_wanted(holder) || self.site(&holder.server).is_none())
     }
 
@@ -284,9 +284,9 @@ impl Situation<'_> {
     /// Whether a spoilt fragment is of a form that would be better than the goal, which does not make up for it. The fragment may be
     /// sound after all: the process that gets its removal need not be the one that has denied it.
     fn may_be_missed(&self, goal: Form, keep: &[Holder], spoilt: &Holder) -> bool {
-        let worth = || Form::of(spoilt).worth(&[&self.held[..], &self.awaited, &self.spoilt].concat());
+        let worth = || Form::from_holder(spoilt).worth(&[&self.held[..], &self.awaited, &self.spoilt].concat());
         // As in `old`, a fallback does not replace the wanted form just because it is as good.
-        let is_wanted = self.wanted_form() == Some(Form::of(spoilt));
+        let is_wanted = self.wanted_form() == Some(Form::from_holder(spoilt));
         let is_better = || worth() > goal.worth(keep) || (is_wanted && worth() == goal.worth(keep));
         !goal.has(spoilt) && !self.makes_up_for(goal, keep, spoilt) && is_better()
     }

@@ -198,7 +198,7 @@ mod tests {
         let record = VersionRecord { blob, version: Version::FIRST, state: State::Tombstone, written: WallTime::EPOCH };
         let path = ObjectPath { bucket: Bucket::objects(), key: "a".parse().unwrap() };
         let held = HeldBlob { path, record, holders: Vec::new(), retired: Vec::new() };
-        RepairJob::of(&held, copies).planned(10)
+        RepairJob::for_blob(&held, copies).planned(10)
     }
 
     fn order(repairs: &RepairQueue) -> alloc::vec::Vec<u8> {

@@ -377,12 +377,12 @@ fn to_move(balance: &Balance) -> u64 {
 fn measure(context: &UpkeepContext<'_>) -> Balance {
     let mut dead_bytes = BTreeMap::<_, u64>::new();
     for (server, member) in context.servers() {
-        let sum = dead_bytes.entry(Sharing::of(server, member)).or_default();
+        let sum = dead_bytes.entry(Sharing::for_member(server, member)).or_default();
         *sum = sum.saturating_add(member.dead_bytes());
     }
-    Balance::of(context.servers().filter_map(|(server, member)| {
+    Balance::measure(context.servers().filter_map(|(server, member)| {
         let counts = context.is_asked(server) && !member.is_draining() && member.health().sick_by_own_word().is_none();
-        let (sharing, mut space) = (Sharing::of(server, member), member.details().filter(|_| counts)?.space);
+        let (sharing, mut space) = (Sharing::for_member(server, member), member.details().filter(|_| counts)?.space);
         space.free_bytes = space.free_bytes.saturating_add(dead_bytes[&sharing]);
         Some((server, sharing, space))
     }))

@@ -255,9 +255,9 @@ impl Repair {
         match (&self.step, outcome) {
             (Step::Claiming, Ok(Answer::Blob(BlobAnswer::Claimed(Some(copies))))) => {
                 self.what.is_planned |= has_shards(copies.holders.iter().chain(&copies.retired));
-                self.known.are_noted(copies, |entry| context.live(&Holder::of(entry).server).is_some());
+                self.known.are_noted(copies, |entry| context.live(&Holder::from_entry(entry).server).is_some());
                 let mut asked = self.known.worth_asking();
-                asked.retain(|entry| context.is_asked(&Holder::of(entry).server));
+                asked.retain(|entry| context.is_asked(&Holder::from_entry(entry).server));
                 self.ask(asked, context)
             }
             (Step::Claiming, Ok(Answer::Blob(BlobAnswer::Claimed(None)))) => Progress::Over(Next::SeeWhetherOthersDid),
@@ -384,7 +384,7 @@ impl Repair {
         match outcome {
             RemoveOutcome::Removed | RemoveOutcome::NotHeld => {
                 context.state.counters.copies_retired += u64::from(self.known.retired().contains(&server));
-                let holder = Holder::of(&server);
+                let holder = Holder::from_entry(&server);
                 if self.what.wanted_move.take_if(|wanted| wanted.from == holder.server).is_some() {
                     self.moved_bytes = Some(self.bytes_of(&holder));
                 }
@@ -431,7 +431,7 @@ impl Repair {
     }
 
     fn ask(&mut self, asked: BTreeSet<ServerAddress>, context: &mut UpkeepContext<'_>) -> Progress {
-        for holder in asked.iter().map(Holder::of) {
+        for holder in asked.iter().map(Holder::from_entry) {
             let stored = self.stored_as(&holder);
             context.state.outbox.questions.entry(holder.server).or_default().push(stored);
         }
@@ -444,7 +444,7 @@ impl Repair {
 
     /// Updates the list of holders in the catalog.
     fn note(&mut self, context: &mut UpkeepContext<'_>) -> Progress {
-        self.known.leave_out(|entry| context.is_lost(&Holder::of(entry).server));
+        self.known.leave_out(|entry| context.is_lost(&Holder::from_entry(entry).server));
         let Some(News { held, gone }) = self.known.take_news() else { return self.go_on(context) };
         context.state.outbox.asked.push((self.blob(), RepairStep::Note { held, gone }));
         self.step = Step::Noting;
@@ -452,7 +452,7 @@ impl Repair {
     }
 
     fn go_on(&mut self, context: &mut UpkeepContext<'_>) -> Progress {
-        self.known.fall_silent(|entry| context.membership.member(&Holder::of(entry).server).is_none());
+        self.known.fall_silent(|entry| context.membership.member(&Holder::from_entry(entry).server).is_none());
         let wanted = self.wanted(context);
         self.what.is_planned |= wanted.code.is_some();
         if self.what.is_planned { self.follow_plan(wanted, context) } else { self.follow_need(wanted.copies, context) }
@@ -555,7 +555,7 @@ impl Repair {
         self.has_asked_everybody = true;
         // This includes sick servers, because one of them may have the last copy.
         let others = context.membership.members().filter(|(_, member)| !member.is_of_the_seed());
-        let listed = self.known.worth_asking().into_iter().filter_map(|entry| Holder::of(&entry).shard);
+        let listed = self.known.worth_asking().into_iter().filter_map(|entry| Holder::from_entry(&entry).shard);
         let codes: BTreeSet<_> = listed.map(Shard::code).chain(self.wanted(context).code).collect();
         let fragments: Vec<_> = codes.into_iter().flat_map(Code::shards).map(Some).chain([None]).collect();
         let entries = others
@@ -588,7 +588,7 @@ impl Repair {
     }
 
     fn remove(&mut self, server: ServerAddress, context: &mut UpkeepContext<'_>) -> Progress {
-        let holder = Holder::of(&server);
+        let holder = Holder::from_entry(&server);
         let stored = holder.stored_id(self.blob());
         context.state.outbox.removals.entry(holder.server).or_default().push(stored);
         self.step = Step::Removing { server };

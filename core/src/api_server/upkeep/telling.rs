@@ -95,7 +95,7 @@ impl Telling {
 
     /// A data server holds a copy or shard of a committed blob. It may have been completed long after the commit.
     pub(super) fn holds(&mut self, now: Instant, blob: BlobId, entry: &ServerAddress, commits: &LastCommits) {
-        let holder = Holder::of(entry).server;
+        let holder = Holder::from_entry(entry).server;
         // Data servers remember commits under the id of the catalog, and a reconciled catalog has a new one.
         if self.catalog != commits.catalog() {
             self.catalog = commits.catalog();

@@ -73,7 +73,7 @@ impl Context<'_> {
 
     /// Removes what this entry of the catalog stands for.
     pub(super) fn remove_as(&mut self, removal: OperationId, blob: BlobId, entry: &ServerAddress) {
-        let holder = Holder::of(entry);
+        let holder = Holder::from_entry(entry);
         let (name, patience) = (holder.stored_id(blob).name(), self.config.short_patience);
         self.effects.push(ApiEffect::Remove { removal, server: holder.server, name, patience });
     }

@@ -221,16 +221,16 @@ impl GetVersion {
         match outcome {
             FetchOutcome::Whole { .. } | FetchOutcome::Part { .. } => return self.relay(&holder, context),
             FetchOutcome::Missing | FetchOutcome::PreconditionFailed | FetchOutcome::Unsatisfiable { .. } => {
-                sending.read.of(&holder).missing();
+                sending.read.select(&holder).missing();
                 if self.step == Step::Waiting {
                     sending.waited_in_vain(&holder);
                 }
             }
             FetchOutcome::Failed(TransferFailure::TimedOut) => {
-                sending.read.of(&holder).failed(0);
+                sending.read.select(&holder).failed(0);
                 sending.late.servers.insert(holder);
             }
-            FetchOutcome::NotModified { .. } | FetchOutcome::Failed(_) => sending.read.of(&holder).failed(0),
+            FetchOutcome::NotModified { .. } | FetchOutcome::Failed(_) => sending.read.select(&holder).failed(0),
         }
         if self.step == Step::Waiting {
             self.search(context);
@@ -343,7 +343,7 @@ impl GetVersion {
         };
         let etag = ETag::new(checksum);
         self.selection.conditions.note_last_modified(stored.metadata.properties().modified(record.written));
-        let content = self.selection.of(size_bytes, Some(etag));
+        let content = self.selection.select(size_bytes, Some(etag));
         let body = content.body().filter(|(_, length_bytes)| *length_bytes > 0 && !self.selection.head_only);
         let head = VersionHead {
             object: ObjectHead { content, etag: Some(etag) },
@@ -472,7 +472,7 @@ impl Sending {
     fn recorded(&mut self, mut entries: Vec<ServerAddress>, context: &Context<'_>) -> bool {
         let mut has_new_shard = false;
         entries.retain(|entry| {
-            let Holder { server, shard } = Holder::of(entry);
+            let Holder { server, shard } = Holder::from_entry(entry);
             has_new_shard |= shard.is_some_and(|shard| self.shards.recorded(shard, server));
             shard.is_none()
         });

@@ -28,7 +28,7 @@ impl LateCopy {
                 context.label_late(label, &entry);
             }
             // The copy check makes a missing label. It also finds out whether a substitute has stored the same shard.
-            if committed.label.is_none() || Holder::of(&entry).shard.is_some() {
+            if committed.label.is_none() || Holder::from_entry(&entry).shard.is_some() {
                 context.look_at_blob(blob);
             }
             let held = alloc::vec![entry];

@@ -128,7 +128,7 @@ impl LocateVersion {
             State::Tombstone => return context.refuse(self.request, Refusal::NotFound),
         };
         let mut forms: BTreeSet<_> =
-            holders.iter().map(|entry| erasure::Holder::of(entry).shard.map(Shard::code)).collect();
+            holders.iter().map(|entry| erasure::Holder::from_entry(entry).shard.map(Shard::code)).collect();
         if forms.is_empty() {
             forms.insert(None);
         }

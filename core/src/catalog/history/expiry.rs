@@ -160,7 +160,8 @@ async fn drop_some<T: Tables>(
     prefix: &str,
     until: WallTime,
 ) -> Result<HistoryAnswer, T::Error> {
-    let bucket = tables.settings(&id.bucket).await?.map(|live| live.record).filter(|live| BucketId::of(live) == *id);
+    let bucket =
+        tables.settings(&id.bucket).await?.map(|live| live.record).filter(|live| BucketId::from_record(live) == *id);
     let dropped = tables.kept(KeptQuery::Gone { id, prefix, until, limit: VERSIONS_PER_REQUEST }).await?;
     for kept in &dropped {
         tables.release(kept, true).await?;

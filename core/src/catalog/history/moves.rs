@@ -117,8 +117,8 @@ pub(super) async fn locate<T: Tables>(
     }
     let Some((Row { held, is_null_marker, marker_origin }, gone)) = found else { return Ok(None) };
     // The live versions under this path may belong to a later bucket with the same name.
-    let bucket_exists =
-        gone.is_none() || tables.settings(&id.bucket).await?.is_some_and(|live| BucketId::of(&live.record) == *id);
+    let bucket_exists = gone.is_none()
+        || tables.settings(&id.bucket).await?.is_some_and(|live| BucketId::from_record(&live.record) == *id);
     let neighbours = if bucket_exists { tables.neighbours(&path, version).await? } else { Neighbours::default() };
     let absences = tables.absences(id, key, version).await?;
     Ok(Some(Whereabouts { record: held.record, is_null_marker, marker_origin, gone, absences, neighbours }))

@@ -23,7 +23,7 @@ pub struct BucketId {
 
 impl BucketId {
     #[must_use]
-    pub fn of(record: &BucketRecord) -> Self {
+    pub fn from_record(record: &BucketRecord) -> Self {
         Self { bucket: record.bucket.clone(), created: record.created.unwrap_or(WallTime::EPOCH) }
     }
 

@@ -34,7 +34,7 @@ pub(super) async fn page<T: Tables>(tables: &mut T, now: WallTime, undo: &Undo) 
     let mut readers = None;
     if undo.apply.is_some() {
         tables.hold(&id.bucket).await?;
-        readers = Readers::of(tables, &id.bucket).await?;
+        readers = Readers::load(tables, &id.bucket).await?;
     }
     let (rules, window) = match window::find(tables, id).await? {
         None => return Ok(HistoryAnswer::Refused(Refused::NoWindow)),

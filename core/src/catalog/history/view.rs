@@ -196,7 +196,9 @@ impl View {
     ) -> Result<Option<Scan>, T::Error> {
         let Highest { all, last } = highest_versions(tables, id, &whole, self.at).await?;
         rows.extend(
-            all.iter().filter(|(key, _)| !self.is_purged(key)).filter_map(|(key, record)| TaggedRow::of(key, record)),
+            all.iter()
+                .filter(|(key, _)| !self.is_purged(key))
+                .filter_map(|(key, record)| TaggedRow::from_record(key, record)),
         );
         Ok(last.map(|last| Scan {
             from: Bound::Excluded(last.as_str().into()),
@@ -247,7 +249,7 @@ pub(super) async fn present_versions<T: Tables>(
     let query = number.map_or(KeptQuery::Around(id, key, at), |number| KeptQuery::Number(&path, number));
     let kept = tables.kept(query).await?.into_iter().filter(|kept| kept.id == *id && kept.gone > at);
     let mut rows: Vec<Row> = kept.map(|kept| kept.row).collect();
-    if tables.settings(&id.bucket).await?.is_some_and(|live| BucketId::of(&live.record) == *id) {
+    if tables.settings(&id.bucket).await?.is_some_and(|live| BucketId::from_record(&live.record) == *id) {
         rows.extend(tables.live(&path, number).await?);
     }
     rows.retain(|row| row.held.record.written <= at);

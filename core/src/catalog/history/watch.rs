@@ -32,14 +32,14 @@ impl Readers {
     ///
     /// # Errors
     /// If the tables fail.
-    pub async fn of<T: Tables>(tables: &mut T, bucket: &Bucket) -> Result<Option<Self>, T::Error> {
+    pub async fn load<T: Tables>(tables: &mut T, bucket: &Bucket) -> Result<Option<Self>, T::Error> {
         let Some(settings) = tables.settings(bucket).await? else { return Ok(None) };
         if bucket.is_hidden() {
             return Ok(None);
         }
-        let window = Window::of(&settings);
-        let audience = Audience::of(tables, &settings).await?;
-        let id = BucketId::of(&settings.record);
+        let window = Window::from_settings(&settings);
+        let audience = Audience::load(tables, &settings).await?;
+        let id = BucketId::from_record(&settings.record);
         let has_readers = window.is_some() || !audience.is_empty();
         Ok(has_readers.then_some(Self { id, settings, window, audience }))
     }
@@ -234,7 +234,7 @@ impl<'a> Watch<'a> {
             }
         };
         let source = if matches!(request, Request::Lifecycle(_)) { Source::Lifecycle } else { Source::Unknown };
-        Ok(Self { readers, change, cause: cause.map_or_else(|| Cause::of(source), Arc::clone), time, rows })
+        Ok(Self { readers, change, cause: cause.map_or_else(|| Cause::from_source(source), Arc::clone), time, rows })
     }
 
     /// The earliest time for a new version.

@@ -70,7 +70,7 @@ impl Window {
 
     /// The window of a bucket. One that cannot be read is as long as possible, so that damage drops nothing.
     #[must_use]
-    pub fn of(settings: &BucketSettings) -> Option<Self> {
+    pub fn from_settings(settings: &BucketSettings) -> Option<Self> {
         settings.get(SETTING).map(|text| Self::read(text).unwrap_or(Self::new(MAX_WINDOW, WallTime::EPOCH)))
     }
 
@@ -89,7 +89,7 @@ pub(super) async fn all_named<T: Tables>(
 ) -> Result<Vec<(BucketSettings, Window)>, T::Error> {
     let live = tables.settings(bucket).await?;
     let deleted = tables.deleted_buckets(Some(bucket)).await?;
-    let live = live.and_then(|live| Window::of(&live).map(|window| (live, window)));
+    let live = live.and_then(|live| Window::from_settings(&live).map(|window| (live, window)));
     Ok(live.into_iter().chain(deleted.iter().map(|(id, text)| read_deleted(id, text))).collect())
 }
 
@@ -97,7 +97,10 @@ pub(super) async fn find<T: Tables>(
     tables: &mut T,
     id: &BucketId,
 ) -> Result<Option<(BucketSettings, Window)>, T::Error> {
-    Ok(all_named(tables, &id.bucket).await?.into_iter().find(|(settings, _)| BucketId::of(&settings.record) == *id))
+    Ok(all_named(tables, &id.bucket)
+        .await?
+        .into_iter()
+        .find(|(settings, _)| BucketId::from_record(&settings.record) == *id))
 }
 
 /// Parses the stored settings of a deleted bucket. If they are damaged, the bucket gets the longest window, so that nothing is
@@ -110,7 +113,7 @@ pub(super) fn read_deleted(id: &BucketId, text: &str) -> (BucketSettings, Window
         )
     };
     let settings = text.parse().ok().and_then(|value| bucket_from_json(&id.bucket, &value)).unwrap_or_else(bare);
-    let mut window = Window::of(&settings).unwrap_or(Window::new(MAX_WINDOW, id.created));
+    let mut window = Window::from_settings(&settings).unwrap_or(Window::new(MAX_WINDOW, id.created));
     window.deleted.get_or_insert(Moment { time: id.created, ran: Duration::MAX });
     (settings, window)
 }
@@ -121,7 +124,7 @@ pub(super) async fn store<T: Tables>(
     settings: &BucketSettings,
     window: &Window,
 ) -> Result<(), T::Error> {
-    let id = BucketId::of(&settings.record);
+    let id = BucketId::from_record(&settings.record);
     let (Ok(name), Ok(value)) = (SETTING.parse::<SettingName>(), window.text().parse()) else {
         unreachable!("a window has few purges, and JSON has no NUL")
     };
@@ -155,7 +158,7 @@ pub(super) async fn set<T: Tables>(
         Some(_) | None => return Ok(HistoryAnswer::Refused(Refused::NoSuchBucket)),
     };
     let length = length.min(MAX_WINDOW);
-    let before = Window::of(&settings).unwrap_or(Window::new(Duration::ZERO, now));
+    let before = Window::from_settings(&settings).unwrap_or(Window::new(Duration::ZERO, now));
     let mut window = before.clone();
     if at_once || length >= window.length {
         window.length = length;
@@ -202,7 +205,7 @@ pub(super) async fn find_at<T: Tables>(
     let is_ambiguous = all.len() > 1;
     let mut by_last_use = BTreeMap::new();
     for (settings, window) in all {
-        let id = BucketId::of(&settings.record);
+        let id = BucketId::from_record(&settings.record);
         let used = if is_ambiguous { last_use(tables, &id, &window, at).await? } else { None };
         by_last_use.insert((used, id.created), (id, window));
     }
@@ -234,7 +237,7 @@ pub(super) async fn revive<T: Tables>(
 ) -> Result<HistoryAnswer, T::Error> {
     tables.hold(&id.bucket).await?;
     if let Some(live) = tables.settings(&id.bucket).await? {
-        let is_back = BucketId::of(&live.record) == *id;
+        let is_back = BucketId::from_record(&live.record) == *id;
         return Ok(if is_back { HistoryAnswer::Done } else { HistoryAnswer::Refused(Refused::NameIsTaken) });
     }
     let Some((settings, window)) = find(tables, id).await? else {
@@ -294,7 +297,10 @@ pub(super) async fn describe<T: Tables>(tables: &mut T) -> Result<Vec<History>, 
     }
     for bucket in tables.buckets_with_windows().await? {
         let Some(settings) = tables.settings(&bucket).await? else { continue };
-        windows.extend(Window::of(&settings).map(|window| (BucketId::of(&settings.record), (settings, window))));
+        windows.extend(
+            Window::from_settings(&settings)
+                .map(|window| (BucketId::from_record(&settings.record), (settings, window))),
+        );
     }
     let mut usage: BTreeMap<_, _> = windows.keys().map(|id| (id.clone(), Usage::default())).collect();
     usage.extend(tables.usage().await?);

@@ -68,7 +68,7 @@ pub(crate) fn version_of_note(path: &ObjectPath) -> Option<BlobId> {
 #[must_use]
 pub fn is_lost_with(held: &HeldBlob, now: WallTime) -> bool {
     let until = match noted(held) {
-        Some((_, properties)) => Lock::of(properties).until(held.record.written),
+        Some((_, properties)) => Lock::from_properties(properties).until(held.record.written),
         None => kept_until(&held.path, &held.record),
     };
     if until.is_some_and(|until| until > now) {

@@ -83,10 +83,10 @@ fn what_cannot_be_read_is_locked_for_ever() {
     for text in
         ["s3-retention=SEVERE%207", "s3-retention=COMPLIANCE", "s3-retention=COMPLIANCE%20+", "s3-legal-hold=MAYBE"]
     {
-        let lock = Lock::of(&text.parse().unwrap());
+        let lock = Lock::from_properties(&text.parse().unwrap());
         assert!(!lock.allows_removal(WallTime::EPOCH, at(1 << 40), true), "{text}");
     }
-    assert_eq!(Lock::of(&"s3-retention=".parse().unwrap()), Lock::default());
+    assert_eq!(Lock::from_properties(&"s3-retention=".parse().unwrap()), Lock::default());
 }
 
 fn any_retention() -> impl Strategy<Value = Option<LockRetention>> {
@@ -103,7 +103,7 @@ proptest! {
     fn a_lock_is_read_back(retention in any_retention(), legal_hold: Option<bool>) {
         let (lock, mut properties) = (Lock { retention, legal_hold }, Properties::default());
         lock.add_to(&mut properties).unwrap();
-        prop_assert_eq!(Lock::of(&properties.to_string().parse().unwrap()), lock);
+        prop_assert_eq!(Lock::from_properties(&properties.to_string().parse().unwrap()), lock);
     }
 
     /// Whatever clients without the right to bypass do, and in whatever order.
@@ -116,7 +116,7 @@ proptest! {
             if let Ok(changed) = LockChange::Retention(new).apply(&properties, written, NOW, false) {
                 properties = changed;
             }
-            let now = Lock::of(&properties).until(written).unwrap_or(WallTime::EPOCH);
+            let now = Lock::from_properties(&properties).until(written).unwrap_or(WallTime::EPOCH);
             prop_assert!(now >= until || until <= NOW);
             until = now;
         }

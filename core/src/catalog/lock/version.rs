@@ -89,7 +89,7 @@ impl LockRetention {
 impl Lock {
     /// Reads the lock from the properties of a version.
     #[must_use]
-    pub fn of(properties: &Properties) -> Self {
+    pub fn from_properties(properties: &Properties) -> Self {
         // The empty text means that the retention was removed.
         let retention = properties.get(Properties::RETENTION).filter(|text| !text.is_empty());
         let legal_hold = properties.get(Properties::LEGAL_HOLD);
@@ -167,7 +167,7 @@ pub fn of_version(path: &ObjectPath, record: &VersionRecord) -> Option<Lock> {
     if !is_in(properties) || path.bucket.is_hidden() {
         return None;
     }
-    Some(Lock::of(properties))
+    Some(Lock::from_properties(properties))
 }
 
 /// When this version's lock ends, or the epoch if the lock was removed. `None` if it was never locked.

@@ -209,7 +209,7 @@ impl Blob {
     }
 
     pub(super) fn is_on(&self, server: &ServerAddress) -> bool {
-        self.holders.iter().chain(&self.retired).any(|entry| Holder::of(entry).server == *server)
+        self.holders.iter().chain(&self.retired).any(|entry| Holder::from_entry(entry).server == *server)
     }
 
     pub(super) fn holders(&self) -> Vec<ServerAddress> {

@@ -59,7 +59,7 @@ impl Catalog {
     }
 
     pub(super) fn readers(&mut self, now: WallTime, bucket: &Bucket) -> Option<Readers> {
-        let Ok(readers) = at_once(Readers::of(&mut At { catalog: self, now }, bucket));
+        let Ok(readers) = at_once(Readers::load(&mut At { catalog: self, now }, bucket));
         readers
     }
 

@@ -41,12 +41,12 @@ impl History {
             .map(|(_, row)| row)
     }
 
-    fn of(&self, id: &BucketId) -> impl DoubleEndedIterator<Item = &Event> {
+    fn events(&self, id: &BucketId) -> impl DoubleEndedIterator<Item = &Event> {
         self.stamped(id).map(|(event, _)| event)
     }
 
     fn absences(&self, id: &BucketId, key: &Key, version: Version) -> Vec<(WallTime, WallTime)> {
-        let own = self.of(id).filter(|event| event.version == version && event.path.key == *key);
+        let own = self.events(id).filter(|event| event.version == version && event.path.key == *key);
         own.filter_map(|event| Some((event.gone?, event.time))).collect()
     }
 }
@@ -267,15 +267,15 @@ impl Tables for At<'_> {
             };
             has_key && event.time > *after && before.is_none_or(|before| (event.time, event.sequence) < before)
         };
-        Ok(self.catalog.history.of(id).rev().filter(is_meant).take(*limit).cloned().collect())
+        Ok(self.catalog.history.events(id).rev().filter(is_meant).take(*limit).cloned().collect())
     }
 
     async fn last_change(&mut self, id: &BucketId, key: &Key) -> Sure<Option<WallTime>> {
-        Ok(self.catalog.history.of(id).rfind(|event| event.path.key == *key).map(|event| event.time))
+        Ok(self.catalog.history.events(id).rfind(|event| event.path.key == *key).map(|event| event.time))
     }
 
     async fn amendments(&mut self, id: &BucketId, key: &Key, after: WallTime) -> Sure<Vec<Event>> {
-        let later = self.catalog.history.of(id).rev().take_while(|event| event.time > after);
+        let later = self.catalog.history.events(id).rev().take_while(|event| event.time > after);
         Ok(later.filter(|event| event.path.key == *key && event.kind.property().is_some()).cloned().collect())
     }
 
@@ -284,7 +284,7 @@ impl Tables for At<'_> {
     }
 
     async fn changed_keys(&mut self, id: &BucketId, scan: &Scan) -> Sure<Vec<(Key, WallTime)>> {
-        let own = self.catalog.history.of(id).filter(|event| is_in(scan, &event.path.key));
+        let own = self.catalog.history.events(id).filter(|event| is_in(scan, &event.path.key));
         Ok(BTreeMap::from_iter(own.map(|event| (event.path.key.clone(), event.time)))
             .into_iter()
             .take(scan.most)
@@ -297,7 +297,7 @@ impl Tables for At<'_> {
         prefix: &str,
         (after, until): (WallTime, WallTime),
     ) -> Sure<Vec<(EventKind, u64)>> {
-        let within = self.catalog.history.of(id).filter(|event| after < event.time && event.time <= until);
+        let within = self.catalog.history.events(id).filter(|event| after < event.time && event.time <= until);
         Ok(within.filter(|event| event.path.key.as_str().starts_with(prefix)).map(|event| (event.kind, 1)).collect())
     }
 

@@ -10,7 +10,7 @@ use crate::object::event::{Cause, Event, EventKind, Source};
 use crate::object::{BlobId, Metadata, ObjectPath, Properties, Retention, Version};
 
 fn read(text: &str) -> Option<Notice> {
-    Notice::of(&Entry { sequence: 1, time: WallTime::EPOCH, notice: text.into() })
+    Notice::from_entry(&Entry { sequence: 1, time: WallTime::EPOCH, notice: text.into() })
 }
 
 #[test]

@@ -116,7 +116,7 @@ impl HeldRequest {
 }
 
 fn key_digest(path: &ObjectPath) -> String {
-    Site::of(path.bucket.as_str(), path.key.as_str()).to_string()
+    Site::for_bucket(path.bucket.as_str(), path.key.as_str()).to_string()
 }
 
 /// The names of a target's two queues.
@@ -175,7 +175,8 @@ async fn next_batch<T: Tables>(
     }
 
     // A new event must not overtake a held event of its key.
-    let mut blocked: Vec<_> = ready.iter().filter_map(Notice::of).map(|notice| Hold::new(&notice, None)).collect();
+    let mut blocked: Vec<_> =
+        ready.iter().filter_map(Notice::from_entry).map(|notice| Hold::new(&notice, None)).collect();
     let keys: Vec<_> = blocked.iter().map(|hold| hold.key_digest.clone()).collect();
     let first_events = tables.held(&queues.held, HeldQuery::FirstOfKeys(&keys)).await?;
     let held_keys: BTreeSet<_> = first_events.into_iter().map(|event| event.hold.key_digest).collect();

@@ -154,7 +154,7 @@ pub(super) fn entry(event: &Event, record: &VersionRecord, name: &str, rule: &st
         if let Some(class) = properties.get(STORAGE_CLASS) {
             details.headers.push(("x-amz-storage-class", class));
         }
-        let lock = Lock::of(properties);
+        let lock = Lock::from_properties(properties);
         details.retention = lock.retention.map(|retention| StoredRetention {
             mode: retention.mode.as_str(),
             until_millis: retention.until(record.written).as_millis(),
@@ -188,7 +188,7 @@ fn parse_notice(text: &str) -> Option<StoredNotice<String>> {
 impl Notice {
     /// Reads the notice in an entry. Returns `None` if the entry is damaged.
     #[must_use]
-    pub fn of(entry: &Entry) -> Option<Self> {
+    pub fn from_entry(entry: &Entry) -> Option<Self> {
         let StoredNotice { summary, names, version_id, content, mut details } = parse_notice(&entry.notice)?;
         let details = details.remove(DETAILS).unwrap_or_default();
         let retention =

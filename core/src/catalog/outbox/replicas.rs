@@ -281,7 +281,7 @@ async fn add_entry<T: history::Tables>(
     if has_failed
         && let Some(earlier) = look(tables, id, &change.key).await?.entries[Lane::Failed as usize]
         && let Some(entry) = tables.queued(&queue, earlier, 1).await?.pop()
-        && let Some(known) = Change::of(&entry).filter(|known| known.key == change.key)
+        && let Some(known) = Change::from_entry(&entry).filter(|known| known.key == change.key)
     {
         change.merge(known);
         sequence = entry.sequence;
@@ -355,7 +355,7 @@ mod tests {
             let change = Change { refused, refusals: bytes % 2, is_confirmed: bytes % 3 == 1, is_recheck: bytes % 5 == 1, ..change };
             let entry = change.entry(1, WallTime::EPOCH);
             prop_assert!(!entry.notice.contains('\0') && entry.notice[..16] == digest(&change.key));
-            prop_assert_eq!(Change::of(&entry), Some(change));
+            prop_assert_eq!(Change::from_entry(&entry), Some(change));
         }
     }
 }

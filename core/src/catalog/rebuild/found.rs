@@ -112,7 +112,7 @@ impl FoundBlob {
     /// Its series, if this blob is a copy of the settings.
     pub(crate) fn settings_series(&self) -> Option<Series> {
         let Described::Object { metadata, .. } = &self.description.what else { return None };
-        let series = Series::of(metadata)?;
+        let series = Series::from_metadata(metadata)?;
         (self.description.path == settings_copy::path()).then_some(series)
     }
 

@@ -16,7 +16,7 @@ impl FoundCopy {
         if ShardNote::own_checksum(&properties).is_some_and(|own| own != self.checksum) {
             return None;
         }
-        let note = ShardNote::of(&properties)?;
+        let note = ShardNote::from_properties(&properties)?;
         if note.shard != shard || note.layout().shard_bytes() != self.size_bytes {
             return None;
         }
@@ -34,5 +34,5 @@ impl FoundCopy {
 
 /// Whether these [holder entries](Holder::entry) include a full copy, or enough different shards of one erasure code.
 pub(crate) fn is_readable<'a>(entries: impl IntoIterator<Item = &'a ServerAddress>) -> bool {
-    erasure::is_readable(entries.into_iter().map(|entry| Holder::of(entry).shard))
+    erasure::is_readable(entries.into_iter().map(|entry| Holder::from_entry(entry).shard))
 }

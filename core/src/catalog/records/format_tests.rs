@@ -76,7 +76,7 @@ fn small_records_keep_their_bytes() {
     assert_eq!(after(&share, Some(&owners.replace("null", r#""0000000000000002""#))), "unchanged");
 
     let blob = "0000000000000001-0000000000000007";
-    let renew = Request::Run(RunRequest::Renew { by, ids: Some(BlobRange::of(blob.parse().unwrap())) });
+    let renew = Request::Run(RunRequest::Renew { by, ids: Some(BlobRange::single(blob.parse().unwrap())) });
     let run =
         |renewals: u64| format!(r#"{{"first":"{blob}","is_closed":false,"last":"{blob}","renewals":{renewals}}}"#);
     assert_eq!(after(&renew, None), run(0));

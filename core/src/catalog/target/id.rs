@@ -37,7 +37,7 @@ impl TargetId {
     /// Returns the ID of the rule that replicates this bucket to this URL. Its name is a hash of the two, so adding the same rule
     /// again replaces it.
     pub(crate) fn for_replica(bucket: &Bucket, url: &str) -> Self {
-        Self(format!("{}:{REPLICA}", Site::of(url, bucket.as_str())))
+        Self(format!("{}:{REPLICA}", Site::for_bucket(url, bucket.as_str())))
     }
 
     #[must_use]

@@ -23,7 +23,7 @@ impl BucketOfUpload {
 
     /// Identifies this bucket. `None` if its creation time is unknown, as for the built-in bucket `objects`, which cannot be deleted.
     #[must_use]
-    pub fn of(record: &BucketRecord) -> Option<Self> {
+    pub fn from_record(record: &BucketRecord) -> Option<Self> {
         Some(Self { bucket: record.bucket.clone(), created: record.created? })
     }
 
@@ -87,14 +87,14 @@ mod tests {
         let record = |name: &str, created: Option<u64>| {
             BucketRecord::new(name.parse().unwrap(), Retention::default(), created.map(WallTime::from_millis))
         };
-        let photos = BucketOfUpload::of(&record("photos", Some(7))).unwrap();
+        let photos = BucketOfUpload::from_record(&record("photos", Some(7))).unwrap();
         let metadata = photos.add_to(Metadata::default()).unwrap();
         assert_eq!(metadata.properties().to_string(), "s3-upload-bucket=7:photos");
         assert_eq!(BucketOfUpload::read(metadata.properties()), Some(photos.clone()));
         assert!(!photos.is_gone(Some(&record("photos", Some(7)))) && !photos.is_gone(Some(&record("photos", None))));
         assert!(photos.is_gone(Some(&record("photos", Some(8)))) && photos.is_gone(Some(&record("films", Some(7)))));
         assert!(photos.is_gone(None));
-        assert_eq!(BucketOfUpload::of(&record("photos", None)), None);
+        assert_eq!(BucketOfUpload::from_record(&record("photos", None)), None);
         assert_eq!(BucketOfUpload::read(&Properties::default()), None);
     }
 }

@@ -19,7 +19,7 @@ impl Rebuild {
             }
             !found.description.path.bucket.is_hidden()
                 && lock::is_in(&properties)
-                && Lock::of(&properties).until(found.time()).is_some_and(|until| until > newest)
+                && Lock::from_properties(&properties).until(found.time()).is_some_and(|until| until > newest)
         };
         self.found.by_id.values().filter(|found| is_locked(found)).map(|found| found.id).collect()
     }

@@ -32,7 +32,7 @@ pub struct Attendance {
 impl Attendance {
     /// These disks work. All are filled, and have seen the present catalog being made.
     #[must_use]
-    pub const fn of(working: BTreeSet<DiskId>) -> Self {
+    pub const fn new(working: BTreeSet<DiskId>) -> Self {
         Self { working, unfilled: BTreeSet::new(), unread: BTreeSet::new(), is_enough: false }
     }
 

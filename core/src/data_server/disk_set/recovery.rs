@@ -120,7 +120,7 @@ impl DiskSet {
         working: &BTreeSet<DiskId>,
         unread: &BTreeSet<DiskId>,
     ) -> CatalogStep {
-        self.next_step(file, copies, &Attendance { unread: unread.clone(), ..Attendance::of(working.clone()) })
+        self.next_step(file, copies, &Attendance { unread: unread.clone(), ..Attendance::new(working.clone()) })
     }
 
     /// The next step. `copies` are those of the weakest setting.

@@ -12,7 +12,7 @@ pub struct Devices(Vec<usize>);
 impl Devices {
     /// Takes the device of each folder.
     #[must_use]
-    pub fn of<Id: Ord>(devices: impl IntoIterator<Item = Id>) -> Self {
+    pub fn from_ids<Id: Ord>(devices: impl IntoIterator<Item = Id>) -> Self {
         let mut folders = BTreeMap::new();
         devices.into_iter().for_each(|device| *folders.entry(device).or_insert(0) += 1);
         Self(folders.into_values().collect())
@@ -64,7 +64,7 @@ mod tests {
             ("abcdefghijklmnopqrst", Some(4), "12+4"),
         ] {
             assert_eq!(
-                Devices::of(devices.chars()).first_setting(parity),
+                Devices::from_ids(devices.chars()).first_setting(parity),
                 setting.parse().ok(),
                 "{devices} {parity:?}"
             );
@@ -83,7 +83,11 @@ mod tests {
             ("aaaaab", "3", 1),
             ("abcdef", "3", 2),
         ] {
-            assert_eq!(Devices::of(devices.chars()).survive(form.parse().unwrap()), survived, "{form} on {devices}");
+            assert_eq!(
+                Devices::from_ids(devices.chars()).survive(form.parse().unwrap()),
+                survived,
+                "{form} on {devices}"
+            );
         }
     }
 }

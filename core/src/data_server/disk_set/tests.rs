@@ -44,7 +44,7 @@ impl Machine {
     }
 
     fn plan(&mut self, folders: &[Folder]) -> Result<Plan, Objection> {
-        Plan::of(folders, false, || {
+        Plan::decide(folders, false, || {
             self.drawn += 1;
             self.drawn
         })
@@ -69,7 +69,7 @@ impl Machine {
         let held: BTreeSet<u64> = used.values().flat_map(|at| self.slots[*at].objects.clone()).collect();
         let found = set.catalog.own().and_then(|own| self.slots[*used.get(&own.disk)?].catalog.clone());
         let standing = |(id, _): &(CatalogId, _)| CatalogFile::Found(CatalogStatus { id: *id, is_stale: false });
-        let attendance = Attendance { unread, is_enough: self.is_forced, ..Attendance::of(working.clone()) };
+        let attendance = Attendance { unread, is_enough: self.is_forced, ..Attendance::new(working.clone()) };
         let step = set.next_step(found.as_ref().map_or(CatalogFile::Lost, standing), set.copies(), &attendance);
         self.drawn += 1;
         let (mut id, mut known) = found.unwrap_or((CatalogId::new(0), BTreeSet::new()));
@@ -148,7 +148,7 @@ fn folders_that_are_not_one_store_are_refused() {
     let folders = one.folders();
     assert_eq!(one.plan(&[folders.clone(), other.folders()].concat()), Err(Objection::TwoStores(0, 2)));
     assert_eq!(one.plan(&[&folders[..], &folders[1..]].concat()), Err(Objection::SameDisk(1, 2)));
-    assert_eq!(Plan::of(&folders, true, || 0), Err(Objection::OtherKind(0)));
+    assert_eq!(Plan::decide(&folders, true, || 0), Err(Objection::OtherKind(0)));
     let failing = Folder { content: Content::Failing, ..folders[0].clone() };
     assert_eq!(one.plan(&[Slot::empty(5).folder, failing]), Err(Objection::Unusable(1)));
 }
@@ -190,7 +190,7 @@ fn empty_folders_replace_only_what_the_setting_survives_and_count_once_they_are_
         for (folder, kind) in folders.iter_mut().zip(disks.chars()).filter(|(_, kind)| "em".contains(*kind)) {
             folder.content = if kind == 'e' { EMPTY } else { Content::Failing };
         }
-        let (Plan { roles, set, .. }, mut attendance) = (machine.plan(&folders).unwrap(), Attendance::of([].into()));
+        let (Plan { roles, set, .. }, mut attendance) = (machine.plan(&folders).unwrap(), Attendance::new([].into()));
         for (role, kind) in roles.into_iter().zip(disks.chars()) {
             let (Role::Known(disk) | Role::New(disk)) = role else { continue };
             attendance.working.insert(disk);
@@ -218,7 +218,7 @@ proptest! {
             (0..parts.len()).filter(|at| is_in(parts[*at])).map(|at| machine.disk(at)).collect()
         };
         let (one, other) = (disks(&|(part, _)| part == 0), disks(&|(part, _)| part == 1));
-        let other = Attendance { unfilled: disks(&|(_, is_unfilled)| is_unfilled), ..Attendance::of(other) };
+        let other = Attendance { unfilled: disks(&|(_, is_unfilled)| is_unfilled), ..Attendance::new(other) };
         if set.takes_writes(&one) {
             let copies = Copies::UpTo(copies);
             prop_assert!(!set.takes_writes(&other.working) && !set.admits_new_disks(copies, &other));
@@ -258,7 +258,7 @@ fn a_store_joins_others_only_after_its_catalog_was_moved() {
     let own = Machine::of(3).folders();
     let shared = |mut folders: Vec<Folder>, moved: Option<usize>| {
         follow_move(&mut folders, |at| (Some(at) == moved).then_some(CatalogId::new(1)));
-        Plan::of(&folders, true, || 99).map(|plan| (plan.set.catalog, folders))
+        Plan::decide(&folders, true, || 99).map(|plan| (plan.set.catalog, folders))
     };
     assert_eq!(shared(own.clone(), None), Err(Objection::OtherKind(0)));
     // Only one folder has the latest catalog.

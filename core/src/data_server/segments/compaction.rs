@@ -249,7 +249,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
             let Some(entry) = entry else { continue };
             if entry.is_at(victim.number, offset) {
                 let stored = record.stored.map(|old| Stored { label: old.label.or(entry.late_label()), ..old });
-                needed.push(Record { tombstone: Some(victim.number), stored, ..Record::of(record.blob) });
+                needed.push(Record { tombstone: Some(victim.number), stored, ..Record::empty(record.blob) });
             }
             if let Some(late) = record.late_label.filter(|late| entry.late_label() == Some(late.label))
                 && entry.is_at(late.segment, late.offset)

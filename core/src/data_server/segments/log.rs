@@ -97,7 +97,7 @@ impl<'a> Scattered<'a> {
             has_damaged_label: false,
             written: new.written,
         });
-        Record { stored, lead: self.lead, ..Record::of(*blob) }
+        Record { stored, lead: self.lead, ..Record::empty(*blob) }
     }
 
     fn leave_bytes(&self) -> Option<u64> {
@@ -321,7 +321,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         records.extend(labels.iter().filter_map(|&(blob, label)| {
             let late =
                 self.entry(blob).map(|entry| LateLabel { segment: entry.segment(), offset: entry.offset(), label })?;
-            Some(Record { late_label: Some(late), ..Record::of(blob) })
+            Some(Record { late_label: Some(late), ..Record::empty(blob) })
         }));
         let outcomes = batch.iter().map(|one| {
             let record = Record { tombstone: self.entry(one.change.blob).map(|old| old.segment()), ..one.record() };

@@ -110,7 +110,7 @@ impl Head {
 
 impl<'a> Record<'a> {
     /// A record that says nothing yet.
-    pub(super) const fn of(blob: BlobId) -> Self {
+    pub(super) const fn empty(blob: BlobId) -> Self {
         Self { blob, tombstone: None, stored: None, lead: &[], late_label: None }
     }
 
@@ -173,11 +173,11 @@ impl<'a> Record<'a> {
             TOMBSTONE => None,
             LABEL => {
                 let late = LateLabel { segment: head.tombstone, offset: head.crc.into(), label: label_of(bytes)? };
-                return Some(Self { late_label: Some(late), ..Self::of(head.blob) });
+                return Some(Self { late_label: Some(late), ..Self::empty(head.blob) });
             }
             _ => return None,
         };
-        Some(Self { tombstone: Some(head.tombstone).filter(|number| *number > 0), stored, ..Self::of(head.blob) })
+        Some(Self { tombstone: Some(head.tombstone).filter(|number| *number > 0), stored, ..Self::empty(head.blob) })
     }
 }
 

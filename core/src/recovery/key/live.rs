@@ -88,7 +88,7 @@ impl<'f> Planner<'_, 'f> {
     /// Judges each blob by itself.
     fn select_candidates(&mut self) {
         let findings = self.findings;
-        let wanted_id = self.bucket.wanted.as_ref().map(|wanted| BucketId::of(&wanted.record));
+        let wanted_id = self.bucket.wanted.as_ref().map(|wanted| BucketId::from_record(&wanted.record));
         let revived = wanted_id.as_ref().and_then(|id| self.revival_time(id));
         for (blob, finding) in findings.by_blob() {
             // What the undo history says about a version overrides what removals and later writes suggest.
@@ -137,7 +137,7 @@ impl<'f> Planner<'_, 'f> {
         let own_bucket_created = properties.as_ref().and_then(|all| all.bucket_created());
         // No client can have deleted a bucket with a version that is still locked.
         let newest = self.survey.last_write_by_run.values().max().copied().unwrap_or(time);
-        let locked_until = properties.as_ref().and_then(|all| Lock::of(all).until(time));
+        let locked_until = properties.as_ref().and_then(|all| Lock::from_properties(all).until(time));
         let is_locked = locked_until.is_some_and(|until| until > newest);
         let outlives_its_bucket = !finding.copies.is_empty() && (self.choices.keeps_earlier_buckets || is_locked);
         if finding.held.is_some() {
@@ -162,7 +162,7 @@ impl<'f> Planner<'_, 'f> {
     fn is_foreign_settings_copy(&self, finding: &Finding) -> bool {
         let path = &self.findings.path;
         let series = finding.copies.first().and_then(|copy| match &copy.description.what {
-            Described::Object { metadata, .. } => Series::of(metadata),
+            Described::Object { metadata, .. } => Series::from_metadata(metadata),
             Described::Tombstone => None,
         });
         path.bucket.is_hidden() && *path == settings_copy::path() && series.is_some() && series != self.survey.series
@@ -252,7 +252,7 @@ impl<'f> Planner<'_, 'f> {
     }
 
     fn was_read(&self, holder: &ServerAddress) -> bool {
-        self.survey.options.read.contains(&Holder::of(holder).server)
+        self.survey.options.read.contains(&Holder::from_entry(holder).server)
     }
 
     fn were_all_holders_read(&self, held: &HeldBlob) -> bool {

@@ -27,7 +27,7 @@ impl Io<'_> {
     pub(super) async fn write_missing_labels(self, plans: &[KeyPlan]) {
         let mut by_server: BTreeMap<ServerAddress, Vec<CommittedBlob>> = BTreeMap::new();
         for Found { record, holders } in plans.iter().flat_map(|plan| &plan.unlabelled) {
-            for holder in holders.iter().map(Holder::of) {
+            for holder in holders.iter().map(Holder::from_entry) {
                 let label = CommittedBlob { blob: holder.stored_id(record.blob), ..record.label() };
                 by_server.entry(holder.server).or_default().push(label);
             }
@@ -189,12 +189,12 @@ impl Io<'_> {
                 .await?;
             }
         }
-        let new_lock = Lock::of(new);
+        let new_lock = Lock::from_properties(new);
         if old.get(Properties::RETENTION) != new.get(Properties::RETENTION) {
             self.change_lock(path, version, LockChange::Retention(new_lock.retention)).await?;
         }
         if let Some(is_on) = new_lock.legal_hold
-            && Lock::of(old).legal_hold != Some(is_on)
+            && Lock::from_properties(old).legal_hold != Some(is_on)
         {
             self.change_lock(path, version, LockChange::LegalHold(is_on)).await?;
         }

@@ -65,7 +65,7 @@ fn a_void_blob_stays_out_after_every_recovery_unless_the_operator_asks_for_it() 
     store.put(path(), "acknowledged".into());
     let mut interrupted = None;
     store.set_back(|| interrupted = Some(store.put_unlabelled("interrupted")));
-    store.logged(RunRequest::Void(vec![BlobRange::of(interrupted.unwrap())]).into());
+    store.logged(RunRequest::Void(vec![BlobRange::single(interrupted.unwrap())]).into());
     store.lose_catalog();
     store.recover();
     assert_eq!(store.history(), [(1, "acknowledged".into())]);
@@ -81,7 +81,7 @@ fn a_void_blob_stays_out_after_every_recovery_unless_the_operator_asks_for_it() 
 fn a_label_counts_more_than_a_void_range() {
     let store = Store::keeping_versions();
     store.put(path(), "acknowledged".into());
-    store.logged(RunRequest::Void(vec![BlobRange::of(store.found(path()).record.blob)]).into());
+    store.logged(RunRequest::Void(vec![BlobRange::single(store.found(path()).record.blob)]).into());
     store.lose_catalog();
     store.recover();
     assert_eq!(store.history(), [(1, "acknowledged".into())]);

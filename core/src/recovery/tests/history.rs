@@ -70,7 +70,7 @@ impl Store {
     }
 
     fn undo_in(&self, id: BucketId, to: WallTime, by: Option<&str>) -> Vec<Action> {
-        let apply = Some((Cause::of(Source::Undo), u64::MAX));
+        let apply = Some((Cause::from_source(Source::Undo), u64::MAX));
         let undo =
             Undo { id, keys: Keys::Prefix(String::new()), to, by: by.map(String::from), after: None, limit: 9, apply };
         let keys = self.fetch(ask::undo(undo)).unwrap().keys;
@@ -94,7 +94,7 @@ impl Store {
 
     /// Removes all versions of the key `a`, and then the bucket.
     fn destroy_bucket(&self) -> Destroyed {
-        let id = BucketId::of(&self.settings(bucket()).record);
+        let id = BucketId::from_record(&self.settings(bucket()).record);
         let (before, _) = self.histories();
         for record in self.versions_of(key('a')) {
             self.logged(interface::Request::Version(VersionRequest::Remove {

@@ -16,7 +16,7 @@ fn entries(holders: &str) -> Vec<ServerAddress> {
 
 /// What this holder stores of a blob.
 fn stored_by(entry: &ServerAddress, whole: FoundCopy) -> FoundCopy {
-    let Holder { server: on, shard } = Holder::of(entry);
+    let Holder { server: on, shard } = Holder::from_entry(entry);
     let Some(shard) = shard else { return FoundCopy { on, ..whole } };
     let note = ShardNote { shard, size_bytes: whole.size_bytes, checksum: whole.checksum };
     let mut properties = whole.description.properties().clone();

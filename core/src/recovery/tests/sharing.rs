@@ -100,7 +100,7 @@ fn a_sharing_in_a_restored_catalog_neither_opens_nor_unlocks_the_object() {
     store.recover();
     let properties = store.object().metadata.properties().clone();
     assert_eq!(
-        (properties.get(ACL), Lock::of(&properties)),
+        (properties.get(ACL), Lock::from_properties(&properties)),
         (Some("private"), retention("COMPLIANCE", 2040).new_lock())
     );
 }

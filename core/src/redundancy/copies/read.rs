@@ -128,7 +128,7 @@ impl CopyRead {
     }
 
     /// Selects one of the servers that are being asked: the next call is about this server.
-    pub fn of(&mut self, server: &ServerAddress) -> &mut Self {
+    pub fn select(&mut self, server: &ServerAddress) -> &mut Self {
         if let Some(at) = self.asked.iter().position(|asked| asked == server) {
             let server = self.asked.remove(at);
             self.asked.push(server);

@@ -10,7 +10,7 @@ use crate::object::BlobId;
 /// A data server with a whole copy of a blob, or with one of its shards. The text is `ADDRESS` or `ADDRESS/4+2.5`.
 ///
 /// Requests and answers of the catalog list holders as [entries](Self::entry), which have the type of addresses. The entry of a
-/// copy is the address of its server. That of a shard is no address to connect to: take it apart with [`of`](Self::of).
+/// copy is the address of its server. That of a shard is no address to connect to: take it apart with [`from_entry`](Self::from_entry).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Holder {
     pub server: ServerAddress,
@@ -43,7 +43,7 @@ impl Holder {
 
     /// The holder that an entry of the catalog stands for.
     #[must_use]
-    pub fn of(entry: &ServerAddress) -> Self {
+    pub fn from_entry(entry: &ServerAddress) -> Self {
         let Some((server, shard)) = entry.as_str().split_once('/') else { return Self::of_copy(entry.clone()) };
         Self { server: entry.with_text(server), shard: shard.parse().ok() }
     }

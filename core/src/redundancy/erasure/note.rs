@@ -34,7 +34,7 @@ impl ShardNote {
 
     /// Reads the note. `None` if there is none, or if this release cannot decode such a shard.
     #[must_use]
-    pub fn of(properties: &Properties) -> Option<Self> {
+    pub fn from_properties(properties: &Properties) -> Option<Self> {
         let mut words = properties.get(Self::PROPERTY)?.split(',');
         let (codec, shard, cell_bytes) = (words.next()?, words.next()?.parse().ok()?, number::<u64>(words.next()?)?);
         let (size_bytes, checksum) = (number::<u64>(words.next()?)?, words.next()?.parse().ok()?);
@@ -117,7 +117,7 @@ mod tests {
             ShardNote { shard: "12+4.15".parse().unwrap(), size_bytes: 1 << 62, checksum: Checksum::new([1; 32]) };
         for (source, expected) in [(None, &catalog), (Some(&full), &catalog), (Some(&roomy), &roomy)] {
             let shard = ShardNote::describe(Some(longest), source, &catalog).unwrap();
-            assert_eq!(ShardNote::of(shard.properties()), Some(longest));
+            assert_eq!(ShardNote::from_properties(shard.properties()), Some(longest));
             assert_eq!(ShardNote::describe(None, Some(&shard), &full).as_ref(), Some(expected));
         }
     }

@@ -155,7 +155,7 @@ impl Settings {
     /// | a manifest | the same, as copies: each read begins with it |
     /// | the change log and other notes | the strongest of all, as copies, and at least the configured ones: a recovery relies on these before it knows a setting |
     #[must_use]
-    pub fn of(&self, path: &ObjectPath, properties: &Properties, configured: Copies) -> Option<Redundancy> {
+    pub fn for_blob(&self, path: &ObjectPath, properties: &Properties, configured: Copies) -> Option<Redundancy> {
         let setting = if self.is_uniform() {
             self.cluster
         } else if !path.bucket.is_hidden() {
@@ -340,7 +340,7 @@ mod tests {
             settings.note(&bucket("vault"), "redundancy-shared-1f", "inbox");
             settings.protected.held.insert(bucket("vault"), [held.parse().ok()].into());
             for properties in [Properties::of_part_for(&bucket("inbox")), Properties::default()] {
-                assert_eq!(settings.of(&part, &properties, Copies::default()), expected.parse().ok(), "{held}");
+                assert_eq!(settings.for_blob(&part, &properties, Copies::default()), expected.parse().ok(), "{held}");
             }
         }
     }
@@ -350,7 +350,7 @@ mod tests {
         let mut settings = Settings::default();
         let of = |settings: &Settings, name: &str, properties: &str| {
             let path = ObjectPath { bucket: bucket(name), key: "a".parse().unwrap() };
-            settings.of(&path, &properties.parse().unwrap(), Copies::default())
+            settings.for_blob(&path, &properties.parse().unwrap(), Copies::default())
         };
         settings.note(&bucket("cache"), Settings::OF_BUCKET, "1");
         assert_eq!(of(&settings, "lode.uploads", "a=b"), None, "the configured copies are the strongest");

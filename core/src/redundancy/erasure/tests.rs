@@ -37,7 +37,9 @@ fn the_stored_names_of_a_shard_never_change() {
     let holder: Holder = "[::1]:80/4+2.5".parse().unwrap();
     let blob = "00000000000000ab-0000000000000007".parse().unwrap();
     assert_eq!(holder.stored_id(blob).to_string(), "00000000000000ab-e425000000000007");
-    let note = |start: &str| ShardNote::of(&alloc::format!("shard={start},9,{}", "0".repeat(64)).parse().unwrap());
+    let note = |start: &str| {
+        ShardNote::from_properties(&alloc::format!("shard={start},9,{}", "0".repeat(64)).parse().unwrap())
+    };
     assert_eq!(note("rs16,4+2.5,262144").map(|note| (note.shard, note.size_bytes)), holder.shard.zip(Some(9)));
     assert_eq!(["rs8,4+2.5,262144", "rs16,4+2.6,262144", "rs16,4+2.5,65536"].map(note), [None; 3]);
 }
@@ -46,7 +48,7 @@ proptest! {
     #[test]
     fn entries_ids_and_notes_give_their_shard_back(shard in shard(), server in "a:1|\\[::1\\]:80|disk-0123456789ab", counter in 0_u64..1 << 48) {
         let holder = Holder::of_shard(server.parse().unwrap(), shard);
-        prop_assert_eq!(&Holder::of(&holder.entry()), &holder);
+        prop_assert_eq!(&Holder::from_entry(&holder.entry()), &holder);
         prop_assert_eq!(Holder::parse_entry(&holder.to_string()), Ok(holder.entry()));
         prop_assert!(holder.to_string().parse::<ServerAddress>().is_err());
         let blob = BlobId::from_bytes((7 << 64 | u128::from(counter)).to_be_bytes());
@@ -54,7 +56,7 @@ proptest! {
         prop_assert_eq!(holder.stored_id(blob).split_shard(), (blob, Some(shard)));
         let (note, mut properties) = (ShardNote { shard, size_bytes: counter, checksum: Checksum::new([3; 32]) }, Properties::default());
         note.add_to(&mut properties).unwrap();
-        prop_assert_eq!(ShardNote::of(&properties), Some(note));
+        prop_assert_eq!(ShardNote::from_properties(&properties), Some(note));
     }
 
     #[test]

@@ -74,7 +74,7 @@ const fn used_bytes(space: Space) -> u64 {
 
 impl Balance {
     /// The balance of these servers. Each comes with an id of its file system.
-    pub(crate) fn of<'a, Id: Ord>(measured: impl IntoIterator<Item = (&'a ServerAddress, Id, Space)>) -> Self {
+    pub(crate) fn measure<'a, Id: Ord>(measured: impl IntoIterator<Item = (&'a ServerAddress, Id, Space)>) -> Self {
         let (mut indexes, mut balance) = (BTreeMap::new(), Self::default());
         for (server, id, space) in measured.into_iter().filter(|(_, _, space)| space.total_bytes > 0) {
             let index = *indexes.entry(id).or_insert_with(|| {

@@ -67,8 +67,8 @@ fn weights_are_powers_of_two_of_the_size_of_the_disk() {
     assert_eq!(weight(0), weight(1));
     assert!(weight(0).value() > 0.0);
     assert_eq!(weight(u64::MAX).value().to_bits(), libm::ldexp(1.0, 63).to_bits());
-    assert_eq!(Weight::of(None), weight(32 * GIB));
-    assert_eq!(Weight::of(Some(Space { free_bytes: 1, total_bytes: GIB })), weight(GIB));
+    assert_eq!(Weight::from_space(None), weight(32 * GIB));
+    assert_eq!(Weight::from_space(Some(Space { free_bytes: 1, total_bytes: GIB })), weight(GIB));
 }
 
 /// The tolerance is five standard deviations of the binomial distribution. The keys are fixed, so the test passes

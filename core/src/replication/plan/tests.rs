@@ -69,7 +69,7 @@ proptest! {
         (is_import, is_lode, removes) in any::<(bool, bool, bool)>(),
     ) {
         let way = if is_import { Way::Import } else { Way::Replica };
-        let rules = Rules { way, removes_versions: removes || is_import, ..Rules::replica(Site::of("a", "b")) };
+        let rules = Rules { way, removes_versions: removes || is_import, ..Rules::replica(Site::for_bucket("a", "b")) };
         let planner = Planner {
             rules: &rules,
             events: &KeyEvents { latest: LatestEvent::Lost, ..KeyEvents::default() },

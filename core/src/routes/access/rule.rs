@@ -106,7 +106,7 @@ pub(crate) enum Allowed {
 }
 
 impl Purpose {
-    pub(crate) fn of(routed: Routed, method: &str, target: &[u8]) -> Self {
+    pub(crate) fn classify(routed: Routed, method: &str, target: &[u8]) -> Self {
         let closes = || AccessResource::parse(target) == Ok(Some(AccessResource { is_key_required: Some(true) }));
         let disables = || {
             let disable = Some(KeyChange::Enable { is_enabled: false });
@@ -157,7 +157,7 @@ mod tests {
     }
 
     fn purpose(method: &str, target: &str) -> Purpose {
-        Purpose::of(Routed::find(method, target.as_bytes(), Offer::new(true, true)), method, target.as_bytes())
+        Purpose::classify(Routed::find(method, target.as_bytes(), Offer::new(true, true)), method, target.as_bytes())
     }
 
     #[test]

@@ -82,7 +82,7 @@ fn rules(policies: &[Attached]) -> impl Iterator<Item = Place<'_>> {
 
 impl Grants {
     /// Those of a principal without rights.
-    pub(crate) const fn of(principal: KeyId) -> Self {
+    pub(crate) const fn empty(principal: KeyId) -> Self {
         Self {
             principal,
             access: None,
@@ -130,7 +130,7 @@ impl Grants {
     /// Why the client may not sign in or get temporary credentials, if so. That needs no Allow, unless one limits the lifetime.
     pub(crate) fn sts_refusal(&self, need: &Need<'_>, context: &RequestContext<'_>) -> Option<String> {
         let action = need.actions().next()?;
-        let wanted = Actions::of(action);
+        let wanted = Actions::single(action);
         let is_met = |Place(_, rule): Place<'_>| {
             !rule.denies()
                 && rule.limits_duration()
@@ -169,7 +169,7 @@ impl Grants {
             return rules(policies).find(allows).map_or(Standing::Silent("DeleteObject"), Standing::Allowed);
         }
         let find = |action, denies| {
-            let wanted = Actions::of(action);
+            let wanted = Actions::single(action);
             rules(policies).find(|Place(_, rule)| {
                 rule.denies() == denies && rule.has_one_of(wanted) && rule.applies(action, need, resource, context)
             })
@@ -228,7 +228,7 @@ impl Grants {
     /// Whether a statement allows this action for some bucket, and no limit rules that out. Denials do not count.
     pub(crate) fn allows_somewhere(&self, action: &str) -> bool {
         let allow = |policies: &[Attached]| {
-            rules(policies).any(|Place(_, rule)| !rule.denies() && rule.has_one_of(Actions::of(action)))
+            rules(policies).any(|Place(_, rule)| !rule.denies() && rule.has_one_of(Actions::single(action)))
         };
         self.restrictions().all(|limit| allow(limit))
             && self.access.as_ref().map_or_else(|| allow(&self.policies), |access| *access == Access::FULL)

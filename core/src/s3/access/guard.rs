@@ -89,7 +89,7 @@ impl HiddenDetails {
 impl BucketGuard {
     /// What the settings of a bucket say.
     #[must_use]
-    pub fn of(settings: &BucketSettings) -> Self {
+    pub fn from_settings(settings: &BucketSettings) -> Self {
         let kept = |setting: BucketSetting| settings.get(setting.name());
         Self::new(&settings.record.bucket, kept(BucketSetting::Policy), kept(BucketSetting::PublicAccessBlock))
             .with_acls(kept(BucketSetting::OwnershipControls), kept(BucketSetting::Acl))

@@ -56,7 +56,7 @@ pub struct Frame {
 impl Frames {
     /// `None` if the range is empty, or not within the content.
     #[must_use]
-    pub fn of(content_bytes: u64, first: u64, length_bytes: u64) -> Option<Self> {
+    pub fn for_range(content_bytes: u64, first: u64, length_bytes: u64) -> Option<Self> {
         let is_within = first.checked_add(length_bytes).is_some_and(|end| end <= content_bytes);
         (is_within && length_bytes > 0).then_some(Self { content_bytes, first, length_bytes })
     }
@@ -120,9 +120,9 @@ mod tests {
         for impossible in [1, 16, 65_553, 65_568] {
             assert_eq!(content_bytes(impossible), None, "{impossible}");
         }
-        assert_eq!(Frames::of(5, 0, 0), None);
-        assert_eq!(Frames::of(5, 4, 2), None);
-        assert_eq!(Frames::of(5, u64::MAX, 2), None);
+        assert_eq!(Frames::for_range(5, 0, 0), None);
+        assert_eq!(Frames::for_range(5, 4, 2), None);
+        assert_eq!(Frames::for_range(5, u64::MAX, 2), None);
     }
 
     proptest! {
@@ -136,7 +136,7 @@ mod tests {
         fn a_range_is_mapped_to_its_frames(content in 1_u64..500_000, first in 0_u64..500_000, length in 1_u64..500_000) {
             let first = first % content;
             let length = length.min(content - first);
-            let segments = Frames::of(content, first, length).unwrap();
+            let segments = Frames::for_range(content, first, length).unwrap();
             let (stored_first, stored_length) = segments.stored();
             prop_assert!(stored_first + stored_length <= stored_bytes(content));
             let (mut at, mut wanted, mut stored) = (segments.first_number(), 0, 0);

@@ -186,13 +186,13 @@ fn a_bucket_tells_what_was_set_for_kms() {
 fn tags_are_kept_with_the_object() {
     let (encryption, _) = NewKey::Client(&customer(1)).lock([5; 16]);
     let metadata = kept::with_encryption(Metadata::default(), &encryption).unwrap();
-    assert_eq!(Encryption::of(metadata.properties()), Ok(Some(encryption)));
+    assert_eq!(Encryption::from_properties(metadata.properties()), Ok(Some(encryption)));
     let tags: alloc::vec::Vec<u8> = (0..=255).collect();
     assert_eq!(kept::tags(&kept::of_tags(&tags)), tags);
     assert!(kept::of_tags(&[]).is_empty());
     let mut later = Properties::default();
     later.insert(Properties::ENCRYPTION, "kms:1").unwrap();
-    assert_eq!(code(Encryption::of(&later)), Some(ErrorCode::ServiceUnavailable));
+    assert_eq!(code(Encryption::from_properties(&later)), Some(ErrorCode::ServiceUnavailable));
     assert_eq!(kept::encryption_of_upload(&later), Ok(None));
     later.insert(kept::OF_UPLOAD, "kms:1").unwrap();
     assert_eq!(code(kept::encryption_of_upload(&later)), Some(ErrorCode::ServiceUnavailable));
@@ -211,7 +211,7 @@ fn metadata_that_was_accepted_fits_into_the_finished_object() {
         [kept::with_encryption(metadata.clone(), &encryption), kept::with_encryption_of_upload(metadata, &encryption)]
     {
         let finished = crate::s3::kept::of_upload(begun.unwrap(), "7", &tag, None, None).unwrap();
-        assert_eq!(Encryption::of(finished.properties()), Ok(Some(encryption)));
+        assert_eq!(Encryption::from_properties(finished.properties()), Ok(Some(encryption)));
     }
 }
 

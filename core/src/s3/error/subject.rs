@@ -45,7 +45,7 @@ pub struct ErrorSubject {
 impl ErrorSubject {
     /// Reads the head of a request. `domains` are the same as for [`S3Call::read`](crate::s3::call::S3Call::read).
     #[must_use]
-    pub fn of(head: &RequestHead<'_>, domains: &[&str]) -> Self {
+    pub fn from_head(head: &RequestHead<'_>, domains: &[&str]) -> Self {
         let text = |name| head.field(name).ok().flatten().map(Cow::into_owned);
         Self {
             call: Call::read(head, domains).ok(),
@@ -149,7 +149,8 @@ mod tests {
     fn told(line: &str, headers: &[(&str, &str)], error: impl Into<S3Error>) -> String {
         let (method, target) = line.split_once(' ').unwrap();
         let headers: Vec<_> = headers.iter().map(|(name, value)| (*name, value.as_bytes())).collect();
-        let subject = ErrorSubject::of(&RequestHead { method, target: target.as_bytes(), headers: &headers }, &[]);
+        let subject =
+            ErrorSubject::from_head(&RequestHead { method, target: target.as_bytes(), headers: &headers }, &[]);
         subject.to_xml(&subject.complete(error.into()), "/", "7")
     }
 

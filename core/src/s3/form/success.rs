@@ -21,7 +21,7 @@ pub enum Success {
 impl Success {
     /// Reads what the form asks for. Like S3, this ignores what makes no sense.
     #[must_use]
-    pub fn of(form: &Form) -> Self {
+    pub fn from_form(form: &Form) -> Self {
         let url = form.get("success_action_redirect").or_else(|| form.get("redirect")).unwrap_or_default();
         let is_url = ["http://", "https://"].iter().any(|scheme| url.starts_with(scheme))
             && url.bytes().all(|byte| byte.is_ascii_graphic());

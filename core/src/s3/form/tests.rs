@@ -237,7 +237,7 @@ fn a_policy_is_signed_in_either_version() {
 
 #[test]
 fn the_answer_is_what_the_form_asks_for() {
-    let success = |fields: &[(&str, &str)]| Success::of(&form(fields));
+    let success = |fields: &[(&str, &str)]| Success::from_form(&form(fields));
     assert_eq!(success(&[]), Success::Empty { status: 204 });
     assert_eq!(success(&[("success_action_status", "200")]), Success::Empty { status: 200 });
     assert_eq!(success(&[("success_action_status", "201")]), Success::Created);

@@ -42,7 +42,7 @@ impl Manifest {
             let begin = position;
             position += extent.length_bytes;
             let (from, to) = (begin.max(first), position.min(end));
-            let segments = Frames::of(extent.length_bytes, from.checked_sub(begin)?, to.checked_sub(from)?)?;
+            let segments = Frames::for_range(extent.length_bytes, from.checked_sub(begin)?, to.checked_sub(from)?)?;
             let path = extent.name.path(&self.uploads.get(extent.upload)?.id)?;
             Some(EncryptedRange { path, segments })
         })
@@ -70,7 +70,7 @@ mod tests {
             let ranges = manifest.encrypted_ranges(first, length_bytes);
             ranges.map(|range| (range.path.key.as_str().ends_with("1"), range.segments)).collect()
         };
-        let frames = |content, first, length| Frames::of(content, first, length).unwrap();
+        let frames = |content, first, length| Frames::for_range(content, first, length).unwrap();
         assert_eq!(ranges(0, 30), [(true, frames(10, 0, 10)), (false, frames(20, 0, 20))]);
         assert_eq!(ranges(9, 2), [(true, frames(10, 9, 1)), (false, frames(20, 0, 1))]);
         assert_eq!(ranges(12, 3), [(false, frames(20, 2, 3))]);

@@ -20,7 +20,7 @@ pub(super) struct Keepers {
 
 impl Keepers {
     /// The listed upload that keeps this one, which may be itself.
-    pub(super) fn of(&self, upload: usize) -> usize {
+    pub(super) fn keeper_of(&self, upload: usize) -> usize {
         self.through.get(&upload).copied().unwrap_or(upload)
     }
 
@@ -78,11 +78,12 @@ impl Manifest {
         let pieces: Vec<Extent> = self.cut(first, length_bytes).collect();
         let read: BTreeSet<usize> = pieces.iter().map(|extent| extent.upload).collect();
         // An upload whose keeper is read as well need not be listed beside it.
-        let nearest = |upload| Some(self.keepers.of(upload)).filter(|keeper| read.contains(keeper)).unwrap_or(upload);
+        let nearest =
+            |upload| Some(self.keepers.keeper_of(upload)).filter(|keeper| read.contains(keeper)).unwrap_or(upload);
         let are_few = read.iter().copied().map(nearest).collect::<BTreeSet<_>>().len() <= most_listed;
         let mut uploads = Uploads::default();
         let moved = pieces.into_iter().map(|extent| {
-            let listed = if are_few { nearest(extent.upload) } else { self.keepers.of(extent.upload) };
+            let listed = if are_few { nearest(extent.upload) } else { self.keepers.keeper_of(extent.upload) };
             let keeper = uploads.add(self.upload_at(listed)?, None);
             Ok(Extent { upload: uploads.add(self.upload_at(extent.upload)?, Some(keeper)), ..extent })
         });

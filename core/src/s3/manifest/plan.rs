@@ -70,7 +70,7 @@ pub fn parts_to_store(parts: &[UploadedPart]) -> BTreeSet<usize> {
                 uses.entry(id).or_default().1 = *stored_bytes;
             }
             for extent in manifest.parts.iter().flat_map(|part| &part.pieces) {
-                let listed = manifest.uploads.get(manifest.keepers.of(extent.upload));
+                let listed = manifest.uploads.get(manifest.keepers.keeper_of(extent.upload));
                 let upload = listed.and_then(|upload| uses.get_mut(&upload.id));
                 upload.into_iter().for_each(|(used_bytes, _)| *used_bytes += extent.length_bytes);
             }
@@ -151,7 +151,7 @@ impl Manifest {
                 pieces.push(Extent { upload: own, name, first: 0, length_bytes });
             } else if let Some((manifest, _)) = content.copied() {
                 for extent in manifest.parts.iter().flat_map(|part| &part.pieces) {
-                    let source = manifest.upload_at(manifest.keepers.of(extent.upload))?;
+                    let source = manifest.upload_at(manifest.keepers.keeper_of(extent.upload))?;
                     let keeper = if has_keepers { own } else { uploads.add(source, None) };
                     pieces.push(Extent {
                         upload: uploads.add(manifest.upload_at(extent.upload)?, Some(keeper)),

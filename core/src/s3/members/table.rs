@@ -3,7 +3,7 @@
 use super::Values::{AllBut, Any, Only};
 use super::{Members, Missing, Operations, Treatment, Values};
 
-const fn of(names: &'static str, members: &'static [&'static [Members]]) -> Operations {
+const fn operations(names: &'static str, members: &'static [&'static [Members]]) -> Operations {
     Operations { names, members }
 }
 
@@ -253,8 +253,8 @@ const PUBLIC_ACCESS_BLOCK: &[Members] = &[carried_out(
 
 /// The operations of S3 that Lode has.
 pub const OPERATIONS: &[Operations] = &[
-    of("GetObject HeadObject", &[COMMON, VERSION, CLIENT_KEY, READ]),
-    of(
+    operations("GetObject HeadObject", &[COMMON, VERSION, CLIENT_KEY, READ]),
+    operations(
         "PutObject",
         &[
             COMMON,
@@ -267,8 +267,8 @@ pub const OPERATIONS: &[Operations] = &[
             &[refused("x-amz-write-offset-bytes", Any, "Objects cannot be appended to.")],
         ],
     ),
-    of("UploadPart", &[COMMON, CONTENT, CHECKSUM, CLIENT_KEY, &[carried_out("?uploadId ?partNumber")]]),
-    of(
+    operations("UploadPart", &[COMMON, CONTENT, CHECKSUM, CLIENT_KEY, &[carried_out("?uploadId ?partNumber")]]),
+    operations(
         "DeleteObject",
         &[
             COMMON,
@@ -278,18 +278,24 @@ pub const OPERATIONS: &[Operations] = &[
             &[carried_out("if-match x-amz-if-match-last-modified-time x-amz-if-match-size")],
         ],
     ),
-    of("ListObjectsV2", &[COMMON, LISTING, &[carried_out("?max-keys ?continuation-token ?fetch-owner ?start-after")]]),
-    of("ListObjects", &[COMMON, LISTING, &[carried_out("?max-keys ?marker")]]),
-    of("ListObjectVersions", &[COMMON, LISTING, &[carried_out("?max-keys ?key-marker ?version-id-marker")]]),
-    of("ListMultipartUploads", &[COMMON, LISTING, &[carried_out("?max-uploads ?key-marker ?upload-id-marker")]]),
-    of(
+    operations(
+        "ListObjectsV2",
+        &[COMMON, LISTING, &[carried_out("?max-keys ?continuation-token ?fetch-owner ?start-after")]],
+    ),
+    operations("ListObjects", &[COMMON, LISTING, &[carried_out("?max-keys ?marker")]]),
+    operations("ListObjectVersions", &[COMMON, LISTING, &[carried_out("?max-keys ?key-marker ?version-id-marker")]]),
+    operations(
+        "ListMultipartUploads",
+        &[COMMON, LISTING, &[carried_out("?max-uploads ?key-marker ?upload-id-marker")]],
+    ),
+    operations(
         "ListBuckets",
         &[&[
             carried_out("?max-buckets ?continuation-token ?prefix"),
             harmless("?bucket-region", "each bucket is in every region"),
         ]],
     ),
-    of(
+    operations(
         "CopyObject",
         &[
             COMMON,
@@ -305,7 +311,7 @@ pub const OPERATIONS: &[Operations] = &[
             ],
         ],
     ),
-    of(
+    operations(
         "DeleteObjects",
         &[
             COMMON,
@@ -317,16 +323,16 @@ pub const OPERATIONS: &[Operations] = &[
             )],
         ],
     ),
-    of(
+    operations(
         "CreateMultipartUpload",
         &[COMMON, NEW_OBJECT, ACL, CLIENT_KEY, CHECKSUM_ALGORITHM, &[carried_out("x-amz-checksum-type")]],
     ),
-    of(
+    operations(
         "UploadPartCopy",
         &[COMMON, SOURCE, CLIENT_KEY, &[carried_out("?uploadId ?partNumber x-amz-copy-source-range")]],
     ),
-    of("CompleteMultipartUpload", &[COMMON, COMPLETION, CHECKSUM, CLIENT_KEY, WRITE_CONDITIONS]),
-    of(
+    operations("CompleteMultipartUpload", &[COMMON, COMPLETION, CHECKSUM, CLIENT_KEY, WRITE_CONDITIONS]),
+    operations(
         "AbortMultipartUpload",
         &[
             COMMON,
@@ -336,7 +342,7 @@ pub const OPERATIONS: &[Operations] = &[
             ],
         ],
     ),
-    of(
+    operations(
         "ListParts",
         &[
             COMMON,
@@ -350,7 +356,7 @@ pub const OPERATIONS: &[Operations] = &[
             ],
         ],
     ),
-    of(
+    operations(
         "GetObjectAttributes",
         &[
             COMMON,
@@ -359,13 +365,16 @@ pub const OPERATIONS: &[Operations] = &[
             &[carried_out("x-amz-object-attributes x-amz-max-parts x-amz-part-number-marker")],
         ],
     ),
-    of("GetObjectAcl GetObjectLegalHold GetObjectRetention GetObjectTagging DeleteObjectTagging", &[COMMON, VERSION]),
-    of("PutObjectAcl", &[COMMON, DOCUMENT, VERSION, ACL, ACL_DOCUMENT]),
-    of("PutObjectLegalHold", &[COMMON, DOCUMENT, VERSION, &[carried_out("LegalHold/Status")]]),
-    of("PutObjectRetention", &[COMMON, DOCUMENT, VERSION, BYPASS, RETENTION]),
-    of("PutObjectTagging", &[COMMON, DOCUMENT, VERSION, TAGS]),
-    of("CreateBucket", &[ACL, NEW_BUCKET]),
-    of(
+    operations(
+        "GetObjectAcl GetObjectLegalHold GetObjectRetention GetObjectTagging DeleteObjectTagging",
+        &[COMMON, VERSION],
+    ),
+    operations("PutObjectAcl", &[COMMON, DOCUMENT, VERSION, ACL, ACL_DOCUMENT]),
+    operations("PutObjectLegalHold", &[COMMON, DOCUMENT, VERSION, &[carried_out("LegalHold/Status")]]),
+    operations("PutObjectRetention", &[COMMON, DOCUMENT, VERSION, BYPASS, RETENTION]),
+    operations("PutObjectTagging", &[COMMON, DOCUMENT, VERSION, TAGS]),
+    operations("CreateBucket", &[ACL, NEW_BUCKET]),
+    operations(
         "HeadBucket DeleteBucket GetBucketAccelerateConfiguration GetBucketAcl GetBucketCors GetBucketEncryption \
          GetBucketLifecycle GetBucketLifecycleConfiguration GetBucketLocation GetBucketLogging GetBucketNotification \
          GetBucketNotificationConfiguration GetBucketOwnershipControls GetBucketPolicy GetBucketPolicyStatus \
@@ -375,18 +384,24 @@ pub const OPERATIONS: &[Operations] = &[
          DeleteBucketWebsite DeletePublicAccessBlock",
         &[COMMON],
     ),
-    of(
+    operations(
         "PutBucketAccelerateConfiguration",
         &[COMMON, &[refused_when_read("AccelerateConfiguration/Status", AllBut("Suspended"))]],
     ),
-    of("PutBucketAcl", &[COMMON, DOCUMENT, ACL, ACL_DOCUMENT]),
-    of("PutBucketCors", &[COMMON, DOCUMENT, CORS]),
-    of("PutBucketEncryption", &[COMMON, DOCUMENT, BUCKET_ENCRYPTION]),
-    of("PutBucketLifecycle PutBucketLifecycleConfiguration", &[COMMON, DOCUMENT, LIFECYCLE]),
-    of("PutBucketLogging", &[COMMON, DOCUMENT, &[refused_when_read("BucketLoggingStatus/LoggingEnabled", Any)]]),
-    of("PutBucketNotification PutBucketNotificationConfiguration", &[COMMON, DOCUMENT, NOTIFICATION]),
-    of("PutBucketOwnershipControls", &[COMMON, DOCUMENT, &[carried_out("OwnershipControls/Rule/ObjectOwnership")]]),
-    of(
+    operations("PutBucketAcl", &[COMMON, DOCUMENT, ACL, ACL_DOCUMENT]),
+    operations("PutBucketCors", &[COMMON, DOCUMENT, CORS]),
+    operations("PutBucketEncryption", &[COMMON, DOCUMENT, BUCKET_ENCRYPTION]),
+    operations("PutBucketLifecycle PutBucketLifecycleConfiguration", &[COMMON, DOCUMENT, LIFECYCLE]),
+    operations(
+        "PutBucketLogging",
+        &[COMMON, DOCUMENT, &[refused_when_read("BucketLoggingStatus/LoggingEnabled", Any)]],
+    ),
+    operations("PutBucketNotification PutBucketNotificationConfiguration", &[COMMON, DOCUMENT, NOTIFICATION]),
+    operations(
+        "PutBucketOwnershipControls",
+        &[COMMON, DOCUMENT, &[carried_out("OwnershipControls/Rule/ObjectOwnership")]],
+    ),
+    operations(
         "PutBucketPolicy",
         &[
             COMMON,
@@ -397,12 +412,12 @@ pub const OPERATIONS: &[Operations] = &[
             ],
         ],
     ),
-    of(
+    operations(
         "PutBucketRequestPayment",
         &[COMMON, DOCUMENT, &[refused_when_read("RequestPaymentConfiguration/Payer", AllBut("BucketOwner"))]],
     ),
-    of("PutBucketTagging", &[COMMON, DOCUMENT, TAGS]),
-    of(
+    operations("PutBucketTagging", &[COMMON, DOCUMENT, TAGS]),
+    operations(
         "PutBucketVersioning",
         &[
             COMMON,
@@ -414,9 +429,9 @@ pub const OPERATIONS: &[Operations] = &[
             ],
         ],
     ),
-    of("PutBucketWebsite", &[COMMON, DOCUMENT, WEBSITE]),
-    of("PutObjectLockConfiguration", &[COMMON, DOCUMENT, BUCKET_LOCK]),
-    of("PutPublicAccessBlock", &[COMMON, DOCUMENT, PUBLIC_ACCESS_BLOCK]),
+    operations("PutBucketWebsite", &[COMMON, DOCUMENT, WEBSITE]),
+    operations("PutObjectLockConfiguration", &[COMMON, DOCUMENT, BUCKET_LOCK]),
+    operations("PutPublicAccessBlock", &[COMMON, DOCUMENT, PUBLIC_ACCESS_BLOCK]),
 ];
 
 /// Members that Amazon's model does not have for these operations, but that would change their meaning. Most are MinIO's.
@@ -424,7 +439,7 @@ pub const OPERATIONS: &[Operations] = &[
 ///
 /// `x-minio-force-delete` is not refused for a bucket: an empty one is deleted, and the error for any other says why it stays.
 pub const EXTENSIONS: &[Operations] = &[
-    of(
+    operations(
         "GetObject HeadObject ListObjects ListObjectsV2",
         &[&[
             refused("x-minio-extract", AllBut("false"), "Download the whole archive."),
@@ -432,11 +447,11 @@ pub const EXTENSIONS: &[Operations] = &[
             refused("?replication-metrics", Any, "Buckets are not replicated."),
         ]],
     ),
-    of(
+    operations(
         "PutObject CreateMultipartUpload",
         &[&[refused("x-amz-meta-snowball-auto-extract", Only("true"), "Upload the files of the archive one by one.")]],
     ),
-    of(
+    operations(
         "PutObject CopyObject CreateMultipartUpload CompleteMultipartUpload DeleteObject",
         &[&[refused(
             "x-minio-source-mtime x-minio-source-etag x-minio-source-deletemarker x-minio-source-replication-request",
@@ -444,16 +459,19 @@ pub const EXTENSIONS: &[Operations] = &[
             "Lode cannot be a target of MinIO's replication: use `lode import --follow`.",
         )]],
     ),
-    of("DeleteObject", &[&[refused("x-minio-force-delete", AllBut("false"), "Use mc rm --recursive --versions.")]]),
-    of("CopyObject", &[&[refused("x-amz-copy-source-range", Any, "Copy a range with UploadPartCopy.")]]),
-    of(
+    operations(
+        "DeleteObject",
+        &[&[refused("x-minio-force-delete", AllBut("false"), "Use mc rm --recursive --versions.")]],
+    ),
+    operations("CopyObject", &[&[refused("x-amz-copy-source-range", Any, "Copy a range with UploadPartCopy.")]]),
+    operations(
         "PostObject",
         &[&[
             refused("if-match if-none-match", Any, "Forms have no conditions: use a presigned PUT."),
             refused("x-minio-fanout-list", Any, "A form stores one object."),
         ]],
     ),
-    of(
+    operations(
         "PutBucketVersioning",
         &[&[refused(
             "VersioningConfiguration/ExcludedPrefixes VersioningConfiguration/ExcludeFolders",

@@ -22,7 +22,7 @@ pub struct Publisher {
 
 impl Publisher {
     pub(crate) fn new(region: &str, url: &str, deployment_id: &str) -> Self {
-        let host_id = Site::of(deployment_id, url);
+        let host_id = Site::for_bucket(deployment_id, url);
         let url = quoted(url);
         let response_elements = alloc::format!(
             r#""x-amz-id-2":"{host_id}","x-minio-deployment-id":"{deployment_id}","x-minio-origin-endpoint":"{url}""#

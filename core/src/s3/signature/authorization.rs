@@ -85,7 +85,7 @@ impl<'a> Credential<'a> {
         }
         match day.as_bytes().first_chunk() {
             Some(first) if first.len() == day.len() && stamp.starts_with(first) => {
-                Ok(Self { access_key, scope: Scope::new(*first, region).of(expected) })
+                Ok(Self { access_key, scope: Scope::new(*first, region).with_service(expected) })
             }
             Some(_) | None => Err("the day of the credential must be that of the request"),
         }

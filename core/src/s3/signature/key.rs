@@ -57,7 +57,7 @@ impl Scope {
         Self { day, region: SmolStr::new(region), service: Service::S3 }
     }
 
-    pub(super) fn of(self, service: Service) -> Self {
+    pub(super) fn with_service(self, service: Service) -> Self {
         Self { service, ..self }
     }
 

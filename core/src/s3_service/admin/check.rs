@@ -247,7 +247,7 @@ impl Trial<'_> {
         if !is_key_required && service.authorize(&request, None, Action::of_route(None)).await.is_ok() {
             return Ok(Some(Ok("The HTTP API allows it, because it requires no access key.".into())));
         }
-        let need = is_key_required.then(|| RouteNeed::of(method, target.as_bytes()));
+        let need = is_key_required.then(|| RouteNeed::for_request(method, target.as_bytes()));
         Ok(Some(match service.authorize(&request, self.client.0, Action::of_route(need.as_ref())).await {
             Ok(_) => Ok("The HTTP API allows it.".into()),
             Err(Denial::Policy) => Err("The HTTP API refuses it, because the bucket's policy denies it.".into()),

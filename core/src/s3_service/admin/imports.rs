@@ -73,7 +73,7 @@ impl Admin<'_> {
         let grants = self.client().as_grants().filter(|grants| !grants.adds_only).ok_or_else(refusal)?;
         let acts_for_root = self.service.is_root(grants.principal.as_str());
         let context = self.service.policy_context(self.request, &self.request.head, self.client());
-        if BucketGuard::of(&settings).lets_copier(&need, &grants, acts_for_root, &context) {
+        if BucketGuard::from_settings(&settings).lets_copier(&need, &grants, acts_for_root, &context) {
             Ok(())
         } else {
             Err(refusal().into())

@@ -118,7 +118,7 @@ impl Admin<'_> {
             if self.has_all_permissions() {
                 let failed =
                     self.service.query_directly(outbox::read(&report.id, Lane::Failed, 0, MAX_FAILURES)).await?;
-                let failed = failed.iter().filter_map(Change::of);
+                let failed = failed.iter().filter_map(Change::from_entry);
                 let failures: Vec<_> =
                     failed.map(|change| FailureSummary { key: change.key, error: change.error }).collect();
                 shown["failures"] = to_value(&failures);

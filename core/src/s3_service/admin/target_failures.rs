@@ -109,7 +109,7 @@ impl Admin<'_> {
     }
 
     fn describe_held(&self, HeldEvent { entry, hold }: &HeldEvent) -> Option<HeldEventInfo> {
-        let notice = Notice::of(entry)?;
+        let notice = Notice::from_entry(entry)?;
         Some(HeldEventInfo {
             bucket: notice.path.bucket.as_str().into(),
             key: notice.path.key.as_str().into(),

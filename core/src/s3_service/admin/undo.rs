@@ -241,7 +241,7 @@ impl Admin<'_> {
         if let Some(deleted) = source.window.deleted {
             // Another undo may have brought this very bucket back since its history was read.
             let live = self.service.query(query::bucket_configuration(bucket.clone())).await?;
-            if live.is_some_and(|live| BucketId::of(&live.record) != source.id) {
+            if live.is_some_and(|live| BucketId::from_record(&live.record) != source.id) {
                 return Err(self.refused(Refused::NameIsTaken));
             }
             notes.push(format!("The bucket was deleted at {}, and undo recreates it.", exact_time(deleted.time)));
@@ -381,8 +381,8 @@ mod tests {
         for (ahead_ms, warnings) in [(3, 0), (60_000, 1)] {
             let record = BucketRecord::new(Bucket::objects(), Retention::Unlimited, None);
             let settings = BucketSettings::new(record, [(SETTING.parse().unwrap(), "{}".parse().unwrap())].into());
-            let id = BucketId::of(&settings.record);
-            let window = Window::of(&settings).unwrap();
+            let id = BucketId::from_record(&settings.record);
+            let window = Window::from_settings(&settings).unwrap();
             let source =
                 BucketHistory { id, window, settings, clock: WallTime::EPOCH, now: WallTime::from_millis(ahead_ms) };
             let mut notes = Vec::new();

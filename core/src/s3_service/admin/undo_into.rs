@@ -107,7 +107,7 @@ impl Admin<'_> {
         let has_all_versions = self.optional("all-versions")?.unwrap_or(false);
         self.service.rely_on_catalog().await?;
         let (source, to) = self.history_at("to").await?;
-        let guard = BucketGuard::of(&source.settings);
+        let guard = BucketGuard::from_settings(&source.settings);
         Restore { admin: self, source, guard, to, into, has_all_versions }.answer().await
     }
 }

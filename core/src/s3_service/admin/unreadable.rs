@@ -108,7 +108,8 @@ impl Check<'_> {
     async fn missing_among(&mut self, blobs: &[Found]) -> BTreeSet<BlobId> {
         let mut by_server: BTreeMap<ServerAddress, Vec<CommittedBlob>> = BTreeMap::new();
         for Found { record, holders } in blobs {
-            for holder in holders.iter().map(Holder::of).filter(|holder| !self.silent.contains(&holder.server)) {
+            for holder in holders.iter().map(Holder::from_entry).filter(|holder| !self.silent.contains(&holder.server))
+            {
                 let stored = CommittedBlob {
                     blob: holder.stored_id(record.blob),
                     version: record.version,

@@ -79,7 +79,9 @@ impl Service {
         }
         let disables_acls =
             setting == BucketSetting::OwnershipControls && document == Some(Ownership::BucketOwnerEnforced.to_xml());
-        if disables_acls && BucketGuard::of(settings).acl().is_some_and(|acl| *acl != Acl::private(User::BucketOwner)) {
+        if disables_acls
+            && BucketGuard::from_settings(settings).acl().is_some_and(|acl| *acl != Acl::private(User::BucketOwner))
+        {
             let message = "The bucket has an ACL, which this object ownership does not allow. Remove it first: \
                            put-bucket-acl --acl private.";
             return Err(S3Error::new(ErrorCode::InvalidBucketAclWithObjectOwnership).with_message(message));

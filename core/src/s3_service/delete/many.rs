@@ -133,7 +133,7 @@ impl Service {
     ) -> Result<Allowed<'a>, S3Error> {
         let path = ObjectPath { bucket: bucket.clone(), key: object.key.clone() };
         let call = Call::Object { path: path.clone(), version: object.version.clone(), call: ObjectOperation::Delete };
-        self.authorize(request, client.0, Action::of(&call, Details::Head)).await?;
+        self.authorize(request, client.0, Action::for_call(&call, Details::Head)).await?;
         let bypasses_governance = self.bypasses(request, client, &call).await?;
         let options = DeleteOptions { conditions: conditions(object.if_match)?, expected, bypasses_governance };
         let target = match fixed_id(object) {

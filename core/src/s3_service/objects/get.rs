@@ -204,7 +204,7 @@ impl ResponseOptions {
         }
         let has_body = content.body().is_some();
         let properties = head.metadata.properties();
-        if let Ok(Some(encryption)) = Encryption::of(properties) {
+        if let Ok(Some(encryption)) = Encryption::from_properties(properties) {
             for (name, value) in encryption.headers_of(properties, self.client_key.as_ref()) {
                 answer = answer.header(name, &value);
             }
@@ -231,7 +231,7 @@ impl ResponseOptions {
             answer = answer.header(&format!("x-amz-meta-{name}"), &value);
         }
         if let Some(status) = &self.replication {
-            answer = answer.header(REPLICATION_STATUS, status.of(head.version));
+            answer = answer.header(REPLICATION_STATUS, status.header_for(head.version));
         }
         if let Some(origin) = properties.origin() {
             if origin.way == Way::Replica && self.replication.is_none() {
@@ -268,7 +268,7 @@ impl ResponseOptions {
             answer = answer.header_of("x-amz-tagging-count", tags.len());
         }
         if lock::is_in(properties) {
-            for (name, value) in self.hidden.leave_of(Lock::of(properties)).headers(head.written) {
+            for (name, value) in self.hidden.leave_of(Lock::from_properties(properties)).headers(head.written) {
                 answer = answer.header(name, &value);
             }
         }

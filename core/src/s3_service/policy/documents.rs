@@ -95,6 +95,8 @@ impl Service {
         let settings = self.current_settings(bucket).await?;
         let policy = settings.get(BucketSetting::Policy.name());
         let has_public_policy = policy.is_some_and(|text| BucketPolicy::may_be_public(text, bucket));
-        Ok(answer::xml(documents::policy_status(has_public_policy || BucketGuard::of(&settings).has_public_acl())))
+        Ok(answer::xml(documents::policy_status(
+            has_public_policy || BucketGuard::from_settings(&settings).has_public_acl(),
+        )))
     }
 }

@@ -40,7 +40,7 @@ pub(super) struct Queued {
 impl Queued {
     /// Parses an entry. A damaged one becomes a request for a scan, which finds whatever the entry was about.
     pub(super) fn from_entry(entry: &Entry) -> Self {
-        let change = Change::of(entry).unwrap_or(Change { needs_scan: true, ..Change::default() });
+        let change = Change::from_entry(entry).unwrap_or(Change { needs_scan: true, ..Change::default() });
         Self { sequence: entry.sequence, time: entry.time, change }
     }
 }

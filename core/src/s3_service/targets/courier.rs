@@ -311,7 +311,7 @@ impl Courier<'_> {
         let mut notices = Vec::with_capacity(entries.len());
         let mut damaged = Vec::new();
         for entry in entries {
-            match Notice::of(entry) {
+            match Notice::from_entry(entry) {
                 Some(notice) => notices.push(notice),
                 None => damaged.push((entry.sequence, entry.time)),
             }

@@ -37,9 +37,10 @@ impl Lookahead {
         while let Some(from) = next {
             let entries = service.query_directly(outbox::peek(Queue::Target(id.clone()), from, PAGE)).await?;
             if wanted.is_some() && found.is_none() {
-                found = entries.iter().filter_map(Notice::of).find(|notice| Some(&notice.path) == wanted.as_ref());
+                found =
+                    entries.iter().filter_map(Notice::from_entry).find(|notice| Some(&notice.path) == wanted.as_ref());
             }
-            if let Some(last) = entries.last().and_then(Notice::of) {
+            if let Some(last) = entries.last().and_then(Notice::from_entry) {
                 self.newest = Some(last.path);
             }
             next = entries.get(PAGE - 1).map(|last| last.sequence + 1);

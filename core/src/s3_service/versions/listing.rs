@@ -89,7 +89,7 @@ impl Service {
             .collect();
         let next_id = match (page.next.as_ref().and_then(|next| next.version), page.versions.last().zip(ids.last())) {
             (Some(_), Some((last, id))) if has_versions => Some(self.marker_after(bucket, last, id).await?),
-            (version, _) => version.map(|version| VersionId::of(version, false)),
+            (version, _) => version.map(|version| VersionId::from_version(version, false)),
         };
         let next = page.next.as_ref().map(|next| NextVersions { key: &next.key, version: next_id.as_ref() });
         let page = Page { entries: &entries, prefixes: &page.prefixes, next };
@@ -111,7 +111,7 @@ impl Service {
     /// replaced before the next page is requested.
     async fn marker_after(&self, bucket: &Bucket, last: &ListedVersion, id: &VersionId) -> Result<VersionId, S3Error> {
         let path = ObjectPath { bucket: bucket.clone(), key: last.key.clone() };
-        let number = VersionId::of(last.version, false);
+        let number = VersionId::from_version(last.version, false);
         // The number of the version `null` can be the id of another one.
         let is_enough = *id == number
             || (last.is_null && self.find_id(&path, &number).await?.is_some_and(|found| found.version == last.version));

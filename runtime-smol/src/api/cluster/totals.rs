@@ -74,7 +74,7 @@ mod tests {
     #[test]
     fn what_is_used_or_free_is_usable() {
         for (bytes, usable_bytes) in [(50, 100), (300, 310)] {
-            let mut totals = Totals::from(Capacity::of([(1, Space { free_bytes: 10, total_bytes: 100 })], 1));
+            let mut totals = Totals::from(Capacity::with_copies([(1, Space { free_bytes: 10, total_bytes: 100 })], 1));
             totals.add(Usage { bytes, objects: 1 });
             assert_eq!(totals.usable_bytes, usable_bytes);
         }

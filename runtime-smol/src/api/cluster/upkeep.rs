@@ -77,12 +77,17 @@ struct Repair {
 
 impl Upkeep {
     /// Converts the report as of `now`.
-    pub(super) fn of(report: &UpkeepReport, backlog: Backlog, rebalancing: Option<Rebalancing>, now: Instant) -> Self {
+    pub(super) fn from_report(
+        report: &UpkeepReport,
+        backlog: Backlog,
+        rebalancing: Option<Rebalancing>,
+        now: Instant,
+    ) -> Self {
         let counters = report.counters;
         let Reported { copies, bytes } = report.set_aside;
         Self {
             wanted: report.copies,
-            counted: report.audited.as_ref().map(|audited| Counted::of(audited, now)),
+            counted: report.audited.as_ref().map(|audited| Counted::from_report(audited, now)),
             counting: report.auditing,
             repair: Repair {
                 under_way: report.under_repair,
@@ -112,7 +117,7 @@ impl Upkeep {
 }
 
 impl Counted {
-    fn of(audited: &CheckReport, now: Instant) -> Self {
+    fn from_report(audited: &CheckReport, now: Instant) -> Self {
         let CheckReport { at, took, tally, is_outdated } = audited;
         let by_copies = tally.by_copies.iter().rev().map(|(copies, blobs)| AtCopies { copies: *copies, blobs: *blobs });
         Self {

@@ -87,7 +87,7 @@ pub(in crate::api) async fn zip(
     exchange: Exchange,
     key: &Arc<AccessKey>,
 ) {
-    let head = HeadCopy::of(&exchange);
+    let head = HeadCopy::from_exchange(&exchange);
     let headers = head.headers();
     let request = &head.request(&headers, Entrance::Console { key });
     let mut download = Download {
@@ -154,7 +154,7 @@ impl Download<'_> {
 
     async fn next(&mut self, archive: &mut Archive<'_>) -> Result<Option<ArchiveEntry<FirstBytes>>, S3Error> {
         let (engine, client) = (self.engine, &self.client);
-        let entry = archive.next(&|sources| FirstBytes::of(engine, sources, Some(client.clone()))).await?;
+        let entry = archive.next(&|sources| FirstBytes::open(engine, sources, Some(client.clone()))).await?;
         self.reserve(entry.as_ref().map_or(0, |entry| ENTRY_BYTES + NAME_COPIES * entry.path.len())).await?;
         Ok(entry)
     }

@@ -54,9 +54,9 @@ pub(super) fn reply_of(response: VersionResponse) -> Reply {
 pub(in super::super) fn reply_of_catalog(answer: Answer) -> Reply {
     match answer {
         Answer::Done => Reply::empty(StatusCode::NoContent),
-        Answer::Bucket(BucketAnswer::Sizes(sizes)) => Reply::json(StatusCode::Ok, &Sizes::of(sizes)),
+        Answer::Bucket(BucketAnswer::Sizes(sizes)) => Reply::json(StatusCode::Ok, &Sizes::new(sizes)),
         Answer::Bucket(BucketAnswer::Listed(buckets)) => reply_of_buckets(buckets, &BTreeSet::new(), &BTreeSet::new()),
-        Answer::List(ListAnswer::TaggedObjects(Some(page))) => Reply::json(StatusCode::Ok, &PageRow::of(&page)),
+        Answer::List(ListAnswer::TaggedObjects(Some(page))) => Reply::json(StatusCode::Ok, &PageRow::from_page(&page)),
         _ => Reply::refusal(&Refusal::NoSuchBucket),
     }
 }
@@ -67,7 +67,7 @@ pub(in super::super) fn reply_of_buckets(
     public: &BTreeSet<Bucket>,
     websites: &BTreeSet<Bucket>,
 ) -> Reply {
-    Reply::json(StatusCode::Ok, &Buckets::of(buckets, public, websites))
+    Reply::json(StatusCode::Ok, &Buckets::new(buckets, public, websites))
 }
 
 /// The head of a response about a version.
@@ -126,14 +126,15 @@ struct ObjectRow<'a> {
 }
 
 impl<'a> PageRow<'a> {
-    fn of(TaggedPage { page, s3_tags, .. }: &'a TaggedPage) -> Self {
-        let objects = page.objects.iter().zip(s3_tags).map(|(listed, tag)| ObjectRow::of(listed, *tag)).collect();
+    fn from_page(TaggedPage { page, s3_tags, .. }: &'a TaggedPage) -> Self {
+        let objects =
+            page.objects.iter().zip(s3_tags).map(|(listed, tag)| ObjectRow::from_listed(listed, *tag)).collect();
         Self { objects, prefixes: &page.prefixes, next: page.next.as_deref() }
     }
 }
 
 impl<'a> ObjectRow<'a> {
-    fn of(listed: &'a Listed, s3_tag: S3ETag) -> Self {
+    fn from_listed(listed: &'a Listed, s3_tag: S3ETag) -> Self {
         // The same as in responses about the object.
         let etag = match s3_tag {
             S3ETag::Parts { .. } => s3_tag,
@@ -168,7 +169,7 @@ struct SizeRow {
 }
 
 impl Sizes {
-    fn of(sizes: Option<Vec<(Bucket, BucketSize)>>) -> Self {
+    fn new(sizes: Option<Vec<(Bucket, BucketSize)>>) -> Self {
         let counting = sizes.is_none();
         let row = |(bucket, size): (Bucket, BucketSize)| SizeRow {
             name: bucket.to_string(),
@@ -205,7 +206,7 @@ enum OldVersions {
 }
 
 impl Buckets {
-    fn of(buckets: Vec<(Bucket, Retention)>, public: &BTreeSet<Bucket>, websites: &BTreeSet<Bucket>) -> Self {
+    fn new(buckets: Vec<(Bucket, Retention)>, public: &BTreeSet<Bucket>, websites: &BTreeSet<Bucket>) -> Self {
         let row = |(bucket, retention): (Bucket, Retention)| BucketRow {
             name: bucket.to_string(),
             old_versions: match retention {
@@ -243,7 +244,7 @@ pub(super) fn page_of_versions(page: VersionsPage, mut records: Vec<VersionRecor
         return Reply::refusal(&Refusal::NotFound);
     }
     let next = page.cut(&mut records);
-    let lines = records.iter().filter_map(|record| serde_json::to_string(&VersionRow::of(record)).ok());
+    let lines = records.iter().filter_map(|record| serde_json::to_string(&VersionRow::from_record(record)).ok());
     let text: String = lines.map(|line| line + "\n").collect();
     let reply = Reply::text(StatusCode::Ok, "application/x-ndjson", text);
     match next {
@@ -256,7 +257,7 @@ pub(super) fn page_of_versions(page: VersionsPage, mut records: Vec<VersionRecor
 }
 
 impl VersionRow {
-    fn of(record: &VersionRecord) -> Self {
+    fn from_record(record: &VersionRecord) -> Self {
         let (version, modified) = (Version::number(record.version), timestamp(record.written));
         match &record.state {
             State::Object(stored) => {

@@ -89,17 +89,17 @@ impl CopiesWanted {
 
 impl CopiesBody {
     pub(super) fn new(declared_bytes: Option<u64>, digests: RequestedDigests) -> Self {
-        Self::of(ClientBody::new(declared_bytes, digests))
+        Self::from_body(ClientBody::new(declared_bytes, digests))
     }
 
     /// Creates the body of an S3 upload.
     pub(crate) fn of_s3(body: ReceivedBody) -> Self {
-        Self::of(ClientBody::of_s3(body))
+        Self::from_body(ClientBody::of_s3(body))
     }
 
     /// Creates a body from stored objects.
     pub(crate) fn of_stored(body: StoredBody) -> Self {
-        Self::of(ClientBody::of_stored(body))
+        Self::from_body(ClientBody::of_stored(body))
     }
 
     /// The same body, encrypted if there is a way to do that.
@@ -110,7 +110,7 @@ impl CopiesBody {
         }
     }
 
-    fn of(body: ClientBody) -> Self {
+    fn from_body(body: ClientBody) -> Self {
         Self {
             body,
             beginning: None,
@@ -182,7 +182,7 @@ impl CopiesBody {
     /// The buffer has the whole body. Tells the state machine, if this is the first time.
     fn keep_whole(&mut self, engine: &Engine<Node>, request: RequestId) -> &Buffered {
         if let Some((whole, reserved)) = self.whole.take() {
-            let (sent, properties) = (Sent::of(&whole), self.describe(engine, request));
+            let (sent, properties) = (Sent::digest(&whole), self.describe(engine, request));
             self.held = Some(Buffered { bytes: Arc::new(whole), reserved: Arc::new(reserved), sent, properties });
             engine.feed(ApiInput::BodyHeld { request });
         }
@@ -274,7 +274,7 @@ pub(in super::super) fn store_marker(
     description: Description,
     timeout: Duration,
 ) {
-    let sent = Sent::of(&[]);
+    let sent = Sent::digest(&[]);
     let blob = NewBlob::new(name.clone(), description);
     for (upload, server) in copies {
         let blob = Arc::clone(&blob);

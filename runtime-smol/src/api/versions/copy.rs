@@ -38,7 +38,7 @@ pub(super) struct Sent {
 }
 
 impl Sent {
-    pub(super) fn of(bytes: &[u8]) -> Self {
+    pub(super) fn digest(bytes: &[u8]) -> Self {
         Self { size_bytes: bytes.len() as u64, checksum: Checksum::new(*blake3::hash(bytes).as_bytes()) }
     }
 

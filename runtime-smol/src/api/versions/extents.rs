@@ -29,7 +29,7 @@ pub(super) async fn send_plainly(
         let head = replies::version_head(found);
         head.headers().fold(Head::new(head.status().into()), |all, (name, value)| all.header(name, value))
     };
-    let (head, mut client) = (HeadCopy::of(&exchange), Client::new(engine, exchange));
+    let (head, mut client) = (HeadCopy::from_exchange(&exchange), Client::new(engine, exchange));
     let sent = service.send_pieces(&head.request(&[], Entrance::Plain), &mut client, found, None, &head_of).await;
     match client.waiting.zip(sent.transpose()) {
         Some((exchange, Ok(response))) => replies::respond(*exchange, response).await,
@@ -49,7 +49,7 @@ pub(in super::super) struct FirstBytes {
 impl FirstBytes {
     /// # Errors
     /// If the first source cannot be read.
-    pub(in super::super) async fn of(
+    pub(in super::super) async fn open(
         engine: &Arc<Engine<Node>>,
         sources: Vec<Source>,
         client: Option<fair_share::Client>,

@@ -169,7 +169,10 @@ impl Body for Fetched {
         let room = sink.room(most_bytes);
         let count = match (self, sink) {
             (Self::Remote(response, relay), Sink::Client(writer)) => {
-                relay.get_or_insert_with(|| Relay::of(response)).pass_on(response, writer, Some(room as u64)).await?
+                relay
+                    .get_or_insert_with(|| Relay::for_response(response))
+                    .pass_on(response, writer, Some(room as u64))
+                    .await?
             }
             (Self::Remote(response, _), Sink::Buffer(into)) => {
                 let read = response.read_body(&mut into[..room]).await;

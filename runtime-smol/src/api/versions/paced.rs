@@ -22,7 +22,7 @@ pub(super) struct Paced {
 
 impl Paced {
     pub(super) fn new(body: Fetched, server: &ServerAddress) -> Self {
-        Self { body, traffic: Traffic::of(server), lag: None, opened: Instant::now() }
+        Self { body, traffic: Traffic::for_server(server), lag: None, opened: Instant::now() }
     }
 
     /// Sets the times for which it may stall and lag.

@@ -118,7 +118,7 @@ impl<'a> Streams<'a> {
             // The pace limits how much is in this queue.
             let (parts, coming) = smol::channel::unbounded();
             let blob = NewBlob::new(name, wanted.description.clone());
-            let counters = Arc::new(Counters { traffic: Traffic::of(&server), ..Counters::default() });
+            let counters = Arc::new(Counters { traffic: Traffic::for_server(&server), ..Counters::default() });
             let carrier = Carrier { blob, terms, parts: coming, counters: Arc::clone(&counters), moves: moves.clone() };
             let disk = engine.own.local.find(&server);
             let gathered = disk.is_some().then(Batch::default);

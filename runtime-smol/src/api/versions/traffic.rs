@@ -14,7 +14,7 @@ static SERVERS: Mutex<BTreeMap<ServerAddress, Traffic>> = Mutex::new(BTreeMap::n
 pub(super) struct Traffic(Arc<AtomicU64>);
 
 impl Traffic {
-    pub(super) fn of(server: &ServerAddress) -> Self {
+    pub(super) fn for_server(server: &ServerAddress) -> Self {
         let mut servers = SERVERS.lock().unwrap_or_else(PoisonError::into_inner);
         if !servers.contains_key(server) {
             // Servers come and go, and a total matters only during a transfer.

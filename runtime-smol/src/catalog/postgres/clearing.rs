@@ -176,7 +176,7 @@ impl Tables for Steps<'_> {
         let kept = if locks::keep_all(session, &bucket).await? { Retention::Unlimited } else { retention };
         // What follows must begin after the wait, or it would not see a new retention or window.
         super::bucket::share(session, &bucket).await?;
-        let has_readers = Readers::of(&mut At::now(session).await?, &bucket).await?.is_some();
+        let has_readers = Readers::load(&mut At::now(session).await?, &bucket).await?.is_some();
         let most = if has_readers { budget.versions.min(history::KEYS_AT_A_TIME) } else { budget.versions };
         let page = Surplus::read(session, &bucket, &after, kept, most, budget.keys).await?;
         let is_removed = if has_readers {

@@ -155,7 +155,7 @@ async fn check_and_write(
     locked: bool,
     caused: Option<Caused<'_>>,
 ) -> Result<Answer, DbError> {
-    let needed = NeededUpload::of(&commit.path, &commit.state);
+    let needed = NeededUpload::for_write(&commit.path, &commit.state);
     uploads::share_needed(session, commit, &needed).await?;
     let has_begun = !needed.is_empty();
     if locked {

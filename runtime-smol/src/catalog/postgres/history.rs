@@ -80,7 +80,7 @@ pub(super) async fn lock(session: &mut Session, request: &Request) -> Result<boo
 /// Those who read the events of a request, after what it changes was locked.
 pub(super) async fn readers(at: &mut At<'_>, request: &Request) -> Result<Option<Readers>, DbError> {
     let Some(bucket) = history::watched_bucket(request) else { return Ok(None) };
-    Box::pin(Readers::of(at, bucket)).await
+    Box::pin(Readers::load(at, bucket)).await
 }
 
 pub(super) async fn begin<'a>(

@@ -76,7 +76,7 @@ async fn change(
             return Ok(refused);
         }
     };
-    let until = Lock::of(&properties).until(written).map_or(0, |until| bind::number(until.as_millis()));
+    let until = Lock::from_properties(&properties).until(written).map_or(0, |until| bind::number(until.as_millis()));
     let until = Some(until).filter(|_| !path.bucket.is_hidden());
     let write =
         sqlx::query(WRITE).bind(bucket).bind(key).bind(blob.to_string()).bind(properties.to_string()).bind(until);
@@ -92,7 +92,7 @@ async fn remove_governed(session: &mut Session, path: &ObjectPath, version: Vers
     session.rows(sqlx::query(LOCK_KEY).bind(bucket).bind(key)).await?;
     let rows = session.rows(sqlx::query(READ).bind(bucket).bind(key).bind(bind::version(version))).await?;
     if let Some(row) = rows.first().map(Reading) {
-        let lock = Lock::of(&row.properties()?);
+        let lock = Lock::from_properties(&row.properties()?);
         if lock.allows_removal(row.time("written")?, row.time("now")?, true) {
             session.rows(sqlx::query(RELEASE).bind(row.blob()?.to_string())).await?;
         }
@@ -108,7 +108,7 @@ pub(super) fn until(path: &ObjectPath, state: &State) -> (Option<i64>, Option<i6
     if path.bucket.is_hidden() || !lock::is_in(properties) {
         return (None, None);
     }
-    let lock = Lock::of(properties);
+    let lock = Lock::from_properties(properties);
     let never = lock.legal_hold.filter(|holds| *holds).map(|_| i64::MAX);
     match (never, lock.retention.map(|retention| retention.end)) {
         (Some(never), _) => (Some(never), None),

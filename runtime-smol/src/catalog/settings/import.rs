@@ -120,7 +120,7 @@ async fn add_to_bucket(
     // If the bucket was created again since the export, it keeps its own time, which is later.
     // A bucket with a window always keeps its time, because that names its history.
     let has_window =
-        catalog.query(query::bucket_settings(bucket.clone())).await?.as_ref().and_then(Window::of).is_some();
+        catalog.query(query::bucket_settings(bucket.clone())).await?.as_ref().and_then(Window::from_settings).is_some();
     let created = created.filter(|_| !has_window);
     change(catalog, Request::Recovery(RecoveryRequest::RestoreBucket { bucket: bucket.clone(), created })).await?;
     if let Some(versioning) = versioning {
@@ -153,7 +153,7 @@ async fn lengthen_window(
     there: &BucketSettings,
     wanted: &BucketSettings,
 ) -> Result<(), SettingsError> {
-    let length_of = |settings| Window::of(settings).map(|window| window.length);
+    let length_of = |settings| Window::from_settings(settings).map(|window| window.length);
     let Some(length) = length_of(wanted).filter(|length| Some(*length) > length_of(there)) else { return Ok(()) };
     let set = catalog.query(query::history::set_window(there.record.bucket.clone(), length, false)).await?;
     set.map_err(|_| SettingsError::Changed)
@@ -353,14 +353,14 @@ mod tests {
         let new = MemoryCatalog::new();
         let now = || smol::block_on(Settings::read(&new)).unwrap().buckets.remove(1);
         smol::block_on(import(&new, &exported(60, 1), Surplus::Goes)).unwrap();
-        let (first, window) = (now(), Window::of(&now()).unwrap());
+        let (first, window) = (now(), Window::from_settings(&now()).unwrap());
         assert!(window.length.as_secs() == 60 && window.since.as_millis() > 5, "{window:?}");
         for other in [exported(30, 2), smol::block_on(Settings::read(&full())).unwrap()] {
             smol::block_on(replace(&new, &other)).unwrap();
             assert_eq!((now().record.created, now().values), (first.record.created, first.values.clone()));
         }
         smol::block_on(replace(&new, &exported(90, 1))).unwrap();
-        assert_eq!(Window::of(&now()), Some(Window { length: window.length * 3 / 2, ..window }));
+        assert_eq!(Window::from_settings(&now()), Some(Window { length: window.length * 3 / 2, ..window }));
     }
 
     #[test]

@@ -35,7 +35,7 @@ pub(super) struct Moment([u8; HEADER_BYTES]);
 
 impl Changes {
     /// Watches the catalog at `path`, which must be open already and must stay open.
-    pub(super) fn of(path: &Path) -> io::Result<Self> {
+    pub(super) fn watch(path: &Path) -> io::Result<Self> {
         let mut shared = path.as_os_str().to_owned();
         shared.push("-shm");
         Ok(Self { shared: ManuallyDrop::new(File::open(shared)?) })

@@ -98,7 +98,7 @@ impl<'a> Commits<'a> {
         {
             return Ok(Answer::PreconditionFailed);
         }
-        let needed = NeededUpload::of(&commit.path, &commit.state);
+        let needed = NeededUpload::for_write(&commit.path, &commit.state);
         if !clearing::are_met(connection, &needed)? {
             return Ok(Answer::NoSuchUpload);
         }
@@ -134,7 +134,7 @@ impl<'a> Totals<'a> {
             self.objects += 1;
             self.bytes += i128::from(stored.size_bytes);
         }
-        self.held.extend(holders.iter().map(|server| (IdRange::of(record.blob), server)));
+        self.held.extend(holders.iter().map(|server| (IdRange::containing(record.blob), server)));
     }
 
     fn write(self, connection: &Connection, bucket: BucketRow) -> Result<()> {

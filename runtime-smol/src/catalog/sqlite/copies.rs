@@ -73,7 +73,7 @@ pub(super) fn note_removed(connection: &Connection, server: &ServerAddress, blob
     let (word, mut ranges) = (format!(" {} ", server.as_str()), BTreeMap::new());
     for &blob in blobs {
         if update.execute(params![blob.to_bytes(), word])? > 0 {
-            ranges.insert(IdRange::of(blob), blob);
+            ranges.insert(IdRange::containing(blob), blob);
         }
     }
     ranges.into_values().try_for_each(|blob| held::prune(connection, server, blob))?;
@@ -136,7 +136,7 @@ fn note_kept(connection: &Connection, blob: BlobId, before: &Copies, after: &Cop
         connection.prepare_cached("UPDATE kept SET holders = ?2, retired = ?3 WHERE blob = ?1")?.execute(values)?;
     }
     let (before, after) = (before.all(), after.all());
-    after.difference(&before).try_for_each(|server| held::add(connection, server, IdRange::of(blob)))?;
+    after.difference(&before).try_for_each(|server| held::add(connection, server, IdRange::containing(blob)))?;
     before.difference(&after).try_for_each(|server| held::prune(connection, server, blob))
 }
 

@@ -42,7 +42,7 @@ const WRITE_TAKES: Duration = Duration::from_millis(5);
 static HAS_MET_DAMAGE: AtomicBool = AtomicBool::new(false);
 
 /// What is wrong with the file. `None` also if it cannot be checked now.
-pub(super) fn of(path: &Path) -> Option<String> {
+pub(super) fn check_file(path: &Path) -> Option<String> {
     let check = || {
         let connection = vfs::connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY, Seals::IfSealed)?;
         connection.busy_timeout(TIMEOUT)?;

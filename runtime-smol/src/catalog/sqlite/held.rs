@@ -48,7 +48,7 @@ macro_rules! select_blobs {
 pub(super) struct IdRange(u128);
 
 impl IdRange {
-    pub(super) const fn of(blob: BlobId) -> Self {
+    pub(super) const fn containing(blob: BlobId) -> Self {
         Self(u128::from_be_bytes(blob.to_bytes()) & !WITHIN_RANGE)
     }
 
@@ -64,13 +64,13 @@ impl IdRange {
 /// Records that the server of this entry holds a blob in this range. Runs inside a transaction.
 pub(super) fn add(connection: &Connection, entry: &ServerAddress, range: IdRange) -> Result<()> {
     let mut insert = connection.prepare_cached("INSERT OR IGNORE INTO held_ranges (server, first) VALUES (?1, ?2)")?;
-    insert.execute(params![Holder::of(entry).server.as_str(), range.first()]).map(drop)
+    insert.execute(params![Holder::from_entry(entry).server.as_str(), range.first()]).map(drop)
 }
 
 /// Forgets the range of a blob that has lost this entry, unless its server has more there. Runs inside a transaction.
 pub(super) fn prune(connection: &Connection, entry: &ServerAddress, blob: BlobId) -> Result<()> {
-    let holder = Holder::of(entry);
-    let (server, range) = (holder.server.as_str(), IdRange::of(blob));
+    let holder = Holder::from_entry(entry);
+    let (server, range) = (holder.server.as_str(), IdRange::containing(blob));
     let mut any = connection.prepare_cached(concat!(
         "SELECT 1 FROM versions WHERE blob BETWEEN ?2 AND ?3 AND ",
         is_on_server!(),
@@ -107,13 +107,14 @@ pub(super) fn page(
         connection.prepare_cached("SELECT first FROM held_ranges WHERE server = ?1 AND first >= ?2 ORDER BY first")?;
     let mut select = connection.prepare_cached(select_blobs!(is_on_server!(), " AND blob > ?2 AND blob <= ?3"))?;
     // While this statement is open, the others read the same state.
-    let mut ranges = ranges.query(params![server, after.map_or([0; 16], |after| IdRange::of(after).first())])?;
+    let mut ranges =
+        ranges.query(params![server, after.map_or([0; 16], |after| IdRange::containing(after).first())])?;
     let mut page = Vec::new();
     while page.len() < limit
         && let Some(range) = ranges.next()?
     {
         let first: BlobId = value(range, 0)?;
-        let bounds = params![server, row::behind(after.max(first.before())), IdRange::of(first).last()];
+        let bounds = params![server, row::behind(after.max(first.before())), IdRange::containing(first).last()];
         for held in select.query_map(bounds, held_blob)?.take(limit - page.len()) {
             page.push(held?);
         }

@@ -85,7 +85,7 @@ impl At<'_> {
         let any = "SELECT 1 FROM bucket_settings WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND (+name = 'undo' OR +name = 'events' OR +name = 'replicas')
                    UNION ALL SELECT 1 FROM listeners";
         if self.connection.prepare_cached(any)?.exists([bucket.as_str()])? {
-            at_once(Readers::of(&mut self, bucket))
+            at_once(Readers::load(&mut self, bucket))
         } else {
             Ok(None)
         }
@@ -228,7 +228,7 @@ impl Tables for At<'_> {
             holders
                 .iter()
                 .chain(retired)
-                .try_for_each(|entry| held::add(self.connection, entry, IdRange::of(record.blob)))?;
+                .try_for_each(|entry| held::add(self.connection, entry, IdRange::containing(record.blob)))?;
         }
         self.execute(
             "INSERT INTO kept VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14)",

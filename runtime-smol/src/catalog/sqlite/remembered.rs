@@ -37,7 +37,7 @@ impl Remembered {
     /// Creates an empty cache for the catalog at `path`, which must be open already and must stay open.
     pub(super) fn new(path: &Path) -> io::Result<Self> {
         let answers = Mutex::new(Answers { at: None, by_key: LruCache::new(KEYS), by_bucket: LruCache::new(BUCKETS) });
-        Ok(Self { changes: Changes::of(path)?, answers })
+        Ok(Self { changes: Changes::watch(path)?, answers })
     }
 
     /// Answers from the cache, or calls `read` and caches its answer.

@@ -53,7 +53,7 @@ pub(super) struct Reserve {
 
 impl Reserve {
     /// The reserve of the catalog at `path`. Creates it if there is enough space.
-    pub(super) fn of(path: &Path) -> Self {
+    pub(super) fn open(path: &Path) -> Self {
         let mut file = path.as_os_str().to_owned();
         file.push("-reserve");
         // A link would reserve space on another disk, and overwrite what it leads to.

@@ -43,7 +43,7 @@ pub(super) fn share_blob(
     // An exchanged manifest refers to nothing any more.
     clearing::release(connection, part.blob)?;
     clearing::added(connection, &source)?;
-    holders.iter().try_for_each(|server| held::add(connection, server, IdRange::of(source.blob)))?;
+    holders.iter().try_for_each(|server| held::add(connection, server, IdRange::containing(source.blob)))?;
 
     commit::insert(connection, bucket, &path, &part, &Vec::from_iter(moved.holders))?;
     connection

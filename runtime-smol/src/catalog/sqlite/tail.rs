@@ -32,7 +32,7 @@ pub(super) struct Tail {
 
 impl Tail {
     /// The catalog at `path` must be open already, and must stay open.
-    pub(super) fn of(path: &Path) -> Self {
+    pub(super) fn open(path: &Path) -> Self {
         let open = || File::options().write(true).open(with_suffix(path, "-wal")).ok();
         Self { journal: cfg!(target_os = "linux").then(open).flatten(), ..Self::default() }
     }

@@ -107,12 +107,12 @@ enum Broken {
 
 impl Writer {
     pub(super) fn new(connection: Connection, name: &Path, path: &Path, file: Option<FileId>) -> Self {
-        let (checkpoints, reserve) = (Checkpoints::new(path, file), Reserve::of(path));
+        let (checkpoints, reserve) = (Checkpoints::new(path, file), Reserve::open(path));
         Self {
             connection,
             checkpoints,
             reserve,
-            tail: Tail::of(path),
+            tail: Tail::open(path),
             name: name.to_owned(),
             path: path.to_owned(),
             file,

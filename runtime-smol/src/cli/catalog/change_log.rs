@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use lode_core::catalog::changes::{Change, Subject};
-use lode_core::catalog::query::changes;
+use lode_core::catalog::query::unlogged_changes;
 use lode_smol::catalog::Catalog;
 
 use crate::startup::output::remark;
@@ -16,7 +16,7 @@ const MAX_POLLS: usize = 30;
 /// Waits about three seconds at most until no change to a bucket is pending, and otherwise warns the user.
 pub(super) fn warn_unless_logged(catalog: &dyn Catalog) {
     for _ in 0..MAX_POLLS {
-        let pending = smol::block_on(catalog.query(changes(true, None, 100)));
+        let pending = smol::block_on(catalog.query(unlogged_changes(None, 100)));
         if pending.is_ok_and(|pending| !pending.changes.iter().any(is_bucket_change)) {
             return;
         }

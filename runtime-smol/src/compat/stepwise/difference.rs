@@ -136,7 +136,7 @@ pub async fn compare(
 
 /// Whether a blob that has or had shards was found with a holder that the catalog lacks.
 fn is_recoded(found: &HeldBlob, listed: &HeldBlob) -> bool {
-    found.holders.iter().chain(&listed.holders).any(|entry| Holder::of(entry).shard.is_some())
+    found.holders.iter().chain(&listed.holders).any(|entry| Holder::from_entry(entry).shard.is_some())
         && found.holders.iter().any(|entry| !listed.holders.contains(entry) && !listed.retired.contains(entry))
 }
 

@@ -102,7 +102,7 @@ async fn change_lock(
     properties: &Properties,
 ) -> Result<(), CatalogFailure> {
     let now = lock::of_version(&path, record).unwrap_or_default();
-    let Lock { retention, legal_hold } = Lock::of(properties);
+    let Lock { retention, legal_hold } = Lock::from_properties(properties);
     let changes = [
         (retention != now.retention).then_some(LockChange::Retention(retention)),
         legal_hold.filter(|_| legal_hold != now.legal_hold).map(LockChange::LegalHold),
@@ -125,7 +125,9 @@ fn properties_of(held: &HeldBlob) -> Option<&Properties> {
 /// Whether these two states of a version have other tags or locks.
 pub(super) fn differ(one: &HeldBlob, other: &HeldBlob) -> bool {
     let both = properties_of(one).zip(properties_of(other)).filter(|_| one.path == other.path);
-    both.is_some_and(|(one, other)| one.get(TAGGING) != other.get(TAGGING) || Lock::of(one) != Lock::of(other))
+    both.is_some_and(|(one, other)| {
+        one.get(TAGGING) != other.get(TAGGING) || Lock::from_properties(one) != Lock::from_properties(other)
+    })
 }
 
 /// Gives those of these versions that the catalog has their tags and locks, which are from the change log.

@@ -329,7 +329,7 @@ fn a_reconciled_catalog_learns_of_shards_and_names_only_their_servers() {
     versions[1].path = changes::path();
     smol::block_on(put_back(&catalog, Retention::Old(3), &versions, Scope::Whole, |_| ())).unwrap();
     let shards = ["10.0.0.1:1/2+1.0", "10.0.0.2:1/2+1.1"].map(|entry| Holder::parse_entry(entry).unwrap());
-    let servers = shards.each_ref().map(|entry| Holder::of(entry).server);
+    let servers = shards.each_ref().map(|entry| Holder::from_entry(entry).server);
     versions[0].holders = shards.to_vec();
     let (found, read) = (Rebuilt { versions, ..Rebuilt::default() }, BTreeSet::from(servers.clone()));
     let difference = smol::block_on(compare(&catalog, &found, &[], &read)).unwrap();

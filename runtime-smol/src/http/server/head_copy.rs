@@ -27,7 +27,7 @@ pub(crate) struct HeadCopy {
 }
 
 impl HeadCopy {
-    pub(crate) fn of(exchange: &Exchange) -> Self {
+    pub(crate) fn from_exchange(exchange: &Exchange) -> Self {
         Self {
             decoded: Arc::clone(&exchange.request),
             method: exchange.method(),

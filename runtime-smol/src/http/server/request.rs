@@ -68,7 +68,7 @@ impl RequestHead {
         let meaning = match cache.meaning(&line, headers) {
             Some(meaning) => meaning,
             None => {
-                let meaning = Meaning::of(head, &line, limits)?;
+                let meaning = Meaning::parse(head, &line, limits)?;
                 cache.note(&line, headers, &meaning);
                 meaning
             }
@@ -88,7 +88,7 @@ struct Meaning {
 }
 
 impl Meaning {
-    fn of(head: &[u8], line: &RequestLine, limits: &Limits) -> Result<Self, RequestError> {
+    fn parse(head: &[u8], line: &RequestLine, limits: &Limits) -> Result<Self, RequestError> {
         let mut slots = vec![httparse::EMPTY_HEADER; limits.head.headers_max];
         let mut parsed = httparse::Request::new(&mut slots);
         match parsed.parse(head) {
@@ -166,7 +166,7 @@ fn parse_method(sent: &[u8]) -> Option<Method> {
 pub(super) struct BeyondAscii(pub(super) Vec<(String, Vec<u8>)>);
 
 impl BeyondAscii {
-    fn of(headers: &[httparse::Header<'_>]) -> Option<Self> {
+    fn from_headers(headers: &[httparse::Header<'_>]) -> Option<Self> {
         let beyond = headers.iter().filter(|header| !header.value.is_ascii());
         let beyond: Vec<_> =
             beyond.map(|header| (header.name.to_ascii_lowercase(), header.value.trim_ascii().to_vec())).collect();
@@ -294,7 +294,7 @@ fn decode(line: &RequestLine, host: Option<&str>, headers: &[httparse::Header<'_
     if stand_in {
         request.remove_header(HOST);
     }
-    if let Some(beyond) = BeyondAscii::of(headers) {
+    if let Some(beyond) = BeyondAscii::from_headers(headers) {
         request.ext_mut().insert(beyond);
     }
     let expectations: Vec<_> = values(headers, "expect").collect();

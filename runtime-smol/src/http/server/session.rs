@@ -33,7 +33,7 @@ pub(super) async fn run<H: Handler>(connection: Connection, handler: Arc<H>) {
             }
             Next::Close => return,
         };
-        connection.turn = Turn::of(&head);
+        connection.turn = Turn::for_request(&head);
         if let Some(refusal) = too_large(&head, &connection) {
             return refuse(&mut connection, refusal, &*handler).await;
         }

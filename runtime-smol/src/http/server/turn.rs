@@ -89,7 +89,7 @@ impl Turn {
         }
     }
 
-    pub(super) fn of(head: &RequestHead) -> Self {
+    pub(super) fn for_request(head: &RequestHead) -> Self {
         Self {
             body: BodyReader::new(head.framing),
             keep_alive: head.keep_alive,

@@ -32,7 +32,7 @@ pub(crate) fn has_changed(description: Option<&Description>, stored: Checksum) -
 /// The note of a shard, if it was made with the checksum that its server has stored.
 pub(crate) fn checked_note(description: Option<&Description>, stored: Option<Checksum>) -> Option<ShardNote> {
     let properties = description?.properties();
-    (ShardNote::own_checksum(properties)? == stored?).then(|| ShardNote::of(properties))?
+    (ShardNote::own_checksum(properties)? == stored?).then(|| ShardNote::from_properties(properties))?
 }
 
 /// Asks whether readers would take a stored shard. Data servers from before S3 drop its note, and a proxy may drop trailers.

@@ -128,7 +128,7 @@ impl Settings {
             cors.push(any_origin);
         }
 
-        let providers = providers::of(&minio.environment)?;
+        let providers = providers::from_environment(&minio.environment)?;
         let certificates = certificates::find(args, &mut minio)?;
         let tls = || certificates.as_ref().map(|found| args.tls.mode.server(Arc::clone(&found.files)));
         let given_cluster_key = cluster_key::of_server(&args.cluster_key)?;

@@ -71,7 +71,7 @@ pub(super) fn start(
             let Some(recovered) = smol::block_on(or(interrupted, recovering.map(Some))) else { return Ok(None) };
             let catalog = recovered?;
             watchdog = start_watchdog(args, &store, &disks, &catalog, process);
-            Opened::of(catalog)
+            Opened::new(catalog)
         }
     };
     let catalog = opened.catalog.as_deref();

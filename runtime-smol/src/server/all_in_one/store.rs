@@ -186,7 +186,7 @@ impl Store {
 
     /// Describes which disks are present, for the core's decisions about the catalog and new disks.
     pub(super) fn attendance(&self, missing_disks: MissingDisks) -> Attendance {
-        let mut attendance = Attendance::of(self.working());
+        let mut attendance = Attendance::new(self.working());
         attendance.unfilled = self.disks.iter().filter(|disk| disk.is_unfilled).map(|disk| disk.id).collect();
         attendance.unread.clone_from(&self.unread);
         attendance.is_enough = missing_disks == MissingDisks::GiveUp;
@@ -200,7 +200,7 @@ impl Store {
     }
 
     pub(super) fn devices(&self) -> Devices {
-        Devices::of(self.hardware())
+        Devices::from_ids(self.hardware())
     }
 
     /// Returns a hardware name for each working disk. Disks that fail together get the same name.

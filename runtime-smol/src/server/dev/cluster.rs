@@ -96,7 +96,7 @@ impl Cluster {
 }
 
 fn build_api_servers(layout: &Layout, settings: &ClusterSettings<'_>) -> Result<Vec<ApiServer>, Failure> {
-    let providers = providers::of(&Environment::of_process())?;
+    let providers = providers::from_environment(&Environment::of_process())?;
     providers::log(&providers);
     let targets = targets::logged(&Target::from_variables(Environment::of_process().iter()));
     let mut s3_addresses = layout.s3_addresses();

@@ -152,7 +152,7 @@ fn what_cannot_be_decided_is_said_to_be_so() {
     for content in 3..140 {
         sample = sample.call(API, put(content), (20, 30), Outcome::Stored);
     }
-    let verdict = check(&Facts::of(&sample.history));
+    let verdict = check(&Facts::from_history(&sample.history));
     assert_eq!((verdict.judged, verdict.undecided, verdict.violations), (1, 1, vec![]));
 }
 

@@ -49,7 +49,7 @@ pub(super) fn possible(changes: &[Change], from: Moment, until: Moment) -> Vec<V
 }
 
 impl<'a> Facts<'a> {
-    pub(super) fn of(log: &'a Log) -> Self {
+    pub(super) fn from_log(log: &'a Log) -> Self {
         let mut facts = Self { log, of_keys: BTreeMap::new(), of_buckets: BTreeMap::new(), changes: BTreeMap::new() };
         for call in &log.calls {
             let is_of_bucket = matches!(call.asked, Asked::CreateBucket { .. } | Asked::DeleteBucket)

@@ -17,7 +17,7 @@ pub enum Subject {
 
 impl Subject {
     /// Makes a subject of a list of nodes. An empty list means the broker.
-    pub(super) const fn of(nodes: &[Node]) -> Self {
+    pub(super) const fn from_nodes(nodes: &[Node]) -> Self {
         match nodes {
             [] => Self::Broker,
             [node] => Self::Node(*node),

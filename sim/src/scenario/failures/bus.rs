@@ -13,7 +13,7 @@ pub(in crate::scenario) const BROKER_RESTART: Scenario = Scenario {
     story: "The broker restarts. The seed's data servers all exit, and its API servers never receive a heartbeat \
             again. Lode's servers continue to work, remove no data server, and receive heartbeats again afterwards.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .at(7.0)
             .put(Api(1), 0, SMALL)
             .fault(10.0, 12.0, FaultKind::BrokerDown)
@@ -28,7 +28,7 @@ pub(in crate::scenario) const BROKER_RESTART: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultBrokerDown)?;
         seen.all_served(7.0, 32.0)?;
         seen.nobody_ended()?;
@@ -45,7 +45,7 @@ pub(in crate::scenario) const NO_BROKER_AT_THE_START: Scenario = Scenario {
     story: "All servers start before the broker. The seed's servers panic. Lode's API servers report that no data \
             server is known, and work as soon as the broker is there.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .fault(0.0, 20.0, FaultKind::BrokerDown)
             .at(8.0)
             .put(Api(1), 0, SMALL)
@@ -58,7 +58,7 @@ pub(in crate::scenario) const NO_BROKER_AT_THE_START: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.nobody_ended()?;
         seen.refused(8.0, 503, "no_data_server")?;
         seen.refused(9.0, 503, "no_data_server")?;
@@ -76,7 +76,7 @@ pub(in crate::scenario) const MALFORMED_MESSAGES: Scenario = Scenario {
             elsewhere.",
     plan: || {
         let everybody = [Api(1), Api(2), Data(1), Data(2), Data(3)];
-        Story::of(2, 3)
+        Story::new(2, 3)
             .at(7.0)
             .put(Data(1), 0, SMALL)
             .fault_of_each(everybody, 10.0, 15.0, |node| FaultKind::BusMalformed { node, permille: 1000 })
@@ -86,7 +86,7 @@ pub(in crate::scenario) const MALFORMED_MESSAGES: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultBusMalformed)?;
         seen.touched(Point::FaultRefused)?;
         seen.nobody_ended()?;
@@ -103,7 +103,7 @@ pub(in crate::scenario) const QUEUES_LEFT_BEHIND: Scenario = Scenario {
             queue on the broker that is never removed. Lode removes each queue that it has created, or loses it \
             together with its connection.",
     plan: || {
-        let mut story = Story::of(1, 2);
+        let mut story = Story::new(1, 2);
         for at in [10.0, 15.0, 20.0, 25.0] {
             // No data server has the object, and the API server has just started, so the query stays open for a second.
             let ask = |story: Story, before| story.at(at - before).get(Api(1), 0);
@@ -112,7 +112,7 @@ pub(in crate::scenario) const QUEUES_LEFT_BEHIND: Scenario = Scenario {
         story.at(28.0).get(Api(1), 0).plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let (made, left) = queues_of_its_own(seen);
         ensure(made >= 7, || format!("only {made} queries had their own queue"))?;
         ensure(left == 0, || format!("{left} of {made} queues were left behind"))?;
@@ -143,7 +143,7 @@ pub(in crate::scenario) const ALL_DATA_SERVERS_PAUSED: Scenario = Scenario {
             afterwards some data servers no longer receive messages. Lode answers 503 after waiting 5 s for each data \
             server, and at once when all have been removed. Afterwards all data servers answer on the bus again.",
     plan: || {
-        Story::of(1, 3)
+        Story::new(1, 3)
             .fault_of_each((1..=3).map(Data), 10.0, 40.0, |node| FaultKind::Pause { node })
             .at(7.0)
             .put(Api(1), 0, SMALL)
@@ -160,7 +160,7 @@ pub(in crate::scenario) const ALL_DATA_SERVERS_PAUSED: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.refused(10.5, 503, "not_stored")?;
         seen.within(10.5, 15.1)?;
         seen.refused(11.0, 503, "unanswered")?;
@@ -183,11 +183,11 @@ pub(in crate::scenario) const FIFTY_READERS_AT_ONCE: Scenario = Scenario {
             second. Lode sends fifty queries over its one connection, and each client has its object within a few \
             milliseconds.",
     plan: || {
-        let story = Story::of(1, 3).at(7.0).put(Api(1), 0, SMALL).at(10.0);
+        let story = Story::new(1, 3).at(7.0).put(Api(1), 0, SMALL).at(10.0);
         (0..50).fold(story, |story, _| story.get(Api(1), 0)).plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let put = seen.call(7.0)?;
         let gets: Vec<_> = seen.calls(10.0, 10.1).collect();
         ensure(gets.len() == 50, || format!("{} clients read at once", gets.len()))?;
@@ -208,7 +208,7 @@ pub(in crate::scenario) const TRAVERSAL: Scenario = Scenario {
             machine. Lode searches its disk only for valid names and answers no other queries, so it is asked again \
             over HTTP.",
     plan: || {
-        Story::of(1, 2)
+        Story::new(1, 2)
             .at(7.0)
             .put(Data(1), 0, LARGE)
             .fault(10.0, 30.0, FaultKind::BusMalformed { node: Data(1), permille: 1000 })
@@ -216,7 +216,7 @@ pub(in crate::scenario) const TRAVERSAL: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultBusMalformed)?;
         let at_its_holder = Outcome::Located { holders: vec![Data(1)], unanswered: Vec::new() };
         seen.all_ended(10.0, 30.0, &at_its_holder)?;

@@ -13,7 +13,7 @@ pub(in crate::scenario) const OVERWRITE_IN_PLACE: Scenario = Scenario {
             With the seed the old object is lost with the first byte. With Lode readers get the complete old object \
             until the new one is complete, including readers that have started before.",
     plan: || {
-        Story::of(1, 1)
+        Story::new(1, 1)
             .at(7.0)
             .put(Api(1), 0, LARGE)
             .at(10.0)
@@ -31,7 +31,7 @@ pub(in crate::scenario) const OVERWRITE_IN_PLACE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.outcome(10.0, &Outcome::Unknown)?;
         seen.whole(10.03, 7.0)?;
         seen.whole(11.0, 7.0)?;
@@ -49,7 +49,7 @@ pub(in crate::scenario) const DISK_FULL: Scenario = Scenario {
             answers 507, stores nothing, and continues to serve its objects. When there is space, it accepts objects \
             again.",
     plan: || {
-        Story::of(1, 3)
+        Story::new(1, 3)
             .fault_of_each((1..=3).map(Data), 10.0, 20.0, |node| FaultKind::ShortWrite { node })
             .at(7.0)
             .put(Api(1), 0, LARGE)
@@ -68,7 +68,7 @@ pub(in crate::scenario) const DISK_FULL: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultShortWrite)?;
         seen.refused(11.0, 507, "no_space")?;
         seen.refused(12.0, 507, "no_space")?;
@@ -87,7 +87,7 @@ pub(in crate::scenario) const TWO_COPIES: Scenario = Scenario {
             two copies on two servers. Of twenty GETs some return one and some the other, with the seed and also with \
             Lode without a catalog. But with Lode each answer is one of the two, complete, and a DELETE removes both.",
     plan: || {
-        let story = Story::of(2, 3);
+        let story = Story::new(2, 3);
         let home = story.home_of(0);
         story
             .fault(0.0, 12.0, FaultKind::StartsLate { node: home })
@@ -103,7 +103,7 @@ pub(in crate::scenario) const TWO_COPIES: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         let (old, new) = (seen.holders(8.0)?, seen.holders(15.0)?);
         ensure(old.len() == 1 && new.len() == 1 && old != new, || format!("the copies are on {old:?} and {new:?}"))?;
         let puts = [seen.call(8.0)?, seen.call(15.0)?];
@@ -118,7 +118,7 @@ pub(in crate::scenario) const REFUSED_BY_THE_DISK: Scenario = Scenario {
     story: "The seed's disk cannot store a name of 256 bytes: the PUT gets 500, but a locate query finds the object. \
             In this scenario no disk can be written, and Lode does not claim that any data server has the object.",
     plan: || {
-        Story::of(1, 2)
+        Story::new(1, 2)
             .fault_of_each((1..=2).map(Data), 10.0, 30.0, |node| FaultKind::DiskWriteError { node })
             .at(11.0)
             .put(Api(1), 0, SMALL)
@@ -131,7 +131,7 @@ pub(in crate::scenario) const REFUSED_BY_THE_DISK: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::FaultDiskWrite)?;
         seen.refused(11.0, 503, "not_stored")?;
         seen.missing(12.0)?;

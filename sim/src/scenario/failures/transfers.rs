@@ -15,7 +15,7 @@ pub(in crate::scenario) const HOLDER_KILLED_DURING_GET: Scenario = Scenario {
             notices. While the data server is down the answer is 503 and not 404. When it is back, it has the complete \
             object.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .at(7.0)
             .put(Data(1), 0, LARGE)
             .at(10.0)
@@ -28,7 +28,7 @@ pub(in crate::scenario) const HOLDER_KILLED_DURING_GET: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.cut(10.0)?;
         seen.refused(12.0, 503, "unanswered")?;
         seen.whole(20.0, 7.0)
@@ -41,7 +41,7 @@ pub(in crate::scenario) const TARGET_KILLED_DURING_PUT: Scenario = Scenario {
             file stays and is later served with 200. With Lode the client is told that nothing was stored, which is \
             true.",
     plan: || {
-        let story = Story::of(1, 3);
+        let story = Story::new(1, 3);
         let home = story.home_of(0);
         story
             .at(10.0)
@@ -54,7 +54,7 @@ pub(in crate::scenario) const TARGET_KILLED_DURING_PUT: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.refused(10.0, 503, "not_stored")?;
         seen.refused(12.0, 503, "unanswered")?;
         seen.missing(25.0)?;
@@ -68,13 +68,13 @@ pub(in crate::scenario) const WRITES_TO_A_DEAD_SERVER: Scenario = Scenario {
             fails: the body is held in memory and sent to another data server, and each API server tries the dead one \
             only once.",
     plan: || {
-        Story::of(2, 3)
+        Story::new(2, 3)
             .fault(10.0, 40.0, FaultKind::Kill { node: Data(1) })
             .every(0.1, 10.05, 24.0, |story, time| story.put(Api(1 + time % 2), time, SMALL))
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.all_served(10.0, 24.0)?;
         for api in [Api(1), Api(2)] {
             let tried =
@@ -91,7 +91,7 @@ pub(in crate::scenario) const CLIENT_STOPS_HALF_WAY: Scenario = Scenario {
             that goes directly to a data server. The seed answers 200 and serves half of the object. Lode stores \
             nothing.",
     plan: || {
-        Story::of(2, 2)
+        Story::new(2, 2)
             .at(10.0)
             .put_flawed(Api(1), 0, LARGE, BodyFlaw::Cut)
             .at(11.0)
@@ -107,7 +107,7 @@ pub(in crate::scenario) const CLIENT_STOPS_HALF_WAY: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::StreamedBodyFault)?;
         seen.touched(Point::BodyHeld)?;
         for (name, put, get) in [(0, 10.0, 13.0), (1, 11.0, 14.0), (2, 12.0, 15.0)] {
@@ -125,7 +125,7 @@ pub(in crate::scenario) const CLIENTS_HANG_UP: Scenario = Scenario {
             between the servers open for good. Lode's servers are limited to four requests at a time in this scenario, \
             and still serve the next client.",
     plan: || {
-        Story::of(1, 1)
+        Story::new(1, 1)
             .with(|cluster| cluster.max_requests = 4)
             .at(7.0)
             .put(Api(1), 0, LARGE)
@@ -137,7 +137,7 @@ pub(in crate::scenario) const CLIENTS_HANG_UP: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        let seen = Seen::of(run);
+        let seen = Seen::new(run);
         seen.touched(Point::ClientHungUp)?;
         seen.all_ended(10.0, 13.0, &Outcome::HungUp)?;
         seen.whole(13.1, 7.0)?;

@@ -47,13 +47,13 @@ impl World<'_> {
         if permille == 0 {
             return None;
         }
-        let strikes = self.chance.of(Node::Catalog, Purpose::CatalogFault).u16(0..1000) < permille;
+        let strikes = self.chance.stream(Node::Catalog, Purpose::CatalogFault).u16(0..1000) < permille;
         let doing = self.draw_doing();
         strikes.then_some(doing)
     }
 
     fn draw_doing(&mut self) -> Doing {
-        match self.chance.of(Node::Catalog, Purpose::CatalogFault).u8(0..3) {
+        match self.chance.stream(Node::Catalog, Purpose::CatalogFault).u8(0..3) {
             0 => Doing::Before,
             1 => Doing::After,
             _ => Doing::Never,
@@ -115,10 +115,10 @@ impl World<'_> {
         let slower = self.faults.longest(Kind::SlowCatalog, Node::Catalog, Node::Catalog);
         let extra = slower.map_or(Duration::ZERO, |longest| {
             let most = u64::try_from(longest.as_micros()).unwrap_or(u64::MAX);
-            Duration::from_micros(slowness(self.chance.of(Node::Catalog, Purpose::Disk), most))
+            Duration::from_micros(slowness(self.chance.stream(Node::Catalog, Purpose::Disk), most))
         });
         let (low, high) = self.plan.pace.disk_us;
-        let works = Duration::from_micros(self.chance.of(Node::Catalog, Purpose::Disk).u64(low..=high));
+        let works = Duration::from_micros(self.chance.stream(Node::Catalog, Purpose::Disk).u64(low..=high));
         self.arrange_catalog(self.now + works + extra, request, CatalogStep::Acts);
     }
 
@@ -182,7 +182,7 @@ impl World<'_> {
             }
             Doing::After => {
                 self.hit(Point::FaultCatalogDoneLate);
-                let after = self.chance.of(Node::Catalog, Purpose::CatalogFault).u64(1..LATEST_US);
+                let after = self.chance.stream(Node::Catalog, Purpose::CatalogFault).u64(1..LATEST_US);
                 self.arrange_catalog(self.now + Duration::from_micros(after), request, CatalogStep::ActsLate);
             }
             Doing::Never => self.hit(Point::FaultCatalogNeverDone),

@@ -281,7 +281,7 @@ mod tests {
 
     /// Four data servers, one of which is killed for good.
     fn plan(demands: Demands) -> Plan {
-        let story = Story::of(2, 4).with_catalog(CatalogSetup::kept_up()).at(7.0).put(Api(1), 1, 1000);
+        let story = Story::new(2, 4).with_catalog(CatalogSetup::kept_up()).at(7.0).put(Api(1), 1, 1000);
         // So many objects that the server which is killed has some of them.
         let story = (2..=8).fold(story.at(7.5), |story, name| story.put(Api(1), name, 1000));
         let story = story.fault_for_ever(10.0, FaultKind::Kill { node: Data(1) });

@@ -29,7 +29,7 @@ fn count_of(form: Redundancy, places: &[Place]) -> usize {
 impl World<'_> {
     pub(super) fn is_about_shards(&self, held: &HeldBlob, name: NameId) -> bool {
         self.wanted_form(held).is_some_and(|form| form.code().is_some())
-            || held.holders.iter().chain(&held.retired).any(|entry| Holder::of(entry).shard.is_some())
+            || held.holders.iter().chain(&held.retired).any(|entry| Holder::from_entry(entry).shard.is_some())
             || self.shards_of(name).any(|shard| !self.copies_that(shard, |_| true).is_empty())
     }
 

@@ -11,7 +11,7 @@ use lode_core::catalog::interface::{BlobRequest, Request};
 /// The checkers that fail after this change. It gets the places of an object that is stored as 2+1 on three of four servers.
 fn found(change: impl FnOnce(&mut World<'_>, &[Place])) -> Vec<&'static str> {
     let set = Action::SetRedundancy { of: Scope::Cluster, to: "2+1".parse().ok() };
-    let story = Story::of(1, 4).with_catalog(CatalogSetup::kept_up()).at(1.0).operation(Api(1), 0, set);
+    let story = Story::new(1, 4).with_catalog(CatalogSetup::kept_up()).at(1.0).operation(Api(1), 0, set);
     let plan = story.at(7.0).put(Api(1), 0, 1000).plan();
     let mut world = World::new(&plan, Keep::Nothing);
     world.arrange_plan();

@@ -38,7 +38,7 @@ pub(in crate::world) struct Content {
 }
 
 impl Content {
-    pub(super) fn of(mut catalog: Catalog, now: WallTime) -> Self {
+    pub(super) fn from_catalog(mut catalog: Catalog, now: WallTime) -> Self {
         catalog.execute(now, &Request::Garbage(GarbageRequest::Clear { limit: usize::MAX }));
         let (mut content, mut ask) = (Self::default(), |request| catalog.execute(now, &request));
         if let Answer::Blob(BlobAnswer::Listed(mut all)) =

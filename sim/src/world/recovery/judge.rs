@@ -68,7 +68,7 @@ impl World<'_> {
                 return None;
             }
         };
-        let back = Content::of(recovered.clone(), self.catalog_wall());
+        let back = Content::from_catalog(recovered.clone(), self.catalog_wall());
         let unknown_times = self.unknown_times(truth, &back);
         self.check_views(case, &mut recovered, Some(&unknown_times));
         self.check_numbers(case, &back, &truth.exempt);

@@ -78,7 +78,7 @@ pub(super) struct Client {
 
 impl Client {
     /// The same client with another object.
-    pub(super) fn of(&self, key: u16) -> Self {
+    pub(super) fn with_key(&self, key: u16) -> Self {
         Self { key, ..self.clone() }
     }
 
@@ -93,7 +93,7 @@ impl Client {
     pub(super) async fn call(&self, asked: Asked) -> Told {
         let index = self.begin(self.key, asked.clone());
         let (mut page, mut entries) = (Vec::new(), Vec::new());
-        let protection = Protection::of(self.seed, self.key);
+        let protection = Protection::choose(self.seed, self.key);
         let told = loop {
             let request = protection.protect(self.seed, &asked, requests::request(self.signer, self.key, &asked, page));
             let (told, next) = match self.send(request).await {

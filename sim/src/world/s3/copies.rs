@@ -177,7 +177,8 @@ impl World<'_> {
         let may_have =
             |is_meant: fn(&Call) -> bool| log.recovered.iter().any(|(of, _)| *of == key) || calls.clone().any(is_meant);
         if is_removed {
-            let is_here = ours.iter().filter_map(super::undo::past::Look::of).any(|look| look.stamp == copy.stamp());
+            let is_here =
+                ours.iter().filter_map(super::undo::past::Look::from_record).any(|look| look.stamp == copy.stamp());
             return (!removes_versions || is_here).then_some("replica_loses_nothing");
         }
         if copy.line.is_marker() {
@@ -196,7 +197,7 @@ impl World<'_> {
         };
         let far = locked(&copies.far);
         let needs_encryption =
-            Protection::of(self.plan.seed, key) == Protection::Operator && !far.quirks.allows_unencrypted();
+            Protection::choose(self.plan.seed, key) == Protection::Operator && !far.quirks.allows_unencrypted();
         if needs_encryption && !copy.metadata.contains_key(ENCRYPTION) {
             return Some("replica_keeps_encryption");
         }

@@ -41,7 +41,7 @@ pub(super) enum Protection {
 
 impl Protection {
     /// Half of the seeds encrypt. Their objects differ, so that copies change the key or share it.
-    pub(super) fn of(seed: u64, key: u16) -> Self {
+    pub(super) fn choose(seed: u64, key: u16) -> Self {
         if seed % 16 < 8 {
             return Self::None;
         }
@@ -69,7 +69,7 @@ impl Protection {
             self.send_key(OF_OBJECT, request);
         }
         if let Asked::Copy { from, .. } | Asked::CopyPart { from, .. } = asked {
-            Self::of(seed, *from).send_key(OF_SOURCE, request);
+            Self::choose(seed, *from).send_key(OF_SOURCE, request);
         }
         sent
     }

@@ -40,11 +40,11 @@ pub(super) async fn read_state(client: &Client, keys: &[u16]) -> Option<VisibleS
     for key in [0, SECOND_BUCKET_FROM] {
         let bucket = bucket_of(key);
         if keys.iter().any(|key| bucket_of(*key) == bucket) && existing.iter().any(|entry| entry.id == bucket) {
-            state.buckets.insert(bucket, read_bucket(&client.of(key)).await?);
+            state.buckets.insert(bucket, read_bucket(&client.with_key(key)).await?);
         }
     }
     for key in keys {
-        state.access_keys.insert(*key, client.of(*key).show(Facet::Key, None).await);
+        state.access_keys.insert(*key, client.with_key(*key).show(Facet::Key, None).await);
     }
     Some(state)
 }
@@ -55,7 +55,7 @@ async fn read_bucket(client: &Client) -> Option<BucketState> {
         bucket.settings.insert(facet, client.show(facet, None).await);
     }
     for listed in timeless(client, Listing::Versions).await? {
-        let (client, id) = (client.of(listed.key), Some(listed.id.as_str()));
+        let (client, id) = (client.with_key(listed.key), Some(listed.id.as_str()));
         let mut version = VersionState::default();
         if !listed.is_marker {
             // Whether the header with the id is sent depends on what the server remembers of the bucket.
@@ -69,7 +69,7 @@ async fn read_bucket(client: &Client) -> Option<BucketState> {
         bucket.versions.push(VersionState { listed, ..version });
     }
     for upload in timeless(client, Listing::Uploads).await? {
-        let parts = timeless(&client.of(upload.key), Listing::Parts { upload: upload.id.clone() }).await;
+        let parts = timeless(&client.with_key(upload.key), Listing::Parts { upload: upload.id.clone() }).await;
         bucket.uploads.push((upload, parts));
     }
     Some(bucket)

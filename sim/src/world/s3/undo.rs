@@ -182,7 +182,7 @@ impl World<'_> {
 
     /// For a bucket that has come back.
     fn take_window_as_it_is(&self, past: &mut Past) {
-        let window = self.s3.follower.settings.as_ref().and_then(Window::of);
+        let window = self.s3.follower.settings.as_ref().and_then(Window::from_settings);
         if let Some(window) = window.filter(|window| window.shorter.is_none() && past.deleted.is_none()) {
             past.set_window(self.now, window.length);
         }
@@ -302,7 +302,7 @@ impl World<'_> {
                     version: None,
                 });
                 let found = if let Answer::Version(VersionAnswer::Found(Some(found))) = catalog.execute(wall, &read) {
-                    Look::of(&found.record)
+                    Look::from_record(&found.record)
                 } else {
                     None
                 };
@@ -345,7 +345,7 @@ impl World<'_> {
             }
             for record in &versions {
                 let (size_bytes, span) =
-                    (Look::of(record).map(|look| look.size_bytes), record.written..=record.written);
+                    (Look::from_record(record).map(|look| look.size_bytes), record.written..=record.written);
                 follower.facts.push(Fact { key: *key, size_bytes, span, is_owed: false, is_announced: false });
                 past.horizon = past.horizon.max(record.written);
             }
@@ -380,7 +380,7 @@ impl Follower {
         let (has_rules, has_window) = (has(outbox::SETTING), has(history::SETTING));
         let fact =
             |size_bytes, is_owed| Fact { key, size_bytes, span: after.span.clone(), is_owed, is_announced: false };
-        let length_of = |record| Look::of(record).map(|look| look.size_bytes);
+        let length_of = |record| Look::from_record(record).map(|look| look.size_bytes);
         let new: Vec<_> = after.versions.iter().rev().filter(|record| !is_among(record, &before.versions)).collect();
         for old in before.versions.iter().filter(|record| !is_among(record, &after.versions)) {
             let (is_object, size_bytes) = (old.state != State::Tombstone, length_of(old));

@@ -198,7 +198,7 @@ fn requests_of(step: Step, number: u64, id: &BucketId, times: &[WallTime]) -> Ve
         Step::GoBack(prefix, to) => {
             let keys = Keys::Prefix(prefix.into());
             let plan = Undo { id: id.clone(), keys, to: time(to), by: None, after: None, limit: 10, apply: None };
-            let apply = Undo { apply: Some((Cause::of(Source::Undo), u64::MAX)), ..plan.clone() };
+            let apply = Undo { apply: Some((Cause::from_source(Source::Undo), u64::MAX)), ..plan.clone() };
             let revive = HistoryRequest::Revive { id: id.clone(), instead: Vec::new() };
             vec![HistoryRequest::Undo(plan).into(), revive.into(), HistoryRequest::Undo(apply).into()]
         }

@@ -155,7 +155,7 @@ fn about_service_accounts() -> impl Strategy<Value = AdminRecordRequest> {
 /// The ages of void blobs depend on the clock, so `setback` has a test for them.
 fn about_runs() -> impl Strategy<Value = RunRequest> {
     (noted_blob(), 0..2_u64, any::<bool>()).prop_flat_map(|(blob, renewals, flag)| {
-        let lease = Lease { ids: BlobRange::of(blob), renewals, is_closed: flag };
+        let lease = Lease { ids: BlobRange::single(blob), renewals, is_closed: flag };
         let renew = RunRequest::Renew { by: blob.uploader(), ids: flag.then_some(lease.ids) };
         proptest::sample::select(vec![
             renew,

@@ -26,7 +26,7 @@ fn the_model_knows_what_it_lacks() {
 
 /// A range keeps the time at which it was first named, and a stale catalog names none.
 pub(crate) fn names_void_blobs(catalog: &dyn Catalog) {
-    let ids = |number| BlobRange::of(blob(1, number));
+    let ids = |number| BlobRange::single(blob(1, number));
     let void = |numbers: &[u64]| {
         let answer = ask(catalog, RunRequest::Void(numbers.iter().copied().map(ids).collect()).into());
         let Answer::Run(RunAnswer::Voided(ages)) = answer else { panic!("{answer:?}") };

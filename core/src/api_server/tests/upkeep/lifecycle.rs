@@ -226,7 +226,7 @@ fn a_marker_ends_with_its_bucket_even_if_it_cannot_be_read() {
         );
         let described = ask(cluster, Request::Bucket(BucketRequest::Describe { bucket: Some(photos.clone()) }));
         let Answer::Bucket(BucketAnswer::Records(records)) = described else { panic!("{described:?}") };
-        let metadata = BucketOfUpload::of(&records[0]).unwrap().add_to(Metadata::default()).unwrap();
+        let metadata = BucketOfUpload::from_record(&records[0]).unwrap().add_to(Metadata::default()).unwrap();
         let readable = write_marker(cluster, number, metadata.clone());
         cluster.targets.insert(readable, ObjectPath { bucket: photos.clone(), key: key.parse().unwrap() });
         write_marker(cluster, number + 1, metadata)

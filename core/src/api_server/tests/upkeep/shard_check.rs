@@ -43,7 +43,10 @@ fn put_copies(cluster: &mut Cluster, count: usize) -> Vec<BlobId> {
 }
 
 fn is_listed_as_stored(cluster: &mut Cluster) -> bool {
-    cluster.kept().iter().all(|held| held.holders.iter().map(Holder::of).eq(cluster.fragments(held.record.blob)))
+    cluster
+        .kept()
+        .iter()
+        .all(|held| held.holders.iter().map(Holder::from_entry).eq(cluster.fragments(held.record.blob)))
 }
 
 #[test]

@@ -126,7 +126,7 @@ impl Writer {
 
     fn listed(&mut self) -> BTreeSet<(BlobId, Holder)> {
         let Some(found) = self.cluster.read("a") else { return BTreeSet::new() };
-        found.holders.iter().map(|entry| (found.record.blob, Holder::of(entry))).collect()
+        found.holders.iter().map(|entry| (found.record.blob, Holder::from_entry(entry))).collect()
     }
 
     #[track_caller]

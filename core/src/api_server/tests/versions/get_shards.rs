@@ -188,7 +188,7 @@ fn locating_shows_each_shard_and_names_one_server_only_if_the_blob_can_be_read()
         world.request(VersionOperation::Locate { path: path("a"), collect: Collect::All });
         let Some(ApiResponse::AllLocated { holders, .. }) = &world.response else { panic!("{:?}", world.response) };
         let left = form("4+2", 1).into_iter().skip(wiped.into());
-        assert!(holders.iter().map(|held| Holder::of(&held.address)).eq(left));
+        assert!(holders.iter().map(|held| Holder::from_entry(&held.address)).eq(left));
         world.request(VersionOperation::Locate { path: path("a"), collect: Collect::First });
         assert_eq!(is_unavailable(&world), wiped == 3);
         assert_eq!(world.response == Some(ApiResponse::Located(address(3))), wiped == 2);

@@ -45,7 +45,7 @@ impl KeySearch {
     pub(super) fn begin(garbage: &[Garbage], context: &mut UpkeepContext<'_>) -> Self {
         let mut search = Self::default();
         for Garbage { blob, holders } in garbage {
-            let holders = holders.iter().map(Holder::of).filter(|holder| context.is_asked(&holder.server));
+            let holders = holders.iter().map(Holder::from_entry).filter(|holder| context.is_asked(&holder.server));
             search.untried.insert(*blob, holders.collect());
             search.queue_for_next_holder(*blob);
         }

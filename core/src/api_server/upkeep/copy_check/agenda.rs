@@ -68,7 +68,7 @@ pub(super) struct Room {
 }
 
 impl Room {
-    pub(super) fn of(UpkeepState { queue, config, .. }: &UpkeepState) -> Self {
+    pub(super) fn from_state(UpkeepState { queue, config, .. }: &UpkeepState) -> Self {
         Self { for_repairs: queue.has_room_for_repairs(config), for_conversions: queue.have_room(config) }
     }
 }

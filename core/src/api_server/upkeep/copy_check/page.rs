@@ -47,12 +47,12 @@ pub(super) struct Page {
 
 impl Page {
     /// Determines which servers to ask.
-    pub(super) fn of(page: Vec<HeldBlob>, context: &mut UpkeepContext<'_>) -> Self {
+    pub(super) fn plan(page: Vec<HeldBlob>, context: &mut UpkeepContext<'_>) -> Self {
         let mut to_ask: BTreeMap<ServerAddress, Vec<Fragment>> = BTreeMap::new();
         let (mut blobs, mut unheard) = (Vec::with_capacity(page.len()), BTreeSet::new());
         for (number, held) in page.into_iter().enumerate() {
             let (mut awaited, mut is_noted_on_lost) = (Vec::new(), false);
-            for Holder { server, shard } in held.holders.iter().map(Holder::of) {
+            for Holder { server, shard } in held.holders.iter().map(Holder::from_entry) {
                 if context.is_asked(&server) {
                     to_ask.entry(server).or_default().push((number, shard));
                     continue;
@@ -216,13 +216,14 @@ impl Page {
     /// Returns what was seen of each blob, and what it needs.
     pub(super) fn verdicts(&self, context: &UpkeepContext<'_>) -> Vec<Verdict> {
         let mut verdicts = Verdicts::new(context);
-        self.blobs.iter().map(|answers| verdicts.of(answers)).collect()
+        self.blobs.iter().map(|answers| verdicts.judge(answers)).collect()
     }
 }
 
 /// The codes in which shards of this blob may exist.
 fn possible_codes(held: &HeldBlob, context: &UpkeepContext<'_>) -> BTreeSet<Code> {
-    let listed = held.holders.iter().chain(&held.retired).filter_map(|entry| Holder::of(entry).shard).map(Shard::code);
+    let listed =
+        held.holders.iter().chain(&held.retired).filter_map(|entry| Holder::from_entry(entry).shard).map(Shard::code);
     let is_large = size_of(held) >= context.coded_from_bytes();
     let stored = context.state.stored_codes.iter().copied().filter(|_| is_large);
     listed.chain(stored).chain(wanted_for(held, context).code).collect()

@@ -42,7 +42,7 @@ pub(super) struct Verdict {
 impl Answers {
     /// The retired copies and shards on live servers.
     pub(super) fn retired(&self, context: &UpkeepContext<'_>) -> impl Iterator<Item = Holder> {
-        self.held.retired.iter().map(Holder::of).filter(|holder| context.live(&holder.server).is_some())
+        self.held.retired.iter().map(Holder::from_entry).filter(|holder| context.live(&holder.server).is_some())
     }
 }
 
@@ -60,7 +60,7 @@ impl<'a> Verdicts<'a> {
         Self { context, free: None, on: Vec::new() }
     }
 
-    pub(super) fn of(&mut self, answers: &'a Answers) -> Verdict {
+    pub(super) fn judge(&mut self, answers: &'a Answers) -> Verdict {
         let wanted = wanted_for(&answers.held, self.context);
         let has_shards = answers.confirmed.iter().any(|holder| holder.shard.is_some());
         let mut verdict = if has_shards || is_planned(&answers.held, &wanted) {
@@ -70,7 +70,7 @@ impl<'a> Verdicts<'a> {
         };
         // A forgotten server stays listed while it is the last hope.
         if answers.is_noted_wrongly || (answers.is_noted_on_lost && verdict.seen.copies > 0) {
-            verdict.job.get_or_insert_with(|| RepairJob::of(&answers.held, verdict.seen.copies));
+            verdict.job.get_or_insert_with(|| RepairJob::for_blob(&answers.held, verdict.seen.copies));
         }
         verdict
     }
@@ -128,7 +128,7 @@ impl<'a> Verdicts<'a> {
             // After a new setting, all blobs are like this. They must not fill the queue of the repairs.
             let is_intact = counts.counting == held.holders.len() && counts.retired == 0;
             let can_wait = is_set && !is_settled && is_intact && counts.counting >= wanted.min(SAFE_COPIES);
-            let job = RepairJob::of(held, counts.held);
+            let job = RepairJob::for_blob(held, counts.held);
             if can_wait { job.unhurried() } else { job }
         });
         Verdict { blob: held.record.blob, seen, bytes_to_convert: None, job }

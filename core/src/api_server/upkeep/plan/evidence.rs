@@ -105,7 +105,7 @@ impl Evidence {
 
     /// Such a set with this fragment in it.
     pub(super) fn untried_with(&self, first: &Holder, sources: &[Holder]) -> Option<Vec<Holder>> {
-        let form = Form::of(first);
+        let form = Form::from_holder(first);
         let tries = self.mismatches.iter().filter(|set| form.is_readable(set)).count();
         let others: Vec<_> = form.among(sources).cloned().collect();
         (tries < MOST_MISMATCHES).then(|| self.fill(form, [first.clone()].into(), &others))?

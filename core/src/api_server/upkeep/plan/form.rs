@@ -14,13 +14,13 @@ use crate::redundancy::placement::position::Position;
 pub(in crate::api_server::upkeep) struct Form(pub(in crate::api_server::upkeep) Option<Code>);
 
 impl Form {
-    pub(in crate::api_server::upkeep) fn of(holder: &Holder) -> Self {
+    pub(in crate::api_server::upkeep) fn from_holder(holder: &Holder) -> Self {
         Self(holder.shard.map(Shard::code))
     }
 
     /// The forms of these fragments, copies first.
     pub(in crate::api_server::upkeep) fn all_of(holders: &[Holder]) -> impl Iterator<Item = Self> + use<> {
-        holders.iter().map(Self::of).collect::<BTreeSet<_>>().into_iter()
+        holders.iter().map(Self::from_holder).collect::<BTreeSet<_>>().into_iter()
     }
 
     pub(in crate::api_server::upkeep) fn is_any_readable(holders: &[Holder]) -> bool {
@@ -28,7 +28,7 @@ impl Form {
     }
 
     pub(in crate::api_server::upkeep) fn has(self, holder: &Holder) -> bool {
-        Self::of(holder) == self
+        Self::from_holder(holder) == self
     }
 
     pub(in crate::api_server::upkeep) fn among(self, holders: &[Holder]) -> impl Iterator<Item = &Holder> {

@@ -38,7 +38,7 @@ pub(super) fn is_spread_over_machines(
 /// that showed only after a retirement, the conversion would stop, make the fragment again, and retire it again.
 fn survives_more(situation: &Situation<'_>, old: &[Holder], new: Domains) -> bool {
     (0..old.len()).any(|first| {
-        let form = Form::of(&old[first]);
+        let form = Form::from_holder(&old[first]);
         let fragments = form.distinct(&[&old[first..], &situation.awaited].concat());
         let spread = form.spread(&situation.positions(&fragments));
         spread.least(new) != spread

@@ -68,8 +68,9 @@ impl<'a> Situation<'a> {
             return None;
         }
         let (positions, to) = (self.positions(keep), self.position(&twin.server));
-        (0..keep.len())
-            .find(|at| keep[*at].shard == twin.shard && compare_move(Form::of(twin), &positions, *at, to).is_gt())
+        (0..keep.len()).find(|at| {
+            keep[*at].shard == twin.shard && compare_move(Form::from_holder(twin), &positions, *at, to).is_gt()
+        })
     }
 
     /// Places for up to `count` more fragments.

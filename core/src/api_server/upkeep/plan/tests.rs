@@ -104,7 +104,7 @@ impl World {
     }
 
     fn retire(&mut self, holder: Holder, keep: &[Holder]) {
-        let (form, before) = (Form::of(&keep[0]), self.worth());
+        let (form, before) = (Form::from_holder(&keep[0]), self.worth());
         assert!(form.is_exactly(keep, self.wanted.copies) && !keep.contains(&holder), "{keep:?}");
         assert!(keep.iter().all(|kept| self.listed.contains(kept)));
         let was_listed = self.listed.remove(&holder);
@@ -127,7 +127,7 @@ impl World {
                     self.evidence.mismatched(from)
                 }
                 Plan::Recode { from, to } => {
-                    let form = Form::of(&from[0]);
+                    let form = Form::from_holder(&from[0]);
                     assert!(from.len() == form.needed() && form.is_readable(&from));
                     self.evidence.matched(&from, &to);
                     to.into_iter().for_each(|holder| self.store(holder));

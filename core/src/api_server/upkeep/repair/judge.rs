@@ -50,7 +50,7 @@ pub(in crate::api_server::upkeep) fn judge(
     awaited: &[Holder],
     context: &UpkeepContext<'_>,
 ) -> Judgement {
-    let listed: Vec<_> = held.holders.iter().map(Holder::of).chain(confirmed.iter().cloned()).collect();
+    let listed: Vec<_> = held.holders.iter().map(Holder::from_entry).chain(confirmed.iter().cloned()).collect();
     let strongest = Form::all_of(&listed).map(|form| (form.worth(confirmed), form)).max();
     let (worth, form) = strongest.unwrap_or((0, Form(None)));
     let goal = if wanted.is_set { Form(wanted.code) } else { form };
@@ -68,7 +68,7 @@ pub(in crate::api_server::upkeep) fn judge(
         job: None,
     };
     let is_live = |holder: &Holder| context.live(&holder.server).is_some();
-    let retired: Vec<_> = held.retired.iter().map(Holder::of).filter(is_live).collect();
+    let retired: Vec<_> = held.retired.iter().map(Holder::from_entry).filter(is_live).collect();
     let all_stay = confirmed.iter().all(|holder| context.stays(&holder.server));
     let is_complete = all_stay && retired.is_empty() && goal.is_exactly(confirmed, wanted.copies);
     // True for nearly all blobs, whose cost must not grow with the cluster.
@@ -90,14 +90,14 @@ pub(in crate::api_server::upkeep) fn judge(
         // Absent holders are left out. That can only queue a repair, which counts them before it retires a copy.
         unavailable_servers: context.sick_servers(),
     };
-    let bytes_of = |holder: &Holder| Form::of(holder).fragment_bytes(situation.size_bytes);
+    let bytes_of = |holder: &Holder| Form::from_holder(holder).fragment_bytes(situation.size_bytes);
     let bytes = match situation.plan() {
         Plan::Rest(rest) => return Judgement { lacks_room: rest == Rest::Room, ..judgement },
         Plan::Recode { to, .. } => to.iter().map(bytes_of).sum(),
         Plan::Copy { to, .. } => bytes_of(&to),
         Plan::Distrust(_) | Plan::Retire { .. } | Plan::Remove(_) => 0,
     };
-    let job = RepairJob::of(held, worth).planned(bytes);
+    let job = RepairJob::for_blob(held, worth).planned(bytes);
     // Copies that are only too few for a stronger setting have lost nothing.
     let has_lost_nothing = form.0.is_none() && worth > 1 && confirmed.len() >= held.holders.len();
     let can_wait = judgement.is_to_convert && all_stay && (worth >= judgement.full_worth || has_lost_nothing);

@@ -64,7 +64,7 @@ impl Known {
 
     /// Whether the confirmed fragments give the blob.
     pub(super) fn is_readable(&self) -> bool {
-        Form::is_any_readable(&self.held.iter().map(Holder::of).collect::<Vec<_>>())
+        Form::is_any_readable(&self.held.iter().map(Holder::from_entry).collect::<Vec<_>>())
     }
 
     /// Takes over the list of holders from the catalog. Earlier answers of servers are discarded.

@@ -25,8 +25,8 @@ pub(in crate::api_server::upkeep) struct Movable {
 /// `None` for a blob with too few or too many fragments. That is left to the copy check.
 pub(in crate::api_server::upkeep) fn movable(held: &HeldBlob, context: &UpkeepContext<'_>) -> Option<Movable> {
     let is_live = |holder: &Holder| context.live(&holder.server).is_some();
-    let holders: Vec<_> = held.holders.iter().map(Holder::of).filter(is_live).collect();
-    let (form, wanted) = (Form::of(holders.first()?), wanted_for(held, context));
+    let holders: Vec<_> = held.holders.iter().map(Holder::from_entry).filter(is_live).collect();
+    let (form, wanted) = (Form::from_holder(holders.first()?), wanted_for(held, context));
     form.is_exactly(&holders, wanted.copies).then(|| Movable {
         servers: holders.into_iter().map(|holder| holder.server).collect(),
         bytes: form.fragment_bytes(size_of(held)),
@@ -55,7 +55,7 @@ impl Movable {
     }
 
     pub(in crate::api_server::upkeep) fn job(&self, held: &HeldBlob, wanted: Move) -> RepairJob {
-        let job = RepairJob::of(held, self.servers.len() + 1 - self.form.needed()).with_move(wanted);
+        let job = RepairJob::for_blob(held, self.servers.len() + 1 - self.form.needed()).with_move(wanted);
         if self.is_planned { job.planned(self.bytes) } else { job }
     }
 }

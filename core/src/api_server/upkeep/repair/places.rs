@@ -105,7 +105,7 @@ fn ranked<'a>(
     let counting = servers.filter_map(|address| Some((address, context.live(address)?)));
     let candidates = counting.filter(|(_, member)| !member.is_draining()).map(|(address, member)| {
         let space = member.details().map(|details| details.space);
-        Candidate { address, weight: Weight::of(space) }
+        Candidate { address, weight: Weight::from_space(space) }
     });
     let mut ranked = rank(key, candidates);
     ranked.sort_by_key(|address| context.membership.trust(context.now, address));

@@ -42,16 +42,17 @@ impl Repair {
     }
 
     fn plan(&self, wanted: Wanted, context: &mut UpkeepContext<'_>) -> Plan {
-        let awaited = self.known.silent().map(Holder::of).filter(|holder| context.awaits(&holder.server)).collect();
+        let awaited =
+            self.known.silent().map(Holder::from_entry).filter(|holder| context.awaits(&holder.server)).collect();
         let works = |server: &ServerAddress| {
             let has_failed = self.known.refused().contains(server) || context.state.backoff.avoids(context.now, server);
             !has_failed && context.is_asked(server)
         };
         let [held, retired, spoilt] = [self.known.held(), self.known.retired(), self.known.spoilt()]
-            .map(|entries| entries.iter().map(Holder::of).collect::<Vec<_>>());
+            .map(|entries| entries.iter().map(Holder::from_entry).collect::<Vec<_>>());
         let may_return =
             |holder: &Holder| context.membership.member(&holder.server).is_none() && !context.is_lost(&holder.server);
-        let absent_holders = self.known.silent().map(Holder::of).filter(may_return).count();
+        let absent_holders = self.known.silent().map(Holder::from_entry).filter(may_return).count();
         let situation = Situation {
             wanted,
             size_bytes: self.what.blob_bytes,
@@ -110,6 +111,6 @@ impl Repair {
 
     /// The length of a copy or a shard.
     pub(super) fn bytes_of(&self, holder: &Holder) -> u64 {
-        Form::of(holder).fragment_bytes(self.what.blob_bytes)
+        Form::from_holder(holder).fragment_bytes(self.what.blob_bytes)
     }
 }

@@ -190,7 +190,7 @@ impl Inquiry {
             _ if !self.asked.is_empty() => return None,
             Some((blob, _)) => Request::Blob(BlobRequest::Settle { blobs: alloc::vec![*blob], held_on: None }),
             None if self.has_failed || self.blobs.is_empty() => return Some(BTreeMap::new()),
-            None => RunRequest::Void(self.whole_ids().into_iter().map(BlobRange::of).collect()).into(),
+            None => RunRequest::Void(self.whole_ids().into_iter().map(BlobRange::single).collect()).into(),
         };
         context.ask_catalog(TASK, what);
         None

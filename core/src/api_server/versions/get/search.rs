@@ -146,7 +146,7 @@ impl GetVersion {
         let Some(sending) = self.sending.as_ref().filter(|sending| sending.late.catalog_answered.is_none()) else {
             return;
         };
-        for id in context.pending.of(self.request) {
+        for id in context.pending.operations_for(self.request) {
             let is_fetch =
                 sending.shards.server_of(id).is_some() || sending.fetches.iter().any(|(fetch, _)| *fetch == id);
             if !is_fetch && !sending.queries.contains_key(&id) {
@@ -161,7 +161,7 @@ impl GetVersion {
         let has_time = sending.late.time_left(context) >= context.config.short_patience;
         let Some(entries) = sending.entries_in(blobs).filter(|_| has_time) else { return };
         // A repair often puts a copy or a shard back where it was, and then the record looks the same.
-        for holder in entries.iter().map(Holder::of) {
+        for holder in entries.iter().map(Holder::from_entry) {
             // More failures would make a doubted server sick.
             if context.trust(&holder.server) == Trust::Healthy || !sending.out_of_reach().contains(&holder.server) {
                 sending.forgive(holder);

@@ -247,7 +247,7 @@ impl PutVersion {
         let standstill_patience = context.config.timeout_with_others();
         // Any copy may turn out to be needed. One that stalls is replaced long before this time is over.
         let held_patience = context.config.last_patience();
-        UploadTerms { held_patience, standstill_patience, ..UploadTerms::of(self.declared_bytes, context.config) }
+        UploadTerms { held_patience, standstill_patience, ..UploadTerms::for_body(self.declared_bytes, context.config) }
     }
 
     fn refusal(&self, context: &Context<'_>) -> Refusal {

@@ -58,10 +58,10 @@ fn outcome(catalog: &Catalog, number: usize) -> Option<BlobOutcome> {
 fn the_version_stays_and_its_blob_becomes_a_part() {
     let mut catalog = catalog_with("");
     let (listed, manifest) =
-        (TaggedRow::of(&path("a").key, &catalog.read(&path("a"), None).unwrap().record), manifest(1, ""));
+        (TaggedRow::from_record(&path("a").key, &catalog.read(&path("a"), None).unwrap().record), manifest(1, ""));
     assert_eq!(share(&mut catalog, &manifest), written(1, &[]));
     let source = catalog.read(&path("a"), None).unwrap();
-    assert_eq!(TaggedRow::of(&path("a").key, &source.record), listed);
+    assert_eq!(TaggedRow::from_record(&path("a").key, &source.record), listed);
     assert_eq!((source.record.blob, source.holders), (blob(1), vec![server(2)]));
     let Found { record, holders } = catalog.read(&part_for(&manifest).unwrap(), None).unwrap();
     let State::Object(part) = record.state else { panic!("the part is an object") };

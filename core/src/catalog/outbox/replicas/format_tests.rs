@@ -11,7 +11,7 @@ const TEN_VALUES: &str = r#""cat",5,true,false,["1"],["2"],false,7,true,"down""#
 const MORE: &str = r#"{"confirmed":true,"recheck":false,"refusals":2,"refused":{"1":"no"},"refused_at":9}"#;
 
 fn read(values: &str) -> Option<Change> {
-    Change::of(&Entry { sequence: 1, time: WallTime::EPOCH, notice: format!("{}[{values}]", digest("cat")) })
+    Change::from_entry(&Entry { sequence: 1, time: WallTime::EPOCH, notice: format!("{}[{values}]", digest("cat")) })
 }
 
 fn rewrite(values: &str) -> Option<String> {

@@ -65,7 +65,7 @@ struct LaterFields {
 }
 
 pub(super) fn digest(key: &str) -> String {
-    Site::of("", key).to_string()
+    Site::for_bucket("", key).to_string()
 }
 
 impl Feed {
@@ -96,7 +96,7 @@ impl Feed {
 impl Change {
     /// Reads the change in an entry. Returns `None` if the entry is damaged.
     #[must_use]
-    pub fn of(entry: &Entry) -> Option<Self> {
+    pub fn from_entry(entry: &Entry) -> Option<Self> {
         let mut values: Vec<Value> = serde_json::from_str(entry.notice.get(DIGEST_LENGTH..)?).ok()?;
         let later: LaterFields = match values.pop_if(|last| last.is_object()) {
             Some(object) => json::read(&object).ok()?,

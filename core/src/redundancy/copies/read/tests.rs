@@ -51,7 +51,7 @@ fn who_answers_first_is_taken_and_the_others_are_kept_for_later() {
     assert_eq!((read.next_step(), read.next_known()), (NextRead::Fetch(server(1)), Some(server(2))));
     assert_eq!(read.next_known(), Some(server(3)));
     assert_eq!(read.next_known(), None);
-    read.of(&server(3)).missing();
+    read.select(&server(3)).missing();
     read.first_is(&server(2));
     read.failed(100);
     assert_eq!((read.next_step(), read.passed_on_bytes()), (NextRead::Fetch(server(1)), 100));

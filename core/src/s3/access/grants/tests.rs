@@ -20,7 +20,7 @@ fn attached(statements: &[[&str; 3]]) -> Attached {
 
 fn of_ada(policies: &[Attached], limits: &[Attached]) -> Grants {
     let limits = limits.iter().map(|limit| [limit.clone()].into()).collect();
-    Grants { policies: policies.into(), limits, ..Grants::of("ada".parse().unwrap()) }
+    Grants { policies: policies.into(), limits, ..Grants::empty("ada".parse().unwrap()) }
 }
 
 fn decide(grants: &Grants, request: &str) -> Result<String, String> {

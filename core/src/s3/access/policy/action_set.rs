@@ -75,7 +75,7 @@ pub(crate) struct Actions([u128; 2]);
 
 impl Actions {
     /// Only this action, or none if there is no such action.
-    pub(crate) fn of(action: &str) -> Self {
+    pub(crate) fn single(action: &str) -> Self {
         let mut bits = [0; 2];
         if let Some(at) = all_actions().position(|known| known == action) {
             bits[at / 128] = 1 << (at % 128);
@@ -92,7 +92,7 @@ impl Actions {
     }
 
     pub(super) fn contains(self, action: &str) -> bool {
-        self.meets(Self::of(action))
+        self.meets(Self::single(action))
     }
 }
 
@@ -133,7 +133,7 @@ fn spelled(action: &str) -> String {
 
 impl FromIterator<&'static str> for Actions {
     fn from_iter<I: IntoIterator<Item = &'static str>>(actions: I) -> Self {
-        actions.into_iter().fold(Self::default(), |all, action| all.with(Self::of(action)))
+        actions.into_iter().fold(Self::default(), |all, action| all.with(Self::single(action)))
     }
 }
 

@@ -134,7 +134,7 @@ impl Statement {
             statement,
             &[&["Sid", "Effect"][..], &PRINCIPALS, &ACTIONS, &RESOURCES, &["Condition"]].concat(),
         )?;
-        let effect = Effect::of(statement)?;
+        let effect = Effect::from_statement(statement)?;
         let clients = match one_of(statement, PRINCIPALS, Clients::read)? {
             Listed::These(clients) => clients,
             Listed::Others(_) if effect == Effect::Allow => {
@@ -228,7 +228,7 @@ impl Statement {
 }
 
 impl Effect {
-    pub(super) fn of(statement: &Object) -> Result<Self, Fault> {
+    pub(super) fn from_statement(statement: &Object) -> Result<Self, Fault> {
         match statement.get("Effect").and_then(Value::as_str) {
             Some("Allow") => Ok(Self::Allow),
             Some("Deny") => Ok(Self::Deny),

@@ -141,7 +141,7 @@ impl Rule {
     fn read(index: usize, value: &Value, names: &ActionNames) -> Result<Self, Fault> {
         let source = value.as_object().ok_or_else(|| malformed("A statement must be a JSON object."))?;
         check_elements(source, &[&["Sid", "Effect", "Condition"][..], &PRINCIPALS, &ACTIONS, &RESOURCES].concat())?;
-        let effect = Effect::of(source)?;
+        let effect = Effect::from_statement(source)?;
         let patterns = one_of(source, ACTIONS, |actions| each_text(actions, |text| action_pattern(text, names)))?;
         let no_claims = TokenClaims::default();
         if needs_resources(&patterns, source) {

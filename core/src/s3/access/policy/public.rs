@@ -17,7 +17,7 @@ use crate::s3::error::{ErrorCode, S3Error};
 pub fn is_public(settings: &BucketSettings) -> bool {
     let policy = settings.get(BucketSetting::Policy.name());
     policy.is_some_and(|text| BucketPolicy::may_be_public(text, &settings.record.bucket))
-        || BucketGuard::of(settings).has_public_acl()
+        || BucketGuard::from_settings(settings).has_public_acl()
 }
 
 /// The settings to store so that clients without a key can read the objects of a bucket, or can do nothing. `None` removes
@@ -39,7 +39,7 @@ pub fn settings_for_public(
     let policy = policy(settings.get(BucketSetting::Policy.name()), &settings.record.bucket, is_public)?;
     let mut changes = alloc::vec![(BucketSetting::Policy, policy)];
     // Each object may have a public ACL of its own.
-    if !is_public && BucketGuard::of(settings).acl().is_some() {
+    if !is_public && BucketGuard::from_settings(settings).acl().is_some() {
         let block = setting.accept(block.as_bytes())?;
         changes.push((setting, block.map(|block| block.replace("<IgnorePublicAcls>false", "<IgnorePublicAcls>true"))));
     }

@@ -92,7 +92,8 @@ impl Admin<'_> {
             None => is_new.then_some(self.service.config.default_undo),
         };
         // A shorter window that was already requested counts as set, so that applying the file again changes nothing.
-        let coming = Window::of(&present).map(|window| window.shorter.map_or(window.length, |(length, _)| length));
+        let coming =
+            Window::from_settings(&present).map(|window| window.shorter.map_or(window.length, |(length, _)| length));
         if let Some(length) = length.filter(|length| *length != coming.unwrap_or_default()) {
             let request = HistoryRequest::SetWindow { bucket: bucket.clone(), length, at_once: false };
             push(format!("set the undo window of {bucket} to {}", Length(length)), request.into());

@@ -50,7 +50,7 @@ impl Admin<'_> {
         let entries = self.service.query_directly(outbox::read(&id, Lane::Failed, from, FAILURES_PER_PAGE)).await?;
         let next = entries.get(FAILURES_PER_PAGE - 1).map(|last| (last.sequence + 1).to_string());
         let show = |entry: &Entry| {
-            let change = Change::of(entry)?;
+            let change = Change::from_entry(entry)?;
             let next_attempt = change.next_attempt().map(|time| Timestamp(time.max(self.now())).to_string());
             Some(FailedObject {
                 key: change.key,

@@ -61,7 +61,7 @@ impl Restore<'_> {
         if let Some((_, why)) = refused.iter().find(|(name, _)| settings.get(name).is_some()) {
             return Err(self.unsuitable(why));
         }
-        if BucketGuard::of(settings).acl().is_some_and(|acl| *acl != Acl::private(User::BucketOwner)) {
+        if BucketGuard::from_settings(settings).acl().is_some_and(|acl| *acl != Acl::private(User::BucketOwner)) {
             return Err(self.unsuitable("has an ACL that is not private"));
         }
         Ok(())

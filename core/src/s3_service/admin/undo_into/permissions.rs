@@ -33,7 +33,7 @@ impl Restore<'_> {
             if self.has_all_versions
                 && let Call::Object { version, .. } = &mut call
             {
-                *version = Some(VersionId::of(record.version, false));
+                *version = Some(VersionId::from_version(record.version, false));
             }
             self.require(&call, tags_of(record).as_ref()).is_ok()
         })

@@ -92,7 +92,10 @@ fn lost_shards_are_rebuilt_and_a_blob_survives_each_change_of_form() {
         let take_two = || ["2+2.0", "2+2.3"].map(|form| disk.take(form).unwrap());
         assert_eq!(disk.recode("2+2.3 2+2.2", "3+1.1 3+1.2 3+1.3"), Done);
         let lost = take_two();
-        assert_eq!(ShardNote::of(&lost[1].0.parse().unwrap()).map(|note| note.shard), holder("2+2.3").shard);
+        assert_eq!(
+            ShardNote::from_properties(&lost[1].0.parse().unwrap()).map(|note| note.shard),
+            holder("2+2.3").shard
+        );
         assert_eq!(disk.recode("2+2.2 2+2.1", "2+2.3 2+2.0"), Done);
         assert_eq!(disk.recode("2+2.0 2+2.1", ""), Done);
         assert!(take_two() == lost);

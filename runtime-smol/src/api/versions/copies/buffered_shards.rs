@@ -50,14 +50,14 @@ impl CopiesBody {
         let (whole, timeout) = (buffered.sent, wanted.terms.held_patience);
         for (upload, server, shard) in wanted.targets {
             let shard = shard.unwrap_or_else(|| unreachable!("each target of a coded upload gets a shard"));
-            let sent = Sent::of(&made.shards[shard.index()]);
+            let sent = Sent::digest(&made.shards[shard.index()]);
             let description = extended(wanted.description.clone(), &noted(&buffered.properties, shard, sent, whole));
             let (blob, made) = (NewBlob::new(wanted.blob.of_shard(shard).name(), description), Arc::clone(&made));
             engine.spawn(move |engine| async move {
                 let bytes = Arc::new(made.shards[shard.index()].clone());
                 let outcome = blob.store(&engine.own, &server, Some(&bytes), sent, timeout).await;
                 if matches!(outcome, UploadOutcome::Stored { .. }) {
-                    Traffic::of(&server).add(bytes.len());
+                    Traffic::for_server(&server).add(bytes.len());
                 }
                 engine.feed(ApiInput::Uploaded { upload, outcome: whole.in_place_of(outcome) });
             });

@@ -53,7 +53,7 @@ fn a_transaction_that_outgrows_the_cache_is_whole_after_a_crash() {
             SELECT n, randomblob(3000) FROM numbers;
         UPDATE large SET n = 2";
     connection.execute_batch(writes).unwrap();
-    tail::Tail::of(&file).during(|| connection.execute_batch("COMMIT")).unwrap();
+    tail::Tail::open(&file).during(|| connection.execute_batch("COMMIT")).unwrap();
     for ending in ["db", "db-wal"] {
         fs::copy(file.with_extension(ending), copy.with_extension(ending)).unwrap();
     }

@@ -27,7 +27,7 @@ impl Store {
         let id_if_moved = |index: usize| SqliteCatalog::id_if_moved(&surveyed.get(index)?.dir.catalog());
         let moved_catalog = if is_shared { follow_move(&mut folders, id_if_moved) } else { None };
         let secret = random_secret().map_err(no_random_bytes)?;
-        let Plan { roles, leader, set, unread, .. } = Plan::of(&folders, is_shared, id_generator(&secret))
+        let Plan { roles, leader, set, unread, .. } = Plan::decide(&folders, is_shared, id_generator(&secret))
             .map_err(|objection| explain_objection(objection, &surveyed, kind))?;
 
         // The leader is the disk with the latest set. A store that has no disks yet has none.

@@ -102,7 +102,7 @@ impl Client {
         let past = self.records.past.borrow().clone();
         for (key, of_key) in &past.keys {
             let Some(steps) = of_key.at(before.time) else { continue };
-            let read = self.of(*key).call(Asked::Get { version: None, portion: Portion::Whole }).await;
+            let read = self.with_key(*key).call(Asked::Get { version: None, portion: Portion::Whole }).await;
             if !steps.iter().any(|step| self.shows(&read, *key, step.current())) {
                 self.report_loss(before, &format!("k{key} was {:?}, but comes back as {read:?}", steps[0].current()));
             } else if matches!(read, Told::Object(_)) {

@@ -69,11 +69,11 @@ impl Client {
         }
         let Some(rule @ CopyAction::Replicate { deletes, .. }) = replica else { return };
         // No server can read the others.
-        let keys = keys.into_iter().filter(|key| !matches!(Protection::of(self.seed, *key), Protection::Client(_)));
+        let keys = keys.into_iter().filter(|key| !matches!(Protection::choose(self.seed, *key), Protection::Client(_)));
         let keys: Vec<u16> = keys.collect();
         if let Some(report) = self.await_replica(rule, &keys).await {
             for key in keys {
-                self.of(key).compare_replica(deletes, &report).await;
+                self.with_key(key).compare_replica(deletes, &report).await;
             }
         }
     }
@@ -212,7 +212,7 @@ impl Client {
     /// Whether this key's objects must not be sent, because the remote store would not encrypt them.
     fn is_withheld(&self, key: u16) -> bool {
         let quirks = self.far_quirks();
-        Protection::of(self.seed, key) == Protection::Operator
+        Protection::choose(self.seed, key) == Protection::Operator
             && quirks.lacks_encryption()
             && !quirks.allows_unencrypted()
     }

@@ -85,10 +85,10 @@ impl Client {
     pub(in crate::world::s3) async fn read_view(&self, back: u8) {
         let earlier = self.records.past.borrow().clone();
         let Some(time) = earlier.before(back) else { return };
-        let client = Self { view: Some(view_name(&bucket(), time)), ..self.of(0) };
+        let client = Self { view: Some(view_name(&bucket(), time)), ..self.with_key(0) };
         let listed = client.call(Asked::List { what: Listing::Objects, page: [1, 1000][self.number(0..=1)] }).await;
         for key in earlier.keys.keys().copied() {
-            let read = client.of(key).call(Asked::Get { version: None, portion: Portion::Whole }).await;
+            let read = client.with_key(key).call(Asked::Get { version: None, portion: Portion::Whole }).await;
             let Some(steps) = self.promised(&earlier, key, time) else { continue };
             // The policy of an existing bucket holds for its views too.
             let is_denied = matches!(&read, Told::Refused(code) if code == "AccessDenied") && self.may_deny_reads();
@@ -143,7 +143,7 @@ impl Client {
         let has_rival = self.records.undos.borrow().values().any(|(other, end)| *other != to && *end >= began);
         let is_future = answer["Code"] == "OutsideUndoWindow" && self.records.may_be_future.get();
         for key in earlier.keys.keys().filter(|key| (is_for_all || **key == self.key) && !has_rival && !is_future) {
-            self.of(*key).check_undo((&earlier, began), to, status, &answer);
+            self.with_key(*key).check_undo((&earlier, began), to, status, &answer);
         }
         Some(())
     }

@@ -94,7 +94,7 @@ impl Client {
 
     /// The client reads the source first, so that it knows which bytes the part must have.
     async fn copy_part(&self, upload: &str, number: u16, from: u16, most_bytes: u64) -> Option<(String, Bytes)> {
-        let source = self.of(from).get(None, Portion::Whole).await?;
+        let source = self.with_key(from).get(None, Portion::Whole).await?;
         let first = self.number(0..=source.body.0.len().checked_sub(1)? / 2);
         let body =
             Bytes(source.body.0[first..].iter().copied().take(usize::try_from(most_bytes).ok()?.max(1)).collect());

@@ -17,7 +17,7 @@ pub(super) struct Call<'a> {
 }
 
 impl<'a> Call<'a> {
-    pub(super) fn of(request: &'a Signed, quirks: &Quirks) -> Self {
+    pub(super) fn parse(request: &'a Signed, quirks: &Quirks) -> Self {
         let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
         let (bucket, key) = path[1..].split_once('/').unwrap_or((&path[1..], ""));
         let mut query = pairs(query);

@@ -67,7 +67,7 @@ impl Transport for Wire {
             };
             headers.push("host", host);
             let (request, index) = (Signed { method, target, headers, body }, locked(&self.sent).len());
-            locked(&self.sent).push((method, Call::of(&request, &Quirks::default()).key, None));
+            locked(&self.sent).push((method, Call::parse(&request, &Quirks::default()).key, None));
             let Some(server) = self.server else {
                 let (takes, response) = locked(&self.far).receive(request, self.desk.clocks());
                 self.sleep(takes).await;
@@ -98,7 +98,7 @@ impl Transport for Wire {
 impl Far {
     /// Returns how long the outcome takes.
     fn receive(&mut self, mut request: Signed, clocks: Clocks) -> (Duration, Result<Response, Error>) {
-        let (mut chance, call) = (self.chance(), Call::of(&request, &self.quirks));
+        let (mut chance, call) = (self.chance(), Call::parse(&request, &self.quirks));
         let due = self.troubles.iter().filter(|(_, percent, end)| clocks.world < *end && chance.u8(0..100) < *percent);
         let (trouble, point) = due.rev().find_map(|(how, ..)| Some((*how, point_of(*how, &call)?))).unzip();
         let mut corrupt = |body: &mut [u8]| {
@@ -111,7 +111,7 @@ impl Far {
             Some(Trouble::SlowDown) => error(503, "SlowDown"),
             Some(Trouble::ErrorInBody) => error(200, "InternalError"),
             Some(Trouble::Vanishes) => error(404, "NoSuchBucket"),
-            Some(_) | None => self.answer_with_quirks(&Call::of(&request, &self.quirks), trouble, clocks.wall),
+            Some(_) | None => self.answer_with_quirks(&Call::parse(&request, &self.quirks), trouble, clocks.wall),
         };
         let length = response.body.len();
         let is_chunked = response.header("transfer-encoding").is_some();

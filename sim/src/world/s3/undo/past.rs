@@ -23,7 +23,7 @@ pub(in crate::world::s3) struct Look {
 }
 
 impl Look {
-    pub(in crate::world::s3) fn of(record: &VersionRecord) -> Option<Self> {
+    pub(in crate::world::s3) fn from_record(record: &VersionRecord) -> Option<Self> {
         let State::Object(stored) = &record.state else { return None };
         let stamp = stored.metadata.iter().find_map(|(_, stamp)| stamp.parse().ok());
         let tags = stored.metadata.properties().get("s3-tagging").map(str::to_owned);
@@ -41,7 +41,7 @@ pub(in crate::world::s3) struct Step {
 
 impl Step {
     pub(in crate::world::s3) fn current(&self) -> Option<Look> {
-        Look::of(self.versions.first()?)
+        Look::from_record(self.versions.first()?)
     }
 }
 

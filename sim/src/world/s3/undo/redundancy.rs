@@ -53,7 +53,7 @@ impl World<'_> {
     fn copies_in_bucket(&self) -> usize {
         let configured = self.api_config.copies;
         let settings = self.settings_since(self.now).next();
-        let setting = settings.and_then(|settings| settings.of(&path_of(1), &Properties::default(), configured));
+        let setting = settings.and_then(|settings| settings.for_blob(&path_of(1), &Properties::default(), configured));
         setting.map_or(configured.most(), Redundancy::copies)
     }
 }

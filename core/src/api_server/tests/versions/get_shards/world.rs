@@ -228,7 +228,7 @@ impl World {
                 BlobAnswer::Listed([HeldBlob { path: path("a"), record, holders, retired: Vec::new() }].into()),
             ),
             Request::Blob(BlobRequest::NoteHolders { blob: BLOB, held, gone }) => {
-                self.recorded.extend(held.iter().map(Holder::of));
+                self.recorded.extend(held.iter().map(Holder::from_entry));
                 self.recorded.retain(|holder| !gone.contains(&holder.entry()));
                 Answer::Done
             }

@@ -24,7 +24,7 @@ fn text_of(statements: &str) -> String {
 fn grants(statements: &str, claims: &TokenClaims) -> Grants {
     let policy = IdentityPolicy::read(text_of(statements).as_bytes()).unwrap().for_claims(claims).unwrap();
     let attached = Attached { origin: "the policy".into(), policy: Arc::new(policy) };
-    Grants { policies: [attached].into(), ..Grants::of("ada".parse().unwrap()) }
+    Grants { policies: [attached].into(), ..Grants::empty("ada".parse().unwrap()) }
 }
 
 fn allows(statements: &str, claims: &TokenClaims, request: &str) -> bool {
