@@ -154,6 +154,10 @@ class OnSqlite(unittest.TestCase):
         self.sign_in("ROLE")
         self.assertEqual([may(self.url, key, method, "data/a") for method in ("GET", "DELETE")], [True, False])
 
+    def test_a_new_key_with_a_policy_says_so(self):
+        printed = self.store.lode("key", "create", "limited", "--policy", "-", "--json", stdin=json.dumps(policy(EVERYTHING)))
+        self.assertRegex(printed, '"rights": ?"own policy"')
+
     def test_parts_without_effect_are_accepted_with_a_warning(self):
         document = policy(EVERYTHING, ("Deny", "admin:CreateUsr")) | {"Version": "2099"}
         declared = {"policies": [{"name": "applied", "document": document}]}

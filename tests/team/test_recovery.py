@@ -60,6 +60,11 @@ class Recovery(unittest.TestCase):
 
         return {name: of(*clients) for name, clients in self.clients.items()}
 
+    def test_a_backup_may_have_a_name_that_is_not_utf_8(self):
+        name = "backup-\udcff"
+        self.store.lode("catalog", "backup", name, "--json", "--catalog", f"sqlite:{self.catalog}/catalog.db")
+        self.assertTrue((self.store.folder / name).is_file())
+
     def back_up(self):
         self.store.lode("catalog", "backup", "backup.db", "--catalog", f"sqlite:{self.catalog}/catalog.db")
 

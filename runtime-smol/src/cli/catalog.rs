@@ -13,6 +13,7 @@ pub(super) mod servers;
 mod stale;
 mod start_afresh;
 
+use std::borrow::Cow;
 use std::fmt::Display;
 use std::path::Path;
 use std::sync::Arc;
@@ -29,7 +30,8 @@ use crate::startup::output::{Output, to_json};
 
 #[derive(Serialize)]
 struct BackupJson<'a> {
-    file: &'a Path,
+    /// JSON cannot hold a path that is not UTF-8.
+    file: Cow<'a, str>,
     catalog: String,
     bytes: u64,
 }
@@ -63,7 +65,10 @@ fn backup(args: &SaveArgs, output: Output) -> Result<(), Failure> {
     let bytes = SqliteCatalog::backup(path, &args.file).map_err(|error| Failure::Start(error.to_string()))?;
     let size = bytesize::ByteSize(bytes);
     let message = format!("backed up {} to {}, {size}\n", path.display(), args.file.display());
-    output.done(&message, &to_json(&BackupJson { file: &args.file, catalog: args.place.catalog.to_string(), bytes }))
+    output.done(
+        &message,
+        &to_json(&BackupJson { file: args.file.to_string_lossy(), catalog: args.place.catalog.to_string(), bytes }),
+    )
 }
 
 /// Refuses to overwrite the file of a backup or export without `--replace`.

@@ -108,7 +108,13 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
     let has_account_options = args.backup || args.user.is_some() || args.policy.is_some() || args.expires.is_some();
     if has_account_options || admin.caller_uses_policies().await {
         admin.add_account(&key, args).await?;
-        let rights = if args.backup { "backup" } else { "same as user" };
+        let rights = if args.backup {
+            "backup"
+        } else if args.policy.is_some() {
+            "own policy"
+        } else {
+            "same as user"
+        };
         return print_new_key(&key, args, rights, output);
     }
     create_standalone_key(&key, args, output).await

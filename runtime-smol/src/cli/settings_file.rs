@@ -1,5 +1,6 @@
 //! `lode catalog export-settings` and `import-settings`: copy access keys and bucket settings to a file, and back into a catalog.
 
+use std::borrow::Cow;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -24,7 +25,8 @@ const SECTIONS_FOR_APPLY: [&str; 4] = ["users", "groups", "policies", "service_a
 
 #[derive(Serialize)]
 struct ExportJson<'a> {
-    file: &'a Path,
+    /// JSON cannot hold a path that is not UTF-8.
+    file: Cow<'a, str>,
     keys: usize,
     users: usize,
     buckets: usize,
@@ -72,7 +74,7 @@ pub(super) fn export(args: &SaveArgs, output: Output) -> Result<(), Failure> {
         counted(buckets as u64, "bucket", "buckets"),
         args.file.display()
     );
-    output.done(&message, &to_json(&ExportJson { file: &args.file, keys, users, buckets }))
+    output.done(&message, &to_json(&ExportJson { file: args.file.to_string_lossy(), keys, users, buckets }))
 }
 
 /// Runs `lode catalog import-settings`, which adds the file's access keys and bucket settings to a catalog.
