@@ -213,10 +213,17 @@ fn read_disk(found: &mut SurveyedDir) -> io::Result<Option<Result<DiskFile, Disk
     }
 }
 
-/// Lists the first 10,000 entries of a directory.
+/// Lists the first 10,000 entries of a directory, and in any case those that mark it as a disk of Lode or MinIO.
 pub(super) fn names_in(folder: &Path) -> io::Result<Vec<std::ffi::OsString>> {
     // One name too many is enough to refuse a directory, and it may have millions.
-    fs::read_dir(folder)?.take(10_000).map(|entry| Ok(entry?.file_name())).collect()
+    let first_entries = fs::read_dir(folder)?.take(10_000);
+    let mut names = first_entries.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
+    for marker in [SYSTEM, ".minio.sys"] {
+        if !names.iter().any(|name| name == marker) && folder.join(marker).exists() {
+            names.push(marker.into());
+        }
+    }
+    Ok(names)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -285,5 +292,25 @@ impl SurveyedDir {
                     .failing(format!("{path} is missing or damaged: restore it from a backup, or replace this disk")))
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_disk_is_recognized_among_more_entries_than_are_listed() {
+        let folder = tempfile::tempdir().unwrap();
+        // Depending on the file system, the oldest or the newest entry comes last.
+        fs::create_dir(folder.path().join(SYSTEM)).unwrap();
+        for number in 0..25_000 {
+            fs::File::create(folder.path().join(number.to_string())).unwrap();
+        }
+        fs::create_dir(folder.path().join(".minio.sys")).unwrap();
+
+        let names = names_in(folder.path()).unwrap();
+        assert!(names.contains(&SYSTEM.into()) && names.contains(&".minio.sys".into()));
+        assert!(names.len() <= 10_002);
     }
 }
