@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use futures::future::BoxFuture;
 use lode_core::catalog::CatalogFailure;
-use lode_core::catalog::interface::{self, Answer, BucketRequest};
+use lode_core::catalog::interface::{self, BucketRequest};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 use lode_smol::api::ApiServer;
 use lode_smol::api::s3::S3Endpoint;

@@ -15,7 +15,7 @@ use crate::catalog::interface::{
 use crate::catalog::model::Catalog;
 use crate::catalog::version_listing::VersionQuery;
 use crate::catalog::versioning::{Versioning, found_in};
-use crate::catalog::{State, Stored, VersionRecord};
+use crate::catalog::{State, Stored};
 use crate::http::conditions::Conditions;
 use crate::object::{Bucket, Described, Metadata, Properties};
 

@@ -15,7 +15,7 @@ fn overwritten() -> Sample {
 fn versions_in_their_order_are_good() {
     overwritten().get((2, 3), body(1)).told(1).get((9, 10), body(2)).told(2).passes(check);
     overwritten().get((5, 7), body(1)).told(1).get((5, 7), body(2)).told(2).passes(check);
-    overwritten().get((9, 10), body(1)).told(1).of(1).passes(check);
+    overwritten().get((9, 10), body(1)).told(1).with_version(1).passes(check);
     overwritten().delete((9, 10), Outcome::Removed).told(3).get((11, 12), Outcome::Missing).passes(check);
     let all = vec![(2, Some(ContentId(2))), (1, Some(ContentId(1)))];
     overwritten().call(API, Asked::Versions, (9, 10), Outcome::Versions(all)).passes(check);
@@ -28,7 +28,7 @@ fn what_goes_back_is_caught() {
     overwritten().get((9, 10), body(1)).told(1).is_caught(check, "cannot be ReadCurrent { version: 1");
     overwritten().get((9, 10), body(1)).told(2).is_caught(check, "no order explains");
     overwritten().get((9, 10), Outcome::Missing).is_caught(check, "cannot be ReadNone");
-    overwritten().get((9, 10), Outcome::Missing).of(2).is_caught(check, "cannot be ReadNoObject(2)");
+    overwritten().get((9, 10), Outcome::Missing).with_version(2).is_caught(check, "cannot be ReadNoObject(2)");
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn conditions_are_held_against_the_version_before() {
 fn a_tombstone_needs_an_object_and_a_removed_version_gives_way() {
     Sample::versioned().delete((1, 2), Outcome::Removed).told(1).is_caught(check, "no order explains");
     overwritten().delete((9, 10), Outcome::Missing).is_caught(check, "cannot be ReadNone");
-    let removed = || overwritten().delete((9, 10), Outcome::Removed).of(2);
+    let removed = || overwritten().delete((9, 10), Outcome::Removed).with_version(2);
     removed().get((11, 12), body(1)).told(1).passes(check);
     removed().get((11, 12), body(2)).told(2).is_caught(check, "no order explains");
     removed().put(3, (11, 12), Outcome::Stored).told(2).is_caught(check, "no order explains");

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use lode_core::catalog::CatalogAnswer;
-use lode_core::catalog::interface::{Answer, Request, ServerRequest, VersionAnswer, VersionRequest};
+use lode_core::catalog::interface::{Request, ServerRequest, VersionRequest};
 use lode_smol::catalog::postgres::PostgresError;
 use lode_smol::catalog::{Asked, Catalog as _, PostgresCatalog};
 use lode_tests::base::scratch::Scratch;

@@ -31,7 +31,7 @@ fn rival_must_wait(cluster: &mut Cluster, lasting: Duration) -> bool {
         view: 0,
         max_age: Duration::ZERO,
     });
-    cluster.catalog.execute(cluster.wall(), &take.into()) == Answer::Task(TaskAnswer::Lease(LeaseAnswer::Wait))
+    cluster.catalog.execute(cluster.wall(), &take) == Answer::Task(TaskAnswer::Lease(LeaseAnswer::Wait))
 }
 
 #[test]
