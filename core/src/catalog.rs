@@ -40,6 +40,10 @@
 //! ([`mod@write`]), whether a version may be removed (`removal`), which versions S3 clients know as `null` ([`versioning`]), and
 //! what a page shows ([`listing`], [`version_listing`]).
 //!
+//! The files of this module do not import each other in a circle. The types that `interface` carries are defined in files that
+//! never import it, such as `history/request.rs`. Logic that takes a request or returns an answer is in other files, which do. The
+//! re-exports below are for other modules: a file in here imports an item from the module that defines it.
+//!
 //! ## Adding a table and a request
 //!
 //! 1. **Write the logic once.** For a few small rows, that is a [`records::Procedure`] on a new kind of record, like
@@ -60,6 +64,7 @@ mod access_keys;
 pub mod admin_record;
 pub mod changes;
 pub mod clearing;
+mod effect;
 pub mod extents;
 mod failure;
 #[doc(hidden)]

@@ -18,13 +18,12 @@ use core::time::Duration;
 
 use futures_util::FutureExt as _;
 
-use super::lock::day;
+use super::interface::{Answer, GarbageAnswer};
+use super::lock::configuration::day;
 use super::uploads::id::UploadId;
 use super::uploads::single::first_recent_id;
 use super::uploads::table::Upload;
 use crate::base::time::WallTime;
-use crate::catalog::interface::{Answer, GarbageAnswer};
-
 pub use crate::compat::catalog::{clear, clear_at_once};
 #[doc(hidden)]
 pub use crate::compat::old_paths::catalog_clearing::*;

@@ -29,9 +29,10 @@ mod expiry;
 mod format_tests;
 mod moves;
 mod redundancy;
-mod request;
+pub(super) mod request;
 mod restore;
-mod tables;
+pub(super) mod rows;
+pub(super) mod tables;
 mod undo;
 mod view;
 mod watch;
@@ -41,15 +42,15 @@ use alloc::boxed::Box;
 
 use futures_util::FutureExt as _;
 
-pub use self::contents::{ContentsPage, ContentsQuery, PastKey};
 pub use self::expiry::{MAX_TICK, TICK};
 pub use self::request::{
-    Action, Column, History, HistoryAnswer, HistoryRequest, KeyUndo, Recovered, Refused, SetRedundancy, Undo, UndoPage,
-    Whereabouts,
+    Action, Column, ContentsPage, ContentsQuery, History, HistoryAnswer, HistoryRequest, KeyUndo, PastKey, Recovered,
+    Refused, SetRedundancy, Undo, UndoPage, Whereabouts,
 };
-pub use self::tables::{BucketId, Clocks, EventQuery, Kept, KeptQuery, Keys, Neighbours, Row, Tables, Usage};
+pub use self::rows::{BucketId, Clocks, EventQuery, Kept, KeptQuery, Keys, Neighbours, Row, Usage};
+pub use self::tables::Tables;
 pub use self::watch::{Readers, Watch, watched_bucket};
-pub use self::window::{Hold, MAX_WINDOW, Moment, SETTING, Window};
+pub use self::window::setting::{Hold, MAX_WINDOW, Moment, SETTING, Window};
 use crate::base::time::WallTime;
 use crate::catalog::interface::{Answer, Request, VersionRequest};
 use crate::object::event::{Cause, Source};

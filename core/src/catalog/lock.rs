@@ -33,6 +33,7 @@
 mod buckets;
 pub(super) mod configuration;
 mod notes;
+pub(super) mod request;
 pub(super) mod version;
 
 pub(crate) use self::buckets::apply_defaults;
@@ -41,28 +42,13 @@ pub(crate) use self::configuration::SETTING;
 pub use self::configuration::{BucketLock, DefaultRetention, LockPeriod, day, keeps_versions, with_default};
 pub(crate) use self::notes::version_of_note;
 pub use self::notes::{apply_notes, is_lost_with, note_of, note_path, noted, noted_until, notes_about};
+pub use self::request::LockRequest;
 pub use self::version::{
     Lock, LockChange, LockEnd, LockMode, LockRetention, ParseLockError, is_in, is_property, kept_until, of_version,
 };
+use super::interface::{Answer, VersionAnswer};
 use crate::base::time::WallTime;
-use crate::catalog::interface::{Answer, VersionAnswer};
-use crate::object::{ObjectPath, Properties, Version};
-
-/// A request about locked versions.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LockRequest {
-    /// Changes the lock of a version. Answered by `Done`, `NoSuchVersion` (also for tombstones), `TooLong`, or
-    /// [`Locked`](crate::catalog::CatalogAnswer::Locked) if that would weaken the lock.
-    Change {
-        path: ObjectPath,
-        version: Version,
-        change: LockChange,
-        /// Whether the client may weaken a retention in governance mode.
-        bypasses: bool,
-    },
-    /// Like [`RemoveVersion`](super::CatalogRequest::RemoveVersion), but a retention in governance mode does not count.
-    Remove { path: ObjectPath, version: Version },
-}
+use crate::object::Properties;
 
 impl LockChange {
     /// The properties of a version after this change.

@@ -26,21 +26,22 @@ use self::buckets::{Buckets, Kept};
 use self::changes::Changes;
 use self::clearing::Clearing;
 use self::locks::is_locked;
-use super::changes::Subject;
+use super::changes::subject::Subject;
 use super::history::at_once;
+use super::interface::{Answer, BlobAnswer, Commit, ListAnswer, VersionAnswer};
 use super::listing::{ListQuery, Listing, Scan, TaggedRow};
-use super::origins::{self, ObjectPage};
+use super::origins::request::ObjectPage;
+use super::outcome::{Garbage, Written};
+use super::record::{Found, VersionRecord};
 use super::stale::{CatalogId, CatalogStatus};
 use super::uploads::NeededUpload;
-use super::uploads::table::Progress;
+use super::uploads::id::UploadId;
+use super::uploads::table::{Progress, Upload};
 use super::write::{self, Before};
-use super::{Found, Garbage, Upload, VersionRecord, Written, lock};
+use super::{lock, origins};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
-use crate::catalog::interface::{Answer, BlobAnswer, Commit, ListAnswer, VersionAnswer};
-use crate::catalog::uploads::id::UploadId;
-
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Properties, Retention, Version};
 
 /// A catalog in memory.

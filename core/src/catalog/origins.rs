@@ -9,51 +9,23 @@
 //! An object has its origin among its properties, and so on the data servers. That of a delete marker is in the catalog and the
 //! [change log](super::changes). All listings show the time and the entity tag of the origin.
 
-use alloc::boxed::Box;
+pub(super) mod request;
+
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
-use super::history::{Row, Tables};
-use super::listing::{ListQuery, TaggedPage};
+pub use self::request::{ObjectPage, OriginAnswer, OriginRequest, Wanted};
+use super::history::rows::Row;
+use super::history::tables::Tables;
+use super::interface::{Answer, Commit, ListAnswer, ListRequest, Request, VersionAnswer, VersionRequest};
+use super::record::State;
 use super::removal::Remover;
-use super::version_listing::{ListedVersion, VersionPage, VersionQuery, VersionRow, WhichVersion};
-use super::{BucketVersioning, State, VersionRules, Versioning};
+use super::version_listing::ListedVersion;
+pub use super::version_listing::{OriginPage, WithOrigin};
+use super::versioning::{BucketVersioning, VersionRules, Versioning};
 use crate::base::time::WallTime;
-use crate::catalog::interface::{Answer, Commit, ListAnswer, ListRequest, Request, VersionAnswer, VersionRequest};
-use crate::object::origin::{Origin, OriginId, Way};
+use crate::object::origin::{Origin, Way};
 use crate::object::{ObjectPath, Properties, Version};
-
-/// A version with its origin. The public types of listings cannot grow.
-pub type WithOrigin<T> = (T, Option<Origin>);
-
-/// A page with the origin of each of its versions.
-pub type OriginPage = (VersionPage, Vec<Option<Origin>>);
-
-/// A page with whether each of its objects has an origin. That list may be empty if none has.
-pub type ObjectPage = (TaggedPage, Vec<bool>);
-
-/// A read that also tells origins. [`query::origins`](super::query::origins) pairs it with its answer.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum OriginRequest {
-    List(VersionQuery),
-    Objects(ListQuery),
-    Find(ObjectPath, Wanted),
-}
-
-/// Which version of a key to find.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Wanted {
-    Which(WhichVersion),
-    /// The one that clients know by this id, which is not `null`.
-    Id(OriginId),
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum OriginAnswer {
-    Listed(Box<OriginPage>),
-    Objects(Box<ObjectPage>),
-    Found(Box<WithOrigin<ListedVersion>>),
-}
 
 impl OriginRequest {
     /// The same question where there are no foreign ids: in a view, and in the catalog of another program.
@@ -67,45 +39,6 @@ impl OriginRequest {
             }
         }
     }
-}
-
-impl Wanted {
-    /// Where to look. `indexed` is the version that has the id from its origin.
-    #[must_use]
-    pub fn which(&self, indexed: Option<Version>) -> WhichVersion {
-        match self {
-            Self::Which(which) => *which,
-            Self::Id(id) => {
-                WhichVersion::Number(indexed.or_else(|| id.as_str().parse().ok()).unwrap_or(Version::UNUSED))
-            }
-        }
-    }
-
-    /// Picks the version from these, which come latest first.
-    pub fn among(
-        &self,
-        rows: impl IntoIterator<Item = WithOrigin<VersionRow>>,
-        rules: VersionRules,
-    ) -> Option<WithOrigin<ListedVersion>> {
-        let mut all = rows.into_iter().filter_map(|row| shown(row, rules));
-        all.find(|(listed, origin)| match self {
-            Self::Which(WhichVersion::Latest) => listed.is_latest,
-            Self::Which(WhichVersion::Null) => listed.is_null,
-            Self::Which(WhichVersion::Number(number)) => listed.version == *number,
-            Self::Id(id) => {
-                // An undo may have given the version `null` its number as its id.
-                let given =
-                    origin.as_ref().and_then(|origin| origin.id.as_ref()).filter(|id| listed.is_null || !id.is_null());
-                given.map_or_else(|| id.as_str().parse() == Ok(listed.version), |given| given == id)
-            }
-        })
-    }
-}
-
-/// Like [`VersionRow::shown`]. Our own time decides what the version is, and clients see that of the origin.
-pub(super) fn shown((row, origin): WithOrigin<VersionRow>, rules: VersionRules) -> Option<WithOrigin<ListedVersion>> {
-    let written = origin.as_ref().map_or(row.written, |origin| origin.time);
-    Some((ListedVersion { written, ..row.shown(rules)? }, origin))
 }
 
 /// The answer to a listing of versions. It is the plain one unless there are origins, and the request asks for them.

@@ -16,26 +16,16 @@
 //! current state and decide again.
 
 use self::Effect::{Compares, Reads, Repeatable, WritesOnce};
-use super::history::HistoryRequest;
+pub use super::effect::Effect;
+use super::history::request::HistoryRequest;
 use super::interface::{
     BlobRequest, BucketRequest, ChangeLogRequest, GarbageRequest, KEYS_CLEARED_AT_A_TIME, ListRequest, RecoveryRequest,
     Request, ServerRequest, VersionRequest,
 };
-use super::records::CourierRequest;
+use super::records::courier_request::CourierRequest;
 use super::runs::RunRequest;
 use super::uploads::table::UploadRequest;
 use super::version_listing::WhichVersion;
-
-/// What a request does to the database.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Effect {
-    Reads,
-    /// It reads, but marks the catalog as stale if that lacks something.
-    Compares,
-    /// It writes, and can be sent again if it is not answered.
-    Repeatable,
-    WritesOnce,
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Profile {

@@ -16,27 +16,32 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::admin_record::{AdminRecord, RecordName};
-use super::changes::{ChangePage, Subject};
-use super::listing::{ListQuery, Page, TaggedPage};
-use super::records::AdminRecordRequest;
-use super::stale::{CatalogStatus, Reading};
-use super::uploads::id::UploadId;
-use super::version_listing::{ListedVersion, WhichVersion};
-use super::{
-    BlobOutcome, BucketRecord, BucketSettings, CatalogFailure, Found, Garbage, HeldBlob, KeyAnswer, KeyRequest,
-    LockChange, LockRequest, SettingName, SettingValue, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest,
-    VersionRecord, Versioning,
-};
-use crate::auth::access_key::{AccessKey, KeyId};
-use crate::auth::identity::{Identity, Name, Owner};
-use crate::base::address::ServerAddress;
-use crate::base::id::Incarnation;
-use crate::catalog::interface::{
+use super::access_keys::{KeyAnswer, KeyRequest};
+use super::admin_record::RecordName;
+use super::admin_record::value::AdminRecord;
+use super::changes::subject::{ChangePage, Subject};
+use super::failure::CatalogFailure;
+use super::interface::{
     self, AdminRecordAnswer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, ChangeLogRequest, GarbageAnswer,
     GarbageRequest, ListAnswer, ListRequest, RecoveryAnswer, RecoveryRequest, Request, ServerAnswer, ServerRequest,
     UploadAnswer, VersionAnswer, VersionRequest,
 };
+use super::listing::{ListQuery, Page, TaggedPage};
+use super::lock::LockChange;
+use super::lock::request::LockRequest;
+use super::outcome::{BlobOutcome, Garbage};
+use super::record::{Found, HeldBlob, VersionRecord};
+use super::records::AdminRecordRequest;
+use super::settings::{BucketRecord, BucketSettings, SettingName, SettingValue};
+use super::stale::{CatalogStatus, Reading};
+use super::uploads::id::UploadId;
+use super::uploads::table::{Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest};
+use super::version_listing::{ListedVersion, WhichVersion};
+use super::versioning::Versioning;
+use crate::auth::access_key::{AccessKey, KeyId};
+use crate::auth::identity::{Identity, Name, Owner};
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
 use crate::object::{BlobId, Bucket, BucketSize, ObjectPath, Retention, Version};
 
 /// A request that is answered by a `T`.

@@ -1,7 +1,7 @@
 //! Turns the blobs that data servers hold back into the versions of an object key. A [recovery](crate::recovery) does this for
 //! one key at a time.
 //!
-//! Each blob is stored with a description of the object that it was written for, and with a label, the [`VersionLabel`], which
+//! Each blob is stored with a description of the object that it was written for, and with a [label](crate::object::VersionLabel), which
 //! says which version the catalog made of it. A write is acknowledged only when its label is durable. A blob can still be a version
 //! without having a label: the label may be damaged, and earlier releases wrote it ten seconds after the acknowledgement.
 //! `guesses.rs` finds the place of such a blob.
@@ -12,44 +12,24 @@
 //!
 //! [`Rebuild`] applies the same rules to all keys at once, in memory and without the change log. Lode itself no longer uses it.
 
+mod copy;
 mod found;
 mod guesses;
 mod runs;
 mod shards;
 
 use alloc::vec::Vec;
-use core::time::Duration;
 
+pub use self::copy::{FoundCopy, LATE};
 pub(crate) use self::found::{FoundBlob, FoundBlobs};
-pub(crate) use self::guesses::{Guesses, Labelled, SortedBlobs, above_all};
+pub(crate) use self::guesses::{Guesses, Labelled, Numbered, SortedBlobs, above_all};
 pub(crate) use self::runs::order_by_uploads;
 pub(crate) use self::shards::is_readable;
+use super::record::HeldBlob;
+use super::uploads;
 use super::versioning::Versioning;
-use super::{HeldBlob, uploads};
-use crate::base::address::ServerAddress;
-use crate::base::checksum::Checksum;
-use crate::base::time::WallTime;
 pub use crate::compat::rebuild::{Rebuild, Rebuilt};
-use crate::object::{BlobId, Description, ObjectPath, Retention, Version, VersionLabel};
-
-/// How long after it was stored a blob may still be on its way into the catalog, while later blobs overtake it. Clocks
-/// of servers may differ by this much, too.
-pub const LATE: Duration = Duration::from_secs(30);
-
-/// A copy of a blob on a data server, or one of its shards.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FoundCopy {
-    pub on: ServerAddress,
-    pub blob: BlobId,
-    pub size_bytes: u64,
-    pub checksum: Checksum,
-    /// The object that the blob was written for.
-    pub description: Description,
-    /// The version that the blob has become, if this copy has a label.
-    pub label: Option<VersionLabel>,
-    /// When the copy was stored, by the clock of the data server.
-    pub stored: WallTime,
-}
+use crate::object::{BlobId, ObjectPath, Retention};
 
 /// What must be known about a key, besides its blobs, to rebuild its versions.
 pub(crate) struct KeyRebuild<'a> {
@@ -81,12 +61,6 @@ impl KeyRebuild<'_> {
         let retained = Retained::select(numbered, retention);
         retained.versions.into_iter().map(|numbered| numbered.found.into_version(numbered.version, self.path)).collect()
     }
-}
-
-/// A blob, and the version number that it gets.
-pub(crate) struct Numbered {
-    pub(crate) version: Version,
-    pub(crate) found: FoundBlob,
 }
 
 /// The versions of a key that its bucket keeps.

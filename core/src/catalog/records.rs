@@ -1,7 +1,7 @@
 //! Records: the few small facts that are not about objects, and the procedures that read and change them.
 //!
 //! A catalog has one table of records, indexed by kind and key. It only has to read records and to replace one by another. All
-//! other logic is in a [`Procedure`], which is written once for all catalogs. Each submodule has the procedures of one kind.
+//! other logic is in a [`Procedure`], which is written once for all catalogs. Each kind has a submodule with its procedures.
 //!
 //! A *run* is one process of an API server, from its start until it exits. A *courier* delivers events to one target.
 //!
@@ -23,12 +23,15 @@
 
 mod access_keys;
 mod admin;
+pub(super) mod admin_request;
+pub(super) mod courier_request;
 mod couriers;
 #[cfg(test)]
 mod format_tests;
 mod leases;
 mod lifecycle;
 mod owners;
+pub(super) mod procedure;
 mod recovery;
 mod runs;
 mod sick_reports;
@@ -36,22 +39,17 @@ mod sick_reports;
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test names the one answer that it expects")]
 mod tests;
 
-use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::{String, ToString};
-use alloc::vec::Vec;
-use core::fmt;
-use core::str::FromStr;
-
-use serde_json::Value;
-
 #[doc(hidden)]
 pub use self::access_keys::manage_access_keys;
+#[doc(hidden)]
+pub use self::admin::admin_records;
 pub(super) use self::admin::owner_of;
 #[doc(hidden)]
-pub use self::admin::{AdminRecordAnswer, AdminRecordRequest, admin_records};
+pub use self::admin_request::{AdminRecordAnswer, AdminRecordRequest};
 #[doc(hidden)]
-pub use self::couriers::{COURIER_LEASE, CourierRequest, CourierStep, couriers};
+pub use self::courier_request::{CourierRequest, CourierStep};
+#[doc(hidden)]
+pub use self::couriers::{COURIER_LEASE, couriers};
 #[doc(hidden)]
 pub use self::leases::task_leases;
 pub(crate) use self::leases::{REBALANCING, task_leases_of};
@@ -59,156 +57,12 @@ pub use self::lifecycle::take_lifecycle_turn;
 #[doc(hidden)]
 pub use self::owners::add_owners;
 #[doc(hidden)]
+pub use self::procedure::DamageReport;
+pub use self::procedure::{DamagedRecord, Procedure, Write};
+#[doc(hidden)]
 pub use self::recovery::{add_former_id, read_former_ids, read_reading, store_reading};
 #[doc(hidden)]
 pub use self::runs::run_leases;
 #[doc(hidden)]
 pub use self::sick_reports::exchange_sick_reports;
-use super::admin_record::UnreadableRecord;
-use crate::base::time::WallTime;
 pub use crate::compat::catalog::{access_keys, former_ids, leases, note_former_id, note_reading, reading, report_sick};
-
-/// Reads some records of one kind, and decides what to write and what to answer.
-pub struct Procedure<'a, T> {
-    pub kind: &'static str,
-    /// The key of the record that it reads. With `None`, it reads all of the kind.
-    pub key: Option<&'a str>,
-    /// If this is set, it needs only the identities whose member `owner` has this JSON text. A catalog without an index for that
-    /// may read all of the kind.
-    #[doc(hidden)]
-    pub owner: Option<&'a str>,
-    decide: Decide<'a, T>,
-}
-
-type Decide<'a, T> = Box<dyn FnOnce(&mut Records) -> Result<T, DamageReport> + Send + 'a>;
-
-/// Replaces the value of a record, if it still is `old`. `None` stands for no record.
-///
-/// If the last write of a procedure finds another value, the procedure must begin again. The others only remove what has expired,
-/// so they need no transaction. There is no `Debug`, because values have secrets.
-#[non_exhaustive]
-pub struct Write {
-    pub key: String,
-    pub old: Option<String>,
-    pub new: Option<String>,
-}
-
-/// A record of this kind is not as Lode writes it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the catalog has a damaged record of the kind `{0}`")]
-pub struct DamagedRecord(&'static str);
-
-/// A [`DamagedRecord`], with the name of the record and its invalid field if the procedure knows them.
-#[doc(hidden)]
-#[derive(Debug)]
-pub struct DamageReport {
-    kind: DamagedRecord,
-    record: Option<UnreadableRecord>,
-}
-
-impl DamageReport {
-    const fn new(kind: &'static str, record: Option<UnreadableRecord>) -> Self {
-        Self { kind: DamagedRecord(kind), record }
-    }
-}
-
-impl fmt::Display for DamageReport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.record {
-            Some(record) => write!(f, "{}: {record}", self.kind),
-            None => write!(f, "{}", self.kind),
-        }
-    }
-}
-
-impl core::error::Error for DamageReport {}
-
-impl<'a, T> Procedure<'a, T> {
-    /// `decide` returns `None` if a record is damaged.
-    fn new(
-        kind: &'static str,
-        key: Option<&'a str>,
-        decide: impl FnOnce(&mut Records) -> Option<T> + Send + 'a,
-    ) -> Self {
-        Self::reporting_damage(kind, key, move |records| decide(records).ok_or_else(|| DamageReport::new(kind, None)))
-    }
-
-    fn reporting_damage(
-        kind: &'static str,
-        key: Option<&'a str>,
-        decide: impl FnOnce(&mut Records) -> Result<T, DamageReport> + Send + 'a,
-    ) -> Self {
-        Self { kind, key, owner: None, decide: Box::new(decide) }
-    }
-
-    /// A procedure that writes nothing, and always gives this answer.
-    pub(crate) fn answering(answer: T) -> Self
-    where
-        T: Send + 'a,
-    {
-        Self::new("upkeep", Some(""), |_| Some(answer))
-    }
-
-    /// The same procedure, with its answer converted.
-    pub(crate) fn map<U: 'a>(self, convert: fn(T) -> U) -> Procedure<'a, U>
-    where
-        T: 'a,
-    {
-        let Self { kind, key, owner, decide } = self;
-        Procedure { kind, key, owner, decide: Box::new(move |records| decide(records).map(convert)) }
-    }
-
-    /// Returns the writes, in their order, and the answer. `found` has the values that were read, by key.
-    ///
-    /// # Errors
-    /// If one of them is damaged.
-    pub fn decide(self, now: WallTime, found: BTreeMap<String, String>) -> Result<(Vec<Write>, T), DamagedRecord> {
-        self.decide_or_report(now, found).map_err(|report| report.kind)
-    }
-
-    /// Like [`decide`](Self::decide), with a more detailed error. [`DamagedRecord`] is `Copy`, so it cannot hold a record's name.
-    ///
-    /// # Errors
-    /// If a record is damaged.
-    #[doc(hidden)]
-    pub fn decide_or_report(
-        self,
-        now: WallTime,
-        found: BTreeMap<String, String>,
-    ) -> Result<(Vec<Write>, T), DamageReport> {
-        let mut records = Records { now, found, writes: Vec::new() };
-        let answer = (self.decide)(&mut records)?;
-        Ok((records.writes, answer))
-    }
-}
-
-/// What a procedure has read, and what it is going to write.
-struct Records {
-    now: WallTime,
-    found: BTreeMap<String, String>,
-    writes: Vec<Write>,
-}
-
-impl Records {
-    /// Parses the records that were read, in the order of their keys. Returns `None` if one is damaged.
-    fn all<T>(&self, read: fn(&str, &Value) -> Option<T>) -> Option<Vec<T>> {
-        self.found.iter().map(|(key, text)| read(key, &text.parse().ok()?)).collect()
-    }
-
-    /// Replaces a record, or removes it if `new` is `None`. Nothing is written if its text stays the same.
-    fn write(&mut self, key: &str, new: Option<Value>) {
-        let old = self.found.get(key).cloned();
-        let new = new.as_ref().map(Value::to_string);
-        if old != new {
-            self.writes.push(Write { key: key.into(), old, new });
-        }
-    }
-}
-
-fn parse_set<T: FromStr + Ord>(texts: &[String]) -> Option<BTreeSet<T>> {
-    texts.iter().map(|text| text.parse().ok()).collect()
-}
-
-fn to_texts<T: ToString>(values: &BTreeSet<T>) -> Vec<String> {
-    values.iter().map(ToString::to_string).collect()
-}

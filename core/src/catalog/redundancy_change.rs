@@ -1,11 +1,8 @@
 //! An operator's change of a setting, and why it can be refused.
 
-use alloc::string::ToString as _;
-use core::time::Duration;
+mod requests;
 
-use crate::base::id::Incarnation;
-use crate::catalog::SettingName;
-use crate::catalog::interface::{BucketRequest, Request, TaskRequest};
+use super::settings::SettingName;
 use crate::object::Bucket;
 use crate::redundancy::erasure::{Redundancy, Settings};
 
@@ -48,17 +45,6 @@ impl Change {
         Self { bucket, to, is_confirmed: false }
     }
 
-    /// The requests that take and release the right to change settings. Two changes that are checked against the same
-    /// settings could weaken each other. `by` must be new for each change.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn lease_requests(by: Incarnation, lasting: Duration) -> [Request; 2] {
-        let task = || "redundancy".to_string();
-        let take =
-            Request::Task(TaskRequest::TakeLease { task: task(), by, lasting, view: 0, max_age: Duration::ZERO });
-        [take, Request::Task(TaskRequest::ReleaseLease { task: task(), by, result: None })]
-    }
-
     /// The setting that the affected buckets get, if the store has had this one.
     pub(crate) fn target(&self, cluster: Option<Redundancy>) -> Option<Redundancy> {
         if self.bucket.is_some() { self.to.or(cluster) } else { self.to }
@@ -67,22 +53,6 @@ impl Change {
     pub(super) fn setting_name(&self) -> SettingName {
         let name = if self.bucket.is_some() { Settings::OF_BUCKET } else { Settings::OF_CLUSTER };
         name.parse().unwrap_or_else(|_| unreachable!("our names are valid"))
-    }
-
-    /// What stores it, without regard to undo windows. [Check it](crate::api_server::ApiServer::check_change) first, unless the
-    /// store is new. For a client's change, use [`change_request`](crate::api_server::ApiServer::change_request) instead.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn storing_request(&self) -> Request {
-        let name = self.setting_name();
-        let Ok(value) = self.to.map(|to| to.to_string().parse()).transpose() else {
-            unreachable!("our values are short")
-        };
-        Request::Bucket(BucketRequest::SetSetting {
-            bucket: self.bucket.clone().unwrap_or_else(Bucket::objects),
-            name,
-            value,
-        })
     }
 }
 

@@ -1,8 +1,9 @@
 //! The rule whether a version may be removed for good. Each catalog gathers the facts in the transaction of the removal.
 
-use super::{VersionRecord, lock};
+use super::interface::{Answer, VersionAnswer};
+use super::lock;
+use super::record::VersionRecord;
 use crate::base::time::WallTime;
-use crate::catalog::interface::{Answer, VersionAnswer};
 use crate::object::ObjectPath;
 
 /// Who wants a version removed.

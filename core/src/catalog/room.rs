@@ -8,8 +8,10 @@
 //! | changes a key, a bucket, or the tags, ACL or lock of a version   | accepted | it may revoke access, or protect something |
 //! | is of the upkeep, of the check of the catalog, or of a recovery  | accepted | without these, deletions free no space     |
 
-use super::{State, UploadRequest, settings_copy};
-use crate::catalog::interface::{RecoveryRequest, Request, VersionRequest};
+use super::interface::{RecoveryRequest, Request, VersionRequest};
+use super::record::State;
+use super::settings_copy;
+use super::uploads::table::UploadRequest;
 use crate::object::is_log;
 
 /// Whether a catalog carries out this request even if it needs its reserve for that.

@@ -15,14 +15,14 @@ use core::fmt;
 use core::str::FromStr;
 use core::time::Duration;
 
-use super::history::HistoryRequest;
+use super::history::request::HistoryRequest;
+use super::interface::{BucketRequest, Request};
+use super::record::{State, VersionRecord};
 use super::stale::{CatalogId, Reading};
-use super::{State, VersionRecord};
 use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
 use crate::base::id::{Incarnation, ParseIdError};
 use crate::base::time::{Instant, WallTime};
-use crate::catalog::interface::{BucketRequest, Request};
 pub use crate::compat::catalog::is_outdated_by;
 use crate::object::{BlobId, Metadata, NOTES, ObjectPath};
 

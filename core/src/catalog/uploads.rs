@@ -22,6 +22,7 @@
 pub(crate) mod id;
 pub mod marker;
 pub mod of_bucket;
+mod progress;
 pub mod single;
 pub mod table;
 pub mod waiting;

@@ -12,7 +12,6 @@ use core::ops::Bound;
 
 pub use super::listing::content::ListedContent;
 use super::listing::{MAX_PAGE, TaggedPage, folded_prefix};
-use super::origins::{OriginPage, WithOrigin, shown};
 use super::versioning::{VersionRules, Versioning};
 use crate::base::checksum::Checksum;
 use crate::base::time::WallTime;
@@ -323,6 +322,20 @@ impl<'a> VersionListing<'a> {
         let limit = self.query.limit.clamp(1, MAX_PAGE);
         limit.saturating_sub(self.page.versions.len() + self.page.prefixes.len())
     }
+}
+
+/// A version with its origin. The public types of listings cannot grow.
+#[doc(hidden)]
+pub type WithOrigin<T> = (T, Option<Origin>);
+
+/// A page with the origin of each of its versions.
+#[doc(hidden)]
+pub type OriginPage = (VersionPage, Vec<Option<Origin>>);
+
+/// Like [`VersionRow::shown`]. Our own time decides what the version is, and clients see that of the origin.
+pub(super) fn shown((row, origin): WithOrigin<VersionRow>, rules: VersionRules) -> Option<WithOrigin<ListedVersion>> {
+    let written = origin.as_ref().map_or(row.written, |origin| origin.time);
+    Some((ListedVersion { written, ..row.shown(rules)? }, origin))
 }
 
 #[cfg(test)]

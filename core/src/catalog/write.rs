@@ -3,9 +3,11 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{BlobOutcome, State, VersionRecord, VersionRules, Written};
+use super::interface::{Answer, Commit, VersionAnswer};
+use super::outcome::{BlobOutcome, Written};
+use super::record::{State, VersionRecord};
+use super::versioning::VersionRules;
 use crate::base::time::WallTime;
-use crate::catalog::interface::{Answer, Commit, VersionAnswer};
 pub use crate::compat::catalog::{decide, decide_by, decide_marker, is_meant_for};
 use crate::http::conditions::{Access, Current, Evaluated};
 use crate::object::{Retention, Version};

@@ -45,13 +45,25 @@ fn imports_point_down() {
 
 #[test]
 fn the_files_of_the_api_server_form_no_circle() {
-    let files = files("core/src");
     // Each of these is one set of types that refer to each other, in several files.
-    let is_part = |file: &&File| ["/messages/", "/plan/"].iter().any(|folder| file.name.contains(folder));
+    assert_no_circle("api_server", &["/messages/", "/plan/"]);
+}
+
+#[test]
+fn the_files_of_the_catalog_form_no_circle() {
+    // The in-memory catalog is one type. Its files define the types of its fields, and add methods to it.
+    assert_no_circle("catalog", &["/catalog/model/"]);
+}
+
+/// Checks the imports between the files of one of the core's modules. The files in each of the `joined_folders` count as part of
+/// the module that the folder belongs to.
+fn assert_no_circle(top_module: &str, joined_folders: &[&str]) {
+    let files = files("core/src");
+    let is_part = |file: &&File| joined_folders.iter().any(|folder| file.name.contains(folder));
     let modules: BTreeSet<_> = files.iter().filter(|file| !is_part(file)).map(|file| file.module.join("::")).collect();
     let owner = |path: &[String]| (1..=path.len()).rev().find_map(|length| modules.get(&path[..length].join("::")));
     let mut uses = BTreeMap::<_, BTreeSet<_>>::new();
-    for file in files.iter().filter(|file| file.module[1] == "api_server") {
+    for file in files.iter().filter(|file| file.module[1] == top_module) {
         let user = owner(&file.module);
         uses.entry(user)
             .or_default()
@@ -65,6 +77,48 @@ fn the_files_of_the_api_server_form_no_circle() {
         uses.remove(&outside);
     }
     assert!(uses.is_empty(), "these import each other: {:#?}", uses.keys().flatten().collect::<Vec<_>>());
+}
+
+/// Lode's own code uses `catalog::interface`, and converts the released types where the public API names them.
+#[test]
+fn only_the_public_boundary_names_the_released_catalog_types() {
+    let boundary = BTreeSet::from([
+        // These re-export the types.
+        "core/src/catalog.rs",
+        "core/src/catalog/changes.rs",
+        "core/src/catalog/upkeep.rs",
+        // These define public messages and traits.
+        "core/src/api_server/messages/versions.rs",
+        "core/src/recovery.rs",
+        "core/src/s3_service/host.rs",
+        "runtime-smol/src/catalog.rs",
+        // These implement the traits.
+        "runtime-smol/src/api/host.rs",
+        "runtime-smol/src/catalog/memory.rs",
+        "runtime-smol/src/catalog/postgres.rs",
+        "runtime-smol/src/catalog/sqlite.rs",
+        "runtime-smol/src/recovery.rs",
+        "sim/src/world/recovery/driver.rs",
+        "sim/src/world/s3/host.rs",
+        // These observe the messages of the API server's state machine.
+        "sim/src/world/cover.rs",
+        "sim/src/world/watch/versions.rs",
+    ]);
+    let all: Vec<_> = LIBRARIES.into_iter().flat_map(|(_, folder)| files(folder)).collect();
+    let users = all.iter().filter(|file| file.module[1] != "compat" && names_released_catalog_type(file));
+    let users: BTreeSet<_> = users.map(|file| file.name.as_str()).collect();
+    assert_eq!(users, boundary);
+}
+
+fn names_released_catalog_type(file: &File) -> bool {
+    const NAMES: [&str; 6] =
+        ["CatalogRequest", "CatalogAnswer", "UpkeepRequest", "UpkeepAnswer", "LeaseRequest", "ChangeRequest"];
+    let code = file.code_outside_tests();
+    let has_name = code.split(|c| !source::is_in_name(c)).any(|word| NAMES.contains(&word));
+    // `interface` has a `Commit` too, so only the path tells the two apart.
+    let is_commit = |path: &Vec<String>| path.windows(2).any(|pair| pair[0] == "catalog" && pair[1] == "Commit");
+    let spells_commit = code.split("catalog::Commit").skip(1).any(|rest| !rest.starts_with(source::is_in_name));
+    has_name || spells_commit || file.paths_outside_tests().iter().any(is_commit)
 }
 
 #[test]

@@ -42,8 +42,12 @@ impl File {
     }
 
     pub(crate) fn paths_outside_tests(&self) -> Vec<Vec<String>> {
+        paths_in(self.code_outside_tests(), &self.module)
+    }
+
+    pub(crate) fn code_outside_tests(&self) -> &str {
         let is_test = self.module.iter().any(|name| name.ends_with("tests"));
-        if is_test { Vec::new() } else { paths_in(self.split().0, &self.module) }
+        if is_test { "" } else { self.split().0 }
     }
 
     fn split(&self) -> (&str, &str) {

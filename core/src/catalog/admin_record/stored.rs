@@ -18,11 +18,13 @@ use alloc::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{AdminRecord, EventTargetRecord, ImportRecord, RecordName, ReplicationRecord};
+use super::name::RecordName;
+use super::value::{AdminRecord, EventTargetRecord, ImportRecord, ReplicationRecord};
 use crate::auth::identity::Identity;
 use crate::base::json::{self, FieldError};
 use crate::catalog::import_record::{Digests, ImportedBucket};
-use crate::catalog::replica::{Replica, ReplicaProgress};
+use crate::catalog::replica::ReplicaProgress;
+use crate::catalog::replica::rule::Replica;
 use crate::catalog::target::{Progress, Target};
 
 /// Says which record is not as Lode writes it, and which of its fields. It quotes no value, because records contain secrets.

@@ -5,12 +5,14 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::{Change, KEPT_FOR, Subject};
+use super::subject::{Change, KEPT_FOR, Subject};
 use crate::base::time::WallTime;
-use crate::catalog::admin_record::AdminRecord;
-use crate::catalog::history::Whereabouts;
+use crate::catalog::admin_record::value::AdminRecord;
+use crate::catalog::history::request::Whereabouts;
+use crate::catalog::record::{State, VersionRecord};
+use crate::catalog::settings::BucketSettings;
 use crate::catalog::settings_copy::Series;
-use crate::catalog::{BucketSettings, Completion, State, UploadRecord, VersionRecord};
+use crate::catalog::uploads::table::{Completion, UploadRecord};
 use crate::cluster::inventory::CommittedBlob;
 use crate::object::origin::Origin;
 use crate::object::{Bucket, Version};

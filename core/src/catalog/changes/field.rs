@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use crate::catalog::{BucketSettings, SettingName};
+use crate::catalog::settings::{BucketSettings, SettingName};
 use crate::object::Properties;
 use crate::object::s3_properties::{ACL, TAGGING};
 

@@ -6,13 +6,17 @@ use alloc::vec::Vec;
 
 use futures_util::future::{BoxFuture, try_join_all};
 
-use super::{Change, ChangePage, Entry, Fact, LoggedKey, LoggedRecord, Subject};
+use super::entry::{Entry, Fact, LoggedKey, LoggedRecord};
+use super::subject::{Change, ChangePage, Subject};
 use crate::auth::access_key::AccessKey;
-use crate::catalog::history::Neighbours;
+use crate::catalog::failure::CatalogFailure;
+use crate::catalog::history::rows::Neighbours;
 use crate::catalog::interface::{Answer, Request};
 use crate::catalog::query::{self, Query};
+use crate::catalog::record::State;
+use crate::catalog::share;
+use crate::catalog::uploads::table::{Completion, Upload};
 use crate::catalog::version_listing::WhichVersion;
-use crate::catalog::{CatalogFailure, Completion, State, Upload, share};
 use crate::object::{ObjectPath, Version, VersionLabel};
 
 /// How many subjects are read concurrently.

@@ -12,11 +12,12 @@ use serde_json::Value;
 use crate::base::checksum::Checksum;
 use crate::base::json::{self, Extensible, Object, Text, array_struct, or_default, present};
 use crate::base::time::WallTime;
-use crate::catalog::history::{Neighbours, Whereabouts};
-use crate::catalog::{
-    BucketRecord, BucketSettings, BucketVersioning, CompletedUpload, Completion, State, Stored, UploadRecord,
-    VersionRecord,
-};
+use crate::catalog::history::request::Whereabouts;
+use crate::catalog::history::rows::Neighbours;
+use crate::catalog::record::{State, Stored, VersionRecord};
+use crate::catalog::settings::{BucketRecord, BucketSettings};
+use crate::catalog::uploads::table::{CompletedUpload, Completion, UploadRecord};
+use crate::catalog::versioning::BucketVersioning;
 use crate::object::origin::Origin;
 use crate::object::{BlobId, Bucket, ContentType, Metadata, Properties, Retention, Version};
 

@@ -4,11 +4,13 @@ use alloc::string::ToString as _;
 use core::fmt;
 use core::str::FromStr;
 
-use super::{BucketField, ParseChangeError, Subject, VersionField};
+use super::ParseChangeError;
+use super::field::{BucketField, VersionField};
+use super::subject::Subject;
 use crate::base::decimal;
 use crate::base::time::WallTime;
 use crate::catalog::admin_record::RecordName;
-use crate::catalog::history::BucketId;
+use crate::catalog::history::rows::BucketId;
 use crate::catalog::runs::BlobRange;
 use crate::catalog::uploads::id::UploadId;
 use crate::object::{ObjectPath, Version};

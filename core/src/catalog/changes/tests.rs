@@ -1,10 +1,13 @@
 use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
 
 use proptest::prelude::*;
 
 use super::*;
+use crate::base::time::WallTime;
 use crate::catalog::interface::{Answer, BucketRequest, ChangeLogRequest, RecoveryRequest, Request};
 use crate::catalog::model::Catalog;
+use crate::object::{BlobId, Bucket, Version};
 
 const BATCH: &str = include_str!("../../../../fuzz/corpus/blob_texts/changes");
 

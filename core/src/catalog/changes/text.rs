@@ -7,15 +7,18 @@ use core::str::FromStr;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::ParseChangeError;
+use super::entry::{Batch, Entry, Fact, LoggedKey, LoggedRecord};
 use super::stored::{
     KeptFields, MarkerFields, StoredBucket, StoredCompletion, StoredKey, StoredVersion, bucket_from_json, read_object,
     record_from_json, whereabouts_from_json,
 };
-use super::{Batch, Change, Entry, Fact, LoggedKey, LoggedRecord, ParseChangeError, Subject};
+use super::subject::{Change, Subject};
 use crate::base::json::{self, Text};
-use crate::catalog::UploadRecord;
-use crate::catalog::admin_record::{AdminRecord, UnreadableRecord};
-use crate::catalog::history::BucketId;
+use crate::catalog::admin_record::UnreadableRecord;
+use crate::catalog::admin_record::value::AdminRecord;
+use crate::catalog::history::rows::BucketId;
+use crate::catalog::uploads::table::UploadRecord;
 use crate::cluster::inventory::text::{committed_from_text, committed_to_text};
 use crate::object::Version;
 use crate::object::origin::Origin;

@@ -2,16 +2,20 @@
 
 use alloc::vec::Vec;
 
-use super::{BucketField, Subject, VersionField};
+use super::field::{BucketField, VersionField};
+use super::subject::Subject;
 use crate::auth::access_key::KeyId;
+use crate::catalog::access_keys::{KeyAnswer, KeyRequest};
 use crate::catalog::admin_record::RecordName;
 use crate::catalog::interface::{
     AdminRecordAnswer, Answer, BucketAnswer, BucketRequest, Commit, RecoveryRequest, Request, VersionAnswer,
     VersionRequest,
 };
-use crate::catalog::{
-    BucketRecord, KeyAnswer, KeyRequest, LifecycleRequest, LockChange, LockRequest, SettingName, State, VersionRecord,
-};
+use crate::catalog::lifecycle::LifecycleRequest;
+use crate::catalog::lock::request::LockRequest;
+use crate::catalog::lock::version::LockChange;
+use crate::catalog::record::{State, VersionRecord};
+use crate::catalog::settings::{BucketRecord, SettingName};
 use crate::object::{BlobId, Bucket, ObjectPath, Retention, Version};
 
 /// What a request may change, if the log must tell of it. A catalog carries out such a request, and marks its

@@ -3,40 +3,13 @@
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-use super::tables::{BucketId, Keys, Row, Tables};
+use super::request::{ContentsPage, ContentsQuery, PastKey};
+use super::rows::{Keys, Row};
+use super::tables::Tables;
 use super::view::{self, Highest};
 use super::window;
-use crate::base::time::WallTime;
-use crate::catalog::VersionRecord;
 use crate::catalog::listing::{MAX_PAGE, Scan};
 use crate::object::{Key, after_all_with};
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ContentsQuery {
-    pub id: BucketId,
-    pub keys: Keys,
-    pub at: WallTime,
-    pub after: Option<Key>,
-    /// A page has at most twice as many keys: this many with live versions, and this many with kept ones.
-    pub limit: usize,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ContentsPage {
-    pub keys: Vec<PastKey>,
-    /// `after` for the next page. `None` at the end.
-    pub next: Option<Key>,
-}
-
-/// What a key had at that time.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PastKey {
-    pub key: Key,
-    /// Oldest first, without delete markers, and with the tags of that time. There is at least one.
-    pub versions: Vec<VersionRecord>,
-    /// Whether a delete marker was above them.
-    pub is_deleted: bool,
-}
 
 /// Returns `None` if the bucket has no view at that time.
 pub(super) async fn page<T: Tables>(tables: &mut T, query: &ContentsQuery) -> Result<Option<ContentsPage>, T::Error> {

@@ -7,13 +7,16 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::request::{HistoryAnswer, Refused};
-use super::tables::{BucketId, EventQuery, Kept, KeptQuery, Keys, Row, Tables, Usage};
-use super::window::{self, Moment, Window};
+use super::rows::{BucketId, EventQuery, Kept, KeptQuery, Keys, Row, Usage};
+use super::tables::Tables;
+use super::window;
+use super::window::setting::{Moment, Window};
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Change, MIGRATED, Subject};
+use crate::catalog::changes::subject::{Change, MIGRATED, Subject};
 use crate::catalog::interface::{ChangeLogRequest, Request};
+use crate::catalog::record::HeldBlob;
+use crate::catalog::settings::BucketSettings;
 use crate::catalog::tombstones::cutoff;
-use crate::catalog::{BucketSettings, HeldBlob};
 use crate::object::event::EventKind;
 
 /// How often a server tells the catalog that it runs.

@@ -4,11 +4,14 @@ use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 
 use super::request::Whereabouts;
-use super::tables::{BucketId, Kept, KeptQuery, Neighbours, Row, Tables};
+use super::rows::{BucketId, Kept, KeptQuery, Neighbours, Row};
+use super::tables::Tables;
 use crate::base::time::WallTime;
-use crate::catalog::changes::Subject;
+use crate::catalog::changes::subject::Subject;
 use crate::catalog::interface::{RecoveryRequest, Request};
-use crate::catalog::{HeldBlob, State, VersionRules, Versioning, origins};
+use crate::catalog::origins;
+use crate::catalog::record::{HeldBlob, State};
+use crate::catalog::versioning::{VersionRules, Versioning};
 use crate::object::event::{Cause, Event, EventKind};
 use crate::object::origin::Origin;
 use crate::object::{Key, Properties, VersionLabel};

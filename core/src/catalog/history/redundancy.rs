@@ -12,12 +12,15 @@ use alloc::collections::BTreeSet;
 use alloc::string::ToString as _;
 
 use super::request::{HistoryAnswer, Refused, SetRedundancy};
-use super::tables::{BucketId, Tables};
-use super::window::{self, Hold, Moment, SETTING, Window};
+use super::rows::BucketId;
+use super::tables::Tables;
+use super::window;
+use super::window::setting::{Hold, Moment, SETTING, Window};
 use crate::base::time::WallTime;
-use crate::catalog::BucketSettings;
-use crate::catalog::changes::{BucketField, Subject};
+use crate::catalog::changes::field::BucketField;
+use crate::catalog::changes::subject::Subject;
 use crate::catalog::redundancy_change::Change;
+use crate::catalog::settings::BucketSettings;
 use crate::object::Bucket;
 use crate::redundancy::erasure::{Redundancy, Settings};
 

@@ -7,12 +7,12 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::contents::{ContentsPage, ContentsQuery};
-use super::tables::{BucketId, EventQuery, Kept, Keys, Neighbours, Usage};
-use super::window::Window;
+use super::rows::{BucketId, EventQuery, Kept, Keys, Neighbours, Usage};
+use super::window::setting::Window;
 use crate::base::time::WallTime;
+use crate::catalog::record::VersionRecord;
 use crate::catalog::redundancy_change::Change;
-use crate::catalog::{BucketSettings, SettingName, SettingValue, VersionRecord};
+use crate::catalog::settings::{BucketSettings, SettingName, SettingValue};
 use crate::object::event::{Cause, Event};
 use crate::object::origin::Origin;
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version, VersionLabel};
@@ -241,4 +241,31 @@ pub enum Recovered {
     Event(BucketId, Event),
     /// The settings of a deleted bucket, or that it needs none any more.
     Deleted(BucketId, Option<BucketSettings>),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ContentsQuery {
+    pub id: BucketId,
+    pub keys: Keys,
+    pub at: WallTime,
+    pub after: Option<Key>,
+    /// A page has at most twice as many keys: this many with live versions, and this many with kept ones.
+    pub limit: usize,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ContentsPage {
+    pub keys: Vec<PastKey>,
+    /// `after` for the next page. `None` at the end.
+    pub next: Option<Key>,
+}
+
+/// What a key had at that time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PastKey {
+    pub key: Key,
+    /// Oldest first, without delete markers, and with the tags of that time. There is at least one.
+    pub versions: Vec<VersionRecord>,
+    /// Whether a delete marker was above them.
+    pub is_deleted: bool,
 }

@@ -4,10 +4,11 @@ use alloc::string::ToString as _;
 use alloc::vec::Vec;
 
 use super::request::{HistoryAnswer, Recovered};
-use super::tables::{BucketId, EventQuery, Kept, KeptQuery, Tables};
-use crate::catalog::HeldBlob;
-use crate::catalog::changes::bucket_to_json;
+use super::rows::{BucketId, EventQuery, Kept, KeptQuery};
+use super::tables::Tables;
+use crate::catalog::changes::stored::bucket_to_json;
 use crate::catalog::interface::{BlobRequest, Request};
+use crate::catalog::record::HeldBlob;
 use crate::object::event::Event;
 
 pub(super) async fn recover<T: Tables>(tables: &mut T, all: &[Recovered]) -> Result<HistoryAnswer, T::Error> {

@@ -9,18 +9,21 @@ use core::ops::Bound;
 use core::time::Duration;
 
 use super::request::Column;
-use super::tables::{BucketId, KeptQuery, Row, Tables};
+use super::rows::{BucketId, KeptQuery, Row};
+use super::tables::Tables;
 use super::window;
 use crate::base::time::WallTime;
 use crate::catalog::interface::{
     Answer, BucketAnswer, BucketRequest, ListAnswer, ListRequest, Request, VersionAnswer, VersionRequest,
 };
 use crate::catalog::listing::{ListQuery, Listing, MAX_PAGE, Scan, TaggedRow};
-use crate::catalog::origins::{self, ObjectPage, OriginRequest};
+use crate::catalog::origins::request::{ObjectPage, OriginRequest};
+use crate::catalog::record::{Found, State, VersionRecord};
+use crate::catalog::settings::{BucketRecord, BucketSettings};
 use crate::catalog::version_listing::{
     ListedVersion, VersionMarker, VersionPage, VersionQuery, VersionRow, WhichVersion,
 };
-use crate::catalog::{BucketRecord, BucketSettings, Found, State, VersionRecord, tagging};
+use crate::catalog::{origins, tagging};
 use crate::object::event::{Event, EventKind};
 use crate::object::origin::Origin;
 use crate::object::{Bucket, BucketSize, Key, Properties, Retention, Version};

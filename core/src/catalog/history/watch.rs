@@ -6,15 +6,20 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::moves;
-use super::tables::{BucketId, Kept, Row, Tables};
-use super::window::{self, Moment, Window};
+use super::rows::{BucketId, Kept, Row};
+use super::tables::Tables;
+use super::window::setting::{Moment, Window};
+use super::{moves, window};
 use crate::base::time::WallTime;
 use crate::catalog::interface::{Answer, BucketAnswer, BucketRequest, Commit, Request, VersionAnswer, VersionRequest};
+use crate::catalog::lifecycle::LifecycleRequest;
+use crate::catalog::lock::request::LockRequest;
+use crate::catalog::lock::version::LockChange;
 use crate::catalog::outbox::Audience;
-use crate::catalog::{
-    BucketSettings, LifecycleRequest, LockChange, LockRequest, State, VersionRecord, VersionRules, Written,
-};
+use crate::catalog::outcome::Written;
+use crate::catalog::record::{State, VersionRecord};
+use crate::catalog::settings::BucketSettings;
+use crate::catalog::versioning::VersionRules;
 use crate::object::event::{Cause, Event, EventKind, Source};
 use crate::object::s3_properties::{ACL, TAGGING};
 use crate::object::{Bucket, Key, ObjectPath, Retention, Version};

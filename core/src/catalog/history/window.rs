@@ -9,6 +9,7 @@
 //! | shortening  | → open                       | waits anew    | → open, or off    | → deleted             |
 //! | deleted     | has it at once               | -             | → off             | -                     |
 
+pub(super) mod setting;
 mod stored;
 
 use alloc::collections::BTreeMap;
@@ -16,71 +17,18 @@ use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use self::setting::{Hold, MAX_WINDOW, Moment, SETTING, Window};
 use super::request::{History, HistoryAnswer, Refused};
-use super::tables::{BucketId, EventQuery, Keys, Tables, Usage};
+use super::rows::{BucketId, EventQuery, Keys, Usage};
+use super::tables::Tables;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{BucketField, Subject, bucket_from_json, bucket_to_json};
+use crate::catalog::changes::field::BucketField;
+use crate::catalog::changes::stored::{bucket_from_json, bucket_to_json};
+use crate::catalog::changes::subject::Subject;
 use crate::catalog::interface::{BucketRequest, RecoveryRequest, Request};
 use crate::catalog::runs::RunRequest;
-use crate::catalog::{BucketRecord, BucketSettings, SettingName, SettingValue};
-use crate::object::{Bucket, Key, Retention};
-use crate::redundancy::erasure::Redundancy;
-
-/// The name of the setting.
-pub const SETTING: &str = "undo";
-
-pub const MAX_WINDOW: Duration = Duration::from_secs(366 * 24 * 60 * 60);
-
-/// For how long a bucket keeps its history, and which changes to that are pending.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Window {
-    pub length: Duration,
-    /// The history is complete from this time on.
-    pub since: WallTime,
-    /// The length that it is going to have, and when that was asked for. Zero is off.
-    pub shorter: Option<(Duration, Moment)>,
-    /// When the bucket was deleted.
-    pub deleted: Option<Moment>,
-    /// For keys with these prefixes, the history is complete only from a later time on.
-    pub purged: BTreeMap<String, WallTime>,
-    pub hold: Option<Hold>,
-}
-
-/// The redundancy that a bucket keeps while a weaker setting waits for its window to pass.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Hold {
-    /// `None` stands for the copies of the servers' configuration.
-    pub keeps: Option<Redundancy>,
-    /// When the weaker setting was requested.
-    pub asked: Moment,
-}
-
-/// A time by the catalog's clock, together with the time that servers had run by then. A wait must pass by both.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Moment {
-    pub time: WallTime,
-    /// See [`Clocks::ran`](super::Clocks::ran).
-    pub ran: Duration,
-}
-
-impl Window {
-    const fn new(length: Duration, since: WallTime) -> Self {
-        Self { length, since, shorter: None, deleted: None, purged: BTreeMap::new(), hold: None }
-    }
-
-    /// The window of a bucket. One that cannot be read is as long as possible, so that damage drops nothing.
-    #[must_use]
-    pub fn from_settings(settings: &BucketSettings) -> Option<Self> {
-        settings.get(SETTING).map(|text| Self::read(text).unwrap_or(Self::new(MAX_WINDOW, WallTime::EPOCH)))
-    }
-
-    /// From when on the history of this key is complete.
-    #[must_use]
-    pub fn since_for(&self, key: &Key) -> WallTime {
-        let purged = self.purged.iter().filter(|(prefix, _)| key.as_str().starts_with(*prefix));
-        purged.fold(self.since, |since, (_, until)| since.max(*until))
-    }
-}
+use crate::catalog::settings::{BucketRecord, BucketSettings, SettingName, SettingValue};
+use crate::object::{Bucket, Retention};
 
 /// The buckets with a window that have or had this name.
 pub(super) async fn all_named<T: Tables>(

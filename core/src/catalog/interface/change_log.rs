@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use crate::catalog::changes::{Change, Subject};
+use crate::catalog::changes::subject::{Change, Subject};
 
 /// Each of these is answered by `Done`, except for the listing.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use crate::catalog::interface::{
 use crate::catalog::model::Catalog;
 use crate::catalog::{State, Stored, Versioning};
 use crate::http::conditions::Conditions;
-use crate::object::{BlobId, Bucket, Metadata, Retention};
+use crate::object::{BlobId, Bucket, Metadata, ObjectPath, Retention, Version};
 
 const NOW: WallTime = WallTime::from_millis(1_000_000);
 

@@ -28,8 +28,9 @@ use core::time::Duration;
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
+use crate::catalog::CONDEMNED_FACTOR;
 use crate::catalog::interface::{Answer, BlobAnswer, GarbageAnswer};
-use crate::catalog::{BlobOutcome, CONDEMNED_FACTOR, Garbage, NotedCopies};
+use crate::catalog::outcome::{BlobOutcome, Garbage, NotedCopies};
 use crate::object::{BlobId, ObjectPath, Version};
 use crate::redundancy::erasure::Holder;
 

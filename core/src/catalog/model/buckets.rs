@@ -6,11 +6,13 @@ use core::time::Duration;
 
 use super::Catalog;
 use crate::base::time::WallTime;
-use crate::catalog::interface::{Answer, BucketAnswer};
-use crate::catalog::{
-    BucketLock, BucketRecord, BucketSettings, BucketVersioning, KEYS_CLEARED_AT_A_TIME, QUOTA, SettingName,
-    SettingValue, State, VersionRecord, VersionRules, lock, tombstones,
-};
+use crate::catalog::interface::{Answer, BucketAnswer, KEYS_CLEARED_AT_A_TIME};
+use crate::catalog::lock::{self, BucketLock};
+use crate::catalog::quota::QUOTA;
+use crate::catalog::record::{State, VersionRecord};
+use crate::catalog::settings::{BucketRecord, BucketSettings, SettingName, SettingValue};
+use crate::catalog::tombstones;
+use crate::catalog::versioning::{BucketVersioning, VersionRules};
 use crate::object::{Bucket, BucketSize, ObjectPath, Retention, Version};
 use crate::redundancy::erasure::Settings;
 

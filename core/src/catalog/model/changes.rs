@@ -6,7 +6,8 @@ use core::ops::Bound;
 
 use super::{At, Catalog};
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Change, ChangePage, OPEN, Subject, Watched};
+use crate::catalog::changes::Watched;
+use crate::catalog::changes::subject::{Change, ChangePage, OPEN, Subject};
 use crate::catalog::history::{self, Readers, Watch, at_once};
 use crate::catalog::interface::{Answer, ChangeLogRequest, Request, VersionRequest};
 use crate::catalog::uploads::id::UploadId;

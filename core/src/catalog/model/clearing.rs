@@ -10,10 +10,11 @@ use crate::base::time::WallTime;
 use crate::catalog::clearing::{Budget, Queue, Status, Step, Tables, remove_due_at_once};
 use crate::catalog::history;
 use crate::catalog::interface::Answer;
+use crate::catalog::record::{State, VersionRecord};
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::is_single;
+use crate::catalog::uploads::table::Upload;
 use crate::catalog::uploads::{NeededUpload, OfUpload, parts_prefix, upload_path};
-use crate::catalog::{State, Upload, VersionRecord};
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};
 
 /// What may have to be removed, and what must stay.

@@ -4,19 +4,19 @@ use core::time::Duration;
 
 use super::{At, Catalog};
 use crate::base::time::WallTime;
-use crate::catalog::changes::Subject;
+use crate::catalog::changes::subject::Subject;
 use crate::catalog::extents::ID_BYTES;
 use crate::catalog::history::{HistoryAnswer, Refused, at_once};
 use crate::catalog::interface::{
     Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, GarbageRequest, ListAnswer, ListRequest,
     RecoveryAnswer, RecoveryRequest, Request, RunAnswer, ServerAnswer, ServerRequest, VersionAnswer, VersionRequest,
 };
-use crate::catalog::origins::{self, Wanted};
+use crate::catalog::origins::request::Wanted;
 use crate::catalog::removal::Remover;
 use crate::catalog::runs::RunRequest;
 use crate::catalog::stale::CatalogStatus;
 use crate::catalog::uploads::query_of_uploads;
-use crate::catalog::{outbox, records};
+use crate::catalog::{origins, outbox, records};
 use crate::object::{BlobId, Key, ObjectPath};
 
 impl Catalog {

@@ -10,13 +10,14 @@ use core::time::Duration;
 use super::blobs::{Blob, BlobState};
 use super::{At, Catalog, Versions};
 use crate::base::time::WallTime;
-use crate::catalog::changes::Subject;
+use crate::catalog::changes::subject::Subject;
 use crate::catalog::history::{
     self, BucketId, Clocks, EventQuery, Kept, KeptQuery, Keys, Neighbours, Row, Tables, Usage,
 };
 use crate::catalog::interface::{Answer, Request};
 use crate::catalog::listing::Scan;
-use crate::catalog::{BucketSettings, HeldBlob, VersionRecord};
+use crate::catalog::record::{HeldBlob, VersionRecord};
+use crate::catalog::settings::BucketSettings;
 use crate::object::event::{Event, EventKind};
 use crate::object::origin::OriginId;
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};

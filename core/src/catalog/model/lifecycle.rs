@@ -3,9 +3,9 @@
 use super::Catalog;
 use crate::base::time::WallTime;
 use crate::catalog::interface::Answer;
+use crate::catalog::lifecycle::{LifecycleRequest, LifecycleTurn};
 use crate::catalog::records::take_lifecycle_turn;
 use crate::catalog::removal::Remover;
-use crate::catalog::{LifecycleRequest, LifecycleTurn};
 
 impl Catalog {
     pub(super) fn lifecycle(&mut self, now: WallTime, request: &LifecycleRequest) -> Answer {

@@ -5,8 +5,11 @@ use alloc::vec::Vec;
 use super::Catalog;
 use crate::base::time::WallTime;
 use crate::catalog::interface::{Answer, VersionAnswer};
+use crate::catalog::lock::request::LockRequest;
+use crate::catalog::lock::{self, LockChange};
+use crate::catalog::record::{State, VersionRecord};
 use crate::catalog::removal::{Facts, Remover};
-use crate::catalog::{LockChange, LockRequest, State, VersionRecord, lock, uploads};
+use crate::catalog::uploads;
 use crate::object::{BlobId, ObjectPath, Retention, Version};
 
 impl Catalog {

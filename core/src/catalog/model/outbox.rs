@@ -7,7 +7,9 @@ use core::convert::Infallible;
 
 use super::At;
 use crate::base::time::WallTime;
-use crate::catalog::outbox::{Backlog, Entry, HeldEvent, HeldQuery, Hold, Listener, Sight, Tables};
+use crate::catalog::outbox::queue::{Backlog, Entry, Listener};
+use crate::catalog::outbox::tables::Tables;
+use crate::catalog::outbox::{HeldEvent, HeldQuery, Hold, Sight};
 use crate::object::Bucket;
 
 #[derive(Debug, Clone, Default)]

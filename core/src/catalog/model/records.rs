@@ -2,7 +2,8 @@
 
 use super::Catalog;
 use crate::base::time::WallTime;
-use crate::catalog::records::{Procedure, Write, owner_of};
+use crate::catalog::records::owner_of;
+use crate::catalog::records::procedure::{Procedure, Write};
 
 impl Catalog {
     pub(super) fn run<T>(&mut self, now: WallTime, procedure: Procedure<'_, T>) -> T {

@@ -4,8 +4,8 @@ use alloc::collections::BTreeMap;
 
 use super::blobs::{Blob, BlobState};
 use super::{Catalog, Versions};
-use crate::catalog::HeldBlob;
 use crate::catalog::interface::Answer;
+use crate::catalog::record::HeldBlob;
 use crate::catalog::stale::HeldVersion;
 use crate::object::{BlobId, ObjectPath, Version};
 

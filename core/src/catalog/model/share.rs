@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 
 use super::blobs::{Blob, BlobState};
 use super::{Catalog, Versions};
-use crate::catalog::Written;
 use crate::catalog::interface::{Answer, Commit, VersionAnswer};
+use crate::catalog::outcome::Written;
 use crate::catalog::share::{self, Before, Shared};
 use crate::object::Version;
 

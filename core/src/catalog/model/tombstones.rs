@@ -6,7 +6,8 @@ use core::time::Duration;
 use super::Catalog;
 use crate::base::time::WallTime;
 use crate::catalog::interface::{Answer, GarbageAnswer};
-use crate::catalog::{State, tombstones};
+use crate::catalog::record::State;
+use crate::catalog::tombstones;
 use crate::object::{Bucket, ObjectPath, Version};
 
 impl Catalog {

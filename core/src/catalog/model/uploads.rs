@@ -5,11 +5,13 @@ use alloc::vec::Vec;
 
 use super::Catalog;
 use crate::base::time::WallTime;
-use crate::catalog::changes::Subject;
+use crate::catalog::changes::subject::Subject;
 use crate::catalog::interface::{Answer, Commit, UploadAnswer};
+use crate::catalog::record::VersionRecord;
 use crate::catalog::uploads::id::UploadId;
-use crate::catalog::uploads::table::{Progress, range_of_parts};
-use crate::catalog::{Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest, VersionRecord};
+use crate::catalog::uploads::table::{
+    Completion, Progress, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest, range_of_parts,
+};
 use crate::object::{Bucket, Key, ObjectPath};
 
 impl Catalog {

@@ -7,11 +7,13 @@ use super::locks::is_locked;
 use super::{Catalog, Versions};
 use crate::base::time::WallTime;
 use crate::catalog::interface::{Answer, VersionAnswer};
-use crate::catalog::origins::{self, OriginPage, OriginRequest, Wanted, WithOrigin};
+use crate::catalog::origins::request::{OriginRequest, Wanted};
+use crate::catalog::record::{State, VersionRecord};
 use crate::catalog::version_listing::{
-    ListedVersion, VersionListing, VersionQuery, VersionRange, VersionRow, VersionScan,
+    ListedVersion, OriginPage, VersionListing, VersionQuery, VersionRange, VersionRow, VersionScan, WithOrigin,
 };
-use crate::catalog::{State, VersionRecord, VersionRules, lock, tagging};
+use crate::catalog::versioning::VersionRules;
+use crate::catalog::{lock, origins, tagging};
 use crate::object::{Bucket, Key, ObjectPath, Properties, Version};
 
 impl Catalog {

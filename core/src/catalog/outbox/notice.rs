@@ -6,11 +6,11 @@ use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-use super::Entry;
+use super::queue::Entry;
 use crate::base::json::array_struct;
 use crate::base::time::WallTime;
-use crate::catalog::lock::Lock;
-use crate::catalog::{State, VersionRecord};
+use crate::catalog::lock::version::Lock;
+use crate::catalog::record::{State, VersionRecord};
 use crate::object::event::{Event, EventKind, Source};
 use crate::object::s3_properties::STORAGE_CLASS;
 use crate::object::{ContentType, ObjectPath};

@@ -5,23 +5,20 @@
 
 #[cfg(test)]
 mod format_tests;
+pub(super) mod procedures;
 mod stored;
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use self::stored::digest;
-use super::{ALL_SEQUENCES, Backlog, OutboxAnswer, Tables, notice, ranges_of};
+use super::queue::{Backlog, Lane};
 use crate::base::time::WallTime;
-use crate::catalog::admin_record::RecordName;
-use crate::catalog::history;
-use crate::catalog::replica::{Replica, ReplicaProgress};
+use crate::catalog::replica::ReplicaProgress;
+use crate::catalog::replica::rule::Replica;
 use crate::catalog::target::TargetId;
 use crate::object::Bucket;
-use crate::object::event::{Event, EventKind};
 use crate::object::origin::Site;
 
 /// The setting with the [feeds](Feed) of a bucket.
@@ -34,17 +31,6 @@ pub struct Feed {
     pub prefix: String,
     /// The target's site, if the target is a Lode store.
     pub site: Option<Site>,
-}
-
-/// The queues of one replica.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Lane {
-    /// What commits have added.
-    Changes,
-    /// The keys in which a scan has found a difference. The scan waits for room, so none is dropped.
-    Found,
-    /// One entry for each key that has failed.
-    Failed,
 }
 
 /// What is known about the latest event of a key. When two changes are merged, the greater value counts.
@@ -153,56 +139,6 @@ pub struct ReplicaReport {
     pub time: WallTime,
 }
 
-impl Feed {
-    /// Adds an entry for the event to the replica's queue of changes, if the rule covers it.
-    pub(super) async fn enqueue<T: Tables>(&self, tables: &mut T, event: &Event) -> Result<(), T::Error> {
-        let key = event.path.key.as_str();
-        if !key.starts_with(&self.prefix) {
-            return Ok(());
-        }
-        let mut change = Change { key: key.into(), latest: LatestEvent::At(event.time), ..Change::default() };
-        let id = || [event.version_id().unwrap_or_else(|| "null".into())].into();
-        match notice::kind_of(event) {
-            EventKind::Acl => return Ok(()),
-            EventKind::Written | EventKind::Returned => {
-                change.is_written = true;
-                change.bytes = event.content.map_or(0, |(bytes, _)| bytes);
-                // It may be an old version, and have other tags than its copy.
-                if event.kind == EventKind::Returned {
-                    change.changed = id();
-                }
-            }
-            EventKind::Deleted | EventKind::Marked => change.is_deleted = true,
-            EventKind::Removed => {
-                change.removed = id();
-                change.was_imported = event.origin.is_some();
-            }
-            EventKind::Tagged | EventKind::Untagged | EventKind::Retention | EventKind::LegalHold => {
-                change.changed = id()
-            }
-        }
-        tables.enqueue(&Lane::Changes.queue(&self.id), change.entry(event.sequence, event.time)).await
-    }
-}
-
-impl Lane {
-    pub const ALL: [Self; 3] = [Self::Changes, Self::Found, Self::Failed];
-
-    pub(super) fn queue(self, id: &TargetId) -> String {
-        let name = match self {
-            Self::Changes => "changes",
-            Self::Found => "found",
-            Self::Failed => "failed",
-        };
-        format!("{id} {name}")
-    }
-
-    pub(super) fn of_queue(queue: &str) -> Option<(TargetId, Self)> {
-        let id = TargetId::read(queue.split_once(' ')?.0)?;
-        Self::ALL.into_iter().find(|lane| lane.queue(&id) == queue).map(|lane| (id, lane))
-    }
-}
-
 impl Change {
     /// Adds another change of the same key, without its error and its count of refusals.
     pub(crate) fn merge(&mut self, other: Self) {
@@ -225,72 +161,6 @@ impl Sight {
     pub(crate) fn progress(&self) -> Option<ReplicaProgress> {
         ReplicaProgress::from_json(&self.record.as_ref()?.parse().ok()?).ok()
     }
-}
-
-async fn look<T: Tables>(tables: &mut T, id: &TargetId, key: &str) -> Result<Sight, T::Error> {
-    tables
-        .sight(&RecordName::Progress(id.clone()).to_string(), &Lane::ALL.map(|lane| lane.queue(id)), &digest(key))
-        .await
-}
-
-pub(super) async fn answer<T: history::Tables>(
-    tables: &mut T,
-    id: &TargetId,
-    request: &ReplicaRequest,
-) -> Result<OutboxAnswer, T::Error> {
-    match request {
-        ReplicaRequest::Read { lane, from, limit } => {
-            Ok(OutboxAnswer::Entries(tables.queued(&lane.queue(id), *from, *limit).await?))
-        }
-        ReplicaRequest::Look { key } => Ok(OutboxAnswer::Sight(look(tables, id, key).await?.into())),
-        ReplicaRequest::Settle { done, new } => {
-            for lane in Lane::ALL {
-                let sequences = done.iter().filter(|(other, _)| *other == lane).map(|(_, sequence)| *sequence);
-                tables.dequeue(&lane.queue(id), &ranges_of(sequences.collect())).await?;
-            }
-            for (sequence, time, change) in new.iter().cloned() {
-                add_entry(tables, id, sequence, time, change).await?;
-            }
-            Ok(OutboxAnswer::Done)
-        }
-        ReplicaRequest::Clear => {
-            let has_progress = look(tables, id, "").await?.record.is_some();
-            if !has_progress {
-                for lane in Lane::ALL {
-                    tables.dequeue(&lane.queue(id), &[ALL_SEQUENCES]).await?;
-                }
-            }
-            Ok(OutboxAnswer::Done)
-        }
-    }
-}
-
-/// Adds one of the new entries of a [`ReplicaRequest::Settle`].
-async fn add_entry<T: history::Tables>(
-    tables: &mut T,
-    id: &TargetId,
-    mut sequence: u64,
-    mut time: WallTime,
-    mut change: Change,
-) -> Result<(), T::Error> {
-    let has_failed = change.error.is_some();
-    let lane = if has_failed { Lane::Failed } else { Lane::Found };
-    let queue = lane.queue(id);
-    // A key has only one failed entry, so a further failure is merged into it. The keys are compared because two of them may
-    // have the same digest.
-    if has_failed
-        && let Some(earlier) = look(tables, id, &change.key).await?.entries[Lane::Failed as usize]
-        && let Some(entry) = tables.queued(&queue, earlier, 1).await?.pop()
-        && let Some(known) = Change::from_entry(&entry).filter(|known| known.key == change.key)
-    {
-        change.merge(known);
-        sequence = entry.sequence;
-        time = entry.time;
-        tables.dequeue(&queue, &[(sequence, sequence)]).await?;
-    } else if sequence == 0 {
-        sequence = tables.next_sequence().await?;
-    }
-    tables.enqueue(&queue, change.entry(sequence, time)).await
 }
 
 impl ReplicaReport {
@@ -345,6 +215,7 @@ impl ReplicaReport {
 mod tests {
     use proptest::prelude::*;
 
+    use super::stored::digest;
     use super::*;
 
     proptest! {

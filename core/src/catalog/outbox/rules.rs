@@ -3,10 +3,10 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::Notice;
+use super::notice::Notice;
 use crate::base::json::array_struct;
 use crate::base::name::escape::unescape;
-use crate::catalog::BucketSettings;
+use crate::catalog::settings::BucketSettings;
 use crate::catalog::target::TargetId;
 use crate::object::event::{EventKind, Source};
 

@@ -2,7 +2,7 @@
 
 use alloc::string::String;
 
-use crate::catalog::CatalogFailure;
+use crate::catalog::failure::CatalogFailure;
 
 /// Why an attempt to connect or to carry out a request has failed. Each variant contains the message for the operator.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use core::fmt::Display;
 use core::time::Duration;
 
-use super::DbError;
+use super::error::DbError;
 
 /// Once a primary has answered, the other hosts have this long to show that one of them is its successor.
 const OTHER_HOSTS_LIMIT: Duration = Duration::from_millis(500);

@@ -13,9 +13,9 @@
 use alloc::string::String;
 use core::time::Duration;
 
-use super::DbError;
-use crate::catalog::CatalogFailure;
-use crate::catalog::profile::Effect;
+use super::error::DbError;
+use crate::catalog::effect::Effect;
+use crate::catalog::failure::CatalogFailure;
 
 /// How long after its start a request is retried.
 pub const REQUEST_LIMIT: Duration = Duration::from_secs(6);

@@ -6,12 +6,13 @@ use core::time::Duration;
 
 use super::{Answer, Query};
 use crate::base::time::WallTime;
+use crate::catalog::failure::CatalogFailure;
 use crate::catalog::history::{
     BucketId, Column, ContentsPage, ContentsQuery, EventQuery, History, HistoryAnswer, HistoryRequest, Kept, Refused,
     SetRedundancy, Undo, UndoPage, Usage, Whereabouts,
 };
 use crate::catalog::interface;
-use crate::catalog::{BucketSettings, CatalogFailure, SettingName, SettingValue};
+use crate::catalog::settings::{BucketSettings, SettingName, SettingValue};
 use crate::object::event::Event;
 use crate::object::{BlobId, Bucket, Key, VersionLabel};
 

@@ -3,11 +3,11 @@
 use alloc::vec::Vec;
 
 use super::{Answer, Query};
-use crate::catalog::CatalogFailure;
+use crate::catalog::failure::CatalogFailure;
 use crate::catalog::interface::{self, ListAnswer, VersionAnswer};
 use crate::catalog::listing::ListQuery;
-use crate::catalog::origins::{ObjectPage, OriginAnswer, OriginPage, OriginRequest, Wanted, WithOrigin};
-use crate::catalog::version_listing::{ListedVersion, VersionQuery, WhichVersion};
+use crate::catalog::origins::request::{ObjectPage, OriginAnswer, OriginRequest, Wanted};
+use crate::catalog::version_listing::{ListedVersion, OriginPage, VersionQuery, WhichVersion, WithOrigin};
 use crate::object::ObjectPath;
 use crate::object::origin::OriginId;
 

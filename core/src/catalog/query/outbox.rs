@@ -6,13 +6,13 @@ use alloc::vec::Vec;
 
 use super::{Answer, Query};
 use crate::base::time::WallTime;
-use crate::catalog::CatalogFailure;
-use crate::catalog::admin_record::{AdminRecord, RecordName};
+use crate::catalog::admin_record::RecordName;
+use crate::catalog::admin_record::value::AdminRecord;
+use crate::catalog::failure::CatalogFailure;
 use crate::catalog::interface;
-use crate::catalog::outbox::{
-    Backlogs, Batch, Change, Entry, HeldEvent, HeldRequest, Hold, Lane, OutboxAnswer, OutboxRequest, Queue,
-    ReplicaRequest, Sight,
-};
+use crate::catalog::outbox::queue::{Entry, Queue};
+use crate::catalog::outbox::request::{Backlogs, OutboxAnswer, OutboxRequest};
+use crate::catalog::outbox::{Batch, Change, HeldEvent, HeldRequest, Hold, Lane, ReplicaRequest, Sight};
 use crate::catalog::records::{AdminRecordRequest, CourierRequest, CourierStep};
 use crate::catalog::target::TargetId;
 use crate::object::{Bucket, Key, ObjectPath};

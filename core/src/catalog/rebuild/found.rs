@@ -4,13 +4,14 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use super::{FoundCopy, is_readable};
+use super::copy::FoundCopy;
+use super::shards::is_readable;
 use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
 use crate::base::time::WallTime;
+use crate::catalog::record::{HeldBlob, State, Stored, VersionRecord};
 use crate::catalog::settings_copy::{self, FoundSettings, Series};
 use crate::catalog::versioning::versioned_bucket;
-use crate::catalog::{HeldBlob, State, Stored, VersionRecord};
 use crate::object::{
     BlobId, Bucket, Described, Description, Metadata, ObjectPath, Version, VersionLabel, s3_properties,
 };

@@ -19,10 +19,11 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use super::{FoundBlob, LATE, Numbered};
+use super::copy::LATE;
+use super::found::FoundBlob;
 use crate::base::time::WallTime;
-use crate::catalog::Versioning;
-use crate::catalog::changes::KEPT_FOR;
+use crate::catalog::changes::subject::KEPT_FOR;
+use crate::catalog::versioning::Versioning;
 use crate::object::{Retention, Version, VersionLabel};
 
 /// What the catalog and the change log tell about the version numbers of one key.
@@ -230,4 +231,10 @@ impl Numbering<'_> {
 /// Whether the blob was written with versioning enabled, so that its number is a version ID that clients see.
 fn has_version_id(found: &FoundBlob) -> bool {
     found.description.properties().versioning() == Some(Versioning::Enabled)
+}
+
+/// A blob, and the version number that it gets.
+pub(crate) struct Numbered {
+    pub(crate) version: Version,
+    pub(crate) found: FoundBlob,
 }

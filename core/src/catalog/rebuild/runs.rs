@@ -6,7 +6,8 @@
 
 use core::time::Duration;
 
-use super::{FoundBlob, LATE};
+use super::copy::LATE;
+use super::found::FoundBlob;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 

@@ -1,9 +1,8 @@
 //! Describes the shards that data servers hold as parts of their whole blobs, so that a recovery can treat them like copies.
 
-use super::FoundCopy;
+use super::copy::FoundCopy;
 use crate::base::address::ServerAddress;
-use crate::redundancy::erasure;
-use crate::redundancy::erasure::{Holder, ShardNote};
+use crate::redundancy::erasure::{self, Holder, ShardNote};
 
 impl FoundCopy {
     /// Describes a shard as the catalog does: by the ID, length, checksum and properties of the whole blob, and with the

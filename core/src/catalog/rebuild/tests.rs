@@ -3,11 +3,15 @@
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use alloc::{format, vec};
+use core::time::Duration;
 
 use proptest::prelude::*;
 
 use super::*;
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
 use crate::base::id::{Incarnation, OperationIds};
+use crate::base::time::WallTime;
 use crate::catalog::interface::{
     Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, Commit, ListAnswer, ListRequest, RecoveryRequest,
     Request, ServerAnswer, ServerRequest, VersionAnswer, VersionRequest,
@@ -17,7 +21,7 @@ use crate::catalog::version_listing::VersionQuery;
 use crate::catalog::versioning::{Versioning, found_in};
 use crate::catalog::{State, Stored};
 use crate::http::conditions::Conditions;
-use crate::object::{Bucket, Described, Metadata, Properties};
+use crate::object::{Bucket, Described, Description, Metadata, Properties, Version, VersionLabel};
 
 const HOUR: Duration = Duration::from_secs(3600);
 

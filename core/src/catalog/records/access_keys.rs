@@ -5,12 +5,12 @@ use alloc::string::{String, ToString as _};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Procedure;
+use super::procedure::Procedure;
 use crate::auth::access_key::{Access, AccessKey, MetricsScope, SecretKey};
 use crate::base::json::{self, Text, present};
 use crate::base::time::WallTime;
+use crate::catalog::access_keys::{KeyAnswer, KeyRequest};
 use crate::catalog::interface::Answer;
-use crate::catalog::{KeyAnswer, KeyRequest};
 
 #[derive(Serialize, Deserialize)]
 struct StoredAccessKey {

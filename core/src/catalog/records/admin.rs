@@ -6,98 +6,11 @@ use alloc::vec::Vec;
 
 use serde_json::Value;
 
-use super::{DamageReport, Procedure, Records};
-use crate::auth::identity::{Name, Owner};
-use crate::catalog::admin_record::{AdminRecord, RecordName, UnreadableRecord};
+use super::admin_request::{AdminRecordAnswer, AdminRecordRequest, IDENTITY_KIND, Swap};
+use super::procedure::{DamageReport, Procedure, Records};
+use crate::catalog::admin_record::value::AdminRecord;
+use crate::catalog::admin_record::{RecordName, UnreadableRecord};
 use crate::catalog::interface::Answer;
-
-const IDENTITY_KIND: &str = "identity";
-
-/// Event targets and replication rules have a kind of their own, because servers read them often.
-const TARGET_KIND: &str = "target";
-
-const IMPORT_KIND: &str = "import";
-
-/// A request about admin records. `Debug` prints no secrets.
-///
-/// A request that only reads is answered by `Found`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AdminRecordRequest {
-    kind: &'static str,
-    /// The text of the name, which a [`Procedure`] borrows.
-    key: Option<String>,
-    /// See [`Procedure::owner`].
-    owner: Option<String>,
-    swap: Option<Swap>,
-}
-
-/// An answer to an [`AdminRecordRequest`].
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum AdminRecordAnswer {
-    Found(Vec<(RecordName, AdminRecord)>),
-    /// Whether the record is the new one now.
-    Swapped(bool),
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Swap {
-    name: RecordName,
-    old: Option<AdminRecord>,
-    new: Option<AdminRecord>,
-}
-
-impl AdminRecordRequest {
-    /// Reads the records of all event targets and replication rules.
-    pub const TARGETS: Self = Self::reading(TARGET_KIND, None);
-
-    /// Reads all records about imports.
-    pub const IMPORTS: Self = Self::reading(IMPORT_KIND, None);
-
-    const fn reading(kind: &'static str, key: Option<String>) -> Self {
-        Self { kind, key, owner: None, swap: None }
-    }
-
-    /// Reads one record.
-    #[must_use]
-    pub fn read(name: &RecordName) -> Self {
-        let kind = match name {
-            RecordName::Identity(_) => IDENTITY_KIND,
-            RecordName::Target(_) | RecordName::Progress(_) => TARGET_KIND,
-            RecordName::ImportedBucket(_) | RecordName::ImportedUsers => IMPORT_KIND,
-        };
-        Self::reading(kind, Some(name.to_string()))
-    }
-
-    /// Reads one identity, or all.
-    #[must_use]
-    pub fn read_identities(only: Option<&Name>) -> Self {
-        Self::reading(IDENTITY_KIND, only.map(Name::to_string))
-    }
-
-    /// Reads the service accounts of one owner.
-    #[must_use]
-    pub fn read_owned_by(owner: &Owner) -> Self {
-        Self { owner: Some(owner.to_json().to_string()), ..Self::read_identities(None) }
-    }
-
-    /// Replaces a record, if it still is `old`, or is `new` already. `None` stands for no record. Answered by
-    /// `Swapped`.
-    #[must_use]
-    pub fn swap(name: RecordName, old: Option<AdminRecord>, new: Option<AdminRecord>) -> Self {
-        let read = Self::read(&name);
-        Self { swap: Some(Swap { name, old, new }), ..read }
-    }
-
-    /// Returns the name of the record that the request may change.
-    #[must_use]
-    pub const fn changed(&self) -> Option<&RecordName> {
-        if let Some(swap) = &self.swap { Some(&swap.name) } else { None }
-    }
-
-    pub(in crate::catalog) const fn reads_many(&self) -> bool {
-        self.key.is_none()
-    }
-}
 
 /// The text by which [`Procedure::owner`] finds a stored record.
 pub(in crate::catalog) fn owner_of(kind: &str, record: &str) -> Option<String> {

@@ -2,45 +2,21 @@
 //!
 //! The task that delivers a target's events is its *courier*. A record's key is the target's ID.
 
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Procedure, Records};
+use super::courier_request::{CourierRequest, CourierStep};
+use super::procedure::{Procedure, Records};
 use crate::base::json::{self, or_default};
 use crate::base::time::WallTime;
 use crate::catalog::interface::Answer;
-use crate::catalog::outbox::OutboxAnswer;
+use crate::catalog::outbox::request::OutboxAnswer;
 use crate::catalog::target::TargetId;
 
 /// How long a lease lasts, and so how long events wait after their courier has died.
 pub const COURIER_LEASE: Duration = Duration::from_secs(10);
-
-/// A request about couriers. Unless it is [`ERRORS`](Self::ERRORS), it has a target's ID, a courier's number, and its step.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CourierRequest(Option<(String, u64, CourierStep)>);
-
-/// What a courier does with its lease. No step has an effect while another courier has the lease.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum CourierStep {
-    /// Takes or renews the lease.
-    Take,
-    /// Takes or renews the lease, and replaces the last error.
-    Note(Option<String>),
-    /// Gives the lease back, and replaces the last error.
-    Release(Option<String>),
-}
-
-impl CourierRequest {
-    /// Reads the last errors of all targets.
-    pub const ERRORS: Self = Self(None);
-
-    #[must_use]
-    pub fn step(target: &TargetId, by: u64, step: CourierStep) -> Self {
-        Self(Some((target.to_string(), by, step)))
-    }
-}
 
 /// After its lease was given back, a record has only the error.
 #[derive(Default, Serialize, Deserialize)]

@@ -10,7 +10,7 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::Procedure;
+use super::procedure::Procedure;
 use crate::base::id::Incarnation;
 use crate::base::json::{self, Text, or_default, present};
 use crate::base::time::WallTime;

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::Procedure;
+use super::procedure::Procedure;
 use crate::base::id::Incarnation;
 use crate::base::json::{self, Text};
 use crate::base::time::WallTime;

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Procedure, parse_set, to_texts};
+use super::procedure::{Procedure, parse_set, to_texts};
 use crate::base::json::{self, Text, or_default};
 use crate::catalog::interface::{Answer, ServerAnswer};
 use crate::catalog::upkeep::Owners;

@@ -8,7 +8,7 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Procedure, parse_set, to_texts};
+use super::procedure::{Procedure, parse_set, to_texts};
 use crate::base::address::ServerAddress;
 use crate::base::json;
 use crate::base::time::WallTime;

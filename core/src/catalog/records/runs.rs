@@ -5,7 +5,7 @@ use alloc::string::ToString as _;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Procedure;
+use super::procedure::Procedure;
 use crate::base::json::{self, Text};
 use crate::catalog::interface::{Answer, RunAnswer};
 use crate::catalog::runs::{BlobRange, Lease, RunRequest};

@@ -8,13 +8,13 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Procedure, parse_set, to_texts};
+use super::procedure::{Procedure, parse_set, to_texts};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::json;
 use crate::base::time::WallTime;
-use crate::catalog::SickReport;
 use crate::catalog::interface::{Answer, ServerAnswer};
+use crate::catalog::outcome::SickReport;
 
 #[derive(Serialize, Deserialize)]
 struct StoredReport {

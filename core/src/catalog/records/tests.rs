@@ -1,6 +1,9 @@
 //! All catalogs share these procedures, so comparing them with each other cannot find a mistake here.
 
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::{String, ToString};
 use alloc::vec;
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use proptest::prelude::*;
@@ -10,6 +13,7 @@ use super::*;
 use crate::auth::access_key::{Access, AccessKey, SecretKey};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
 use crate::catalog::interface::{Answer, RecoveryAnswer, RecoveryRequest, Request, ServerAnswer};
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::{CatalogId, Reading};

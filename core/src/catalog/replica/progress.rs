@@ -14,7 +14,7 @@ use alloc::string::{String, ToString as _};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Replica;
+use super::rule::Replica;
 use crate::base::json::{self, FieldError, array_struct, or_default};
 use crate::base::time::WallTime;
 use crate::object::Bucket;

@@ -6,7 +6,7 @@ use alloc::string::String;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Replica, TargetOptions};
+use super::rule::{Replica, TargetOptions};
 use crate::base::json::{self, Setting, or_default};
 use crate::catalog::target::{DEFAULT_QUEUE_LIMIT, MAX_QUEUE_LIMIT};
 use crate::object::origin::Site;

@@ -10,8 +10,8 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use super::id::{AMQP, WEBHOOK};
-use super::{DEFAULT_QUEUE_LIMIT, Endpoint, Exchange, MAX_QUEUE_LIMIT, Target, TargetId};
+use super::id::{AMQP, TargetId, WEBHOOK};
+use super::{DEFAULT_QUEUE_LIMIT, Endpoint, Exchange, MAX_QUEUE_LIMIT, Target};
 use crate::auth::openid::WebUrl;
 use crate::base::json::{self, Setting, or_default};
 use crate::base::name::escape::unescape;

@@ -8,12 +8,13 @@
 
 use alloc::boxed::Box;
 
+use super::id::UploadId;
 use super::of_bucket::BucketOfUpload;
+use super::table::{UploadRecord, UploadRequest};
 use crate::catalog::interface::{
     Answer, BucketAnswer, BucketRequest, Request, UploadAnswer, VersionAnswer, VersionRequest,
 };
-use crate::catalog::uploads::id::UploadId;
-use crate::catalog::{State, UploadRecord, UploadRequest};
+use crate::catalog::record::State;
 use crate::object::{Bucket, Key, ObjectPath, Version};
 
 /// The object that a marker with this content is for.

@@ -1,4 +1,4 @@
-//! The table of multipart uploads: its rows, its requests, and what a commit does to it.
+//! The table of multipart uploads: its rows, its requests and their answers.
 
 use alloc::boxed::Box;
 use alloc::string::{String, ToString as _};
@@ -7,17 +7,14 @@ use core::fmt;
 use core::str::FromStr;
 use core::time::Duration;
 
-use super::single::is_single;
-use super::{OfUpload, parts_prefix};
+use super::id::{UploadId, parts_prefix};
 use crate::base::decimal;
 use crate::base::time::WallTime;
 use crate::catalog::extents::is_upload_id;
-use crate::catalog::interface::Commit;
-use crate::catalog::uploads::id::UploadId;
-use crate::catalog::{State, VersionRecord, VersionRules, Versioning};
+use crate::catalog::record::{State, VersionRecord};
 use crate::object::{
     Bucket, ContentType, Described, Description, Key, MAX_KEY_BYTES, Metadata, ObjectPath, Properties, Version,
-    after_all_with, s3_properties,
+    after_all_with,
 };
 
 /// How long the row of an upload stays after its end. So long a client can repeat its completion.
@@ -272,33 +269,6 @@ impl UploadQuery {
     pub fn next(self, page: &[UploadRecord]) -> Option<Self> {
         let last = page.last().filter(|_| page.len() >= self.limit)?;
         Some(self.behind(last.path.key.as_str(), Some(&last.id)))
-    }
-}
-
-impl Progress {
-    /// What this commit does if it is written as this version, in a bucket with these rules.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn for_commit(commit: &Commit, version: Version, rules: VersionRules) -> Option<Self> {
-        let State::Object(stored) = &commit.state else { return None };
-        let progress = if let Some(OfUpload::Part(upload)) = OfUpload::at(&commit.path) {
-            Self { upload, bytes: stored.size_bytes, completed: None }
-        } else {
-            let properties = stored.metadata.properties();
-            let upload = UploadId::new(s3_properties::upload(properties).filter(|id| is_upload_id(id))?)?;
-            let has_id = rules.mode() == Some(Versioning::Enabled);
-            Self {
-                upload,
-                bytes: 0,
-                completed: Some(CompletedUpload {
-                    version,
-                    has_id,
-                    size_bytes: stored.size_bytes,
-                    properties: properties.clone(),
-                }),
-            }
-        };
-        (!is_single(&progress.upload)).then_some(progress)
     }
 }
 

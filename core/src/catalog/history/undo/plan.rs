@@ -16,10 +16,11 @@ use alloc::vec::Vec;
 
 use crate::base::time::WallTime;
 use crate::catalog::history::request::{Action, KeyUndo};
-use crate::catalog::history::tables::{Kept, Row};
+use crate::catalog::history::rows::{Kept, Row};
 use crate::catalog::history::view::before_amendments;
+use crate::catalog::record::{Stored, VersionRecord};
 use crate::catalog::removal::Remover;
-use crate::catalog::{Stored, VersionRecord, VersionRules, Versioning};
+use crate::catalog::versioning::{VersionRules, Versioning};
 use crate::object::etag::s3::S3ETag;
 use crate::object::event::Event;
 use crate::object::s3_properties::{ACL, TAGGING};

@@ -8,7 +8,8 @@ use alloc::vec::Vec;
 
 use crate::base::time::WallTime;
 use crate::catalog::history::request::Undo;
-use crate::catalog::history::tables::{EventQuery, Keys, Tables};
+use crate::catalog::history::rows::{EventQuery, Keys};
+use crate::catalog::history::tables::Tables;
 use crate::object::event::{Event, EventKind, Source};
 use crate::object::{Key, Version};
 

@@ -6,7 +6,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Hold, MAX_WINDOW, Moment, Window};
+use super::setting::{Hold, MAX_WINDOW, Moment, Window};
 use crate::base::json::{self, Extensible, Text, array_struct, or_default};
 use crate::base::time::WallTime;
 use crate::redundancy::erasure::Redundancy;

@@ -3,7 +3,8 @@
 use alloc::format;
 use alloc::string::String;
 
-use super::{Change, LatestEvent, digest};
+use super::stored::digest;
+use super::{Change, LatestEvent};
 use crate::base::time::WallTime;
 use crate::catalog::outbox::Entry;
 

@@ -14,8 +14,8 @@ use serde_json::Value;
 use super::{Change, Feed, LatestEvent, REPLICAS};
 use crate::base::json::{self, array_struct, or_default};
 use crate::base::time::WallTime;
-use crate::catalog::BucketSettings;
-use crate::catalog::outbox::Entry;
+use crate::catalog::outbox::queue::Entry;
+use crate::catalog::settings::BucketSettings;
 use crate::catalog::target::TargetId;
 use crate::object::origin::Site;
 

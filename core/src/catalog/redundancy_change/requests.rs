@@ -1,0 +1,38 @@
+//! The catalog requests that carry out a [`Change`].
+
+use alloc::string::ToString as _;
+use core::time::Duration;
+
+use super::Change;
+use crate::base::id::Incarnation;
+use crate::catalog::interface::{BucketRequest, Request, TaskRequest};
+use crate::object::Bucket;
+
+impl Change {
+    /// The requests that take and release the right to change settings. Two changes that are checked against the same
+    /// settings could weaken each other. `by` must be new for each change.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn lease_requests(by: Incarnation, lasting: Duration) -> [Request; 2] {
+        let task = || "redundancy".to_string();
+        let take =
+            Request::Task(TaskRequest::TakeLease { task: task(), by, lasting, view: 0, max_age: Duration::ZERO });
+        [take, Request::Task(TaskRequest::ReleaseLease { task: task(), by, result: None })]
+    }
+
+    /// What stores it, without regard to undo windows. [Check it](crate::api_server::ApiServer::check_change) first, unless the
+    /// store is new. For a client's change, use [`change_request`](crate::api_server::ApiServer::change_request) instead.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn storing_request(&self) -> Request {
+        let name = self.setting_name();
+        let Ok(value) = self.to.map(|to| to.to_string().parse()).transpose() else {
+            unreachable!("our values are short")
+        };
+        Request::Bucket(BucketRequest::SetSetting {
+            bucket: self.bucket.clone().unwrap_or_else(Bucket::objects),
+            name,
+            value,
+        })
+    }
+}
