@@ -32,7 +32,7 @@ impl CatalogFailure {
         Self::Unknown { reason: alloc::format!("it gave an unexpected answer: {answer:?}") }
     }
 
-    /// What went wrong, without what that means for the request.
+    /// The cause of the failure alone, without the text that says whether the request was carried out.
     #[must_use]
     pub fn into_reason(self) -> String {
         match self {

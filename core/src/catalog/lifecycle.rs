@@ -1,4 +1,6 @@
-//! What a catalog does for the lifecycle rules of buckets. The API servers carry the rules out.
+//! The requests that API servers send to the catalog in order to carry out the lifecycle rules of buckets.
+//!
+//! Only one API server applies the rules at a time. It has the *turn*, which is a lease that it must renew.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -7,18 +9,17 @@ use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 use crate::object::{Bucket, ObjectPath, Version};
 
-/// The name of the setting with the rules of a bucket.
+/// The name of the bucket setting that holds the lifecycle rules.
 pub(super) const SETTING: &str = "lifecycle";
 
 /// A request for carrying out [lifecycle rules](crate::s3::lifecycle::Lifecycle).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LifecycleRequest {
-    /// Takes the turn at carrying out the rules, or renews it. While the turn of another run of an API server lasts, it
-    /// is not granted. Answered by [`LifecycleTurn`](super::CatalogAnswer::LifecycleTurn).
+    /// Takes or renews the turn. It is refused while another run (process) of an API server has the turn. Answered by
+    /// [`LifecycleTurn`](super::CatalogAnswer::LifecycleTurn).
     TakeTurn { by: Incarnation, lasting: Duration },
-    /// Removes a version for good if that hides no object from clients that do not ask for a version: the key has a later
-    /// version, or only tombstones. Removes nothing if the catalog is stale. Answered by
-    /// [`Removed`](super::CatalogAnswer::Removed).
+    /// Removes a version permanently, provided that this does not change the key's current object: the key has a later version,
+    /// or only tombstones. Removes nothing if the catalog is stale. Answered by [`Removed`](super::CatalogAnswer::Removed).
     RemoveHidden { path: ObjectPath, version: Version },
 }
 

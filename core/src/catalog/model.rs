@@ -1,4 +1,8 @@
 //! A catalog in memory. The simulator uses it, and the tests compare all other catalogs with it.
+//!
+//! This file has the catalog's state, and commits, reads, lists and removes versions. A request enters through `execute` in
+//! `changes.rs`, which records it for the change log and for undo windows. Then `dispatch.rs` passes it to the file for its
+//! subject.
 
 mod blobs;
 mod buckets;
@@ -22,7 +26,7 @@ use alloc::vec::Vec;
 use core::ops::Bound;
 
 use self::blobs::{Blob, BlobState, Blobs};
-use self::buckets::{Buckets, Kept};
+use self::buckets::{BucketRow, Buckets};
 use self::changes::Changes;
 use self::clearing::Clearing;
 use self::locks::is_locked;
@@ -52,11 +56,12 @@ pub struct Catalog {
     blobs: Blobs,
     clearing: Clearing,
     uploads: BTreeMap<UploadId, Upload>,
+    /// The registered runs of API servers. A run is one process, from its start until it exits.
     uploaders: BTreeSet<Incarnation>,
-    /// The tombstones that have properties.
+    /// The properties of those tombstones that have any, such as the origin of a delete marker.
     markers: BTreeMap<BlobId, Properties>,
     status: CatalogStatus,
-    /// The values by kind and key.
+    /// The values of the [records](super::records), by kind and key.
     records: BTreeMap<&'static str, BTreeMap<String, String>>,
     /// The keys of the service accounts' records, by owner.
     records_by_owner: BTreeMap<String, BTreeSet<String>>,
@@ -65,7 +70,8 @@ pub struct Catalog {
     history: history::History,
 }
 
-/// A catalog at one moment.
+/// The catalog during one request, with that request's time. The logic that all catalogs share reaches the tables through
+/// traits, which this type implements. None of its futures ever waits, so `at_once` can run them without an executor.
 struct At<'a> {
     catalog: &'a mut Catalog,
     now: WallTime,
@@ -76,7 +82,17 @@ struct At<'a> {
 struct Versions {
     /// The last version number given to this key.
     last: Version,
+    /// The versions that exist now. Those that an undo window retains are in the history instead.
     kept: BTreeMap<Version, VersionRecord>,
+}
+
+/// Which request has brought a commit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum CommitKind {
+    /// An object, or a tombstone that is written only if there is an object to delete.
+    Plain,
+    /// A tombstone that is written even if there is no object, provided that the bucket has versioning.
+    DeleteMarker,
 }
 
 impl Catalog {
@@ -112,63 +128,85 @@ impl Catalog {
         self.blobs.false_garbage = Some(blob);
     }
 
-    /// With `marks`, a tombstone is written even if there is no object, provided that the bucket keeps versions.
-    fn commit(&mut self, (now, earliest): (WallTime, WallTime), commit: &Commit, marks: bool) -> Answer {
-        let bucket =
-            self.buckets.get(&commit.path.bucket).filter(|bucket| write::is_for_bucket(commit, bucket.created));
-        let (retention, floor) = (bucket.map(|bucket| bucket.retention), bucket.and_then(|bucket| bucket.floor));
+    /// Makes the commit the current version of its key, unless it is refused. The version's time is at least `earliest`.
+    fn commit(&mut self, now: WallTime, earliest: WallTime, commit: &Commit, kind: CommitKind) -> Answer {
+        let path = &commit.path;
+        let bucket = self.buckets.get(&path.bucket).filter(|bucket| write::is_for_bucket(commit, bucket.created));
+        let retention = bucket.map(|bucket| bucket.retention);
+        let floor = bucket.and_then(|bucket| bucket.floor);
         let origin = commit.origin();
-        let rules = bucket.map(Kept::rules).unwrap_or_default().for_origin(origin.as_ref());
-        let versions = self.keys.get(&commit.path);
+        let rules = bucket.map(BucketRow::rules).unwrap_or_default().for_origin(origin.as_ref());
+        let versions = self.keys.get(path);
         let before = Before {
             bucket: retention,
             last: versions.map(|versions| versions.last).max(floor),
             current: versions.and_then(Versions::current),
             blob: self.blobs.outcome(commit.blob),
         };
-        let version = match write::decide_version(rules, commit, marks, before) {
+        let version = match write::decide_version(rules, commit, kind == CommitKind::DeleteMarker, before) {
             Ok(version) => version,
             Err(why) => return why.into(),
         };
-        if let Some(origin) = &origin
-            && at_once(origins::is_taken(&mut At { catalog: self, now }, now, &commit.path, origin, rules)) == Ok(true)
-        {
-            return Answer::PreconditionFailed;
+        if let Some(origin) = &origin {
+            let Ok(is_taken) = at_once(origins::is_taken(&mut At { catalog: self, now }, now, path, origin, rules));
+            if is_taken {
+                return Answer::PreconditionFailed;
+            }
         }
-        let needed = NeededUpload::for_write(&commit.path, &commit.state);
-        if !self.are_met(&needed) {
+        let needed_uploads = NeededUpload::for_write(path, &commit.state);
+        if !self.has_needed_uploads(&needed_uploads) {
             return Answer::NoSuchUpload;
         }
-        self.clearing.note_unfinished(&needed);
-        let state = BlobState::Kept { path: commit.path.clone(), version };
-        let holders = commit.holders.iter().cloned().collect();
-        self.blobs.by_id.insert(commit.blob, Blob { holders, ..Blob::new(state) });
+
+        // Nothing can be rolled back in memory, so all refusals come before the first change.
+        self.clearing.note_unfinished(&needed_uploads);
+        self.blobs.by_id.insert(commit.blob, Blob::for_version(path.clone(), version, &commit.holders));
         let state = commit.state.marked(rules.mark());
-        let state = lock::with_default(state, self.buckets.lock_of(&commit.path.bucket)).into_owned();
+        let state = lock::with_default(state, self.buckets.lock_of(&path.bucket)).into_owned();
         if state != commit.state || commit.logs_marker(rules) {
-            self.changes.changed(now, Subject::Version { path: commit.path.clone(), version });
+            self.changes.mark_changed(now, Subject::Version { path: path.clone(), version });
         }
-        self.markers.extend(commit.marker_properties(rules).map(|properties| (commit.blob, properties)));
+        if let Some(properties) = commit.marker_properties(rules) {
+            self.markers.insert(commit.blob, properties);
+        }
         let written = write::not_before(now, &state, None, (None, rules)).map_or(earliest, |time| time.max(earliest));
         let record = VersionRecord { version, blob: commit.blob, state, written };
-        self.clearing.added(&record);
-        let replaced = if rules.replaces_null() { self.take_null(now, &commit.path, rules) } else { Vec::new() };
-        let kept = self.kept_of(&commit.path, retention.unwrap_or_default());
-        let new = || Versions { last: version, kept: BTreeMap::new() };
-        let versions = self.keys.entry(commit.path.clone()).or_insert_with(new);
-        versions.last = version;
+        self.clearing.version_added(&record);
+
+        let mut displaced = if rules.replaces_null() { self.take_null_versions(now, path, rules) } else { Vec::new() };
+        let retention = self.effective_retention(path, retention.unwrap_or_default());
+        let versions = self.use_version_number(path.clone(), version);
         versions.kept.insert(version, record);
-        let surplus: Vec<_> = replaced.into_iter().chain(versions.fall_to(now, &commit.path, kept)).collect();
-        let garbage = surplus.into_iter().filter_map(|record| self.becomes_garbage(now, &record)).collect();
+        displaced.extend(versions.take_surplus(now, path, retention));
+        let garbage = displaced.into_iter().filter_map(|record| self.turn_into_garbage(now, &record)).collect();
+
         if let Some(progress) = Progress::for_commit(commit, version, rules) {
             self.advance_upload(written, commit, progress);
         }
         Answer::Version(VersionAnswer::Written(Written { version, written: Some(written), garbage }))
     }
 
+    /// Records that the key has used this version number, and returns the key's versions. An unknown key is added.
+    fn use_version_number(&mut self, path: ObjectPath, version: Version) -> &mut Versions {
+        let versions = self.keys.entry(path).or_insert_with(|| Versions { last: version, kept: BTreeMap::new() });
+        versions.last = versions.last.max(version);
+        versions
+    }
+
+    /// The versions of a key, oldest first.
+    fn records_of(&self, path: &ObjectPath) -> impl DoubleEndedIterator<Item = &VersionRecord> {
+        self.keys.get(path).into_iter().flat_map(|versions| versions.kept.values())
+    }
+
+    /// Whether the catalog has no reason to believe that it lacks anything.
+    const fn is_whole(&self) -> bool {
+        !self.status.is_stale && !self.clearing.may_lack_objects
+    }
+
+    /// Removes a version without looking at its lock.
     fn remove_version(&mut self, now: WallTime, path: &ObjectPath, version: Version) -> Answer {
         let removed = self.keys.get_mut(path).and_then(|versions| versions.kept.remove(&version));
-        Answer::Version(VersionAnswer::Removed(removed.and_then(|record| self.becomes_garbage(now, &record))))
+        Answer::Version(VersionAnswer::Removed(removed.and_then(|record| self.turn_into_garbage(now, &record))))
     }
 
     fn read(&self, path: &ObjectPath, version: Option<Version>) -> Option<Found> {
@@ -182,60 +220,64 @@ impl Catalog {
     }
 
     fn versions(&self, path: &ObjectPath, before: Option<Version>, limit: usize) -> Answer {
-        let kept = self.keys.get(path).into_iter().flat_map(|versions| versions.kept.values().rev());
-        let wanted = kept.filter(|record| before.is_none_or(|before| record.version < before));
+        let latest_first = self.records_of(path).rev();
+        let wanted = latest_first.filter(|record| before.is_none_or(|before| record.version < before));
         Answer::List(ListAnswer::VersionsOfKey(wanted.take(limit).cloned().collect()))
     }
 
-    fn list(&self, query: &ListQuery, counts: fn(&Key) -> bool) -> Option<ObjectPage> {
+    /// A page of the objects whose keys pass `is_listed`; `None` if there is no such bucket.
+    fn list(&self, query: &ListQuery, is_listed: fn(&Key) -> bool) -> Option<ObjectPage> {
         self.buckets.get(&query.bucket)?;
         let mut listing = Listing::new(query);
         while let Some(scan) = listing.scan() {
-            let rows = self.scan(&query.bucket, &scan, counts);
+            let rows = self.scan(&query.bucket, &scan, is_listed);
             listing.read_with_origins(&scan, rows);
         }
         Some(listing.page_with_origins())
     }
 
-    fn scan(&self, bucket: &Bucket, scan: &Scan, counts: fn(&Key) -> bool) -> Vec<(TaggedRow, bool)> {
-        let lies_behind = |key: &Key| match &scan.from {
-            Bound::Included(from) => key.as_str() >= from.as_str(),
-            Bound::Excluded(from) => key.as_str() > from.as_str(),
-            Bound::Unbounded => true,
-        };
-        let lies_before = |key: &Key| scan.until.as_ref().is_none_or(|until| key.as_str() < until.as_str());
-        let in_bucket = self.keys.iter().filter(|(path, _)| path.bucket == *bucket && counts(&path.key));
-        let in_range = in_bucket.filter(|(path, _)| lies_behind(&path.key) && lies_before(&path.key));
+    /// The current objects in the range of the scan.
+    fn scan(&self, bucket: &Bucket, scan: &Scan, is_listed: fn(&Key) -> bool) -> Vec<(TaggedRow, bool)> {
+        let in_bucket = self.keys.iter().filter(|(path, _)| path.bucket == *bucket && is_listed(&path.key));
+        let in_range = in_bucket.filter(|(path, _)| is_in_range(&path.key, &scan.from, scan.until.as_deref()));
         in_range
             .filter_map(|(path, versions)| TaggedRow::from_record(&path.key, versions.current()?))
             .take(scan.most)
             .collect()
     }
 
+    /// A page of the blobs that belong to versions, including the versions that an undo window retains.
     fn kept_blobs(&self, on: Option<&ServerAddress>, after: Option<BlobId>, limit: usize) -> Answer {
         let wanted = self.blobs.after(after).filter(|(_, blob)| on.is_none_or(|on| blob.is_on(on)));
         let held = wanted.filter_map(|(id, blob)| match &blob.state {
             BlobState::Kept { path, version } => {
-                let kept = self.history.kept.get(&id).map(|kept| &kept.row.held.record);
-                Some(self.held(path, kept.or_else(|| self.keys.get(path)?.kept.get(version))?))
+                let record = match self.history.kept.get(&id) {
+                    Some(kept) => &kept.row.held.record,
+                    None => self.keys.get(path)?.kept.get(version)?,
+                };
+                Some(self.held(path, record))
             }
             BlobState::Garbage { .. } => None,
         });
         Answer::Blob(BlobAnswer::Listed(held.take(limit).collect()))
     }
 
-    fn becomes_garbage(&mut self, now: WallTime, record: &VersionRecord) -> Option<Garbage> {
+    /// Turns the blob of a version into garbage. The caller has already taken the version out of its key. Callers may ignore the
+    /// result, because garbage collection also finds the blob later.
+    fn turn_into_garbage(&mut self, now: WallTime, record: &VersionRecord) -> Option<Garbage> {
         self.markers.remove(&record.blob);
         let blob = self.blobs.by_id.get_mut(&record.blob)?;
+        let mut has_lock_notes = false;
         if let BlobState::Kept { path, .. } = &blob.state {
-            self.clearing.removed(path, record);
+            self.clearing.version_removed(path, record);
+            has_lock_notes = lock::noted_until(path, record).is_some();
         }
-        let is_noted = matches!(&blob.state, BlobState::Kept { path, .. } if lock::noted_until(path, record).is_some());
         blob.state = BlobState::Garbage { was: Some(record.version), since: now };
         blob.claim = None;
+        // All copies of garbage are to be deleted, so retired ones no longer differ from the others.
         blob.holders.append(&mut blob.retired);
         let garbage = Garbage { blob: record.blob, holders: blob.holders() };
-        if is_noted {
+        if has_lock_notes {
             self.remove_notes(now, record.blob);
         }
         Some(garbage)
@@ -254,7 +296,7 @@ impl Versions {
     }
 
     /// Removes the versions that exceed the retention and returns them, latest first.
-    fn fall_to(&mut self, now: WallTime, path: &ObjectPath, retention: Retention) -> Vec<VersionRecord> {
+    fn take_surplus(&mut self, now: WallTime, path: &ObjectPath, retention: Retention) -> Vec<VersionRecord> {
         self.surplus(now, path, retention).into_iter().filter_map(|version| self.kept.remove(&version)).collect()
     }
 
@@ -264,6 +306,16 @@ impl Versions {
         let surplus = latest_first.filter(|(later, record)| !retention.keeps(*later) && !is_locked(now, path, record));
         surplus.map(|(_, record)| record.version).collect()
     }
+}
+
+/// Whether the key is in the range that begins at `from`, and ends before `until`.
+fn is_in_range(key: &Key, from: &Bound<String>, until: Option<&str>) -> bool {
+    let is_past_start = match from {
+        Bound::Included(from) => key.as_str() >= from.as_str(),
+        Bound::Excluded(from) => key.as_str() > from.as_str(),
+        Bound::Unbounded => true,
+    };
+    is_past_start && until.is_none_or(|until| key.as_str() < until)
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 use crate::object::{BlobId, Version};
 
-/// Which data servers do not work for one run of an API server.
+/// The data servers that one run of an API server finds unhealthy. A run is one process, from its start until it exits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SickReport {
     /// The run of the API server.
@@ -32,7 +32,7 @@ pub struct Written {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Garbage {
     pub blob: BlobId,
-    /// Where copies were recorded, including retired ones, ordered by address.
+    /// Where copies were recorded, including those that no longer count, ordered by address.
     pub holders: Vec<ServerAddress>,
 }
 
@@ -50,7 +50,7 @@ pub struct NotedCopies {
 pub enum BlobOutcome {
     /// It belongs to this version of its key.
     Kept(Version),
-    /// It belonged to this version of its key, which was removed.
+    /// It belonged to this version of its key, but that version was removed.
     Gone(Version),
     /// It never belonged to a version, and never will.
     Condemned,

@@ -1,19 +1,28 @@
-//! Says of each request whether it writes, whether it may be repeated, and how large it is.
+//! Tells for each request whether it writes, whether it may be repeated, and how many rows it touches.
 //!
-//! A commit that gets no answer is simply sent again, because committing a blob twice has the same effect as once. If
-//! the first attempt has succeeded, the second one finds its blob. If the first one is still on its way, it will later
-//! find the key at another revision, or its blob. And if the second attempt is refused, so is the first, because the
-//! reason for the refusal came with another revision of the key or with the blob. So the second answer is true of both
-//! attempts. The same holds for settling, unless it records where copies are; and for restoring, because the second
-//! attempt skips what the first one has restored.
+//! ## Writes that may be repeated
 //!
-//! All other writes end with an unknown outcome. Each has the same effect when it is done twice in a row, but another
-//! request may come in between, and the repetition would undo it. This applies to recording where copies are or are
-//! not, in any request; to claiming or releasing a repair; and to setting, creating or deleting a bucket or an access key. Also, the
-//! second answer may not be true of both attempts. The first one, still on its way, may retire a copy that the second
-//! one was refused. A version that the first attempt removed no longer exists for the second. Garbage that the first
-//! attempt forgot is missing from the second one's count. The tasks that repair and that collect garbage look at the
-//! current state and decide again.
+//! A commit that gets no answer is sent again, because the second answer is true of both attempts:
+//!
+//! - If the first attempt has succeeded, the second one finds its blob, and answers with the same version.
+//! - If the first attempt is still on its way, it will later find the key at another revision, or find its blob.
+//! - If the second attempt is refused, so is the first, because the reason for the refusal came with another revision of the key,
+//!   or with the blob.
+//!
+//! Settling blobs may be repeated too, unless it records where copies are. So may restoring versions, because the second attempt
+//! skips what the first one has restored.
+//!
+//! ## Writes that are sent only once
+//!
+//! Any other write that gets no answer ends with an unknown outcome, for one of two reasons:
+//!
+//! - Another request may come between the two attempts, and the repetition would undo it. This applies to recording where copies
+//!   are or are not, to claiming or releasing a repair, and to setting, creating or deleting a bucket or an access key.
+//! - The second answer may not be true of both attempts. The first one, still on its way, may retire a copy after the second one
+//!   was refused. A version that the first attempt has removed no longer exists for the second. Garbage that the first attempt has
+//!   forgotten is missing from the second one's count.
+//!
+//! After an unknown outcome, the tasks that repair and that collect garbage look at the current state, and decide again.
 
 use self::Effect::{Compares, Reads, Repeatable, WritesOnce};
 pub use super::effect::Effect;

@@ -57,7 +57,7 @@ pub struct Query<T> {
 pub struct Answer<T>(fn(interface::Answer) -> Result<T, CatalogFailure>);
 
 impl<T> Query<T> {
-    /// The request to send, and what reads its answer.
+    /// The request to send, and the reader for its answer.
     #[must_use]
     #[doc(hidden)]
     pub fn into_parts(self) -> (Request, Answer<T>) {
@@ -76,6 +76,8 @@ impl<T> Answer<T> {
     }
 }
 
+/// Builds a [`Query`] from a request, and from one `pattern => value` arm for each answer that the request can have. Any other
+/// answer becomes a failure.
 macro_rules! query {
     ($request:expr, $($answer:pat => $content:expr),+ $(,)?) => {
         Query {
@@ -99,37 +101,44 @@ pub mod outbox;
 
 /// One version; the current one if `None`.
 pub fn version(path: ObjectPath, version: Option<Version>) -> Query<Option<Found>> {
-    query!(Request::Version(VersionRequest::Read { path, version }), interface::Answer::Version(VersionAnswer::Found(found)) => found)
+    let request = Request::Version(VersionRequest::Read { path, version });
+    query!(request, interface::Answer::Version(VersionAnswer::Found(found)) => found)
 }
 
 /// The versions of a key before this one, latest first.
 pub(crate) fn versions(path: ObjectPath, before: Option<Version>, limit: usize) -> Query<Vec<VersionRecord>> {
-    query!(Request::List(ListRequest::VersionsOfKey { path, before, limit }), interface::Answer::List(ListAnswer::VersionsOfKey(versions)) => versions)
+    let request = Request::List(ListRequest::VersionsOfKey { path, before, limit });
+    query!(request, interface::Answer::List(ListAnswer::VersionsOfKey(versions)) => versions)
 }
 
 /// One version as S3 shows it.
 pub(crate) fn listed_version(path: ObjectPath, which: WhichVersion) -> Query<Option<ListedVersion>> {
-    query!(Request::Version(VersionRequest::Find { path, which }), interface::Answer::Version(VersionAnswer::FoundListed(found)) => found)
+    let request = Request::Version(VersionRequest::Find { path, which });
+    query!(request, interface::Answer::Version(VersionAnswer::FoundListed(found)) => found)
 }
 
 /// A page of objects; `None` if there is no such bucket.
 pub(crate) fn list(query: ListQuery) -> Query<Option<TaggedPage>> {
-    query!(Request::List(ListRequest::TaggedObjects(query)), interface::Answer::List(ListAnswer::TaggedObjects(page)) => page)
+    let request = Request::List(ListRequest::TaggedObjects(query));
+    query!(request, interface::Answer::List(ListAnswer::TaggedObjects(page)) => page)
 }
 
 /// A page of the blobs that belong to versions, ordered by id. With `on`, only those with a copy on that server.
 pub fn blobs(on: Option<ServerAddress>, after: Option<BlobId>, limit: usize) -> Query<Vec<HeldBlob>> {
-    query!(Request::Blob(BlobRequest::List { on, after, limit }), interface::Answer::Blob(BlobAnswer::Listed(page)) => page)
+    let request = Request::Blob(BlobRequest::List { on, after, limit });
+    query!(request, interface::Answer::Blob(BlobAnswer::Listed(page)) => page)
 }
 
 /// A page of the garbage that still has copies, ordered by id.
 pub fn garbage(after: Option<BlobId>, limit: usize) -> Query<Vec<Garbage>> {
-    query!(Request::Garbage(GarbageRequest::List { after, limit }), interface::Answer::Garbage(GarbageAnswer::Listed(page)) => page)
+    let request = Request::Garbage(GarbageRequest::List { after, limit });
+    query!(request, interface::Answer::Garbage(GarbageAnswer::Listed(page)) => page)
 }
 
-/// [Settles](crate::catalog::CatalogRequest::Settle) these blobs: one that belongs to no version becomes garbage.
+/// [Settles](BlobRequest::Settle) these blobs: one that belongs to no version becomes garbage.
 pub(crate) fn settle(blobs: Vec<BlobId>) -> Query<Vec<(BlobId, BlobOutcome)>> {
-    query!(Request::Blob(BlobRequest::Settle { blobs, held_on: None }), interface::Answer::Blob(BlobAnswer::Settled(outcomes)) => outcomes)
+    let request = Request::Blob(BlobRequest::Settle { blobs, held_on: None });
+    query!(request, interface::Answer::Blob(BlobAnswer::Settled(outcomes)) => outcomes)
 }
 
 /// All buckets, ordered by name.
@@ -139,12 +148,14 @@ pub fn buckets() -> Query<Vec<(Bucket, Retention)>> {
 
 /// The record of one bucket, or those of all, ordered by name.
 pub fn bucket_records(bucket: Option<Bucket>) -> Query<Vec<BucketRecord>> {
-    query!(Request::Bucket(BucketRequest::Describe { bucket }), interface::Answer::Bucket(BucketAnswer::Records(records)) => records)
+    let request = Request::Bucket(BucketRequest::Describe { bucket });
+    query!(request, interface::Answer::Bucket(BucketAnswer::Records(records)) => records)
 }
 
 /// A bucket with its settings and its size.
 pub fn bucket_settings(bucket: Bucket) -> Query<Option<BucketSettings>> {
-    query!(Request::Bucket(BucketRequest::Settings { bucket }), interface::Answer::Bucket(BucketAnswer::Settings(settings)) => settings)
+    let request = Request::Bucket(BucketRequest::Settings { bucket });
+    query!(request, interface::Answer::Bucket(BucketAnswer::Settings(settings)) => settings)
 }
 
 /// A bucket with its settings, without its size.
@@ -176,7 +187,10 @@ fn identity_records(request: AdminRecordRequest) -> Query<Vec<(Name, Identity)>>
         let RecordName::Identity(name) = name else { return None };
         Some((name, record.into_identity()?))
     }
-    query!(request, interface::Answer::AdminRecord(AdminRecordAnswer::Found(all)) => all.into_iter().filter_map(as_identity).collect())
+    query!(
+        request,
+        interface::Answer::AdminRecord(AdminRecordAnswer::Found(all)) => all.into_iter().filter_map(as_identity).collect()
+    )
 }
 
 /// The admin record with this name. The list is empty if there is none.
@@ -196,7 +210,8 @@ fn admin_records(request: AdminRecordRequest) -> Query<Vec<(RecordName, AdminRec
 
 /// Replaces an admin record if it still is `old`, and tells whether it is `new` now.
 pub(crate) fn swap_admin_record(name: RecordName, old: Option<AdminRecord>, new: Option<AdminRecord>) -> Query<bool> {
-    query!(AdminRecordRequest::swap(name, old, new), interface::Answer::AdminRecord(AdminRecordAnswer::Swapped(is_done)) => is_done)
+    let request = AdminRecordRequest::swap(name, old, new);
+    query!(request, interface::Answer::AdminRecord(AdminRecordAnswer::Swapped(is_done)) => is_done)
 }
 
 /// One access key, or all, ordered by id.
@@ -206,7 +221,8 @@ pub fn access_keys(only: Option<KeyId>) -> Query<Vec<AccessKey>> {
 
 /// [Begins](UploadRequest::Begin) an upload, and returns the row that there is afterwards.
 pub(crate) fn begin_upload(record: UploadRecord) -> Query<Option<Upload>> {
-    query!(UploadRequest::Begin(record.into()), interface::Answer::Upload(UploadAnswer::Row(row)) => row.map(|row| *row))
+    let request = UploadRequest::Begin(record.into());
+    query!(request, interface::Answer::Upload(UploadAnswer::Row(row)) => row.map(|row| *row))
 }
 
 /// The row of an upload.
@@ -216,7 +232,8 @@ pub(crate) fn upload(id: UploadId) -> Query<Option<Upload>> {
 
 /// An upload with a page of its [parts](UploadRequest::Parts).
 pub(crate) fn parts(id: UploadId, path: ObjectPath, after: String, limit: usize) -> Query<UploadParts> {
-    query!(UploadRequest::Parts { id, path, after, limit }, interface::Answer::Upload(UploadAnswer::Parts(found)) => *found)
+    let request = UploadRequest::Parts { id, path, after, limit };
+    query!(request, interface::Answer::Upload(UploadAnswer::Parts(found)) => *found)
 }
 
 /// A page of open uploads.
@@ -226,28 +243,30 @@ pub fn uploads(query: UploadQuery) -> Query<Vec<UploadRecord>> {
 
 /// A page of the [markers](super::uploads::marker) that earlier releases have for uploads.
 pub(crate) fn markers(after: Option<String>, limit: usize) -> Query<Page> {
-    query!(Request::List(ListRequest::UploadMarkers { after, limit }), interface::Answer::List(ListAnswer::Objects(page)) => page.unwrap_or_default())
+    let request = Request::List(ListRequest::UploadMarkers { after, limit });
+    query!(request, interface::Answer::List(ListAnswer::Objects(page)) => page.unwrap_or_default())
 }
 
 /// A page of all subjects of the change log.
 #[doc(hidden)]
 pub fn all_changes(after: Option<Subject>, limit: usize) -> Query<ChangePage> {
-    changes(ChangeLogRequest::List { only_marked: false, after, limit })
+    change_log_page(ChangeLogRequest::List { only_marked: false, after, limit })
 }
 
 /// A page of the subjects whose latest change is not in the change log yet.
 #[doc(hidden)]
 pub fn unlogged_changes(after: Option<Subject>, limit: usize) -> Query<ChangePage> {
-    changes(ChangeLogRequest::List { only_marked: true, after, limit })
+    change_log_page(ChangeLogRequest::List { only_marked: true, after, limit })
 }
 
-fn changes(list: ChangeLogRequest) -> Query<ChangePage> {
+fn change_log_page(list: ChangeLogRequest) -> Query<ChangePage> {
     query!(Request::ChangeLog(list), interface::Answer::ChangeLog(page) => page)
 }
 
 /// The id of the catalog, and whether it is stale.
 pub(crate) fn catalog_status() -> Query<CatalogStatus> {
-    query!(Request::Recovery(RecoveryRequest::Compare { catalog: None, commits: Vec::new() }), interface::Answer::Recovery(RecoveryAnswer::Compared(status)) => status)
+    let request = Request::Recovery(RecoveryRequest::Compare { catalog: None, commits: Vec::new() });
+    query!(request, interface::Answer::Recovery(RecoveryAnswer::Compared(status)) => status)
 }
 
 /// The registered runs of API servers, in order.
@@ -255,12 +274,13 @@ pub(crate) fn uploaders() -> Query<Vec<Incarnation>> {
     query!(Request::Server(ServerRequest::Uploaders), interface::Answer::Server(ServerAnswer::Uploaders(runs)) => runs)
 }
 
-/// The data servers from which the catalog was last recovered.
+/// Which data servers were read when the catalog was last recovered.
 pub fn reading() -> Query<Option<Reading>> {
-    query!(Request::Recovery(RecoveryRequest::Reading), interface::Answer::Recovery(RecoveryAnswer::Reading(reading)) => reading)
+    let request = Request::Recovery(RecoveryRequest::Reading);
+    query!(request, interface::Answer::Recovery(RecoveryAnswer::Reading(reading)) => reading)
 }
 
-/// What became of a change of a version. The API server's machine turns the answer `Locked` into a refusal.
+/// What became of a change of a version. The API server turns the answer `Locked` into a refusal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Changed {
     Done,
@@ -270,7 +290,7 @@ pub(crate) enum Changed {
     TooLong,
 }
 
-fn change(request: Request) -> Query<Changed> {
+fn change_version(request: Request) -> Query<Changed> {
     query!(
         request,
         interface::Answer::Done => Changed::Done,
@@ -286,17 +306,22 @@ pub(crate) fn change_property(
     name: &'static str,
     value: Option<String>,
 ) -> Query<Changed> {
-    change(Request::Version(VersionRequest::ChangeProperty { path, version, name, value }))
+    change_version(Request::Version(VersionRequest::ChangeProperty { path, version, name, value }))
 }
 
 /// [Changes](LockRequest::Change) the lock of a version.
 pub(crate) fn change_lock(path: ObjectPath, version: Version, to: LockChange, bypasses: bool) -> Query<Changed> {
-    change(Request::Lock(LockRequest::Change { path, version, change: to, bypasses }))
+    change_version(Request::Lock(LockRequest::Change { path, version, change: to, bypasses }))
 }
 
 /// Creates a bucket, and tells whether it is new.
 pub(crate) fn create_bucket(bucket: Bucket) -> Query<bool> {
-    query!(Request::Bucket(BucketRequest::Create { bucket }), interface::Answer::Bucket(BucketAnswer::Created) => true, interface::Answer::Bucket(BucketAnswer::Exists) => false)
+    let request = Request::Bucket(BucketRequest::Create { bucket });
+    query!(
+        request,
+        interface::Answer::Bucket(BucketAnswer::Created) => true,
+        interface::Answer::Bucket(BucketAnswer::Exists) => false
+    )
 }
 
 /// What became of a bucket that was to be deleted.
@@ -307,7 +332,7 @@ pub(crate) enum Deleted {
     NotEmpty,
 }
 
-/// Deletes an empty bucket. The machine repeats the request as long as the bucket shrinks.
+/// Deletes an empty bucket. The API server repeats the request as long as the bucket shrinks.
 pub(crate) fn delete_bucket(bucket: Bucket) -> Query<Deleted> {
     query!(
         Request::Bucket(BucketRequest::Delete { bucket }),
@@ -317,7 +342,7 @@ pub(crate) fn delete_bucket(bucket: Bucket) -> Query<Deleted> {
     )
 }
 
-/// Stores a setting of a bucket, or removes it. The machine turns the other answers into refusals.
+/// Stores a setting of a bucket, or removes it. The API server turns the other answers into refusals.
 pub(crate) fn set_setting(bucket: Bucket, name: SettingName, value: Option<SettingValue>) -> Query<()> {
     query!(Request::Bucket(BucketRequest::SetSetting { bucket, name, value }), interface::Answer::Done => ())
 }

@@ -1,4 +1,6 @@
-//! An operator's change of a setting, and why it can be refused.
+//! An operator's change of the redundancy, for the whole store or for one bucket, and the reasons to refuse it.
+//!
+//! The API server checks the change. The file `redundancy_change/requests.rs` has the catalog requests that guard the check and store the new setting.
 
 mod requests;
 
@@ -6,7 +8,7 @@ use super::settings::SettingName;
 use crate::object::Bucket;
 use crate::redundancy::erasure::{Redundancy, Settings};
 
-/// A new setting for the cluster or for a bucket.
+/// A new redundancy setting for the cluster or for a bucket.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Change {
@@ -14,7 +16,7 @@ pub struct Change {
     pub bucket: Option<Bucket>,
     /// `None` removes the setting.
     pub to: Option<Redundancy>,
-    /// Whether the operator accepts that objects survive less.
+    /// Whether the operator accepts that the store tolerates fewer failures afterwards.
     pub is_confirmed: bool,
 }
 
@@ -45,7 +47,7 @@ impl Change {
         Self { bucket, to, is_confirmed: false }
     }
 
-    /// The setting that the affected buckets get, if the store has had this one.
+    /// The redundancy that the affected buckets get. A bucket whose own setting is removed falls back to `cluster`.
     pub(crate) fn target(&self, cluster: Option<Redundancy>) -> Option<Redundancy> {
         if self.bucket.is_some() { self.to.or(cluster) } else { self.to }
     }
@@ -57,10 +59,10 @@ impl Change {
 }
 
 impl ChangeRefusal {
-    /// The code of [`code`](Self::code) for a change that is made if it is confirmed.
+    /// The [`code`](Self::code) of the refusals that the operator can override by confirming the change.
     pub const NEEDS_CONFIRMATION: &str = "needs_confirmation";
 
-    /// A word for programs.
+    /// A machine-readable name for this refusal.
     #[must_use]
     pub const fn code(self) -> &'static str {
         match self {

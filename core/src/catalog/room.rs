@@ -1,12 +1,13 @@
-//! What a catalog accepts while its disk is full, and it lives on the space that it has reserved.
+//! Decides which writes a catalog accepts while its disk is full. It then uses its *reserve*, which is disk space that it has set
+//! aside for this case.
 //!
 //! | the write                                                        | is       | because                                    |
 //! |------------------------------------------------------------------|----------|--------------------------------------------|
 //! | stores or restores an object, shares a blob, or begins an upload | refused  | it would use up the reserve                |
 //! | stores a batch of the change log, or the copy of the settings    | accepted | a recovery would undo the changes below    |
-//! | deletes an object, a version, an upload or a bucket              | accepted | that is the way out                        |
+//! | deletes an object, a version, an upload or a bucket              | accepted | that frees space                           |
 //! | changes a key, a bucket, or the tags, ACL or lock of a version   | accepted | it may revoke access, or protect something |
-//! | is of the upkeep, of the check of the catalog, or of a recovery  | accepted | without these, deletions free no space     |
+//! | is part of maintenance, of a catalog check, or of a recovery     | accepted | without these, deletions free no space     |
 
 use super::interface::{RecoveryRequest, Request, VersionRequest};
 use super::record::State;
@@ -18,8 +19,8 @@ use crate::object::is_log;
 #[must_use]
 pub fn may_use_reserve(request: &Request) -> bool {
     if let Request::Version(VersionRequest::Commit(commit)) = request {
-        let is_own = || is_log(&commit.path) || commit.path == settings_copy::path();
-        return commit.state == State::Tombstone || (commit.path.bucket.is_hidden() && is_own());
+        let is_recovery_data = || is_log(&commit.path) || commit.path == settings_copy::path();
+        return commit.state == State::Tombstone || (commit.path.bucket.is_hidden() && is_recovery_data());
     }
     !matches!(
         request,

@@ -1,10 +1,12 @@
-//! Ends the doubt about the blobs of a run of an API server that has died.
+//! The leases and requests that settle the blobs of an API server that has died.
 //!
-//! A blob without a label may be a version that was not acknowledged, or the remains of an upload that failed. Only a whole catalog
-//! can tell. So another run labels the versions, while it can. For a run of an earlier release, a [recovery](crate::recovery) would
-//! believe the other blobs, too. These are named as *void* in the [change log](super::changes::Subject::Void).
+//! A *run* is one process of an API server, from its start until it exits. When it dies, it may leave blobs without a label. Such
+//! a blob is either a version that was not acknowledged, or the remains of a failed upload. Only a catalog that lacks nothing can
+//! tell which. So another run labels the versions while that catalog exists. If the dead run was of an earlier release, a
+//! [recovery](crate::recovery) would also take its other blobs for versions. These are therefore declared *void* in the
+//! [change log](super::changes::Subject::Void).
 //!
-//! A run counts the ids of its blobs up. While it writes, it has a [`Lease`] that says from which id on there may be doubt.
+//! A run counts the ids of its blobs up. While it writes, it holds a [`Lease`] with the range of ids that may be in doubt.
 //!
 //! | the lease is | its run renews it | its run gives it back | another run closes it | it is settled |
 //! |--------------|-------------------|-----------------------|-----------------------|---------------|
@@ -25,7 +27,7 @@ use crate::object::{BlobId, Bucket, Version};
 /// How many further ids a lease covers. No run stores so many blobs between two renewals.
 pub(crate) const RESERVED_IDS: u64 = 1 << 28;
 
-/// The ids of one run from the first to the last.
+/// A range of the blob ids of one run. It includes both ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BlobRange {
     first: BlobId,
@@ -60,14 +62,16 @@ impl BlobRange {
     /// The parts of the range before and after one of its ids.
     pub(crate) fn around(self, blob: BlobId) -> (Option<Self>, Option<Self>) {
         let before = blob.before().and_then(|last| Self::new(self.first, last));
-        (before, blob.after().and_then(|first| Self::new(first, self.last)))
+        let after = blob.after().and_then(|first| Self::new(first, self.last));
+        (before, after)
     }
 
     /// The same ids in as few ranges as possible, in ascending order.
     pub(crate) fn merged(mut ranges: Vec<Self>) -> Vec<Self> {
         ranges.sort_unstable();
         ranges.dedup_by(|later, earlier| {
-            let joins = later.first.uploader() == earlier.last.uploader() && later.first.before() <= Some(earlier.last);
+            let is_same_run = later.first.uploader() == earlier.last.uploader();
+            let joins = is_same_run && later.first.before() <= Some(earlier.last);
             if joins {
                 earlier.last = earlier.last.max(later.last);
             }
@@ -81,21 +85,22 @@ impl BlobRange {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Lease {
     pub ids: BlobRange,
-    /// Rises with each renewal. Other runs watch it, so no clocks are compared.
+    /// Rises with each renewal. Other runs watch this number to see whether the run is alive, so no clocks are compared.
     pub renewals: u64,
+    /// Whether another run has taken the holder for dead, and has begun to settle its blobs.
     pub is_closed: bool,
 }
 
 impl Lease {
-    /// The run that has it.
+    /// The run that holds the lease.
     #[must_use]
     pub const fn run(self) -> Incarnation {
         self.ids.first.uploader()
     }
 }
 
-/// A request about runs. The catalog of another program carries out only the first three. It answers the others with `Done`,
-/// and then nothing is settled.
+/// A request about runs. A catalog that another program implements carries out only `Renew`, `Close` and `Forget`. It answers
+/// the others with `Done`, and then nothing is settled.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RunRequest {
     /// Takes or renews the lease of a run, or gives it back if there are no ids. Answered by `Leases`.
@@ -106,7 +111,7 @@ pub enum RunRequest {
     Forget(Lease),
     /// From now on, no commit accepts this blob or an earlier one of its run. Answered by `Fenced`.
     Fence(BlobId),
-    /// Marks these ranges for the log, unless it has them. None may occur twice. Answered by `Voided`.
+    /// Marks these ranges as void for the change log, unless they are known already. None may occur twice. Answered by `Voided`.
     Void(Vec<BlobRange>),
     /// Runs may have given out the version numbers up to `last` in this bucket, so new versions get higher ones. `last` is
     /// at most 2^62, which leaves numbers for them. Answered by `Done`.
@@ -124,7 +129,8 @@ pub enum RunAnswer {
 }
 
 impl RunAnswer {
-    /// The answer to [`RunRequest::Void`], from the revisions of its subjects. A stale catalog marks nothing, and has none.
+    /// The answer to [`RunRequest::Void`]. The revision of each range is the time in milliseconds at which it was first marked.
+    /// A stale catalog marks nothing, and passes `None`.
     #[must_use]
     pub fn voided(now: WallTime, revisions: Option<Vec<u64>>) -> Self {
         let age = |revision| Duration::from_millis(now.as_millis().saturating_sub(revision));

@@ -1,13 +1,14 @@
-//! The copy of the access keys and the settings of buckets on the data servers. It is read only when a catalog is
-//! rebuilt or reconciled.
+//! The copy of the access keys and bucket settings that Lode keeps on the data servers. It is read only when a lost catalog is
+//! rebuilt, or when a stale one is *reconciled*, which means brought up to date from the disks.
 //!
 //! The copy is one encrypted object in the bucket for notes. API servers replace it after each change. All copies of one
 //! catalog belong to the same *series*: the first one draws a random id, and each later one takes that of the copy that it
 //! replaces. So a rebuild can tell the copies of a lost catalog from those of an empty one that was used in its place.
 //!
-//! A copy also names the id that its catalog had. A backup gets a new id when it is accepted, and its copy is then written again,
-//! so that it replaces the later ones that were given up. A rebuilt or reconciled catalog has a new id, too, but its copy stays: a
-//! data server that was not read may have a later one, which must win when that server is back.
+//! A copy also names the id that its catalog had. If the operator *accepts* a restored backup as it is, the catalog gets a new id.
+//! Its copy is then written again, so that it replaces the later copies that the operator has given up. A rebuilt or reconciled
+//! catalog has a new id too, but its copy stays: a data server that was not read may have a later one, which must win when that
+//! server is back.
 
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
@@ -44,11 +45,13 @@ pub struct SecretWatch {
 }
 
 impl SecretWatch {
-    /// Looks at the current copy. `own` is the fingerprint of this server's encryption key for its series.
+    /// Looks at the current copy. `own` is the fingerprint of this server's encryption key for the copy's series.
     pub fn observe(&mut self, now: Instant, copy: &VersionRecord, own: Checksum) {
         let State::Object(stored) = &copy.state else { return };
         let own = own.to_string();
-        if stored.metadata.iter().any(|(name, value)| name == FINGERPRINT && value != own) {
+        let has_other_secret =
+            metadata_entry(&stored.metadata, FINGERPRINT).is_some_and(|fingerprint| fingerprint != own);
+        if has_other_secret {
             self.other_secret_since.get_or_insert(now);
         } else {
             self.other_secret_since = None;
@@ -81,10 +84,11 @@ pub struct FoundSettings {
     pub holders: Vec<ServerAddress>,
 }
 
-/// The object that is the copy. Its key is not the name of a bucket, so it is no note about one.
+/// The path of the copy. Its key is not a valid bucket name, so it cannot be mistaken for a note about a bucket.
 #[must_use]
 pub fn path() -> ObjectPath {
-    let (Ok(bucket), Ok(key)) = (NOTES.parse(), "all/settings".parse()) else { unreachable!("both names are valid") };
+    let Ok(bucket) = NOTES.parse() else { unreachable!("the bucket name is valid") };
+    let Ok(key) = "all/settings".parse() else { unreachable!("the key is valid") };
     ObjectPath { bucket, key }
 }
 
@@ -111,8 +115,10 @@ pub const fn is_changed_by(request: &Request) -> bool {
     )
 }
 
-/// Whether the copy that is this version needs no successor. `checksum` is that of a copy made now; `catalog` is the id of the
-/// catalog, if it is known. `reading` is its answer to [`CatalogRequest::Reading`](crate::catalog::CatalogRequest::Reading), which names no server after it was accepted.
+/// Whether the copy in `record` is up to date, so that no new one has to be written.
+///
+/// `checksum` is the checksum that a copy would have now, and `catalog` is the catalog's id, if that is known. `reading` is the
+/// catalog's answer to [`Reading`](super::CatalogRequest::Reading). It names no data server if a backup was accepted.
 #[must_use]
 pub fn is_current(
     record: &VersionRecord,
@@ -121,10 +127,14 @@ pub fn is_current(
     reading: Option<&Reading>,
 ) -> bool {
     let State::Object(stored) = &record.state else { return false };
-    let written_for = stored.metadata.iter().find(|(name, _)| *name == CATALOG).and_then(|(_, id)| id.parse().ok());
+    let written_for = metadata_entry(&stored.metadata, CATALOG).and_then(|id| id.parse().ok());
     let has_new_id = catalog.is_some_and(|catalog| written_for != Some(catalog));
     let was_accepted = has_new_id && reading.is_none_or(|reading| reading.servers.is_empty());
     stored.checksum == checksum && !was_accepted
+}
+
+fn metadata_entry<'a>(metadata: &'a Metadata, wanted: &str) -> Option<&'a str> {
+    metadata.iter().find(|(name, _)| *name == wanted).map(|(_, value)| value)
 }
 
 impl Series {
@@ -137,7 +147,7 @@ impl Series {
     /// The series of the copy with this metadata.
     #[must_use]
     pub fn from_metadata(metadata: &Metadata) -> Option<Self> {
-        metadata.iter().find(|(name, _)| *name == SERIES)?.1.parse().ok()
+        metadata_entry(metadata, SERIES)?.parse().ok()
     }
 
     /// The series of the copy that is this version.

@@ -1,5 +1,5 @@
-//! The values that API servers exchange with the catalog in order to repair many blobs at a time, and to divide background
-//! maintenance among them.
+//! The values that API servers exchange with the catalog for background maintenance: the steps of repairs, the owner IDs of the
+//! store's disks, and the leases and results by which the servers divide tasks among themselves.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -10,27 +10,32 @@ use crate::base::address::ServerAddress;
 use crate::cluster::wire::OwnerId;
 pub use crate::compat::catalog::{LeaseRequest, UpkeepAnswer, UpkeepRequest};
 
-/// What a repair asks about its blob. Each step is the same as a [request](Self::request) of its own.
+/// One step in the repair of a blob. Each step has the same effect as a [request](Self::request) of its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RepairStep {
+    /// Reserves the repair for this long.
     Claim { lasting: Duration },
+    /// Records which servers hold a copy, and which no longer do.
     Note { held: Vec<ServerAddress>, gone: Vec<ServerAddress> },
+    /// Stops counting the copy on `server`, because the copies on the servers in `keep` are enough.
     Retire { server: ServerAddress, keep: Vec<ServerAddress> },
+    /// Gives up the claim early.
     Release,
 }
 
-/// Whose disks a store uses.
+/// The owner IDs of the disks that a store may use.
 #[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Owners {
     pub(crate) ids: BTreeSet<OwnerId>,
+    /// Whether the store may use all disks, whatever their owner IDs.
     pub(crate) shares_all: bool,
-    /// New disks get the id that the first ones have, because older backups know that one.
+    /// The ID for new disks. It is the ID of the store's first disks, because older backups of the catalog know that one.
     pub for_new_disks: Option<OwnerId>,
 }
 
 impl Owners {
-    /// The operator's word that the store may use all disks on its bus.
+    /// Records the operator's decision that the store may use all disks on its message bus.
     pub const ALL: Self = Self { ids: BTreeSet::new(), shares_all: true, for_new_disks: None };
 
     pub(crate) fn add(&mut self, other: &Self) {
@@ -47,6 +52,7 @@ impl Owners {
 /// What a pass over many blobs has found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PassResult {
+    /// A hash of what the API server knew about the data servers. The result is useful only to servers with the same view.
     pub(crate) view: u64,
     pub(crate) took: Duration,
     /// JSON, which only the task itself reads.
@@ -63,13 +69,13 @@ pub struct MoveProgress {
     pub left_bytes: u64,
 }
 
-/// Who does a task.
+/// Tells a run (process) of an API server whether it should do a background task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LeaseAnswer {
-    /// The run that has asked. It has the lease, or the holder has another view.
+    /// The asking run should do the task. Either it has the lease, or the holder has another view of the data servers.
     Proceed,
-    /// Another run is doing it.
+    /// Another run is doing the task.
     Wait,
     /// Another run has finished it this long ago.
     Done { result: PassResult, ago: Duration },

@@ -1,4 +1,8 @@
 //! Decides the outcome of a write, within the transaction that carries it out.
+//!
+//! Each catalog reads the facts in [`Before`], and then calls these functions to learn whether the write is refused, and which
+//! version number and time it gets. So all catalogs decide alike. A *tombstone* is the version that records a DELETE. It is a
+//! *delete marker* if S3 clients can see it.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -69,14 +73,17 @@ pub fn is_for_bucket(commit: &Commit, created: Option<WallTime>) -> bool {
     }
 }
 
-/// Decides which version the write becomes, without regard to the bucket's versioning.
+/// Decides which version the write becomes, without regard to the bucket's versioning. A tombstone needs an object to delete.
 pub(crate) fn decide_write(commit: &Commit, before: Before<'_>) -> Result<Version, NotWritten> {
-    let is_absent = before.current.is_none_or(|record| record.state == State::Tombstone);
     let version = decide_delete_marker(commit, before)?;
-    if commit.state == State::Tombstone && is_absent { Err(NotWritten::NothingToDelete) } else { Ok(version) }
+    let has_no_object = before.current.is_none_or(|record| record.state == State::Tombstone);
+    if commit.state == State::Tombstone && has_no_object {
+        return Err(NotWritten::NothingToDelete);
+    }
+    Ok(version)
 }
 
-/// Like [`decide_write`], for a delete marker. It is written even if there is no object.
+/// Makes the checks that apply to every write. A delete marker needs no others, because it is written even if there is no object.
 pub(crate) fn decide_delete_marker(commit: &Commit, before: Before<'_>) -> Result<Version, NotWritten> {
     // Check the blob first: the bucket may have been deleted since this blob was first committed.
     match before.blob {
@@ -102,7 +109,8 @@ pub(crate) fn decide_delete_marker(commit: &Commit, before: Before<'_>) -> Resul
     Ok(Version::after(before.last))
 }
 
-/// Decides which version the write becomes, in a bucket with these rules. With `marks`, a tombstone is a delete marker if the bucket keeps versions.
+/// Decides which version the write becomes, in a bucket with these rules. With `wants_delete_marker`, a tombstone is written
+/// even if there is no object, provided that the bucket has versioning.
 ///
 /// # Errors
 /// If nothing is written.
@@ -110,32 +118,45 @@ pub(crate) fn decide_delete_marker(commit: &Commit, before: Before<'_>) -> Resul
 pub fn decide_version(
     rules: VersionRules,
     commit: &Commit,
-    marks: bool,
+    wants_delete_marker: bool,
     before: Before<'_>,
 ) -> Result<Version, NotWritten> {
     let is_versioned = rules.mode().is_some();
-    let version =
-        if marks && is_versioned { decide_delete_marker(commit, before) } else { decide_write(commit, before) }?;
-    let latest = before.current.filter(|record| record.stored().is_some() || rules.is_delete_marker(record.written));
-    let id = commit.origin().and_then(|origin| origin.foreign_id().cloned());
-    if (is_versioned && commit.options.forbids_versioning)
-        || !commit.options.may_follow(latest.map(|record| record.version))
-        || (id.is_some() && !rules.retention.keeps(1))
-    {
+    let version = if wants_delete_marker && is_versioned {
+        decide_delete_marker(commit, before)?
+    } else {
+        decide_write(commit, before)?
+    };
+    if is_versioned && commit.options.forbids_versioning {
         return Err(NotWritten::PreconditionFailed);
     }
-    // No later version may get the foreign id as its number.
-    Ok(id.and_then(|id| id.as_number()).map_or(version, |number| number.max(version)))
+    let is_visible = |record: &&VersionRecord| record.stored().is_some() || rules.is_delete_marker(record.written);
+    let latest_visible = before.current.filter(is_visible).map(|record| record.version);
+    if !commit.options.may_follow(latest_visible) {
+        return Err(NotWritten::PreconditionFailed);
+    }
+
+    // An imported or replicated version may keep the ID that it has in another store.
+    let foreign_id = commit.origin().and_then(|origin| origin.foreign_id().cloned());
+    let Some(foreign_id) = foreign_id else { return Ok(version) };
+    let keeps_old_versions = rules.retention.keeps(1);
+    if !keeps_old_versions {
+        return Err(NotWritten::PreconditionFailed);
+    }
+    // No later version may get the foreign ID as its number, so the numbers skip ahead to it.
+    Ok(foreign_id.as_number().map_or(version, |number| number.max(version)))
 }
 
 /// A time that is further ahead than this comes from a clock that was wrong.
-const MOST_AHEAD: Duration = Duration::from_secs(15 * 60);
+const MAX_CLOCK_SKEW: Duration = Duration::from_secs(15 * 60);
 
 /// The earliest time for a new version, whatever the clock says. `state` is what the catalog stores, `current` is the time of the
-/// version before it, and `created` that of its bucket.
+/// key's current version, and `created` is the time at which the bucket was created.
 ///
-/// Only its time tells to which bucket a tombstone belongs, and whether it is a delete marker. An object says such things itself,
-/// so it need not follow a bucket that is far ahead. But it follows the version before it: a recovery orders them by time.
+/// A version is never older than the one before it, because a recovery orders versions by time. It is also never older than its
+/// bucket, or than the time since which the bucket has versioning: only a tombstone's time tells which bucket it belongs to, and
+/// whether it is a delete marker. An object can record both facts in its properties. If it does, it ignores a time that is far
+/// in the future.
 #[doc(hidden)]
 #[must_use]
 pub fn not_before(
@@ -148,9 +169,11 @@ pub fn not_before(
         State::Object(stored) => Some(stored.metadata.properties()),
         State::Tombstone => None,
     };
-    let unless_wrong =
-        |time: Option<WallTime>, may_ignore: bool| time.filter(|time| !may_ignore || *time <= now + MOST_AHEAD);
-    current
-        .max(unless_wrong(created, properties.is_some_and(|all| all.bucket_created().is_some())))
-        .max(unless_wrong(rules.not_before(), properties.is_some_and(|all| all.versioning().is_some())))
+    let records_bucket = properties.is_some_and(|properties| properties.bucket_created().is_some());
+    let records_versioning = properties.is_some_and(|properties| properties.versioning().is_some());
+    let is_plausible = |time: &WallTime| *time <= now + MAX_CLOCK_SKEW;
+    let bucket_bound = if records_bucket { created.filter(is_plausible) } else { created };
+    let versioning_bound =
+        if records_versioning { rules.not_before().filter(is_plausible) } else { rules.not_before() };
+    current.max(bucket_bound).max(versioning_bound)
 }

@@ -1,5 +1,9 @@
 //! The blobs that the in-memory catalog knows, with their copies.
 //!
+//! A blob is *kept* while it belongs to a version, and *gone* after that. It is *condemned* if it became garbage without ever
+//! belonging to one. A *retired* copy no longer counts, and waits to be deleted. A blob's *uploader* is the run of the API server
+//! that stored it, and each uploader counts its ids up.
+//!
 //! | a blob is           | commit            | version removed or too old | settle      | forget (no copies, old) |
 //! |---------------------|-------------------|----------------------------|-------------|-------------------------|
 //! | unknown             | → kept            | -                          | → condemned | -                       |
@@ -43,23 +47,27 @@ pub(super) struct Blobs {
     forgotten: BTreeMap<Incarnation, BlobId>,
     /// The last blob of each uploader that belonged to a version and was forgotten.
     forgotten_versions: BTreeMap<Incarnation, BlobId>,
+    /// For tests of damage: a blob that is listed as garbage, although it may have a version.
     pub(super) false_garbage: Option<BlobId>,
 }
 
 #[derive(Debug, Clone)]
 pub(super) struct Blob {
     pub(super) state: BlobState,
+    /// The copies and shards that count.
     pub(super) holders: BTreeSet<ServerAddress>,
     pub(super) retired: BTreeSet<ServerAddress>,
     pub(super) claim: Option<Claim>,
 }
 
+/// Whether a blob belongs to a version. For garbage, `was` is the version that it belonged to, if any.
 #[derive(Debug, Clone)]
 pub(super) enum BlobState {
     Kept { path: ObjectPath, version: Version },
     Garbage { was: Option<Version>, since: WallTime },
 }
 
+/// The right of one run of an API server to repair a blob.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Claim {
     by: Incarnation,
@@ -72,28 +80,32 @@ impl Blobs {
         match self.by_id.get(&blob).map(|blob| blob.state.outcome()) {
             Some(BlobOutcome::Kept(_) | BlobOutcome::Gone(_)) => true,
             Some(BlobOutcome::Condemned | BlobOutcome::Forgotten) | None => {
-                is_up_to_the_last(&self.forgotten_versions, blob)
+                is_at_or_before_last(&self.forgotten_versions, blob)
             }
         }
     }
 
     /// What has become of a blob that is about to be committed.
     pub(super) fn outcome(&self, blob: BlobId) -> Option<BlobOutcome> {
-        let was_condemned = || is_up_to_the_last(&self.forgotten, blob).then_some(BlobOutcome::Condemned);
-        self.by_id.get(&blob).map(|blob| blob.state.outcome()).or_else(was_condemned)
+        match self.by_id.get(&blob) {
+            Some(known) => Some(known.state.outcome()),
+            None if is_at_or_before_last(&self.forgotten, blob) => Some(BlobOutcome::Condemned),
+            None => None,
+        }
     }
 
+    /// From now on, no commit accepts this blob or an earlier one of its uploader.
     pub(super) fn fence(&mut self, blob: BlobId) {
-        let last = self.forgotten.entry(blob.uploader()).or_insert(blob);
-        *last = blob.max(*last);
+        raise_last_blob(&mut self.forgotten, blob);
     }
 
+    /// Tells what has become of a blob. An unknown blob is condemned, so that a commit that is still on its way fails.
     pub(super) fn settle(&mut self, now: WallTime, blob: BlobId, held_on: Option<&ServerAddress>) -> BlobOutcome {
         let condemned = || Blob::new(BlobState::Garbage { was: None, since: now });
         let entry = self.by_id.entry(blob).or_insert_with(condemned);
         entry.note_held(held_on);
         match entry.state.outcome() {
-            BlobOutcome::Condemned if is_up_to_the_last(&self.forgotten_versions, blob) => BlobOutcome::Forgotten,
+            BlobOutcome::Condemned if is_at_or_before_last(&self.forgotten_versions, blob) => BlobOutcome::Forgotten,
             outcome @ (BlobOutcome::Kept(_)
             | BlobOutcome::Gone(_)
             | BlobOutcome::Condemned
@@ -123,13 +135,14 @@ impl Blobs {
         if blob.claim.is_none_or(|claim| claim.by != by) {
             return Answer::Blob(BlobAnswer::Retired(false));
         }
-        let others_count = keep.iter().all(|other| other != server && blob.holders.contains(other));
-        if others_count && blob.holders.remove(server) {
+        let other_copies_count = keep.iter().all(|other| other != server && blob.holders.contains(other));
+        if other_copies_count && blob.holders.remove(server) {
             blob.retired.insert(server.clone());
         }
         Answer::Blob(BlobAnswer::Retired(blob.retired.contains(server)))
     }
 
+    /// A page of the garbage that still has recorded copies.
     pub(super) fn garbage(&self, after: Option<BlobId>, limit: usize) -> Answer {
         let garbage = self.after(after).filter_map(|(id, blob)| match blob.state {
             BlobState::Kept { .. } if self.false_garbage != Some(id) => None,
@@ -154,6 +167,7 @@ impl Blobs {
         Answer::Done
     }
 
+    /// Forgets up to `limit` blobs that have no copies left and have been garbage for long enough, oldest first.
     pub(super) fn forget_garbage(&mut self, now: WallTime, age: Duration, limit: usize) -> Answer {
         let forgettable = self.by_id.iter().filter_map(|(id, blob)| match blob.state {
             BlobState::Garbage { since, was } if blob.holders.is_empty() => {
@@ -167,23 +181,22 @@ impl Blobs {
         for (_, blob) in &forgotten {
             let was_condemned =
                 self.by_id.remove(blob).is_some_and(|blob| blob.state.outcome() == BlobOutcome::Condemned);
-            let noted = if was_condemned { &mut self.forgotten } else { &mut self.forgotten_versions };
-            let last = noted.entry(blob.uploader()).or_insert(*blob);
-            *last = (*last).max(*blob);
+            let last_blobs = if was_condemned { &mut self.forgotten } else { &mut self.forgotten_versions };
+            raise_last_blob(last_blobs, *blob);
         }
         Answer::Garbage(GarbageAnswer::Forgotten(forgotten.len()))
     }
 
-    pub(super) fn claim(&mut self, now: WallTime, blob: BlobId, by: Incarnation, ttl: Duration) -> Answer {
+    pub(super) fn claim(&mut self, now: WallTime, blob: BlobId, by: Incarnation, lasting: Duration) -> Answer {
         let Some(blob @ Blob { state: BlobState::Kept { .. }, .. }) = self.by_id.get_mut(&blob) else {
             return Answer::Blob(BlobAnswer::Claimed(None));
         };
         if blob.claim.is_some_and(|held| held.by != by && held.until > now) {
             return Answer::Blob(BlobAnswer::Claimed(None));
         }
-        blob.claim = Some(Claim { by, until: now + ttl });
-        let (holders, retired) = (blob.holders(), blob.retired.iter().cloned().collect());
-        Answer::Blob(BlobAnswer::Claimed(Some(NotedCopies { holders, retired })))
+        blob.claim = Some(Claim { by, until: now + lasting });
+        let copies = NotedCopies { holders: blob.holders(), retired: blob.retired.iter().cloned().collect() };
+        Answer::Blob(BlobAnswer::Claimed(Some(copies)))
     }
 
     pub(super) fn release(&mut self, blob: BlobId, by: Incarnation) -> Answer {
@@ -204,11 +217,17 @@ impl Blob {
         Self { state, holders: BTreeSet::new(), retired: BTreeSet::new(), claim: None }
     }
 
+    pub(super) fn for_version(path: ObjectPath, version: Version, holders: &[ServerAddress]) -> Self {
+        Self { holders: holders.iter().cloned().collect(), ..Self::new(BlobState::Kept { path, version }) }
+    }
+
+    /// Records copies on these servers. A retired copy stays retired.
     fn note_held<'a>(&mut self, on: impl IntoIterator<Item = &'a ServerAddress>) {
         let counting = on.into_iter().filter(|server| !self.retired.contains(*server));
         self.holders.extend(counting.cloned());
     }
 
+    /// Whether the server has a copy or a shard, even a retired one.
     pub(super) fn is_on(&self, server: &ServerAddress) -> bool {
         self.holders.iter().chain(&self.retired).any(|entry| Holder::from_entry(entry).server == *server)
     }
@@ -228,7 +247,13 @@ impl BlobState {
     }
 }
 
-/// Whether the uploader's last noted blob is this one or a later one.
-fn is_up_to_the_last(noted: &BTreeMap<Incarnation, BlobId>, blob: BlobId) -> bool {
-    noted.get(&blob.uploader()).is_some_and(|last| blob <= *last)
+/// Whether the map has this blob or a later one for the blob's uploader.
+fn is_at_or_before_last(last_blobs: &BTreeMap<Incarnation, BlobId>, blob: BlobId) -> bool {
+    last_blobs.get(&blob.uploader()).is_some_and(|last| blob <= *last)
+}
+
+/// Records the blob as the last one of its uploader, unless the map has a later one.
+fn raise_last_blob(last_blobs: &mut BTreeMap<Incarnation, BlobId>, blob: BlobId) {
+    let last = last_blobs.entry(blob.uploader()).or_insert(blob);
+    *last = blob.max(*last);
 }

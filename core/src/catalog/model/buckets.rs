@@ -1,4 +1,4 @@
-//! The buckets of the in-memory catalog.
+//! The buckets of the in-memory catalog, with their settings and sizes.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -19,16 +19,17 @@ use crate::redundancy::erasure::Settings;
 /// All buckets, and what the catalog remembers about deleted ones.
 #[derive(Debug, Clone)]
 pub(super) struct Buckets {
-    by_name: BTreeMap<Bucket, Kept>,
+    by_name: BTreeMap<Bucket, BucketRow>,
     settings: BTreeMap<Bucket, BTreeMap<SettingName, SettingValue>>,
     /// When a bucket was last deleted. A new bucket always gets a later creation time, even if the clock was set back.
     last_deletion: Option<WallTime>,
-    /// The highest version number in any deleted bucket.
+    /// The highest version number in any deleted bucket. It becomes the floor of each new bucket.
     floor: Option<Version>,
 }
 
+/// What the catalog stores about a bucket, apart from its named settings.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Kept {
+pub(super) struct BucketRow {
     pub(super) retention: Retention,
     pub(super) created: Option<WallTime>,
     /// New versions get numbers higher than this. Lower ones may have been used by keys whose last number was
@@ -37,7 +38,7 @@ pub(super) struct Kept {
     pub(super) versioning: Option<BucketVersioning>,
 }
 
-impl Kept {
+impl BucketRow {
     pub(super) const fn rules(self) -> VersionRules {
         VersionRules { retention: self.retention, versioning: self.versioning }
     }
@@ -49,82 +50,84 @@ impl Kept {
 
 impl Buckets {
     pub(super) fn new() -> Self {
-        let by_name = [(Bucket::objects(), Kept::default())].into();
+        let by_name = [(Bucket::objects(), BucketRow::default())].into();
         Self { by_name, settings: BTreeMap::new(), last_deletion: None, floor: None }
     }
 
-    pub(super) fn get(&self, bucket: &Bucket) -> Option<Kept> {
+    pub(super) fn get(&self, bucket: &Bucket) -> Option<BucketRow> {
         self.by_name.get(bucket).copied()
     }
 
     /// Creates the bucket. Returns whether it is new.
     pub(super) fn create(&mut self, now: WallTime, bucket: &Bucket) -> bool {
-        let behind_the_last = self.last_deletion.map(|last| last + Duration::from_millis(1));
-        self.make(bucket, Some(now).max(behind_the_last))
+        let after_last_deletion = self.last_deletion.map(|last| last + Duration::from_millis(1));
+        self.insert_if_missing(bucket, Some(now).max(after_last_deletion))
     }
 
-    fn make(&mut self, bucket: &Bucket, created: Option<WallTime>) -> bool {
+    /// Returns whether the bucket is new.
+    fn insert_if_missing(&mut self, bucket: &Bucket, created: Option<WallTime>) -> bool {
         let is_new = !self.by_name.contains_key(bucket);
         if is_new {
-            let kept = Kept { created, floor: self.floor, ..Kept::default() };
-            self.by_name.insert(bucket.clone(), kept);
+            let row = BucketRow { created, floor: self.floor, ..BucketRow::default() };
+            self.by_name.insert(bucket.clone(), row);
         }
         is_new
     }
 
+    /// Puts back a bucket that a recovery has found. If the bucket exists, the later creation time wins.
     pub(super) fn restore(&mut self, bucket: &Bucket, created: Option<WallTime>) -> Answer {
-        if !self.make(bucket, created)
-            && let Some(kept) = self.by_name.get_mut(bucket)
-        {
-            kept.created = kept.created.max(created);
+        match self.by_name.get_mut(bucket) {
+            Some(row) => row.created = row.created.max(created),
+            None => _ = self.insert_if_missing(bucket, created),
         }
         Answer::Done
     }
 
-    pub(super) fn set(&mut self, bucket: &Bucket, retention: Retention) -> Answer {
-        let Some(kept) = self.by_name.get_mut(bucket) else { return Answer::NoSuchBucket };
-        kept.retention = retention;
+    fn set_retention(&mut self, bucket: &Bucket, retention: Retention) -> Answer {
+        let Some(row) = self.by_name.get_mut(bucket) else { return Answer::NoSuchBucket };
+        row.retention = retention;
         Answer::Done
     }
 
-    /// Keys with numbers up to `last` were forgotten.
+    /// Makes sure that new versions in the bucket get higher numbers than `last`.
     pub(super) fn raise_floor(&mut self, bucket: &Bucket, last: Version) {
-        if let Some(kept) = self.by_name.get_mut(bucket) {
-            kept.floor = Some(tombstones::raised_floor(kept.floor, last));
+        if let Some(row) = self.by_name.get_mut(bucket) {
+            row.floor = Some(tombstones::raised_floor(row.floor, last));
         }
     }
 
-    /// Changes how a bucket treats versions.
+    /// Changes how a bucket treats versions. A bucket with Object Lock must go on keeping them.
     pub(super) fn change_rules(
         &mut self,
         bucket: &Bucket,
         change: impl FnOnce(VersionRules) -> VersionRules,
     ) -> Answer {
         let has_locks = self.lock_of(bucket).is_some();
-        let Some(kept) = self.by_name.get_mut(bucket) else { return Answer::NoSuchBucket };
-        let rules = change(kept.rules());
+        let Some(row) = self.by_name.get_mut(bucket) else { return Answer::NoSuchBucket };
+        let rules = change(row.rules());
         if has_locks && !lock::keeps_versions(rules) {
             return Answer::Locked;
         }
-        VersionRules { retention: kept.retention, versioning: kept.versioning } = rules;
+        row.retention = rules.retention;
+        row.versioning = rules.versioning;
         Answer::Done
     }
 
-    pub(super) fn tell(&self) -> Answer {
-        let buckets = self.by_name.iter().map(|(bucket, kept)| (bucket.clone(), kept.retention));
+    pub(super) fn list(&self) -> Answer {
+        let buckets = self.by_name.iter().map(|(bucket, row)| (bucket.clone(), row.retention));
         Answer::Bucket(BucketAnswer::Listed(buckets.collect()))
     }
 
     pub(super) fn describe(&self, only: Option<&Bucket>) -> Answer {
         let wanted = self.by_name.iter().filter(|(bucket, _)| only.is_none_or(|only| only == *bucket));
-        let records = wanted.map(|(bucket, kept)| kept.into_record(bucket).with_lock(self.lock_of(bucket)));
+        let records = wanted.map(|(bucket, row)| row.into_record(bucket).with_lock(self.lock_of(bucket)));
         Answer::Bucket(BucketAnswer::Records(records.collect()))
     }
 
-    pub(super) fn set_one(&mut self, bucket: &Bucket, name: &SettingName, value: Option<&SettingValue>) -> Answer {
-        let Some(kept) = self.get(bucket) else { return Answer::NoSuchBucket };
-        if BucketLock::is_setting(name) && !BucketLock::may_be_set(self.lock_of(bucket), value.is_none(), kept.rules())
-        {
+    /// Stores a setting, or removes it if there is no value.
+    pub(super) fn set_setting(&mut self, bucket: &Bucket, name: &SettingName, value: Option<&SettingValue>) -> Answer {
+        let Some(row) = self.get(bucket) else { return Answer::NoSuchBucket };
+        if BucketLock::is_setting(name) && !BucketLock::may_be_set(self.lock_of(bucket), value.is_none(), row.rules()) {
             return Answer::Locked;
         }
         let settings = self.settings.entry(bucket.clone()).or_default();
@@ -135,7 +138,7 @@ impl Buckets {
         Answer::Done
     }
 
-    /// What the bucket says about locks, if it has them.
+    /// The bucket's Object Lock configuration, if it has one.
     pub(super) fn lock_of(&self, bucket: &Bucket) -> Option<BucketLock> {
         let value = self.settings.get(bucket)?.get(crate::catalog::lock::SETTING)?;
         Some(BucketLock::of_setting(value.as_str()))
@@ -143,8 +146,8 @@ impl Buckets {
 
     /// The buckets that have locks, and a limit for old versions.
     pub(super) fn with_locks_and_limit(&self) -> Vec<Bucket> {
-        let has_limit = |kept: &Kept| kept.retention != Retention::Unlimited;
-        let limited = self.by_name.iter().filter(|(_, kept)| has_limit(kept)).map(|(bucket, _)| bucket);
+        let has_limit = |row: &BucketRow| row.retention != Retention::Unlimited;
+        let limited = self.by_name.iter().filter(|(_, row)| has_limit(row)).map(|(bucket, _)| bucket);
         limited.filter(|bucket| self.lock_of(bucket).is_some()).cloned().collect()
     }
 
@@ -160,23 +163,34 @@ impl Buckets {
     pub(super) fn redundancy(&self) -> Settings {
         let mut redundancy = Settings::default();
         for (bucket, settings) in &self.settings {
-            settings.iter().for_each(|(name, value)| redundancy.note_live(bucket, name.as_str(), value.as_str()));
+            for (name, value) in settings {
+                redundancy.note_live(bucket, name.as_str(), value.as_str());
+            }
         }
         redundancy
     }
 
     pub(super) fn settings(&self, bucket: &Bucket) -> Option<BucketSettings> {
         let values = || self.settings.get(bucket).cloned().unwrap_or_default();
-        self.get(bucket).map(|kept| BucketSettings::new(kept.into_record(bucket), values()))
+        self.get(bucket).map(|row| BucketSettings::new(row.into_record(bucket), values()))
     }
 }
 
 impl Catalog {
-    pub(super) fn settings(&self, bucket: &Bucket, needs_size: bool) -> Answer {
-        Answer::Bucket(BucketAnswer::Settings(self.buckets.settings(bucket).map(|settings| {
-            let size = (needs_size || settings.get(QUOTA).is_some()).then(|| self.size_of(bucket));
+    /// The bucket's settings, with its size.
+    pub(super) fn settings_with_size(&self, bucket: &Bucket) -> Answer {
+        let settings = self.buckets.settings(bucket).map(|settings| settings.with_size(Some(self.size_of(bucket))));
+        Answer::Bucket(BucketAnswer::Settings(settings))
+    }
+
+    /// The bucket's settings. They include its size only if the bucket has a quota.
+    pub(super) fn configuration(&self, bucket: &Bucket) -> Answer {
+        let settings = self.buckets.settings(bucket).map(|settings| {
+            let has_quota = settings.get(QUOTA).is_some();
+            let size = has_quota.then(|| self.size_of(bucket));
             settings.with_size(size)
-        })))
+        });
+        Answer::Bucket(BucketAnswer::Settings(settings))
     }
 
     pub(super) fn sizes(&self) -> Answer {
@@ -188,6 +202,7 @@ impl Catalog {
         Answer::Bucket(BucketAnswer::Sizes(Some(sizes.collect())))
     }
 
+    /// Counts all versions that are objects. The bytes also include the parts of open uploads.
     fn size_of(&self, bucket: &Bucket) -> BucketSize {
         let keys = self.keys.iter().filter(|(path, _)| path.bucket == *bucket);
         let sizes = keys.flat_map(|(_, versions)| versions.kept.values()).filter_map(|record| match &record.state {
@@ -195,50 +210,55 @@ impl Catalog {
             State::Tombstone => None,
         });
         let (objects, bytes) = sizes.fold((0, 0), |(objects, bytes), size| (objects + 1, bytes + size));
-        BucketSize::new(objects, bytes + self.open_uploads(bucket).map(|upload| u128::from(upload.bytes)).sum::<u128>())
+        let upload_bytes: u128 = self.open_uploads(bucket).map(|upload| u128::from(upload.bytes)).sum();
+        BucketSize::new(objects, bytes + upload_bytes)
     }
 
     pub(super) fn set_retention(&mut self, bucket: &Bucket, retention: Retention) -> Answer {
-        let Some(kept) = self.buckets.get(bucket) else { return Answer::NoSuchBucket };
-        let rules = VersionRules { retention, ..kept.rules() };
+        let Some(row) = self.buckets.get(bucket) else { return Answer::NoSuchBucket };
+        let rules = VersionRules { retention, ..row.rules() };
         if self.buckets.lock_of(bucket).is_some() && !lock::keeps_versions(rules) {
             return Answer::Locked;
         }
-        if retention < kept.retention {
-            self.clearing.keeps_fewer(bucket);
+        if retention < row.retention {
+            self.clearing.queue_bucket(bucket);
         }
-        self.buckets.set(bucket, retention)
+        self.buckets.set_retention(bucket, retention)
     }
 
+    /// Deletes a bucket in which clients see no version. It may still have tombstones. One request removes only a limited number
+    /// of their keys, and answers `Shrunk` if it has to be repeated.
     pub(super) fn delete_bucket(&mut self, now: WallTime, bucket: &Bucket) -> Answer {
-        let Some(kept) = self.buckets.get(bucket) else { return Answer::NoSuchBucket };
-        let counts =
-            |record: &VersionRecord| record.state != State::Tombstone || kept.rules().is_delete_marker(record.written);
+        let Some(row) = self.buckets.get(bucket) else { return Answer::NoSuchBucket };
+        let is_visible =
+            |record: &VersionRecord| record.state != State::Tombstone || row.rules().is_delete_marker(record.written);
         let in_bucket = || self.keys.iter().filter(|(path, _)| path.bucket == *bucket);
-        if *bucket == Bucket::objects() || in_bucket().any(|(_, versions)| versions.kept.values().any(counts)) {
+        let is_built_in = *bucket == Bucket::objects();
+        if is_built_in || in_bucket().any(|(_, versions)| versions.kept.values().any(is_visible)) {
             return Answer::Bucket(BucketAnswer::NotEmpty);
         }
         let cleared: Vec<ObjectPath> = in_bucket().map(|(path, _)| path.clone()).take(KEYS_CLEARED_AT_A_TIME).collect();
-        let mut floor = kept.floor;
+        let mut floor = row.floor;
         for path in &cleared {
             let Some(versions) = self.keys.remove(path) else { continue };
             floor = floor.max(Some(versions.last));
             for record in versions.kept.values() {
-                let _collected_later = self.becomes_garbage(now, record);
+                let _collected_later = self.turn_into_garbage(now, record);
             }
         }
         if cleared.len() == KEYS_CLEARED_AT_A_TIME {
-            self.buckets.by_name.insert(bucket.clone(), Kept { floor, ..kept });
+            self.buckets.by_name.insert(bucket.clone(), BucketRow { floor, ..row });
             return Answer::Bucket(BucketAnswer::Shrunk);
         }
-        for id in self.open_uploads(bucket).map(|upload| upload.record.id.clone()).collect::<Vec<_>>() {
+        let open_uploads: Vec<_> = self.open_uploads(bucket).map(|upload| upload.record.id.clone()).collect();
+        for id in open_uploads {
             self.end_upload(now, &id);
         }
         self.buckets.by_name.remove(bucket);
         self.clearing.forget_bucket(bucket);
         self.buckets.settings.remove(bucket);
         self.buckets.floor = self.buckets.floor.max(floor);
-        self.buckets.last_deletion = self.buckets.last_deletion.max(kept.created).max(Some(now));
+        self.buckets.last_deletion = self.buckets.last_deletion.max(row.created).max(Some(now));
         Answer::Bucket(BucketAnswer::Deleted)
     }
 }

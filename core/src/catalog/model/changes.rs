@@ -1,10 +1,13 @@
-//! The subjects of the [change log](crate::catalog::changes) in the in-memory catalog.
+//! The entry point of the in-memory catalog, which records what each request changes.
+//!
+//! A request may *mark* subjects of the [change log](crate::catalog::changes), which stay marked until an API server has written
+//! them to the disks. In a bucket whose changes have [`Readers`], such as an undo window, a [`Watch`] also records the request.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use core::ops::Bound;
 
-use super::{At, Catalog};
+use super::{At, Catalog, CommitKind};
 use crate::base::time::WallTime;
 use crate::catalog::changes::Watched;
 use crate::catalog::changes::subject::{Change, ChangePage, OPEN, Subject};
@@ -13,23 +16,67 @@ use crate::catalog::interface::{Answer, ChangeLogRequest, Request, VersionReques
 use crate::catalog::uploads::id::UploadId;
 use crate::object::Bucket;
 
-/// The subjects by their texts, and whether each is marked.
+/// The subjects of the change log.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Changes(BTreeMap<String, (Change, bool)>);
+pub(super) struct Changes {
+    /// The key is the subject's text, which gives listings their order.
+    rows: BTreeMap<String, ChangeRow>,
+}
+
+#[derive(Debug, Clone)]
+struct ChangeRow {
+    change: Change,
+    /// Whether this revision has yet to be written to the change log.
+    is_marked: bool,
+}
 
 impl Changes {
-    pub(super) fn changed(&mut self, now: WallTime, subject: Subject) {
-        let (change, is_marked) = self.0.entry(subject.to_string()).or_insert((Change { subject, revision: 0 }, true));
-        (change.revision, *is_marked) = (now.as_millis().max(change.revision + 1), true);
+    /// Marks a subject, and gives it a new revision. The revision rises even if the clock was set back.
+    pub(super) fn mark_changed(&mut self, now: WallTime, subject: Subject) {
+        let row = self.row_or_unmarked(subject);
+        row.change.revision = now.as_millis().max(row.change.revision + 1);
+        row.is_marked = true;
     }
 
     pub(super) fn upload_added(&mut self, id: &UploadId) {
-        self.add(OPEN, Subject::Upload(id.clone()));
+        self.mark_if_new(OPEN, Subject::Upload(id.clone()));
     }
 
-    /// Marks a subject, unless it is known. Returns its revision.
-    pub(super) fn add(&mut self, revision: u64, subject: Subject) -> u64 {
-        self.0.entry(subject.to_string()).or_insert((Change { subject, revision }, true)).0.revision
+    /// Adds a marked subject with this revision, unless the subject is known. Returns the revision that it has afterwards.
+    pub(super) fn mark_if_new(&mut self, revision: u64, subject: Subject) -> u64 {
+        let text = subject.to_string();
+        let new = ChangeRow { change: Change { subject, revision }, is_marked: true };
+        self.rows.entry(text).or_insert(new).change.revision
+    }
+
+    /// The subject's row. An unknown subject is added without a mark, and with the revision 0.
+    fn row_or_unmarked(&mut self, subject: Subject) -> &mut ChangeRow {
+        let text = subject.to_string();
+        self.rows.entry(text).or_insert(ChangeRow { change: Change { subject, revision: 0 }, is_marked: false })
+    }
+
+    /// Clears the mark, unless the subject has changed again since this revision.
+    fn note_logged(&mut self, logged: &Change) {
+        if let Some(row) = self.rows.get_mut(&logged.subject.to_string())
+            && row.change == *logged
+        {
+            row.is_marked = false;
+        }
+    }
+
+    /// Forgets the subject, unless it has changed again since this revision.
+    fn forget(&mut self, expired: &Change) {
+        let text = expired.subject.to_string();
+        if self.rows.get(&text).is_some_and(|row| row.change == *expired) {
+            self.rows.remove(&text);
+        }
+    }
+
+    /// Raises the subject's revision to one that was found in the change log. A setting is also marked.
+    fn adopt(&mut self, found: &Change) {
+        let row = self.row_or_unmarked(found.subject.clone());
+        row.change.revision = row.change.revision.max(found.revision);
+        row.is_marked |= found.subject.is_setting();
     }
 }
 
@@ -49,7 +96,8 @@ impl Catalog {
         let Ok(watch) = at_once(Watch::begin(&mut At { catalog: self, now }, now, &readers, request, cause));
         let answer = if let Some(commit) = request.as_commit() {
             let is_marker = matches!(request, Request::Version(VersionRequest::CommitMarker(_)));
-            self.commit((now, watch.time()), commit, is_marker)
+            let kind = if is_marker { CommitKind::DeleteMarker } else { CommitKind::Plain };
+            self.commit(now, watch.time(), commit, kind)
         } else if watch.marks_itself() {
             self.carry_out(now, request)
         } else {
@@ -59,19 +107,23 @@ impl Catalog {
         answer
     }
 
+    /// Who needs to know about changes in this bucket; `None` if nobody does.
     pub(super) fn readers(&mut self, now: WallTime, bucket: &Bucket) -> Option<Readers> {
         let Ok(readers) = at_once(Readers::load(&mut At { catalog: self, now }, bucket));
         readers
     }
 
+    /// Carries out a request, and marks the subjects that it has changed.
     fn carry_out_and_mark(&mut self, now: WallTime, request: &Request) -> Answer {
         let Some(watched) = Watched::new(request) else { return self.carry_out(now, request) };
-        let before = watched.bucket_to_read().and_then(|bucket| self.buckets.settings(bucket));
-        let removed = watched.version_to_read().and_then(|(path, version)| self.read(path, Some(version)));
-        let (before, removed) = (before.map(|before| before.record), removed.map(|found| found.record));
+        // The request may remove the bucket or the version, so they are read first.
+        let settings = watched.bucket_to_read().and_then(|bucket| self.buckets.settings(bucket));
+        let before = settings.map(|settings| settings.record);
+        let found = watched.version_to_read().and_then(|(path, version)| self.read(path, Some(version)));
+        let removed = found.map(|found| found.record);
         let answer = self.carry_out(now, request);
         for subject in watched.changed_subjects(before.as_ref(), removed.as_ref(), &answer) {
-            self.changes.changed(now, subject);
+            self.changes.mark_changed(now, subject);
         }
         answer
     }
@@ -80,35 +132,14 @@ impl Catalog {
         match request {
             ChangeLogRequest::List { only_marked, after, limit } => {
                 let from = after.as_ref().map_or(Bound::Unbounded, |after| Bound::Excluded(after.to_string()));
-                let rows = self.changes.0.range((from, Bound::Unbounded)).map(|(_, row)| row);
-                let wanted = rows.filter(|(_, is_marked)| *is_marked || !only_marked);
-                let changes = wanted.take(*limit).map(|(change, _)| change.clone()).collect();
-                let is_partial = self.status.is_stale || self.clearing.may_lack_objects;
-                return Answer::ChangeLog(ChangePage { changes, is_partial });
+                let rows = self.changes.rows.range((from, Bound::Unbounded)).map(|(_, row)| row);
+                let wanted = rows.filter(|row| row.is_marked || !only_marked);
+                let changes = wanted.take(*limit).map(|row| row.change.clone()).collect();
+                return Answer::ChangeLog(ChangePage { changes, is_partial: !self.is_whole() });
             }
-            ChangeLogRequest::Logged(changes) => {
-                for logged in changes {
-                    if let Some((change, is_marked)) = self.changes.0.get_mut(&logged.subject.to_string()) {
-                        *is_marked &= change != logged;
-                    }
-                }
-            }
-            ChangeLogRequest::Forget(changes) => {
-                for expired in changes {
-                    let text = expired.subject.to_string();
-                    if self.changes.0.get(&text).is_some_and(|(change, _)| change == expired) {
-                        self.changes.0.remove(&text);
-                    }
-                }
-            }
-            ChangeLogRequest::Adopt(changes) => {
-                for Change { subject, revision } in changes {
-                    let new = (Change { subject: subject.clone(), revision: 0 }, false);
-                    let (change, is_marked) = self.changes.0.entry(subject.to_string()).or_insert(new);
-                    (change.revision, *is_marked) =
-                        (change.revision.max(*revision), *is_marked || subject.is_setting());
-                }
-            }
+            ChangeLogRequest::Logged(changes) => changes.iter().for_each(|change| self.changes.note_logged(change)),
+            ChangeLogRequest::Forget(changes) => changes.iter().for_each(|change| self.changes.forget(change)),
+            ChangeLogRequest::Adopt(changes) => changes.iter().for_each(|change| self.changes.adopt(change)),
         }
         Answer::Done
     }

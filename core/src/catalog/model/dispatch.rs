@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use super::{At, Catalog};
+use super::{At, Catalog, CommitKind};
 use crate::base::time::WallTime;
 use crate::catalog::changes::subject::Subject;
 use crate::catalog::extents::ID_BYTES;
@@ -20,7 +20,7 @@ use crate::catalog::{origins, outbox, records};
 use crate::object::{BlobId, Key, ObjectPath};
 
 impl Catalog {
-    /// Carries out a request, and marks nothing for the change log.
+    /// Carries out a request, without the marks for the change log that `execute` derives from the request and its answer.
     pub(super) fn carry_out(&mut self, now: WallTime, request: &Request) -> Answer {
         match request {
             Request::Version(request) => self.about_versions(now, request),
@@ -33,7 +33,7 @@ impl Catalog {
             Request::Run(request) => self.about_runs(now, request),
             Request::Lock(request) => self.lock(now, request),
             Request::ChangeLog(request) => self.about_change_log(request),
-            Request::AccessKey(request) => self.run(now, records::manage_access_keys(request)),
+            Request::AccessKey(request) => self.run_procedure(now, records::manage_access_keys(request)),
             Request::Upload(request) => self.upload(now, request),
             Request::Lifecycle(request) => self.lifecycle(now, request),
             Request::Outbox(request) => {
@@ -41,9 +41,9 @@ impl Catalog {
                 answer
             }
             Request::Origins(request) => self.with_origins(request),
-            Request::Task(request) => self.run(now, records::task_leases(request)),
-            Request::AdminRecord(request) => self.run(now, records::admin_records(request)),
-            Request::Courier(request) => self.run(now, records::couriers(request)),
+            Request::Task(request) => self.run_procedure(now, records::task_leases(request)),
+            Request::AdminRecord(request) => self.run_procedure(now, records::admin_records(request)),
+            Request::Courier(request) => self.run_procedure(now, records::couriers(request)),
             Request::Unmarked(request) => self.carry_out(now, request),
             // `execute` handles these itself. They get here only inside another wrapper, where they have no meaning.
             Request::History(_) | Request::Attributed { .. } => HistoryAnswer::Refused(Refused::Unsupported).into(),
@@ -52,10 +52,10 @@ impl Catalog {
 
     fn about_versions(&mut self, now: WallTime, request: &VersionRequest) -> Answer {
         match request {
-            VersionRequest::Commit(commit) => self.commit((now, now), commit, false),
-            VersionRequest::CommitMarker(commit) => self.commit((now, now), commit, true),
+            VersionRequest::Commit(commit) => self.commit(now, now, commit, CommitKind::Plain),
+            VersionRequest::CommitMarker(commit) => self.commit(now, now, commit, CommitKind::DeleteMarker),
             VersionRequest::ShareBlob { manifest, version } => self.share_blob(manifest, *version),
-            VersionRequest::Remove { path, version } => self.remove_for(now, path, *version, Remover::Client),
+            VersionRequest::Remove { path, version } => self.remove_if_allowed(now, path, *version, Remover::Client),
             VersionRequest::Read { path, version } => Answer::Version(VersionAnswer::Found(self.read(path, *version))),
             VersionRequest::ReadMany { bucket, keys } => {
                 let read = |key: &Key| self.read(&ObjectPath { bucket: bucket.clone(), key: key.clone() }, None);
@@ -79,9 +79,9 @@ impl Catalog {
             ListRequest::TaggedObjects(query) => origins::objects(self.list(query, |_| true), false),
             ListRequest::UploadMarkers { after, limit } => {
                 let query = query_of_uploads(after.as_deref(), *limit);
-                Answer::List(ListAnswer::Objects(
-                    self.list(&query, |key| key.as_str().len() == ID_BYTES).map(|(listed, _)| listed.page),
-                ))
+                // A marker's key is the bare upload id. The keys of parts are longer.
+                let listed = self.list(&query, |key| key.as_str().len() == ID_BYTES);
+                Answer::List(ListAnswer::Objects(listed.map(|(listed, _)| listed.page)))
             }
             ListRequest::Versions(query) => origins::listed(self.list_versions(query), false),
         }
@@ -94,19 +94,19 @@ impl Catalog {
                 self.set_retention(bucket, *retention)
             }
             BucketRequest::SetRetention { bucket, retention } => self.set_retention(bucket, *retention),
-            BucketRequest::Create { bucket } if self.buckets.create(now, bucket) => {
-                Answer::Bucket(BucketAnswer::Created)
+            BucketRequest::Create { bucket } => {
+                let is_new = self.buckets.create(now, bucket);
+                Answer::Bucket(if is_new { BucketAnswer::Created } else { BucketAnswer::Exists })
             }
-            BucketRequest::Create { .. } => Answer::Bucket(BucketAnswer::Exists),
             BucketRequest::Delete { bucket } => self.delete_bucket(now, bucket),
             BucketRequest::Describe { bucket } => self.buckets.describe(bucket.as_ref()),
-            BucketRequest::SetSetting { bucket, name, value } => self.buckets.set_one(bucket, name, value.as_ref()),
-            BucketRequest::Settings { bucket } => self.settings(bucket, true),
-            BucketRequest::Configuration { bucket } => self.settings(bucket, false),
+            BucketRequest::SetSetting { bucket, name, value } => self.buckets.set_setting(bucket, name, value.as_ref()),
+            BucketRequest::Settings { bucket } => self.settings_with_size(bucket),
+            BucketRequest::Configuration { bucket } => self.configuration(bucket),
             BucketRequest::SetVersioning { bucket, versioning } => {
                 self.buckets.change_rules(bucket, |rules| rules.with_mode(*versioning, now))
             }
-            BucketRequest::List => self.buckets.tell(),
+            BucketRequest::List => self.buckets.list(),
             BucketRequest::Sizes => self.sizes(),
             BucketRequest::Redundancy => {
                 let mut settings = self.buckets.redundancy();
@@ -159,9 +159,9 @@ impl Catalog {
                 Answer::Server(ServerAnswer::Uploaders(self.uploaders.iter().copied().collect()))
             }
             ServerRequest::ReportSick { by, servers, lasting } => {
-                self.run(now, records::exchange_sick_reports(*by, servers, *lasting))
+                self.run_procedure(now, records::exchange_sick_reports(*by, servers, *lasting))
             }
-            ServerRequest::AddOwners(more) => self.run(now, records::add_owners(more)),
+            ServerRequest::AddOwners(more) => self.run_procedure(now, records::add_owners(more)),
         }
     }
 
@@ -173,21 +173,24 @@ impl Catalog {
                 self.buckets.change_rules(bucket, |rules| rules.restored(*versioning))
             }
             RecoveryRequest::Compare { catalog, commits } => {
-                let knows = |blob: &BlobId| self.blobs.was_committed(*blob);
-                self.status.is_stale |= *catalog == Some(self.status.id) && !commits.iter().all(knows);
+                let is_this_catalog = *catalog == Some(self.status.id);
+                let is_known = |blob: &BlobId| self.blobs.was_committed(*blob);
+                if is_this_catalog && !commits.iter().all(is_known) {
+                    self.status.is_stale = true;
+                }
                 Answer::Recovery(RecoveryAnswer::Compared(self.status))
             }
             RecoveryRequest::Renew { id } => {
                 let former = core::mem::replace(&mut self.status, CatalogStatus { id: *id, is_stale: false });
-                self.run(now, records::add_former_id(former.id))
+                self.run_procedure(now, records::add_former_id(former.id))
             }
             RecoveryRequest::CompareVersions { versions } => {
                 self.status.is_stale |= versions.iter().any(|held| self.lacks(held));
                 Answer::Recovery(RecoveryAnswer::Compared(self.status))
             }
-            RecoveryRequest::NoteReading { servers } => self.run(now, records::store_reading(servers)),
-            RecoveryRequest::Reading => self.run(now, records::read_reading()),
-            RecoveryRequest::FormerIds => self.run(now, records::read_former_ids()),
+            RecoveryRequest::NoteReading { servers } => self.run_procedure(now, records::store_reading(servers)),
+            RecoveryRequest::Reading => self.run_procedure(now, records::read_reading()),
+            RecoveryRequest::FormerIds => self.run_procedure(now, records::read_former_ids()),
             RecoveryRequest::Renumber { path, version, number } => self.renumber(path, *version, *number),
             RecoveryRequest::HoldParts { hold } => {
                 self.clearing.may_lack_objects = *hold;
@@ -202,16 +205,17 @@ impl Catalog {
                 self.blobs.fence(*last);
                 Answer::Run(RunAnswer::Fenced)
             }
+            RunRequest::Void(_) if self.status.is_stale => Answer::Run(RunAnswer::voided(now, None)),
             RunRequest::Void(ranges) => {
-                let revisions = ranges.iter().map(|ids| self.changes.add(now.as_millis(), Subject::Void(*ids)));
-                Answer::Run(RunAnswer::voided(now, (!self.status.is_stale).then(|| revisions.collect())))
+                let revisions = ranges.iter().map(|ids| self.changes.mark_if_new(now.as_millis(), Subject::Void(*ids)));
+                Answer::Run(RunAnswer::voided(now, Some(revisions.collect())))
             }
             RunRequest::SkipNumbers { bucket, last } => {
                 self.buckets.raise_floor(bucket, *last);
                 Answer::Done
             }
             RunRequest::Renew { .. } | RunRequest::Close(_) | RunRequest::Forget(_) => {
-                self.run(now, records::run_leases(request))
+                self.run_procedure(now, records::run_leases(request))
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Turns at carrying out lifecycle rules, and the removal of hidden versions.
+//! Answers the [requests](LifecycleRequest) with which API servers carry out lifecycle rules, in the in-memory catalog.
 
 use super::Catalog;
 use crate::base::time::WallTime;
@@ -11,14 +11,14 @@ impl Catalog {
     pub(super) fn lifecycle(&mut self, now: WallTime, request: &LifecycleRequest) -> Answer {
         match request {
             LifecycleRequest::TakeTurn { by, lasting } => {
-                let granted = self.run(now, take_lifecycle_turn(*by, *lasting));
+                let granted = self.run_procedure(now, take_lifecycle_turn(*by, *lasting));
                 Answer::LifecycleTurn(granted.map(|now| LifecycleTurn {
                     now,
                     buckets: self.buckets.with_setting(crate::catalog::lifecycle::SETTING),
                 }))
             }
             LifecycleRequest::RemoveHidden { path, version } => {
-                self.remove_for(now, path, *version, Remover::Lifecycle)
+                self.remove_if_allowed(now, path, *version, Remover::Lifecycle)
             }
         }
     }

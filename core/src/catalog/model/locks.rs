@@ -1,4 +1,4 @@
-//! Locks in the in-memory catalog.
+//! Object Lock in the in-memory catalog: changes the locks of versions, and removes versions unless a lock forbids it.
 
 use alloc::vec::Vec;
 
@@ -18,7 +18,7 @@ impl Catalog {
             LockRequest::Change { path, version, change, bypasses } => {
                 self.change_lock(now, path, *version, *change, *bypasses)
             }
-            LockRequest::Remove { path, version } => self.remove_for(now, path, *version, Remover::Governor),
+            LockRequest::Remove { path, version } => self.remove_if_allowed(now, path, *version, Remover::Governor),
         }
     }
 
@@ -28,13 +28,13 @@ impl Catalog {
         path: &ObjectPath,
         version: Version,
         change: LockChange,
-        bypasses: bool,
+        bypasses_governance: bool,
     ) -> Answer {
         let record = self.keys.get_mut(path).and_then(|versions| versions.kept.get_mut(&version));
         let Some(VersionRecord { state: State::Object(stored), written, .. }) = record else {
             return Answer::NoSuchVersion;
         };
-        match change.apply(stored.metadata.properties(), *written, now, bypasses) {
+        match change.apply(stored.metadata.properties(), *written, now, bypasses_governance) {
             Ok(properties) => {
                 stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
                 Answer::Done
@@ -43,36 +43,41 @@ impl Catalog {
         }
     }
 
-    pub(super) fn remove_for(&mut self, now: WallTime, path: &ObjectPath, version: Version, by: Remover) -> Answer {
-        let found = self.keys.get(path).and_then(|versions| Some((&versions.kept, versions.kept.get(&version)?)));
-        let Some((all, record)) = found else { return Answer::Version(VersionAnswer::Removed(None)) };
+    /// Removes a version, if this remover may do so.
+    pub(super) fn remove_if_allowed(
+        &mut self,
+        now: WallTime,
+        path: &ObjectPath,
+        version: Version,
+        by: Remover,
+    ) -> Answer {
+        let nothing_removed = || Answer::Version(VersionAnswer::Removed(None));
+        let Some(versions) = self.keys.get(path) else { return nothing_removed() };
+        let Some(record) = versions.kept.get(&version) else { return nothing_removed() };
         let facts = Facts {
             is_locked: by.is_locked_out(path, record, now),
             is_tombstone: record.state == State::Tombstone,
             bucket_has_locks: self.buckets.lock_of(&path.bucket).is_some(),
             may_lack_objects: self.clearing.may_lack_objects,
             is_stale: self.status.is_stale,
-            is_current: all.keys().next_back() == Some(&version),
-            has_objects: all.values().any(|record| record.state != State::Tombstone),
+            is_current: versions.kept.keys().next_back() == Some(&version),
+            has_objects: versions.kept.values().any(|record| record.state != State::Tombstone),
         };
         by.refusal(facts).unwrap_or_else(|| self.remove_version(now, path, version))
     }
 
-    /// Whether the catalog may lack notes about locks in this bucket.
-    fn keeps_all(&self, path: &ObjectPath) -> bool {
-        self.clearing.may_lack_objects && self.buckets.lock_of(&path.bucket).is_some()
-    }
-
     /// How many old versions of this object are kept, in a bucket with this retention.
-    pub(super) fn kept_of(&self, path: &ObjectPath, retention: Retention) -> Retention {
-        if self.keeps_all(path) { Retention::Unlimited } else { uploads::retention_of(path, retention) }
+    pub(super) fn effective_retention(&self, path: &ObjectPath, retention: Retention) -> Retention {
+        // A catalog that lacks objects may lack the note that locks a version, so it keeps all versions.
+        let may_lack_locks = self.clearing.may_lack_objects && self.buckets.lock_of(&path.bucket).is_some();
+        if may_lack_locks { Retention::Unlimited } else { uploads::retention_of(path, retention) }
     }
 
-    /// Removes the notes about a version that was removed.
+    /// Removes the notes, which are hidden objects, that record the lock of the removed version with this blob.
     pub(super) fn remove_notes(&mut self, now: WallTime, blob: BlobId) {
         for path in lock::notes_about(blob) {
-            let notes = self.keys.get(&path).into_iter().flat_map(|versions| versions.kept.keys().copied());
-            for version in notes.collect::<Vec<_>>() {
+            let versions: Vec<_> = self.records_of(&path).map(|note| note.version).collect();
+            for version in versions {
                 let _collected_later = self.remove_version(now, &path, version);
             }
         }

@@ -1,4 +1,6 @@
-//! The [outbox](crate::catalog::outbox) of the in-memory catalog.
+//! The tables of the in-memory catalog for the [outbox](crate::catalog::outbox), where events wait until they are delivered.
+//!
+//! The trait [`Tables`] says what each method must do.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -14,7 +16,9 @@ use crate::object::Bucket;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Outbox {
+    /// The entries, by the name of their queue and by sequence number.
     queues: BTreeMap<String, BTreeMap<u64, Entry>>,
+    /// The retry state of the entries that are held back, with the same keys as in `queues`.
     holds: BTreeMap<String, BTreeMap<u64, Hold>>,
     listeners: Vec<Listener>,
 }
@@ -47,6 +51,7 @@ impl Tables for At<'_> {
 
     async fn excess(&mut self, queue: &str, keep: u64, limit: usize) -> Result<Vec<(u64, WallTime)>, Infallible> {
         let Some(entries) = self.catalog.outbox.queues.get(queue) else { return Ok(Vec::new()) };
+        // The range has one number for each entry too many, so the zip ends before the last `keep` entries.
         let excess = entries.values().zip(keep..entries.len() as u64).take(limit);
         Ok(excess.map(|(entry, _)| (entry.sequence, entry.time)).collect())
     }
@@ -91,6 +96,7 @@ impl Tables for At<'_> {
     async fn set_holds(&mut self, new: &str, held: &str, holds: &[Hold]) -> Result<(), Infallible> {
         let outbox = &mut self.catalog.outbox;
         for hold in holds {
+            // The entry is either new, or held already.
             let entry = [new, held].into_iter().find_map(|queue| outbox.queues.get_mut(queue)?.remove(&hold.sequence));
             let Some(entry) = entry else { continue };
             outbox.queues.entry(held.into()).or_default().insert(hold.sequence, entry);
@@ -108,9 +114,9 @@ impl Tables for At<'_> {
     }
 
     async fn listeners(&mut self, bucket: Option<&Bucket>) -> Result<Vec<Listener>, Infallible> {
-        let hears =
+        let listens_to_bucket =
             |row: &&Listener| bucket.is_none_or(|bucket| row.bucket.is_empty() || row.bucket == bucket.as_str());
-        Ok(self.catalog.outbox.listeners.iter().filter(hears).cloned().collect())
+        Ok(self.catalog.outbox.listeners.iter().filter(listens_to_bucket).cloned().collect())
     }
 
     async fn set_listener(&mut self, queue: &str, buckets: &[&str], until: WallTime) -> Result<bool, Infallible> {

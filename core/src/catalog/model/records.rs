@@ -6,7 +6,8 @@ use crate::catalog::records::owner_of;
 use crate::catalog::records::procedure::{Procedure, Write};
 
 impl Catalog {
-    pub(super) fn run<T>(&mut self, now: WallTime, procedure: Procedure<'_, T>) -> T {
+    /// Reads the records that the procedure asks for, lets it decide, and stores what it writes.
+    pub(super) fn run_procedure<T>(&mut self, now: WallTime, procedure: Procedure<'_, T>) -> T {
         let kind = procedure.kind;
         let records = self.records.entry(kind).or_default();
         let read = |key: &str| records.get(key).map(|value| (key.into(), value.clone()));
@@ -17,6 +18,7 @@ impl Catalog {
             }
             (None, None) => records.clone(),
         };
+        // A procedure fails only on a record that it cannot read.
         let Ok((writes, answer)) = procedure.decide(now, found) else { unreachable!("only procedures write records") };
         for Write { key, new, .. } in writes {
             if let Some(owner) = records.remove(&key).and_then(|old| owner_of(kind, &old)) {
@@ -25,7 +27,9 @@ impl Catalog {
             if let Some(owner) = new.as_deref().and_then(|new| owner_of(kind, new)) {
                 self.records_by_owner.entry(owner).or_default().insert(key.clone());
             }
-            records.extend(new.map(|new| (key, new)));
+            if let Some(new) = new {
+                records.insert(key, new);
+            }
         }
         answer
     }

@@ -11,32 +11,42 @@ use crate::catalog::tombstones;
 use crate::object::{Bucket, ObjectPath, Version};
 
 impl Catalog {
+    /// Forgets those of these keys that have only a tombstone of at least this age. [`tombstones`] explains each condition.
     pub(super) fn expire_tombstones(&mut self, now: WallTime, paths: &[ObjectPath], age: Duration) -> Answer {
-        let is_whole = !self.status.is_stale && !self.clearing.may_lack_objects;
-        let cutoff = tombstones::cutoff(now, age).filter(|cutoff| is_whole && !self.blobs.has_garbage_copies(*cutoff));
-        let Some(cutoff) = cutoff else { return Answer::Garbage(GarbageAnswer::Forgotten(0)) };
-        let (mut forgotten, mut highest) = (0, BTreeMap::<&Bucket, Version>::new());
+        let none_forgotten = || Answer::Garbage(GarbageAnswer::Forgotten(0));
+        let Some(cutoff) = tombstones::cutoff(now, age) else { return none_forgotten() };
+        if !self.is_whole() || self.blobs.has_garbage_copies(cutoff) {
+            return none_forgotten();
+        }
+        let mut forgotten = 0;
+        let mut highest_numbers = BTreeMap::<&Bucket, Version>::new();
         for path in paths {
-            if self.is_due(path, cutoff)
+            if self.has_only_expired_tombstone(path, cutoff)
                 && let Some(versions) = self.keys.remove(path)
             {
                 for record in versions.kept.values() {
-                    let _collected_later = self.becomes_garbage(now, record);
+                    let _collected_later = self.turn_into_garbage(now, record);
                 }
-                let last = highest.entry(&path.bucket).or_insert(versions.last);
-                *last = versions.last.max(*last);
+                let highest = highest_numbers.entry(&path.bucket).or_insert(versions.last);
+                *highest = versions.last.max(*highest);
                 forgotten += 1;
             }
         }
-        highest.into_iter().for_each(|(bucket, last)| self.buckets.raise_floor(bucket, last));
+        // Each call raises the floor, so there is only one for each bucket.
+        for (bucket, highest) in highest_numbers {
+            self.buckets.raise_floor(bucket, highest);
+        }
         Answer::Garbage(GarbageAnswer::Forgotten(forgotten))
     }
 
-    fn is_due(&self, path: &ObjectPath, cutoff: WallTime) -> bool {
-        let bucket = self.buckets.get(&path.bucket).filter(|_| tombstones::expire_in(&path.bucket));
-        let only = self.keys.get(path).filter(|versions| versions.kept.len() == 1).and_then(|only| only.current());
-        bucket.zip(only).is_some_and(|(bucket, only)| {
-            only.state == State::Tombstone && tombstones::is_due(bucket.rules(), only.written, cutoff)
-        })
+    fn has_only_expired_tombstone(&self, path: &ObjectPath, cutoff: WallTime) -> bool {
+        if !tombstones::expire_in(&path.bucket) {
+            return false;
+        }
+        let Some(bucket) = self.buckets.get(&path.bucket) else { return false };
+        let Some(versions) = self.keys.get(path) else { return false };
+        let Some(current) = versions.current() else { return false };
+        let is_only_tombstone = versions.kept.len() == 1 && current.state == State::Tombstone;
+        is_only_tombstone && tombstones::is_due(bucket.rules(), current.written, cutoff)
     }
 }

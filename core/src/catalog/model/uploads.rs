@@ -29,23 +29,30 @@ impl Catalog {
                 })))
             }
             UploadRequest::List(query) => Answer::Upload(UploadAnswer::Listed(self.list_uploads(query))),
-            UploadRequest::End { id } if self.end_upload(now, id).is_some() => Answer::Done,
-            UploadRequest::End { .. } => Answer::NoSuchUpload,
+            UploadRequest::End { id } => match self.end_upload(now, id) {
+                Some(_) => Answer::Done,
+                None => Answer::NoSuchUpload,
+            },
         }
     }
 
+    /// Adds the row of a new or a recovered upload if that is possible, and answers with the row that exists afterwards.
     fn restore_upload(&mut self, record: UploadRecord) -> Answer {
         let id = record.id.clone();
-        let is_possible =
-            self.buckets.get(&record.path.bucket).is_some_and(|bucket| record.is_of_bucket(bucket.created))
-                && !self.clearing.is_referred_to(&id);
-        let restored = Upload::restored(record, self.uploads.get(&id), is_possible, &self.parts(&id, "", usize::MAX));
-        if restored.is_some_and(|upload| self.uploads.insert(id.clone(), upload).is_none()) {
-            self.changes.upload_added(&id);
+        let has_bucket =
+            self.buckets.get(&record.path.bucket).is_some_and(|bucket| record.is_of_bucket(bucket.created));
+        let is_possible = has_bucket && !self.clearing.is_referred_to(&id);
+        let parts = self.parts(&id, "", usize::MAX);
+        if let Some(upload) = Upload::restored(record, self.uploads.get(&id), is_possible, &parts) {
+            let is_new = self.uploads.insert(id.clone(), upload).is_none();
+            if is_new {
+                self.changes.upload_added(&id);
+            }
         }
         self.uploads.get(&id).cloned().into()
     }
 
+    /// Records that an upload was completed, unless its row says that it has already ended.
     fn restore_completion(&mut self, Completion { record, ended, made }: &Completion) -> Answer {
         let open = Upload { record: record.clone(), bytes: 0, ended: None, completed: None };
         self.uploads.entry(record.id.clone()).or_insert(open);
@@ -55,6 +62,7 @@ impl Catalog {
         Answer::Done
     }
 
+    /// The current version of each of the upload's parts after `after`, in the order of their keys.
     fn parts(&self, id: &UploadId, after: &str, limit: usize) -> Vec<(Key, VersionRecord)> {
         let (after, end) = range_of_parts(id, after);
         let is_part = |path: &ObjectPath| {
@@ -77,16 +85,17 @@ impl Catalog {
         records.into_iter().take(*limit).cloned().collect()
     }
 
-    /// Returns the row, if the upload was open.
+    /// Ends an open upload, and returns its row. Returns `None` if the upload was not open.
     pub(super) fn end_upload(&mut self, now: WallTime, id: &UploadId) -> Option<&mut Upload> {
         let upload = self.uploads.get_mut(id).filter(|upload| upload.is_open())?;
-        (upload.ended, upload.bytes) = (Some(now), 0);
-        self.clearing.uploads.insert(id.clone());
-        self.changes.changed(now, Subject::Upload(id.clone()));
+        upload.ended = Some(now);
+        upload.bytes = 0;
+        self.clearing.suspect_uploads.insert(id.clone());
+        self.changes.mark_changed(now, Subject::Upload(id.clone()));
         Some(upload)
     }
 
-    /// The commit was written at this time.
+    /// Updates an upload's row after the commit of a part, or of the completed object. `written` is the time of that commit.
     pub(super) fn advance_upload(&mut self, written: WallTime, commit: &Commit, progress: Progress) {
         let Progress { upload: id, bytes, completed } = progress;
         if completed.is_none() {
@@ -98,11 +107,13 @@ impl Catalog {
         if let Some(upload) = self.end_upload(written, &id) {
             upload.completed = completed;
         }
-        let Some(kept) = commit.options.kept_parts.as_deref() else { return };
-        for (key, _) in self.parts(&id, "", usize::MAX).into_iter().filter(|(key, _)| !kept.contains(key)) {
+        let Some(needed_parts) = commit.options.kept_parts.as_deref() else { return };
+        let parts = self.parts(&id, "", usize::MAX);
+        let unused_parts = parts.into_iter().filter(|(key, _)| !needed_parts.contains(key));
+        for (key, _) in unused_parts {
             let path = ObjectPath { bucket: Bucket::uploads(), key };
             while let Some((_, record)) = self.keys.get_mut(&path).and_then(|versions| versions.kept.pop_first()) {
-                let _collected_later = self.becomes_garbage(written, &record);
+                let _collected_later = self.turn_into_garbage(written, &record);
             }
         }
     }

@@ -1,10 +1,9 @@
-//! Versions as S3 shows them, in the in-memory catalog.
+//! Lists and finds versions as S3 shows them, and changes their properties, in the in-memory catalog.
 
 use alloc::vec::Vec;
-use core::ops::Bound;
 
 use super::locks::is_locked;
-use super::{Catalog, Versions};
+use super::{Catalog, Versions, is_in_range};
 use crate::base::time::WallTime;
 use crate::catalog::interface::{Answer, VersionAnswer};
 use crate::catalog::origins::request::{OriginRequest, Wanted};
@@ -38,14 +37,7 @@ impl Catalog {
     fn scan_versions(&self, bucket: &Bucket, VersionScan { range, most }: &VersionScan) -> Vec<WithOrigin<VersionRow>> {
         let belongs = |key: &Key, version: Version| match range {
             VersionRange::Within { key: this, before } => key == this && version < *before,
-            VersionRange::Keys { from, until } => {
-                let is_behind = match from {
-                    Bound::Included(from) => key.as_str() >= from.as_str(),
-                    Bound::Excluded(from) => key.as_str() > from.as_str(),
-                    Bound::Unbounded => true,
-                };
-                is_behind && until.as_ref().is_none_or(|until| key.as_str() < until.as_str())
-            }
+            VersionRange::Keys { from, until } => is_in_range(key, from, until.as_deref()),
         };
         let in_bucket = self.keys.iter().filter(|(path, _)| path.bucket == *bucket);
         let rows = in_bucket.flat_map(|(path, versions)| self.rows(path, versions));
@@ -60,32 +52,42 @@ impl Catalog {
     ) -> impl Iterator<Item = WithOrigin<VersionRow>> + 'a {
         let latest = versions.current().map(|record| record.version);
         versions.kept.values().rev().map(move |record| {
-            let (content, properties) =
-                (record.stored().map(|stored| (stored.size_bytes, stored.checksum)), self.properties(record));
+            let content = record.stored().map(|stored| (stored.size_bytes, stored.checksum));
+            let properties = self.properties(record);
             let row = VersionRow::new(path.key.clone(), record.version, record.written, content, properties);
             (VersionRow { is_latest: Some(record.version) == latest, ..row }, properties.origin())
         })
     }
 
+    /// The properties of an object or of a tombstone.
     pub(super) fn properties<'a>(&'a self, record: &'a VersionRecord) -> &'a Properties {
         let of_object = record.stored().map(|stored| stored.metadata.properties());
         of_object.or_else(|| self.markers.get(&record.blob)).unwrap_or(Properties::NONE)
     }
 
     pub(super) fn find_version(&self, path: &ObjectPath, wanted: &Wanted) -> Option<WithOrigin<ListedVersion>> {
-        wanted.among(self.rows(path, self.keys.get(path)?), self.buckets.get(&path.bucket)?.rules())
+        let versions = self.keys.get(path)?;
+        let rules = self.buckets.get(&path.bucket)?.rules();
+        wanted.among(self.rows(path, versions), rules)
     }
 
     /// Removes the versions with the id `null` from a key, except locked ones, and returns them, latest first.
-    pub(super) fn take_null(&mut self, now: WallTime, path: &ObjectPath, rules: VersionRules) -> Vec<VersionRecord> {
+    pub(super) fn take_null_versions(
+        &mut self,
+        now: WallTime,
+        path: &ObjectPath,
+        rules: VersionRules,
+    ) -> Vec<VersionRecord> {
         let Some(versions) = self.keys.get(path) else { return Vec::new() };
         let rows = self.rows(path, versions).map(|(row, _)| row).filter(|row| rules.is_null(row.mark, row.written));
-        let may_go = |version: &Version| !versions.kept.get(version).is_some_and(|record| is_locked(now, path, record));
-        let null: Vec<Version> = rows.map(|row| row.version).filter(may_go).collect();
+        let is_unlocked =
+            |version: &Version| !versions.kept.get(version).is_some_and(|record| is_locked(now, path, record));
+        let null: Vec<Version> = rows.map(|row| row.version).filter(is_unlocked).collect();
         let Some(versions) = self.keys.get_mut(path) else { return Vec::new() };
         null.iter().filter_map(|version| versions.kept.remove(version)).collect()
     }
 
+    /// Sets a property of a version, or removes it if there is no value.
     pub(super) fn change_property(
         &mut self,
         path: &ObjectPath,
@@ -93,6 +95,7 @@ impl Catalog {
         name: &str,
         value: Option<&str>,
     ) -> Answer {
+        // Locks have a request of their own, which checks that the change is allowed.
         if lock::is_property(name) {
             return Answer::Locked;
         }

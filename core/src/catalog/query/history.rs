@@ -1,4 +1,4 @@
-//! The queries about [history](crate::catalog::history). Each [request](HistoryRequest) says what it does.
+//! The queries about [undo windows](crate::catalog::history). The variants of [`HistoryRequest`] explain the arguments.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -16,8 +16,10 @@ use crate::catalog::settings::{BucketSettings, SettingName, SettingValue};
 use crate::object::event::Event;
 use crate::object::{BlobId, Bucket, Key, VersionLabel};
 
+/// A query that the catalog may refuse, for example because the bucket has no undo window.
 type Refusable<T> = Query<Result<T, Refused>>;
 
+/// Like `query!`, with the arms for refusals. A catalog that another program implements knows no undo windows, and answers `Done`.
 macro_rules! refusable {
     ($request:expr, $answer:pat => $content:expr) => {
         query!(
@@ -29,18 +31,22 @@ macro_rules! refusable {
     };
 }
 
+/// The catalog's time, and the histories of all buckets.
 pub fn describe() -> Refusable<(WallTime, Vec<History>)> {
     refusable!(HistoryRequest::Describe, HistoryAnswer::Histories(now, all) => (now, all))
 }
 
+/// Sets the length of a bucket's undo window. Without `at_once`, a shorter window waits until the present one has passed.
 pub fn set_window(bucket: Bucket, length: Duration, at_once: bool) -> Refusable<()> {
     refusable!(HistoryRequest::SetWindow { bucket, length, at_once }, HistoryAnswer::Done => ())
 }
 
+/// Extends the undo windows of all deleted buckets with this name.
 pub(crate) fn extend_deleted(bucket: Bucket, length: Duration) -> Refusable<()> {
     refusable!(HistoryRequest::ExtendDeleted { bucket, length }, HistoryAnswer::Done => ())
 }
 
+/// A page of the versions that a bucket had at an earlier time.
 pub(crate) fn contents(query: ContentsQuery) -> Refusable<Option<ContentsPage>> {
     refusable!(HistoryRequest::Contents(query), HistoryAnswer::Contents(page) => page)
 }
@@ -49,6 +55,7 @@ pub fn set_redundancy(request: SetRedundancy) -> Refusable<()> {
     refusable!(HistoryRequest::SetRedundancy(request), HistoryAnswer::Done => ())
 }
 
+/// Brings a deleted bucket back, empty. The settings in `instead` replace those that it had.
 pub fn revive(id: BucketId, instead: Vec<(SettingName, Option<SettingValue>)>) -> Refusable<()> {
     refusable!(HistoryRequest::Revive { id, instead }, HistoryAnswer::Done => ())
 }
@@ -57,6 +64,7 @@ pub fn events(id: BucketId, query: EventQuery) -> Refusable<Vec<Event>> {
     refusable!(HistoryRequest::Events { id, query }, HistoryAnswer::Events(all) => all)
 }
 
+/// Counts the events in `columns` consecutive periods of the length `step`.
 pub fn timeline(id: BucketId, prefix: String, after: WallTime, step: Duration, columns: u32) -> Refusable<Vec<Column>> {
     refusable!(HistoryRequest::Timeline { id, prefix, after, step, columns }, HistoryAnswer::Timeline(all) => all)
 }
@@ -65,28 +73,34 @@ pub fn undo(undo: Undo) -> Refusable<UndoPage> {
     refusable!(HistoryRequest::Undo(undo), HistoryAnswer::Undone(page) => page)
 }
 
+/// Raises the total time that servers have run to `ran`, and returns the total.
 pub fn tick(ran: Duration) -> Refusable<Duration> {
     refusable!(HistoryRequest::Tick { ran }, HistoryAnswer::Ran(ran) => ran)
 }
 
-/// Tells whether there may be more.
+/// Drops some of what is older than the undo window, and tells whether there may be more.
 pub fn expire(id: BucketId) -> Refusable<bool> {
     refusable!(HistoryRequest::Expire { id }, HistoryAnswer::Dropped(_, has_more) => has_more)
 }
 
-/// Tells what was dropped, and whether there may be more.
+/// Erases some kept versions early. Tells how much was erased, and whether there may be more.
 pub fn purge(id: BucketId, prefix: String, until: WallTime) -> Refusable<(Usage, bool)> {
-    refusable!(HistoryRequest::Purge { id, prefix, until }, HistoryAnswer::Dropped(usage, has_more) => (usage, has_more))
+    let request = HistoryRequest::Purge { id, prefix, until };
+    refusable!(request, HistoryAnswer::Dropped(usage, has_more) => (usage, has_more))
 }
 
+/// What the change log must say about a version that is or was kept.
 pub fn locate(id: BucketId, key: Key, label: VersionLabel) -> Refusable<Option<Whereabouts>> {
-    refusable!(HistoryRequest::Locate { id, key, label }, HistoryAnswer::Whereabouts(found) => found.map(|found| *found))
+    let request = HistoryRequest::Locate { id, key, label };
+    refusable!(request, HistoryAnswer::Whereabouts(found) => found.map(|found| *found))
 }
 
+/// The settings of a deleted bucket.
 pub fn deleted_bucket(id: BucketId) -> Refusable<Option<BucketSettings>> {
     refusable!(HistoryRequest::DeletedBucket(id), HistoryAnswer::Settings(found) => found.map(|found| *found))
 }
 
+/// The kept versions that have these blobs.
 pub fn find_kept(blobs: Vec<BlobId>) -> Refusable<Vec<Kept>> {
     refusable!(HistoryRequest::FindKept(blobs), HistoryAnswer::Kept(all) => all)
 }

@@ -1,4 +1,6 @@
-//! The queries that tell [origins](crate::catalog::origins).
+//! The queries that return versions together with their [origins](crate::catalog::origins).
+//!
+//! A catalog that another program implements knows no origins. So each query also accepts the ordinary answer without them.
 
 use alloc::vec::Vec;
 
@@ -34,15 +36,16 @@ pub fn list_objects(query: ListQuery) -> Query<Option<ObjectPage>> {
 
 /// One version as S3 shows it.
 pub fn find(path: ObjectPath, which: WhichVersion) -> Query<Option<WithOrigin<ListedVersion>>> {
-    one(path, Wanted::Which(which))
+    find_wanted(path, Wanted::Which(which))
 }
 
 /// The version that clients know by this id: `null`, that of an origin, or a number of this store.
 pub fn find_id(path: ObjectPath, id: OriginId) -> Query<Option<WithOrigin<ListedVersion>>> {
-    one(path, if id.is_null() { Wanted::Which(WhichVersion::Null) } else { Wanted::Id(id) })
+    let wanted = if id.is_null() { Wanted::Which(WhichVersion::Null) } else { Wanted::Id(id) };
+    find_wanted(path, wanted)
 }
 
-fn one(path: ObjectPath, wanted: Wanted) -> Query<Option<WithOrigin<ListedVersion>>> {
+fn find_wanted(path: ObjectPath, wanted: Wanted) -> Query<Option<WithOrigin<ListedVersion>>> {
     query!(
         OriginRequest::Find(path, wanted),
         interface::Answer::Origins(OriginAnswer::Found(found)) => Some(*found),

@@ -9,19 +9,21 @@ use crate::catalog::interface::{BucketRequest, Request, TaskRequest};
 use crate::object::Bucket;
 
 impl Change {
-    /// The requests that take and release the right to change settings. Two changes that are checked against the same
-    /// settings could weaken each other. `by` must be new for each change.
+    /// The request that takes the right to change the redundancy, and the one that releases it. Without this lease, two changes
+    /// could be checked against the same settings, and weaken each other. `by` must be new for each change.
     #[must_use]
     #[doc(hidden)]
     pub fn lease_requests(by: Incarnation, lasting: Duration) -> [Request; 2] {
         let task = || "redundancy".to_string();
         let take =
             Request::Task(TaskRequest::TakeLease { task: task(), by, lasting, view: 0, max_age: Duration::ZERO });
-        [take, Request::Task(TaskRequest::ReleaseLease { task: task(), by, result: None })]
+        let release = Request::Task(TaskRequest::ReleaseLease { task: task(), by, result: None });
+        [take, release]
     }
 
-    /// What stores it, without regard to undo windows. [Check it](crate::api_server::ApiServer::check_change) first, unless the
-    /// store is new. For a client's change, use [`change_request`](crate::api_server::ApiServer::change_request) instead.
+    /// The request that stores the setting, without regard to undo windows.
+    /// [Check the change](crate::api_server::ApiServer::check_change) first, unless the store is new. For a client's change, use
+    /// [`change_request`](crate::api_server::ApiServer::change_request) instead.
     #[must_use]
     #[doc(hidden)]
     pub fn storing_request(&self) -> Request {
@@ -29,10 +31,8 @@ impl Change {
         let Ok(value) = self.to.map(|to| to.to_string().parse()).transpose() else {
             unreachable!("our values are short")
         };
-        Request::Bucket(BucketRequest::SetSetting {
-            bucket: self.bucket.clone().unwrap_or_else(Bucket::objects),
-            name,
-            value,
-        })
+        // The cluster's setting is stored with the built-in bucket, which cannot be deleted.
+        let bucket = self.bucket.clone().unwrap_or_else(Bucket::objects);
+        Request::Bucket(BucketRequest::SetSetting { bucket, name, value })
     }
 }

@@ -17,31 +17,45 @@ use crate::catalog::interface::{
 use crate::catalog::record::State;
 use crate::object::{Bucket, Key, ObjectPath, Version};
 
-/// The object that a marker with this content is for.
+/// The path of the object that is being uploaded, read from the content of the upload's marker.
 #[must_use]
 pub fn target_in(content: &[u8]) -> Option<ObjectPath> {
     let (bucket, key) = str::from_utf8(content).ok()?.split_once('/')?;
     Some(ObjectPath { bucket: bucket.parse().ok()?, key: key.parse().ok()? })
 }
 
-/// Replaces one marker by a row. Its owner sends each [request](Self::request) to the catalog.
+/// Replaces one marker by a row. The caller sends each [request](Self::request) to the catalog, and passes the answer to
+/// [`answered`](Self::answered).
 #[derive(Debug, Clone)]
 pub(crate) struct Adoption {
     marker: ObjectPath,
+    /// The object that is being uploaded, if that is known.
     target: Option<ObjectPath>,
     step: Step,
 }
 
+/// The next request. `version` is the version of the marker that was read.
 #[derive(Debug, Clone)]
 enum Step {
     Read,
-    Restore(Version, Box<UploadRecord>),
-    FindBucket(Version, BucketOfUpload),
-    Remove(Version),
+    /// Writes the upload's row.
+    Restore {
+        version: Version,
+        record: Box<UploadRecord>,
+    },
+    /// Finds out whether the upload's bucket still exists. This is needed only if the target is unknown.
+    FindBucket {
+        version: Version,
+        bucket: BucketOfUpload,
+    },
+    Remove {
+        version: Version,
+    },
 }
 
 impl Adoption {
-    /// For the marker with this key. Without the object that it is for, it is only removed if its bucket is gone.
+    /// Adopts the marker with this key. Without a `target`, no row can be written: the marker is then removed if its bucket is
+    /// gone, and stays otherwise.
     pub(crate) fn new(key: Key, target: Option<ObjectPath>) -> Self {
         Self { marker: ObjectPath { bucket: Bucket::uploads(), key }, target, step: Step::Read }
     }
@@ -49,42 +63,49 @@ impl Adoption {
     pub(crate) fn request(&self) -> Request {
         match &self.step {
             Step::Read => Request::Version(VersionRequest::Read { path: self.marker.clone(), version: None }),
-            Step::Restore(_, record) => UploadRequest::Restore(record.clone()).into(),
-            Step::FindBucket(_, bucket) => {
+            Step::Restore { record, .. } => UploadRequest::Restore(record.clone()).into(),
+            Step::FindBucket { bucket, .. } => {
                 Request::Bucket(BucketRequest::Describe { bucket: Some(bucket.name().clone()) })
             }
-            Step::Remove(version) => {
+            Step::Remove { version } => {
                 Request::Version(VersionRequest::Remove { path: self.marker.clone(), version: *version })
             }
         }
     }
 
-    /// Takes the answer to the request. `None` if there is nothing more to do.
+    /// Takes the answer to the request, and moves on to the next step. Returns `None` if there is nothing more to do.
     pub(crate) fn answered(self, answer: Answer) -> Option<Self> {
         let step = match (self.step, answer) {
             (Step::Read, Answer::Version(VersionAnswer::Found(Some(found)))) => {
-                let (version, begun) = (found.record.version, found.record.written);
+                let version = found.record.version;
+                let begun = found.record.written;
                 let bucket = BucketOfUpload::of_version(&found.record);
                 let State::Object(stored) = found.record.state else { return None };
                 match self.target.clone() {
                     Some(path) => {
                         let id = UploadId::new(self.marker.key.as_str())?;
                         let bucket_created = bucket.map(|bucket| bucket.created());
-                        let (content_type, metadata) = (stored.content_type, stored.metadata);
-                        let record = UploadRecord { id, path, begun, bucket_created, content_type, metadata };
-                        Step::Restore(version, Box::new(record))
+                        let record = UploadRecord {
+                            id,
+                            path,
+                            begun,
+                            bucket_created,
+                            content_type: stored.content_type,
+                            metadata: stored.metadata,
+                        };
+                        Step::Restore { version, record: Box::new(record) }
                     }
-                    None => Step::FindBucket(version, bucket?),
+                    None => Step::FindBucket { version, bucket: bucket? },
                 }
             }
-            (Step::Restore(version, _), Answer::Upload(UploadAnswer::Row(_))) => Step::Remove(version),
-            (Step::FindBucket(version, bucket), Answer::Bucket(BucketAnswer::Records(now)))
-                if bucket.is_gone(now.first()) =>
+            (Step::Restore { version, .. }, Answer::Upload(UploadAnswer::Row(_))) => Step::Remove { version },
+            (Step::FindBucket { version, bucket }, Answer::Bucket(BucketAnswer::Records(records)))
+                if bucket.is_gone(records.first()) =>
             {
-                Step::Remove(version)
+                Step::Remove { version }
             }
             // A rebuilt catalog may have older versions of the marker.
-            (Step::Remove(_), Answer::Version(VersionAnswer::Removed(Some(_)))) => Step::Read,
+            (Step::Remove { .. }, Answer::Version(VersionAnswer::Removed(Some(_)))) => Step::Read,
             _ => return None,
         };
         Some(Self { step, ..self })
