@@ -56,7 +56,8 @@ impl LockChange {
     /// # Errors
     /// The answer of the catalog if it refuses the change: `Locked` or `TooLong`.
     #[allow(clippy::result_large_err, reason = "the answer is passed on at once")]
-    pub fn apply(
+    #[doc(hidden)]
+    pub fn apply_to(
         self,
         properties: &Properties,
         written: WallTime,

@@ -113,7 +113,7 @@ proptest! {
         let mut properties = Properties::default();
         let mut until = WallTime::EPOCH;
         for new in [first].into_iter().chain(changes) {
-            if let Ok(changed) = LockChange::Retention(new).apply(&properties, written, NOW, false) {
+            if let Ok(changed) = LockChange::Retention(new).apply_to(&properties, written, NOW, false) {
                 properties = changed;
             }
             let now = Lock::from_properties(&properties).until(written).unwrap_or(WallTime::EPOCH);

@@ -34,7 +34,7 @@ impl Catalog {
         let Some(VersionRecord { state: State::Object(stored), written, .. }) = record else {
             return Answer::NoSuchVersion;
         };
-        match change.apply(stored.metadata.properties(), *written, now, bypasses_governance) {
+        match change.apply_to(stored.metadata.properties(), *written, now, bypasses_governance) {
             Ok(properties) => {
                 stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
                 Answer::Done

@@ -15,9 +15,9 @@ use crate::catalog::redundancy_change::Change;
 use crate::catalog::upkeep::RepairStep;
 use crate::catalog::uploads::table::Progress;
 use crate::catalog::write::NotWritten;
-use crate::catalog::{CatalogFailure, Upload, UploadRequest, VersionRules, model};
+use crate::catalog::{CatalogFailure, LockChange, Upload, UploadRequest, VersionRules, model};
 use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
-use crate::object::{BlobId, ObjectPath, Version};
+use crate::object::{BlobId, ObjectPath, Properties, Version};
 use crate::routes::versions::VersionsPage;
 
 impl model::Catalog {
@@ -51,6 +51,23 @@ impl RepairStep {
     #[must_use]
     pub fn request(self, blob: BlobId, by: Incarnation) -> CatalogRequest {
         Request::Blob(BlobRequest::for_step(self, blob, by)).into()
+    }
+}
+
+impl LockChange {
+    /// The properties of a version after this change.
+    ///
+    /// # Errors
+    /// The answer of the catalog if it refuses the change: `Locked` or `TooLong`.
+    #[allow(clippy::result_large_err, reason = "the signature is released")]
+    pub fn apply(
+        self,
+        properties: &Properties,
+        written: WallTime,
+        now: WallTime,
+        bypasses: bool,
+    ) -> Result<Properties, CatalogAnswer> {
+        self.apply_to(properties, written, now, bypasses).map_err(Into::into)
     }
 }
 

@@ -65,7 +65,7 @@ async fn change(
         None => Err(Answer::NoSuchVersion),
         Some(row) => {
             let (written, now) = (row.time("written")?, row.time("now")?);
-            let changed = change.apply(&row.properties()?, written, now, bypasses);
+            let changed = change.apply_to(&row.properties()?, written, now, bypasses);
             changed.map(|properties| (row.blob(), written, properties))
         }
     };

@@ -74,7 +74,7 @@ fn change(
     let found = read::found(connection, path, Some(version))?.map(|found| found.record);
     let Some(mut record) = found else { return Ok(Answer::NoSuchVersion) };
     let State::Object(stored) = &mut record.state else { return Ok(Answer::NoSuchVersion) };
-    let properties = match change.apply(stored.metadata.properties(), record.written, now, bypasses) {
+    let properties = match change.apply_to(stored.metadata.properties(), record.written, now, bypasses) {
         Ok(properties) => properties,
         Err(refused) => return Ok(refused),
     };
