@@ -45,6 +45,7 @@ impl Survey<'_> {
         };
         for (id, SourcedEntry { entry, source }) in &self.log.keys {
             let earlier = wanted.remove(id);
+            // Any other fact says that the key was deleted.
             let Fact::Key(logged) = &entry.fact else { continue };
             let key = match source {
                 // The catalog has the latest state itself.

@@ -201,6 +201,8 @@ impl Service {
         let id = self.id_of_source(source, &from).await;
         let copied =
             |etag, sum| Document::from(documents::copied(true, &etag, self.host.time_of_day(), sum)).copied_from(id);
+        // A large part without encryption need not move any bytes: its manifest can refer to the source's data. For that, a source
+        // that is a single blob is first turned into a manifest and a part of its own.
         let can_refer = length_bytes > self.config.max_copied_bytes && opened.is_none() && encrypting.is_none();
         let can_refer = can_refer && self.borrow_data(&from, &source.path.bucket, bucket).await?;
         let from = if can_refer { self.share(&source.path, from).await? } else { from };

@@ -1,4 +1,7 @@
 //! The queues of the outbox, their stored names, and their entries.
+//!
+//! The *outbox* is the catalog's table of changes that still have to be sent somewhere. An entry is added in the transaction of
+//! its change, and is removed when it has been delivered.
 
 use alloc::format;
 use alloc::string::String;
@@ -11,14 +14,16 @@ use crate::catalog::target::TargetId;
 /// The range of all sequences that a database can store.
 pub(super) const ALL_SEQUENCES: (u64, u64) = (0, i64::MAX.unsigned_abs());
 
-/// For whom entries wait. Catalogs store its text.
+/// For whom entries wait. Catalogs store its `Display` text, so that must never change.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Queue {
+    /// The events for an event target, such as a webhook.
     Target(TargetId),
     /// The events that a target has refused, and the later events of their keys.
     Held(TargetId),
-    /// An API server, by a random number.
+    /// The events for an API server whose clients listen for them. The server is named by a random number.
     Listener(u64),
+    /// The changes that a replication rule has to copy.
     Replica(TargetId, Lane),
 }
 

@@ -1,4 +1,7 @@
-//! The [leases of runs](crate::catalog::runs). Each names the blob IDs of one API server process whose commits may be in doubt.
+//! The [leases of runs](crate::catalog::runs). A *run* is one process of an API server.
+//!
+//! While a run writes, it renews a lease that names the IDs of its new blobs. If the renewals stop, another server closes the lease
+//! and finds out which of these blobs became versions. Then it removes the lease.
 
 use alloc::string::ToString as _;
 
@@ -29,6 +32,7 @@ pub fn run_leases(request: &RunRequest) -> Procedure<'_, Answer> {
                 let old = leases.iter().find(|lease| lease.run() == by);
                 if old.is_none_or(|old| !old.is_closed) {
                     let renewals = old.map_or(0, |old| old.renewals.wrapping_add(1));
+                    // Without IDs, the run gives its lease back, and the record is removed.
                     let new = ids.map(|ids| Lease { ids, renewals, is_closed: false });
                     records.write(&by.to_string(), new.map(lease_to_json));
                 }
@@ -39,7 +43,7 @@ pub fn run_leases(request: &RunRequest) -> Procedure<'_, Answer> {
             RunRequest::Forget(lease) if leases.contains(&lease) => records.write(&lease.run().to_string(), None),
             // The lease has changed since the caller read it.
             RunRequest::Close(_) | RunRequest::Forget(_) => {}
-            // These are about other tables than the records.
+            // These change other tables than the records. Only the catalog of another program passes them to this procedure.
             RunRequest::Fence(_) | RunRequest::Void(_) | RunRequest::SkipNumbers { .. } => {
                 return Some(Answer::Done);
             }

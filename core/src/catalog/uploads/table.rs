@@ -81,7 +81,8 @@ pub struct Completion {
     pub made: CompletedUpload,
 }
 
-/// A request about multipart uploads. Like [`CatalogRequest`](crate::catalog::CatalogRequest), it is matched in full, so that no catalog misses a new kind.
+/// A request about multipart uploads. Like [`CatalogRequest`](crate::catalog::CatalogRequest), it is matched in
+/// full, so that no catalog misses a new kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UploadRequest {
     /// Like [`Restore`](Self::Restore), for a new upload: the catalog sets [`UploadRecord::begun`].

@@ -1,4 +1,7 @@
 //! Collects what the data servers, the catalog and the change log say about one object key.
+//!
+//! A disk may still hold the blob of a version that was removed or overwritten. The recovery asks the questions in this file so
+//! that it does not bring such a version back.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -17,9 +20,13 @@ use crate::recovery::log::LoggedRemoval;
 /// What is known about one key.
 pub(in crate::recovery) struct KeyFindings {
     pub(super) path: ObjectPath,
+    /// What is known about each blob that was written for the key.
     pub(in crate::recovery) blobs: Vec<Finding>,
+    /// The order of the known writes, from which follows which versions a later write has replaced.
     pub(super) writes: Writes,
+    /// When versions became kept versions of an undo window, or were brought back by an undo.
     pub(super) moves: Moves,
+    /// The change log's entries about permanently removed versions.
     pub(super) removals: Vec<LoggedRemoval>,
     /// Ordered by the number of the removed version.
     gaps: Vec<Gap>,
@@ -39,7 +46,8 @@ struct Gap {
 }
 
 impl KeyFindings {
-    /// Reads a `key` group of the [sort file](crate::recovery::sort_file). Returns `None` if a line is malformed.
+    /// Reads the lines about one key from the [sort file](crate::recovery::sort_file), the temporary file in which the recovery
+    /// groups its evidence. Returns `None` if a line is malformed.
     pub(in crate::recovery) fn from_lines(path: ObjectPath, lines: &[String], bucket: &BucketPlan) -> Option<Self> {
         let mut blobs = Vec::new();
         let mut removals = Vec::new();
@@ -52,8 +60,10 @@ impl KeyFindings {
             } else if let Some(entry) = line.strip_prefix("kept ") {
                 moves.push(Move::from_entry(entry.parse().ok()?)?);
             } else if let Some(version) = line.strip_prefix("seen ") {
+                // The catalog that is being recovered knows of this removal itself, not only the log on the disks.
                 removed_by_catalog.insert(version.parse().ok()?);
             } else if let Some(entry) = line.strip_prefix("vanished ") {
+                // The version was due for an entry in the log, but was gone before that was written.
                 let (version, revision) = entry.split_once(' ')?;
                 let marked = WallTime::from_millis(revision.parse().ok()?);
                 vanished.insert(Vanished { version: version.parse().ok()?, marked });
@@ -108,6 +118,7 @@ impl KeyFindings {
         self.gaps[first_above..]
             .iter()
             .take_while(|gap| gap.lowest_after < Some(label.version))
+            // A version that was written after the removal cannot have been gone by then.
             .any(|gap| gap.after < Some(label.version) && label.written.as_millis() <= gap.revision)
     }
 }
