@@ -118,10 +118,16 @@ fn locks_hold_back_other_versions_only_while_absent_disks_may_know_of_one() {
 #[ignore = "needs curl"]
 fn a_disk_with_rot_in_a_segment_is_named_until_a_scrub_finds_none() {
     let store = filled(3);
-    for (file, range) in folder::blobs(&store.folders[1].join("lode.sys/data")).into_values() {
-        fs::File::options().write(true).open(file).unwrap().write_all_at(b"rot", range.end as u64 - 8).unwrap();
-    }
-    assert_holds(&store, 0..10);
+    // The reads may all go to the other copies, until a compaction drops the damaged ones. Then the new copies are damaged.
+    wait::until_true(2 * LIMIT, "a read meets the damage", || {
+        for (path, range) in folder::blobs(&store.folders[1].join("lode.sys/data")).into_values() {
+            // A compaction may have removed the segment.
+            let Ok(file) = fs::File::options().write(true).open(path) else { continue };
+            file.write_all_at(b"rot", range.end as u64 - 8).unwrap();
+        }
+        assert_holds(&store, 0..10);
+        store.findings().is_some_and(|all| all.iter().any(|finding| finding["cause"] == "disk_rots"))
+    });
     let advice = store.await_cause("disk_rots");
     let after_count = advice.split_once("d2 has ").and_then(|(_, rest)| rest.split_once(' '));
     assert!(after_count.is_some_and(|(_, rest)| rest.starts_with("damaged")), "{advice}");
