@@ -16,8 +16,8 @@ use crate::auth::claims::TokenClaims;
 use crate::auth::identity::{Label, SignIn};
 use crate::auth::openid::id_of_person;
 use crate::auth::token::Token;
-use crate::base::json::field_rules::Rule::{Defaults, Nullable, Optional, Required};
-use crate::base::json::field_rules::{check_rules, with_field};
+use crate::base::json::field_tests::Rule::{Defaults, Nullable, Optional, Required};
+use crate::base::json::field_tests::{check_rules, with_field};
 use crate::base::time::WallTime;
 
 const PLAIN: &str = r#"{"exp":7,"id":"TEMPORARY","named":null,"parent":"root:key","policy":null,"serial":null}"#;

@@ -18,7 +18,7 @@
 //! the JSON of other stores, and never fails.
 
 #[cfg(test)]
-pub(crate) mod field_rules;
+pub(crate) mod field_tests;
 mod forms;
 pub(crate) mod lenient;
 

@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use serde_json::{Value, json};
 
 use super::AdminRecord;
-use crate::base::json::field_rules::Rule::{Defaults, Optional, Required};
-use crate::base::json::field_rules::{check_rules, with_field};
+use crate::base::json::field_tests::Rule::{Defaults, Optional, Required};
+use crate::base::json::field_tests::{check_rules, with_field};
 use crate::catalog::replica::Replica;
 use crate::catalog::target::{Endpoint, Target};
 
