@@ -1,7 +1,7 @@
 //! `lode server` runs an API server, and a data server for each directory, in one process.
 //!
 //! A start has three phases. First the server reads its [`settings`], reserves its [`ports`] and [surveys](survey) its
-//! directories, which changes nothing. Then it [starts](start) the disks and brings the catalog in line with them. Only then does
+//! directories, which changes nothing. Then it [starts](mod@start) the disks and brings the catalog in line with them. Only then does
 //! the API server answer, while the [`background`] tasks run beside it.
 
 mod announcement;
