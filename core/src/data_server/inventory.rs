@@ -4,9 +4,11 @@
 //! |----------------|--------------------------|-------------------------------------------------------------------|
 //! | held           | [`DataInput::Checked`]   | return which are held; skip blobs known to be damaged             |
 //! | inventory      | [`DataInput::Listed`]    | return the blobs on the disk                                      |
-//! | full inventory | [`DataInput::Described`] | return everything known about each blob, without the damaged ones |
+//! | full inventory | [`DataInput::Described`] | return everything known about each blob                           |
 //!
-//! An inventory includes damaged blobs, because the API server uses it to find what to remove.
+//! An inventory includes damaged blobs, because the API server uses it to find what to remove. A full inventory includes a
+//! damaged blob only if its description and its label can still be read. That label may be the last proof of an acknowledged
+//! version. Without it, a sweep would take the blob for an orphan, and a recovery would leave the version out.
 
 use alloc::vec::Vec;
 
@@ -113,7 +115,7 @@ impl DataServer {
         match outcome {
             Ok(DescribedPage { mut page, damaged }) => {
                 damaged.into_iter().for_each(|blob| self.found_damaged(Some(blob)));
-                page.blobs.retain(|entry| !self.damaged.holds(entry.blob));
+                page.blobs.retain(|entry| entry.label.is_some() || !self.damaged.holds(entry.blob));
                 effects.push(DataEffect::Respond { request, response: DataResponse::FullInventory(page) });
             }
             Err(failure) => self.disk_failed(now, request, None, &failure, effects),

@@ -136,10 +136,11 @@ fn damaged_blobs_are_noted_up_to_a_bound() {
 }
 
 #[test]
-fn a_full_inventory_leaves_out_what_is_damaged_and_remembers_it() {
+fn a_full_inventory_has_a_damaged_blob_only_if_its_label_was_read() {
     let mut bench = Bench::up();
     read(&mut bench, 1, &blob(2).name(), corrupt());
-    let effects = bench.request(2, DataOperation::FullInventory(EVERYTHING));
+    read(&mut bench, 2, &blob(4).name(), corrupt());
+    let effects = bench.request(3, DataOperation::FullInventory(EVERYTHING));
     let [DataEffect::Describe { describe, query: EVERYTHING, .. }] = effects.as_slice() else { panic!("{effects:?}") };
     let entry = |number| FullEntry {
         blob: blob(number),
@@ -149,11 +150,12 @@ fn a_full_inventory_leaves_out_what_is_damaged_and_remembers_it() {
         label: None,
         description: "tombstone objects a".parse().unwrap(),
     };
-    let page = FullPage { blobs: vec![entry(1), entry(2)], next: None };
+    let labelled = FullEntry { label: Some(committed(4).label()), ..entry(4) };
+    let page = FullPage { blobs: vec![entry(1), entry(2), labelled.clone()], next: None };
     let outcome = Ok(DescribedPage { page, damaged: vec![blob(3)] });
     let effects = bench.feed(DataInput::Described { describe: *describe, outcome });
-    let response = DataResponse::FullInventory(FullPage { blobs: vec![entry(1)], next: None });
-    assert_eq!(effects, [DataEffect::Respond { request: RequestId(2), response }]);
+    let response = DataResponse::FullInventory(FullPage { blobs: vec![entry(1), labelled], next: None });
+    assert_eq!(effects, [DataEffect::Respond { request: RequestId(3), response }]);
     assert!(bench.server.damaged.holds(blob(3)));
 }
 

@@ -188,7 +188,7 @@ impl Asker {
             }
             DataResponse::FullInventory(page) => {
                 assert!(matches!(self.operation, DataOperation::FullInventory(_)), "{:?}", self.operation);
-                assert!(page.blobs.iter().all(|entry| !damaged.contains(&entry.blob)));
+                assert!(page.blobs.iter().all(|entry| entry.label.is_some() || !damaged.contains(&entry.blob)));
             }
             DataResponse::Drain(_) => {
                 assert!(matches!(self.operation, DataOperation::Drain(_)), "{:?}", self.operation)

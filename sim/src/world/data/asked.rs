@@ -153,12 +153,12 @@ impl World<'_> {
         InventoryPage { blobs, next }
     }
 
-    /// The same page with all that is known of its blobs, except those that were found damaged.
+    /// The same page with all that is known of its blobs. The disk reads only their headers and labels, so it sees no damage.
     fn full_inventory(&self, node: Node, query: InventoryQuery) -> FullPage {
         let InventoryPage { blobs, next } = self.inventory(node, query);
         let entry = |entry: InventoryEntry| {
             let (name, disk) = (self.known_blob(&entry.blob.name())?, &self.data(node)?.disk);
-            let blob = disk.blobs.get(&name).filter(|blob| blob.rot_found_at.is_none())?;
+            let blob = disk.blobs.get(&name)?;
             Some(FullEntry {
                 blob: entry.blob,
                 size_bytes: blob.file.size_bytes,

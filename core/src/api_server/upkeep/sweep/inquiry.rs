@@ -114,7 +114,7 @@ impl Inquiry {
                 );
             }
         }
-        // A damaged blob has no description. But neither has one that lies behind this page by now.
+        // A damaged blob may have no description. But neither has one that lies behind this page by now.
         self.blobs.retain(|_, unknown| unknown.path.is_some() || page.next == self.next);
         self.go_on(context)
     }
