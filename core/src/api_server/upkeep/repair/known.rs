@@ -29,7 +29,7 @@ pub(super) struct Known {
     /// Servers whose copy could not be read. It may be undamaged, but this repair does not try it again while there are
     /// others.
     unreadable: BTreeSet<ServerAddress>,
-    /// Listed holders that may have a damaged copy.
+    /// Listed holders that may have a damaged copy. They stay here until this repair replaces or retires the copy.
     spoilt: BTreeSet<ServerAddress>,
     /// Servers whose copy this repair has written or read completely.
     sound: BTreeSet<ServerAddress>,
@@ -67,14 +67,15 @@ impl Known {
         Form::is_any_readable(&self.held.iter().map(Holder::from_entry).collect::<Vec<_>>())
     }
 
-    /// Takes over the list of holders from the catalog. Earlier answers of servers are discarded.
+    /// Takes over the list of holders from the catalog. Earlier answers of servers are discarded, except that a listed copy
+    /// stays spoilt. Its server forgets the damage at a restart, and would then confirm the copy.
     pub(super) fn are_noted(&mut self, copies: NotedCopies, is_live: impl Fn(&ServerAddress) -> bool) {
         self.noted = copies.holders.into_iter().collect();
         let is_of_use = |server: &ServerAddress| is_live(server) && !self.unreadable.contains(server);
         self.retired = copies.retired.into_iter().filter(is_of_use).collect();
         self.held.clear();
-        self.denied.clear();
-        self.spoilt.clear();
+        self.spoilt.retain(|server| self.noted.contains(server));
+        self.denied.clone_from(&self.spoilt);
     }
 
     /// Servers that may have a readable copy.
@@ -85,7 +86,7 @@ impl Known {
 
     /// The server has reported whether it holds a copy that it believes to be undamaged.
     pub(super) fn answers(&mut self, server: ServerAddress, holds: bool) {
-        if holds && self.wrong.contains(&server) {
+        if holds && (self.wrong.contains(&server) || self.spoilt.contains(&server)) {
             return self.has_no_sound_one(server);
         }
         match (holds, self.retired.contains(&server)) {
