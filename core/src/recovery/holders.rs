@@ -2,8 +2,8 @@
 //! The change log does not record that, and a reader cannot ask for shards of an erasure coding that it does not know about.
 //!
 //! Each *entry* in the list names a data server, and for a shard also which shard it has. A *retired* entry no longer counts, and
-//! waits for its removal. A blob has moved if an entry that counts was not found, and another one was. In a backup from the middle
-//! of a conversion, that other one may be listed already.
+//! waits for its removal. A blob has moved if an entry that counts was not found, and the blob is elsewhere. In a backup from the
+//! middle of a move or a conversion, its new holders may be listed already.
 //!
 //! | an entry of such a blob that is      | in a stale catalog | in one that is in use         |
 //! |--------------------------------------|--------------------|-------------------------------|
@@ -48,7 +48,9 @@ impl Moved {
         let is_found = |entry: &ServerAddress| finding.copies.iter().any(|copy| copy.on == *entry);
         let others = finding.copies.iter().filter(|copy| !holders.contains(&copy.on));
         let found: Vec<_> = others.filter(has_right_content).map(|copy| copy.on.clone()).collect();
-        let is_moved = !found.is_empty() || (finding.is_readable() && has_lost_a_layout(holders, &finding.copies));
+        let is_missing = |entry: &ServerAddress| !is_found(entry) && read.contains(&Holder::from_entry(entry).server);
+        let has_left_a_holder = holders.iter().any(is_missing) || has_lost_a_layout(holders, &finding.copies);
+        let is_moved = !found.is_empty() || (has_left_a_holder && finding.is_readable());
         if !is_moved {
             return None;
         }
@@ -56,11 +58,10 @@ impl Moved {
         if are_all_listed_found {
             return None;
         }
-        let is_missing = |entry: &&ServerAddress| !is_found(entry) && read.contains(&Holder::from_entry(entry).server);
         Some(Self {
             blob: record.blob,
             found,
-            missing: holders.iter().chain(retired).filter(is_missing).cloned().collect(),
+            missing: holders.iter().chain(retired).filter(|entry| is_missing(entry)).cloned().collect(),
         })
     }
 }

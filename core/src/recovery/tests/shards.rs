@@ -72,6 +72,16 @@ fn a_catalog_gets_the_holders_of_any_form_after_any_other() {
 }
 
 #[test]
+fn a_backup_from_the_middle_of_a_move_loses_the_old_holder() {
+    for (during, after) in [("1 2 3", "2 3"), ("1/2+1.0 2/2+1.1 3/2+1.2 4/2+1.1", "1/2+1.0 3/2+1.2 4/2+1.1")] {
+        let store = Store::with_object(during);
+        store.set_back(|| store.convert(after));
+        store.recover();
+        assert_eq!(store.found(path()).holders, entries(after));
+    }
+}
+
+#[test]
 fn a_catalog_in_use_only_gains_holders() {
     let store = Store::with_object("4");
     store.set_back(|| store.convert(CODED));
