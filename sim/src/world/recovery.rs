@@ -287,7 +287,7 @@ impl World<'_> {
             self.note_change(&path, real.of_key(&path), back.of_key(&path));
         }
         let knows_bucket = !exempt.is_log_destroyed && real.has_logged(&super::s3::parsed(BUCKETS[0]));
-        let knows_targets = !exempt.is_log_destroyed && !real.has_unlogged_target();
+        let knows_targets = !exempt.is_log_destroyed && !real.has_lost_unlogged_target(&back);
         self.history_is_recovered(&unknown_times, knows_bucket, knows_targets);
         self.follow_import(None);
     }

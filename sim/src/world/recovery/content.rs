@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lode_core::auth::identity::{Identity, Name};
 use lode_core::base::time::WallTime;
+use lode_core::catalog::admin_record::{AdminRecord, RecordName};
 use lode_core::catalog::changes::Subject;
 use lode_core::catalog::history::BucketId;
 use lode_core::catalog::interface::{
@@ -32,7 +32,7 @@ pub(in crate::world) struct Content {
     origins: BTreeMap<BlobId, Option<Origin>>,
     buckets: BTreeMap<Bucket, BucketSettings>,
     keys: BTreeMap<String, bool>,
-    identities: BTreeMap<Name, Identity>,
+    admin_records: BTreeMap<RecordName, AdminRecord>,
     pub(super) uploads: BTreeMap<UploadId, UploadRecord>,
     pub(in crate::world) marked: Vec<Subject>,
 }
@@ -71,7 +71,13 @@ impl Content {
             content.keys = keys.into_iter().map(|key| (key.id.to_string(), key.is_enabled)).collect();
         }
         let (request, reader) = query::identities(None).into_parts();
-        content.identities = reader.read(ask(request)).into_iter().flatten().collect();
+        for (name, identity) in reader.read(ask(request)).into_iter().flatten() {
+            content.admin_records.insert(name.into(), identity.into());
+        }
+        for query in [query::outbox::targets(), query::import_records()] {
+            let (request, reader) = query.into_parts();
+            content.admin_records.extend(reader.read(ask(request)).into_iter().flatten());
+        }
         let marked = ChangeLogRequest::List { only_marked: true, after: None, limit: usize::MAX };
         if let Answer::ChangeLog(page) = ask(Request::ChangeLog(marked)) {
             content.marked = page.changes.into_iter().map(|change| change.subject).collect();
@@ -84,7 +90,7 @@ impl Content {
         content
     }
 
-    /// The first access key, user, bucket or upload that the recovered catalog has wrong.
+    /// The first access key, admin record, bucket or upload that the recovered catalog has wrong.
     pub(super) fn other_setting(&self, recovered: &Self) -> Option<String> {
         let is_unlogged = |id: &String| {
             self.marked.iter().any(|subject| matches!(subject, Subject::Key(key) if key.to_string() == *id))
@@ -95,9 +101,9 @@ impl Content {
                 return Some(format!("whether the key {id} is enabled is {back:?}, and not {real:?}"));
             }
         }
-        for name in self.identities.keys().chain(recovered.identities.keys()) {
-            let (real, back) = (self.identities.get(name), recovered.identities.get(name));
-            if real != back && !self.marked.contains(&Subject::Identity(name.clone().into())) {
+        for name in self.admin_records.keys().chain(recovered.admin_records.keys()) {
+            let (real, back) = (self.admin_records.get(name), recovered.admin_records.get(name));
+            if real != back && !self.marked.contains(&Subject::Identity(name.clone())) {
                 return Some(format!("the {name} is {back:?}, and not {real:?}"));
             }
         }
@@ -162,9 +168,13 @@ impl Content {
         })
     }
 
-    /// Whether the log lacks the latest change of an event target or a replication rule, or of its progress.
-    pub(super) fn has_unlogged_target(&self) -> bool {
-        self.marked.iter().any(|subject| matches!(subject, Subject::Identity(name) if name.as_target().is_some()))
+    /// Whether the log lacks the creation of an event target, and so the recovered catalog does not have that target.
+    pub(super) fn has_lost_unlogged_target(&self, recovered: &Self) -> bool {
+        self.admin_records.iter().any(|(name, record)| {
+            matches!(record, AdminRecord::EventTarget(_))
+                && !recovered.admin_records.contains_key(name)
+                && self.marked.contains(&Subject::Identity(name.clone()))
+        })
     }
 
     pub(super) fn of_key(&self, path: &ObjectPath) -> &[VersionRecord] {
