@@ -20,6 +20,10 @@ use crate::s3::access::{BucketPolicy, IdentityPolicy};
 use crate::s3::client::Error;
 use crate::s3::error::S3Error;
 
+const CURRENT_VERSION: &str = "2012-10-17";
+/// The version of the policy language that has no variables.
+const OLD_VERSION: &str = "2008-10-17";
+
 /// In MinIO, each action on the left also covers those on the right.
 const IMPLIED_IN_MINIO: [(&str, &[&str]); 6] = [
     ("s3:GetObject", &["s3:GetObjectVersion", "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"]),
@@ -41,13 +45,16 @@ struct PolicyDocument<'a> {
 struct Validator<'a> {
     /// Returns why Lode refuses a policy, if it does.
     find_error: &'a dyn Fn(&[u8]) -> Option<S3Error>,
+    /// The version of the policy language by which the source reads the statements.
+    version: &'static str,
     /// The replacement for a Deny that cannot be imported in any other form.
     deny_everything: Statement,
 }
 
 impl Validator<'_> {
     fn error_in(&self, statement: &Statement) -> Option<S3Error> {
-        let text = policy_document(core::slice::from_ref(statement)).to_string();
+        let document = PolicyDocument { version: self.version, statement: core::slice::from_ref(statement) };
+        let text = sorted(json::to_value(&document)).to_string();
         (self.find_error)(text.as_bytes())
     }
 
@@ -91,13 +98,14 @@ pub(crate) fn sorted(mut value: Value) -> Value {
 }
 
 fn policy_document(statements: &[Statement]) -> Value {
-    sorted(json::to_value(&PolicyDocument { version: "2012-10-17", statement: statements }))
+    sorted(json::to_value(&PolicyDocument { version: CURRENT_VERSION, statement: statements }))
 }
 
 /// Translates the policy of a user, a group or a service account.
 pub(crate) fn translate_identity_policy(policy: &Value, notes: &mut Notes) -> Value {
     let validator = Validator {
         find_error: &|text| IdentityPolicy::read(text).err(),
+        version: CURRENT_VERSION,
         deny_everything: Statement::deny_everything_to_identity(),
     };
     let mut kept = Vec::new();
@@ -134,8 +142,11 @@ pub fn translate_bucket_policy(
     }
     let old_arn = format!("arn:aws:s3:::{old}");
     let bucket_arn = format!("arn:aws:s3:::{new}");
+    // Amazon takes `${…}` literally in a policy that names the old version, or none. It must not become a variable here.
+    let has_old_version = make == Make::Other && policy.get("Version").is_none_or(|version| version != CURRENT_VERSION);
     let validator = Validator {
         find_error: &|text| BucketPolicy::read_new(text, new).err(),
+        version: if has_old_version { OLD_VERSION } else { CURRENT_VERSION },
         deny_everything: Statement::deny_everything_in_bucket(&bucket_arn),
     };
     let mut kept = Vec::new();
@@ -148,7 +159,7 @@ pub fn translate_bucket_policy(
                 continue;
             }
             Make::Minio => widen_as_in_minio(&mut statement, &bucket_arn),
-            // In Lode, any account would stand for all access keys.
+            // Lode has only one account, so an Allow for an account of the source would apply to all access keys.
             Make::Other
                 if statement.allows() && (!statement.is_for_everyone() || statement.has_principal_condition()) =>
             {
@@ -186,9 +197,10 @@ fn widen_as_in_minio(statement: &mut Statement, bucket_arn: &str) {
             }
         }
     }
-    // A Deny for all objects is extended to the bucket itself.
-    if !statement.allows() && statement.lists("Resource", &format!("{bucket_arn}/*")) {
-        statement.add_item(&["Resource"], bucket_arn.into());
+    // In MinIO, `BUCKET/*` also matches the bucket itself. In Lode's bucket policies it does not.
+    let withheld = if statement.allows() { "NotResource" } else { "Resource" };
+    if statement.lists(withheld, &format!("{bucket_arn}/*")) {
+        statement.add_item(&[withheld], bucket_arn.into());
     }
 }
 
@@ -207,7 +219,8 @@ fn limit_to_unauthenticated(statements: &mut [Statement], notes: &mut Notes) {
     }
 }
 
-/// Changes a bucket policy so that its Deny statements do not apply to this user or access key.
+/// Changes a bucket policy so that its Deny statements do not apply to this user or access key. An import uses this
+/// so that it does not lock itself out before it has finished.
 pub(super) fn exempt_from_denials(policy: &str, principal: &Value) -> String {
     let mut statements = Statement::all_in(&policy.parse().unwrap_or_default());
     for statement in statements.iter_mut().filter(|statement| statement.denies()) {
@@ -234,6 +247,26 @@ mod tests {
         let translated = translate_identity_policy(&text.parse().unwrap(), &mut Notes::default());
         let expected = r#"{"Statement":[{"Action":["*"],"Effect":"Deny","Resource":["*"]}],"Version":"2012-10-17"}"#;
         assert_eq!(translated.to_string(), expected);
+    }
+
+    #[test]
+    fn text_that_amazon_takes_literally_does_not_become_a_variable() {
+        let bucket = "new".parse().unwrap();
+        for (version, is_kept) in [(json!("2012-10-17"), true), (json!("2008-10-17"), false), (Value::Null, false)] {
+            let resource = "arn:aws:s3:::old/${aws:username}/*";
+            let statement =
+                json!({ "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": resource });
+            let text = json!({ "Version": version, "Statement": [statement] }).to_string();
+            let translated = translate_bucket_policy(&text, Make::Other, "old", &bucket, &mut Notes::default());
+            assert_eq!(translated.unwrap().is_some(), is_kept, "{version}");
+        }
+    }
+
+    #[test]
+    fn an_allow_of_minio_that_excludes_all_objects_also_excludes_the_bucket() {
+        let mut statement = Statement(json!({ "Effect": "Allow", "NotResource": ["arn:aws:s3:::new/*"] }));
+        widen_as_in_minio(&mut statement, "arn:aws:s3:::new");
+        assert!(statement.lists("NotResource", "arn:aws:s3:::new"));
     }
 
     #[test]
