@@ -67,8 +67,9 @@ struct Bench<'a> {
 pub(super) fn run(args: &BenchArgs, output: Output) -> Result<(), Failure> {
     open_files::raise_limit();
     let mut store = Store::new(args)?;
-    if store.is_lode() {
+    if store.uses_lode_http_api() {
         let servers = ApiServers::new(&args.cluster);
+        // The probe refuses a data server, and finds out whether the servers use TLS.
         smol::block_on(servers.probe())?;
         store = store.with_trust(servers.trust());
     }
@@ -77,10 +78,20 @@ pub(super) fn run(args: &BenchArgs, output: Output) -> Result<(), Failure> {
     let measured = bench.prepare().and_then(|()| bench.measure());
     // The objects are deleted even after a failure, and a failure to delete them does not hide the results.
     let cleaned = if args.keep { Ok(()) } else { bench.clean_up() };
-    let report = measured?;
-    report.print(output)?;
-    cleaned?;
-    report.check_all_succeeded()
+    let reported = measured.and_then(|report| {
+        report.print(output)?;
+        report.check_all_succeeded()
+    });
+    combine_failures(reported, cleaned)
+}
+
+/// Keeps both messages if the run and the clean-up have failed, because the second names the objects that are left behind.
+fn combine_failures(run: Result<(), Failure>, clean_up: Result<(), Failure>) -> Result<(), Failure> {
+    match (run, clean_up) {
+        (Ok(()), Ok(())) => Ok(()),
+        (Err(failure), Ok(())) | (Ok(()), Err(failure)) => Err(failure),
+        (Err(first), Err(second)) => Err(Failure::NotMeasured(format!("{first}; in addition, {second}"))),
+    }
 }
 
 /// Describes the objects of this run. With `--stored`, they exist from an earlier run.
@@ -124,7 +135,8 @@ impl Bench<'_> {
         } else {
             None
         };
-        Ok(Report { args: self.args, store: &self.store, objects: &self.objects, tally, read_back })
+        let was_interrupted = self.shutdown.is_requested();
+        Ok(Report { args: self.args, store: &self.store, objects: &self.objects, tally, read_back, was_interrupted })
     }
 
     fn run_workload(&self) -> Result<Tally, Failure> {
@@ -158,7 +170,7 @@ impl Bench<'_> {
         tally.map_err(thread_failure)
     }
 
-    /// Deletes the objects that this run has stored and that still exist.
+    /// Deletes the test objects that may still exist. Those of an earlier run (`--stored`) stay, unless the workload is `delete`.
     fn clean_up(&self) -> Result<(), Failure> {
         if self.args.stored && self.args.workload != Workload::Delete {
             return Ok(());
@@ -182,7 +194,8 @@ impl Bench<'_> {
         limits: Limits<'_>,
     ) -> Result<Tally, Failure> {
         let progress = Counting::new(self.output, label, u64::from(self.objects.count()), "objects");
-        let phase = Phase { stops_at_failure: true, ..self.phase(Plan::EachObject { operation, filter }, limits) };
+        let plan = Plan::EachObject { operation, filter };
+        let phase = Phase { client_stops_at_failure: true, ..self.phase(plan, limits) };
         phase.run(|done| progress.done(done)).map_err(thread_failure)
     }
 
@@ -198,7 +211,7 @@ impl Bench<'_> {
             threads: self.args.threads,
             timeout: *self.args.cluster.timeout,
             verify: !self.args.no_verify,
-            stops_at_failure: false,
+            client_stops_at_failure: false,
             clock: Clock { began: Instant::now(), slot: DEFAULT_SLOT, slots: None },
             done: AtomicU64::new(0),
         }

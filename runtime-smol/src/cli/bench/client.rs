@@ -42,7 +42,7 @@ pub(super) async fn run(phase: &Phase<'_>, handle: ClientHandle, tally: &RefCell
             Ok(bytes) => tally.borrow_mut().record_success(step.operation, began, now, bytes),
             Err(failed) => {
                 tally.borrow_mut().record_failure(step.operation, now, failed);
-                if phase.stops_at_failure {
+                if phase.client_stops_at_failure {
                     return;
                 }
                 client.handle.pause(PAUSE_AFTER_FAILURE).await;
@@ -127,7 +127,7 @@ impl Client<'_> {
         if !is_page {
             return Ok(());
         }
-        let check_page = if self.phase.store.is_lode() { page::check } else { page::check_s3 };
+        let check_page = if self.phase.store.uses_lode_http_api() { page::check } else { page::check_s3 };
         check_page(&response.kept, self.phase.work.objects, step.number)
     }
 

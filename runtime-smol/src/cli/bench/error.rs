@@ -42,7 +42,7 @@ impl FailureKind {
         Failed { kind: self, detail: detail.into() }
     }
 
-    /// Whether the store returned wrong data.
+    /// Whether the store returned wrong data. The command then has the exit status for corruption, unless the clean-up fails too.
     pub(super) const fn is_corruption(self) -> bool {
         match self {
             Self::WrongLength | Self::WrongContent => true,

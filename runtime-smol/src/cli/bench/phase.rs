@@ -29,8 +29,8 @@ pub(super) struct Phase<'a> {
     pub(super) timeout: Duration,
     /// Whether to compare what is read with what was stored.
     pub(super) verify: bool,
-    /// Whether a client stops at its first failure.
-    pub(super) stops_at_failure: bool,
+    /// Whether a client stops at its first failure. The other clients go on.
+    pub(super) client_stops_at_failure: bool,
     pub(super) clock: Clock,
     /// The number of finished requests.
     pub(super) done: AtomicU64,

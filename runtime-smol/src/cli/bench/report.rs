@@ -30,6 +30,8 @@ pub(super) struct Report<'a> {
     pub(super) tally: Tally,
     /// The result of reading back what was written, if that was done.
     pub(super) read_back: Option<Tally>,
+    /// Whether the user has interrupted the command before the end of the read-back, which may then have left objects unread.
+    pub(super) was_interrupted: bool,
 }
 
 /// Average rates per second over the measured time.
@@ -73,13 +75,23 @@ impl Report<'_> {
             }
         }
         if let Some(read_back) = &self.read_back {
-            let objects = with_noun(read_back.requests(), "object");
-            text += &match read_back.failures().next() {
-                None => format!("\n{objects} read back: all correct"),
-                Some((kind, count)) => format!("\n{objects} read back, some with errors: {kind}: {}", count.first),
-            };
+            text += "\n";
+            text += &self.render_read_back(read_back);
         }
         text + "\n" + &self.render_client_load() + "\n"
+    }
+
+    /// Says how many objects were read back, and whether they were correct.
+    fn render_read_back(&self, read_back: &Tally) -> String {
+        let objects = with_noun(read_back.requests(), "object");
+        let interruption = if self.was_interrupted { "the check was interrupted: " } else { "" };
+        match read_back.failures().next() {
+            Some((kind, count)) => {
+                format!("{interruption}{objects} read back, some with errors: {kind}: {}", count.first)
+            }
+            None if self.was_interrupted || read_back.requests() == 0 => format!("{interruption}{objects} read back"),
+            None => format!("{objects} read back: all correct"),
+        }
     }
 
     /// One line that describes the measurement.

@@ -88,12 +88,12 @@ impl Store {
         self.trust.as_ref().map(|trust| trust.session(server.host())).transpose()
     }
 
-    /// Whether this is Lode's HTTP API.
-    pub(super) const fn is_lode(&self) -> bool {
+    /// Whether the requests go to Lode's HTTP API. This is false with `--s3` or `--url`, even if the store is Lode.
+    pub(super) const fn uses_lode_http_api(&self) -> bool {
         matches!(self.interface, Interface::Lode(_))
     }
 
-    /// Whether the format of the listing is known.
+    /// Whether the format of the listing is known. If it is not, the pages are not verified.
     pub(super) const fn has_known_listing(&self) -> bool {
         !matches!(self.interface, Interface::Plain)
     }
@@ -113,7 +113,7 @@ impl Store {
     /// The store as the user typed it.
     pub(super) fn name(&self) -> String {
         let servers: Vec<&str> = self.servers.iter().map(|server| server.name.as_str()).collect();
-        if self.is_lode() {
+        if self.uses_lode_http_api() {
             servers.join(",")
         } else {
             let scheme = if self.trust.is_some() { "https" } else { "http" };
@@ -132,7 +132,7 @@ impl Store {
         head.clear();
         // Writing to a vector cannot fail.
         let _written = match step.operation {
-            Operation::List if self.is_lode() => {
+            Operation::List if self.uses_lode_http_api() => {
                 write!(head, "GET {path}?prefix={prefix}&after={prefix}{number:08}&limit={}", page::MAX_NAMES)
             }
             Operation::List => write!(head, "GET {path}{query}"),

@@ -142,6 +142,7 @@ impl Panel {
                  <text class=\"faint\" x=\"{text_x}\" y=\"{text_y:.1}\" text-anchor=\"end\">{text}</text>"
             );
         }
+        // A caller may end the x axis before its last mark.
         for Mark { value, text } in self.x.marks.iter().filter(|mark| mark.value <= self.x.to) {
             let x = to_pixels(Point { x: *value, y: self.y.from }).x;
             let text_y = bottom + 18.0;
