@@ -122,9 +122,11 @@ pub struct KeyEvents {
     pub refused: BTreeSet<String>,
     /// Whether the operator has agreed that the target loses what the source lacks.
     pub is_confirmed: bool,
-    /// Whether a recent listing has shown that the target lacks the key.
+    /// Whether a recent listing has shown that the target lacks the key. The first attempt then does not read the target's
+    /// history.
     pub is_absent_at_target: bool,
-    /// Whether tags or locks may have changed that `changed` does not name.
+    /// Whether tags or locks may have changed that `changed` does not name. The tags and the lock of every version that is read
+    /// are then compared with those of its copy.
     pub may_lack_changes: bool,
 }
 
@@ -148,7 +150,8 @@ pub struct Mirror {
     /// Access to the source's catalog. Only replication has it.
     pub(crate) ledger: Option<Box<dyn Ledger>>,
     extra_part_slots: transfer::ExtraPartSlots,
-    /// For an import: whether local changes were not tracked, so that clients may have changed any key at the target.
+    /// For an import: whether local changes were not tracked, so that clients may have changed any key at the target. The import
+    /// then adds and removes no versions, and reports a key that would need that as a conflict.
     is_untracked: bool,
     /// For the plan of an import: whether the copy will revert local changes.
     will_overwrite: bool,

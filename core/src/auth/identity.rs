@@ -60,7 +60,8 @@ pub struct SignOn {
     pub claims: Profile,
     /// When the provider issued the ID token. A sign-in with an older token does not change the record.
     pub issued: WallTime,
-    /// A digest of the provider's settings at that time. Records from before catalog schema 14 have none.
+    /// A digest of the provider's settings at that time. Records from before catalog schema 14 have none. The user is suspended
+    /// while no configured provider has this digest.
     pub settings: Option<String>,
 }
 

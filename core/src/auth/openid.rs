@@ -5,7 +5,8 @@
 //! 1. A [`Provider`] holds the operator's settings for one identity provider.
 //! 2. Its discovery document, the [`Metadata`], names the provider's endpoints and the address of its [`SigningKeys`].
 //! 3. The provider issues an [`IdToken`], which is checked against the settings and the signing keys.
-//! 4. The token's claims describe a [`Person`], who becomes a user of the store.
+//! 4. The token's claims describe a [`Person`], who becomes a user of the store. Their user ID is a hash of the issuer, the
+//!    client ID and the subject.
 //!
 //! Only the operator's environment variables define providers. No request can make the server call another address.
 

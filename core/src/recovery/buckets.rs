@@ -63,7 +63,8 @@ impl BucketPlan {
         Some(BucketVersioning { mode: record.rules().mark()?, since })
     }
 
-    /// Whether the catalog has a bucket that was deleted since. Another one may have its name.
+    /// Whether the catalog has a bucket that was deleted since. Another one may have its name. The recovery then deletes the
+    /// bucket from the catalog, unless it still has objects.
     pub(super) fn is_deleted(&self) -> bool {
         let Some(present) = &self.present else { return false };
         if present.record.bucket.is_hidden() {

@@ -50,6 +50,7 @@ pub(super) struct Finding {
     /// Where it comes from, if it is a delete marker that was copied from another store.
     pub(super) marker_origin: Option<Origin>,
     logged_label: Option<VersionLabel>,
+    /// Even a damaged label can prove that the blob was committed, because a label is written only after the commit.
     pub(super) has_damaged_label: bool,
     /// The mark of versioning that it gets [instead of the one on its disks](Self::follow_versioning).
     pub(super) corrected_mark: Option<Versioning>,

@@ -82,7 +82,8 @@ pub(super) struct Renumbering {
 #[derive(Debug)]
 pub(super) struct Restoration {
     pub(super) held: HeldBlob,
-    /// Whether it has no label, or gets another number than its label says.
+    /// Whether it has no label, or gets another number than its label says. This only affects the report: the version is restored
+    /// either way.
     pub(super) is_guessed: bool,
 }
 

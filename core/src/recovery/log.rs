@@ -100,7 +100,8 @@ pub(super) struct Log {
     merged_void: Vec<BlobRange>,
     /// Whether any batch of entries was read from the data servers.
     pub(super) has_batches: bool,
-    /// Whether a damaged batch was skipped.
+    /// Whether a damaged batch was skipped. A label is then accepted as the proof of a commit that would otherwise need an entry
+    /// in the log.
     pub(super) lacks_batches: bool,
 }
 

@@ -28,7 +28,8 @@ const CONCURRENT_READS: usize = 8;
 pub struct Survey<'a> {
     pub(super) io: Io<'a>,
     pub(super) options: Options,
-    /// Whether the catalog [replaces a lost one](Recovery::is_lost), and is not just stale.
+    /// Whether the catalog [replaces a lost one](Recovery::is_lost), and is not just stale. The bucket settings in such a catalog
+    /// are not trusted.
     pub(super) is_lost: bool,
     pub(super) log: Log,
     pub(super) source: SettingsSource,

@@ -35,7 +35,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 pub(super) struct Sides {
     pub(super) source: Vec<Listed>,
     pub(super) target: Vec<Listed>,
-    /// One bucket has listed the key out of order. The other listing had passed it by then, so its history may be missing.
+    /// One bucket has listed the key out of order. The other listing had passed it by then, so its history may be missing. The
+    /// visit then reads both histories again before it changes or reports anything.
     pub(super) is_out_of_order: bool,
     /// This is set if an import would revert a local change by adding or removing versions.
     pub(super) conflict: Option<Kind>,
@@ -50,7 +51,8 @@ pub(super) struct Visit<'a> {
     removals_left: &'a AtomicU64,
     /// The ID of the version that is being worked on, for the report of an error.
     current_id: String,
-    /// Whether the key had changes in the replication queue before its histories were read.
+    /// Whether the key had changes in the replication queue before its histories were read. Its pending removals are then not
+    /// counted. This is only looked up if [`Pass::counts_queued`] is off.
     was_queued: bool,
     pub(super) key: String,
     pub(super) tally: Tally,
@@ -60,9 +62,11 @@ pub(super) struct Visit<'a> {
     /// The refused versions that were skipped, by ID, with the target's reasons. Once a later version is copied, a new attempt sees
     /// only a gap, and cannot tell it from an old version that the target has let expire.
     pub(super) skipped: BTreeMap<String, String>,
-    /// Whether the source has the key although the listing of its bucket lacked it.
+    /// Whether the source has the key although the listing of its bucket lacked it. An import's comparison then fails, because
+    /// the listing may lack other keys too, unless that listing is merely out of order.
     pub(super) was_unlisted: bool,
-    /// Whether the target had versions of the key. An attempt that failed may have written them.
+    /// Whether the target had versions of the key. A pass that copies then flushes a Lode target, because an attempt that failed
+    /// may have written them, and an unacknowledged write may not be durable yet.
     pub(super) has_found_copies: bool,
 }
 
@@ -160,6 +164,7 @@ impl<'a> Visit<'a> {
     fn count_versions(&mut self, sides: &Sides) {
         self.tally = Tally::count_source(&sides.source);
         let can_remove_any_version = self.planner.copies_history() && self.mirror.rules.removes_versions;
+        // This count is the base of the limit in `Tally::removes_too_much`.
         self.tally.target_versions =
             if can_remove_any_version { sides.target.len() as u64 } else { has_current_object(&sides.target).into() };
     }
@@ -198,6 +203,7 @@ impl<'a> Visit<'a> {
         let Plan { appends, pairs, removals, differences } = self.planner.plan(&sides.source, &sides.target);
         self.differences = differences;
         self.has_found_copies |= !sides.target.is_empty();
+        // R2 treats keys that differ only in their Unicode normalization as one key, so a write could overwrite another object.
         if sides.target.is_empty()
             && self.pass.mode != Mode::Plan
             && let Some(newest) = appends.last()
@@ -206,10 +212,13 @@ impl<'a> Visit<'a> {
             self.differences.push(Kind::OTHER_SPELLING.for_version(newest.version));
             return Ok(Next::Done);
         }
+        // This store's lifecycle rules may have removed the missing versions after an earlier import, and copying would bring
+        // them back.
         let conflict = sides.conflict.clone().or_else(|| self.mirror.expiry_conflict(&appends));
         let changes_versions = !appends.is_empty() || !removals.is_empty();
         if changes_versions && let Some(kind) = conflict {
             self.differences.push(Difference { key: self.key.clone(), id: String::new(), kind });
+            // The plan of an import that will overwrite local changes counts what that import will do.
             if self.mirror.will_overwrite {
                 for append in &appends {
                     self.tally.add_missing(append.version);
@@ -271,7 +280,8 @@ impl<'a> Visit<'a> {
         let mirror = self.mirror;
         let is_copying = self.pass.mode == Mode::Copy;
         let outcome = match Box::pin(mirror.sync_attributes(original, copy, self.pass.mode)).await {
-            // A refused tag must not hold up the key's other versions.
+            // A refused tag must not hold up the key's other versions. A denial (403) is not covered by this, and fails the
+            // attempt.
             Err(error) if is_copying && error.status != 403 && mirror.is_refused_by_target(&error) => {
                 AttributeOutcome { was_outdated: false, unfixable: Some(Kind::Refused(error)) }
             }

@@ -44,7 +44,8 @@ struct Pages<'a> {
 pub(super) struct Histories<'a> {
     pages: Pages<'a>,
     greatest_key: String,
-    /// Whether a key has arrived out of order. Stores that keep directories list `a/b` before `a.b`.
+    /// Whether a key has arrived out of order. Stores that keep directories list `a/b` before `a.b`. If this is set for the
+    /// source, an import's comparison does not fail for keys that the listing seemed to lack.
     pub(super) is_unordered: bool,
 }
 
@@ -151,7 +152,8 @@ pub(super) async fn read_history(
 ) -> Result<Vec<Listed>, Error> {
     let mut pages = Pages::new(bucket, key, detail, FIRST_PAGE_SIZE);
     let mut history = pages.take(key, stop_at).await?;
-    // Only a single page is consistent. A history of several pages is trusted once a second reading begins with the same versions.
+    // Only a single page is consistent. A history of several pages is trusted once a second reading has the same oldest versions.
+    // Newer ones may have been added in between.
     for _ in 0..MAX_REREADS {
         if pages.pages_read == 1 {
             return Ok(history);

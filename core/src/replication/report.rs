@@ -138,7 +138,8 @@ impl Tally {
         *self += Self { missing: 1, missing_bytes: version.size_bytes, encrypted, ..Self::default() };
     }
 
-    /// Whether more than a tenth of the target is due for removal.
+    /// Whether more than a tenth of the target is due for removal. An import then holds back the removals until the operator
+    /// allows them.
     #[must_use]
     pub const fn removes_too_much(&self) -> bool {
         self.removals > self.target_versions / 10
@@ -188,7 +189,8 @@ impl Kind {
         }
     }
 
-    /// Whether a pass that copies would fix it.
+    /// Whether a pass that copies would fix it. While such a difference is left, `--finish` does not finish the import of the
+    /// bucket.
     #[must_use]
     pub const fn is_pending(&self) -> bool {
         matches!(self, Self::Missing | Self::Attributes | Self::Surplus)

@@ -55,7 +55,7 @@ struct ClusterStatus {
 struct Capabilities {
     #[serde(deserialize_with = "or_default")]
     can_encrypt: Option<bool>,
-    /// Whether the server can store the original version IDs and timestamps.
+    /// Whether the server can store the original version IDs and timestamps. If it cannot, the import does not start.
     #[serde(deserialize_with = "or_default")]
     keeps_origins: bool,
 }

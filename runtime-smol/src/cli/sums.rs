@@ -85,7 +85,8 @@ impl Sums {
         Checksum::new(*self.blake3.finalize().as_bytes())
     }
 
-    /// Whether these checksums can show that bytes belong to this ETag.
+    /// Whether these checksums can show that bytes belong to this ETag. Only then does a download resume with the bytes from an
+    /// earlier run.
     pub(super) fn can_confirm(&self, etag: Option<&str>) -> bool {
         self.comparable_etags(etag).is_some()
     }

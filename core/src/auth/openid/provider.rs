@@ -38,7 +38,8 @@ pub struct Provider {
     pub asks_userinfo: bool,
     /// The scopes to request, separated by spaces.
     pub scopes: String,
-    /// Whether the operator has chosen the scopes, instead of leaving the default.
+    /// Whether the operator has chosen the scopes, instead of leaving the default. If so, the scope that is named like the claim
+    /// with the policies is never added to them.
     pub are_scopes_set: bool,
     pub redirect: Redirect,
 }

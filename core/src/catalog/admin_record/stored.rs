@@ -11,6 +11,9 @@
 //! | `progress ID` | `standing` | `StoredReplicaProgress` in `catalog/replica/progress.rs` |
 //! | `import bucket NAME` | `imported bucket` | `StoredImportedBucket` in `catalog/import_record.rs` |
 //! | `import users` | `imported users` | [`StoredImportedUsers`] |
+//!
+//! An ID is `NAME:webhook`, `NAME:amqp` or `NAME:replica`. `standing` is the stored word for a replica's progress, and must not
+//! change.
 
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
@@ -128,5 +131,6 @@ struct StoredReplica {
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "kind", rename = "imported users")]
 struct StoredImportedUsers {
+    /// For each imported user, group, policy or service account, a digest of its value as the import has left it.
     digests: Digests,
 }

@@ -27,15 +27,18 @@ pub struct Outcome {
     pub notes: Vec<Note>,
     /// Why the work on the bucket has ended early.
     pub error: Option<Error>,
-    /// Whether removals wait for the operator, because they would affect more than a tenth of the bucket.
+    /// Whether removals wait for the operator, because they would affect more than a tenth of the bucket. The import then starts
+    /// no further round.
     pub is_held: bool,
-    /// Whether an object key has failed for a reason that may be temporary.
+    /// Whether an object key has failed for a reason that may be temporary. The import then runs another round, up to its limit
+    /// of rounds.
     pub(super) has_retryable_failure: bool,
     /// The notes about objects. They join `notes` at the end, because `--finish` replaces those with new notes about the settings.
     pub(super) object_notes: Vec<Note>,
     /// The first object keys in which the comparison has found differences.
     pub(super) reported_keys: BTreeSet<String>,
-    /// Whether the source may have objects that no listing shows.
+    /// Whether the source may have objects that no listing shows. This adds a note to the report, and does not make the
+    /// comparison fail.
     pub(super) may_hide_keys: bool,
 }
 

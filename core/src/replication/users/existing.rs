@@ -79,7 +79,8 @@ impl Existing {
         })
     }
 
-    /// Whether the import itself depends on the user or service account with this name.
+    /// Whether the import itself depends on the user or service account with this name. An item that would change it is refused,
+    /// so that the import cannot lock itself out.
     pub(super) fn is_caller(&self, name: &str) -> bool {
         self.caller.id.as_deref() == Some(name) || self.caller.principal == name
     }

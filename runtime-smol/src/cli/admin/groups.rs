@@ -51,7 +51,7 @@ pub(in crate::cli) async fn run(action: &GroupAction, output: Output) -> Result<
         GroupAction::Remove { group, users } => {
             MemberUpdate::removing(group, users).send(admin, "changed", output).await
         }
-        // In MinIO's API, removing an empty list of members deletes the group.
+        // In MinIO's API, removing an empty list of members deletes the group. So `Remove` requires at least one user.
         GroupAction::Delete(group) => MemberUpdate::removing(group, &[]).send(admin, "deleted", output).await,
         GroupAction::Disable(group) => set_status(admin, group.name.as_str(), DISABLED, output).await,
         GroupAction::Enable(group) => set_status(admin, group.name.as_str(), ENABLED, output).await,
@@ -73,7 +73,7 @@ impl<'a> MemberUpdate<'a> {
         Self { is_remove: true, ..Self::adding(group, users) }
     }
 
-    /// Sends the update, and confirms that the group is now in `new_state`.
+    /// Sends the update, and prints that the group is now in `new_state`.
     async fn send(self, admin: &Admin, new_state: &str, output: Output) -> Result<(), Failure> {
         admin.call(Method::Put, "update-group-members", &[], &json_body(&self)).await?;
         print_new_state("group", self.group, new_state, output)

@@ -16,6 +16,8 @@ struct MoveJson {
     versions: u64,
 }
 
+/// The API servers must be stopped, and the database must be unused or hold the copy from an interrupted move. After a verified
+/// copy, the SQLite file can no longer be opened as a catalog.
 pub(super) async fn run(args: &MoveArgs, output: Output) -> Result<(), Failure> {
     let (CatalogUrl::Sqlite(from), CatalogUrl::Postgres(url)) = (&args.place.catalog, &args.to) else {
         let advice =
@@ -45,7 +47,7 @@ pub(super) async fn run(args: &MoveArgs, output: Output) -> Result<(), Failure> 
     drop(comparing);
     let message = format!(
         "moved the catalog with {} to {url}; the copy was verified\n\
-         Start the servers with that catalog now. {} is no longer used\n",
+         Start the servers with that catalog now. {} can no longer be used\n",
         versions(usize::try_from(count).unwrap_or(usize::MAX)),
         from.display()
     );

@@ -127,6 +127,7 @@ impl Catalog {
         format!("{}wanted       {copies} of each version{fewer}\n", self.render_state(colours))
     }
 
+    /// Whether the status of a store on one machine shows the catalog's state, which it otherwise leaves out.
     pub(super) fn needs_attention(&self) -> bool {
         self.error.is_some() || self.warning.is_some() || !self.notes.is_empty()
     }
