@@ -78,6 +78,8 @@ pub mod interface;
 mod lifecycle;
 pub mod listing;
 pub mod lock;
+#[doc(hidden)]
+pub mod mirror;
 pub mod model;
 #[doc(hidden)]
 pub mod origins;

@@ -16,6 +16,7 @@ mod url;
 
 use futures::future::BoxFuture;
 use lode_core::catalog::interface::{Answer, Request};
+use lode_core::catalog::mirror::MirrorStatus;
 use lode_core::catalog::query::{self, Query};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
@@ -69,6 +70,12 @@ pub trait Catalog: Send + Sync + 'static {
     #[doc(hidden)]
     fn is_local(&self) -> bool {
         false
+    }
+
+    /// The copies of a catalog that `lode server` mirrors. This never waits for a disk.
+    #[doc(hidden)]
+    fn mirror_status(&self) -> Option<MirrorStatus> {
+        None
     }
 
     /// What the operator should change about the database, although it works.

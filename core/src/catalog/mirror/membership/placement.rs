@@ -1,0 +1,159 @@
+//! Chooses where copies are filled, and which are retired. One copy is filled at a time.
+//!
+//! A member is *settled* if its site works, is wanted and has room. Any other member stays until a settled one has taken its place.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::{MOST_DOUBLINGS, Membership, MirrorEffect, RETRY_AFTER, Room, SiteId, SiteRole, SiteState};
+use crate::base::address::DiskId;
+use crate::base::time::Instant;
+use crate::catalog::mirror::epoch::CopyId;
+use crate::catalog::mirror::status::{CopyStatus, FillStatus, MirrorStatus};
+use crate::redundancy::placement::hardware::HardwareName;
+
+impl Membership {
+    /// Whether a member has had to use its reserve.
+    #[must_use]
+    pub fn is_short_of_room(&self) -> bool {
+        self.member_sites().any(|state| state.room == Some(Room::Short))
+    }
+
+    /// Whether writes that add data are allowed. A full member does not prevent them if it can move to another site.
+    #[must_use]
+    pub fn accepts_objects(&self, now: Instant) -> bool {
+        !self.is_short_of_room()
+            || self.filling.is_some()
+            || self.settled().count() >= self.wanted_copies.max(1)
+            || self.candidates(now).any(|(_, state)| self.may_be_responsive(now, state))
+    }
+
+    /// The status, without the counters and the progress of a filling, which the driver keeps.
+    #[must_use]
+    pub fn status(&self, now: Instant, directory: impl Fn(SiteId) -> String) -> MirrorStatus {
+        let describe = |id: SiteId| {
+            let state = self.sites.get(&id).filter(|state| state.site.is_healthy && !self.has_failed)?;
+            Some(CopyStatus { directory: directory(id), disk: state.site.disk })
+        };
+        let sites: BTreeSet<_> = self.members.values().copied().collect();
+        let copies: Vec<_> = sites.into_iter().filter_map(describe).collect();
+        let healthy = self.member_sites().filter(|state| state.site.is_healthy && !self.has_failed);
+        let survives = healthy.map(|state| &state.site.device).collect::<BTreeSet<_>>().len().saturating_sub(1);
+        let filling = self.filling.and_then(|(_, site)| describe(site));
+        let voters = &self.ballot.epoch.voters;
+        MirrorStatus {
+            wanted_copies: self.wanted_copies,
+            copies,
+            filling: filling.map(|copy| FillStatus { copy, copied_bytes: 0, total_bytes: 0 }),
+            survives,
+            survives_with_writes: survives.min(self.devices_that_the_quorum_survives(now)),
+            tie_breaker: voters.disks.len().is_multiple_of(2).then_some(voters.tie_breaker),
+            dropped_copies: 0,
+            repaired_pages: 0,
+        }
+    }
+
+    fn devices_that_the_quorum_survives(&self, now: Instant) -> usize {
+        let voters = &self.ballot.epoch.voters;
+        let mut by_device = BTreeMap::<&HardwareName, BTreeSet<DiskId>>::new();
+        for state in self.sites.values().filter(|state| self.may_be_responsive(now, state)) {
+            by_device.entry(&state.site.device).or_default().extend(state.site.disk);
+        }
+        // In the worst case, the devices with the most votes fail first. The tie-breaker counts a little more than the others.
+        let mut devices: Vec<_> = by_device.into_values().collect();
+        devices.sort_by_key(|disks| (disks.len(), disks.contains(&voters.tie_breaker)));
+        let mut survived = 0;
+        while devices.pop().is_some() && voters.is_quorum(&devices.iter().flatten().copied().collect()) {
+            survived += 1;
+        }
+        survived
+    }
+
+    /// Call this only while a majority has the latest epoch, because a copy that an older epoch names must not be deleted.
+    pub(super) fn place_copies(&mut self, now: Instant, effects: &mut Vec<MirrorEffect>) {
+        if let Some(copy) = self.member_to_retire() {
+            return self.drop_member(now, copy, effects);
+        }
+        let site_to_fill = if self.filling.is_none() { self.site_to_fill(now) } else { None };
+        let is_complete = self.settled().count() >= self.attainable_copies();
+        let is_obsolete = |_: &CopyId, site: &mut SiteId| is_complete || Some(*site) == site_to_fill;
+        for (copy, site) in self.stale.extract_if(.., is_obsolete) {
+            effects.push(MirrorEffect::Delete(site, copy));
+        }
+        if let Some(site) = site_to_fill {
+            let copy = CopyId { term: self.ballot.reserved_term, number: self.copies_begun };
+            self.copies_begun += 1;
+            self.filling = Some((copy, site));
+            effects.push(MirrorEffect::Fill(site, copy));
+        }
+    }
+
+    fn member_sites(&self) -> impl Iterator<Item = &SiteState> {
+        self.members.values().filter_map(|site| self.sites.get(site))
+    }
+
+    fn settled(&self) -> impl Iterator<Item = &SiteState> {
+        self.member_sites().filter(|state| is_settled(state))
+    }
+
+    fn wanted_sites(&self) -> impl Iterator<Item = &SiteState> {
+        self.sites.values().filter(|state| state.site.role != SiteRole::Unwanted)
+    }
+
+    /// The wanted number of copies, or less if there are too few sites.
+    fn attainable_copies(&self) -> usize {
+        self.wanted_copies.min(self.wanted_sites().count()).max(1)
+    }
+
+    fn settled_on(&self, device: &HardwareName) -> usize {
+        self.settled().filter(|state| state.site.device == *device).count()
+    }
+
+    /// The sites that could take a copy.
+    fn candidates(&self, now: Instant) -> impl Iterator<Item = (&SiteId, &SiteState)> {
+        // A second copy on one device protects only against damaged pages. It is made if the devices are fewer than the copies.
+        let devices: BTreeSet<_> = self.wanted_sites().map(|state| &state.site.device).collect();
+        let may_share_device = devices.len() < self.wanted_copies;
+        self.sites.iter().filter(move |(id, state)| {
+            let pause = RETRY_AFTER * 2_u32.pow(state.failures_in_a_row.min(MOST_DOUBLINGS));
+            state.site.role != SiteRole::Unwanted
+                && state.room == Some(Room::Plenty)
+                && state.failed_at.is_none_or(|at| now >= at + pause)
+                && !self.members.values().any(|site| site == *id)
+                && (may_share_device || self.settled_on(&state.site.device) == 0)
+        })
+    }
+
+    fn site_to_fill(&self, now: Instant) -> Option<SiteId> {
+        let rank = |state: &SiteState| (self.settled_on(&state.site.device), state.site.role);
+        let candidates = self.candidates(now).filter(|(_, state)| self.may_be_responsive(now, state));
+        // Among equals, one that has stored the ballot is better than waiting for one that may be frozen.
+        let (id, best) = candidates.min_by_key(|(_, state)| (rank(state), !self.is_responsive(state)))?;
+        let is_improvement = |member: &SiteState| self.rank_of_member(member) > rank(best);
+        let is_needed = self.settled().count() < self.wanted_copies || self.settled().any(is_improvement);
+        (is_needed && self.is_responsive(best)).then_some(*id)
+    }
+
+    /// A lower rank is better: how many other members share its device, and its role.
+    fn rank_of_member(&self, member: &SiteState) -> (usize, SiteRole) {
+        (self.settled_on(&member.site.device).saturating_sub(1), member.site.role)
+    }
+
+    fn member_to_retire(&self) -> Option<CopyId> {
+        let settled = self.settled().count();
+        if settled < self.attainable_copies() {
+            return None;
+        }
+        let state_of = |site: &SiteId| self.sites.get(site).filter(|state| is_settled(state));
+        if let Some((copy, _)) = self.members.iter().find(|(_, site)| state_of(site).is_none()) {
+            return Some(*copy);
+        }
+        let worst = self.members.iter().max_by_key(|(_, site)| state_of(site).map(|state| self.rank_of_member(state)));
+        worst.filter(|_| settled > self.wanted_copies).map(|(copy, _)| *copy)
+    }
+}
+
+fn is_settled(state: &SiteState) -> bool {
+    state.site.is_healthy && state.site.role != SiteRole::Unwanted && state.room != Some(Room::Short)
+}

@@ -1,0 +1,140 @@
+//! Single stories. The simulator combines them with crashes and random faults.
+
+use alloc::format;
+use alloc::string::String;
+
+use super::*;
+
+/// A mirror whose sites do at once what they are told, unless they are dead.
+struct Bench {
+    membership: Membership,
+    now: Instant,
+    dead: BTreeSet<usize>,
+    deleted: Vec<CopyId>,
+}
+
+fn site(number: usize, role: SiteRole) -> Site {
+    let device = format!("sd{number}").parse().unwrap();
+    Site { disk: Some(DiskId::new(number as u64)), device, role, is_healthy: true }
+}
+
+impl Bench {
+    /// The first copy and the tie-breaker are on disk 0.
+    fn new(disks: usize, copies: usize) -> Self {
+        let all: BTreeSet<_> = (0..disks as u64).map(DiskId::new).collect();
+        let ballot = Ballot::first(Voters { disks: all.clone(), tie_breaker: DiskId::new(0) });
+        let first = CopyId::default();
+        let opening = Opening { ballot, newest: first, members: [first].into() };
+        let membership = Membership::new(Instant::START, opening, [(first, SiteId(0))].into(), copies);
+        let mut bench = Self { membership, now: Instant::START, dead: BTreeSet::new(), deleted: Vec::new() };
+        bench.feed(MirrorInput::DisksChanged(all));
+        (0..disks).for_each(|number| bench.add(number, site(number, SiteRole::Allowed)));
+        bench
+    }
+
+    fn add(&mut self, number: usize, site: Site) {
+        self.feed(MirrorInput::SiteChanged(SiteId(number), site));
+        self.feed(MirrorInput::RoomMeasured(SiteId(number), Room::Plenty));
+    }
+
+    fn feed(&mut self, input: MirrorInput) {
+        let mut effects = alloc::collections::VecDeque::from(self.membership.handle(self.now, input));
+        while let Some(effect) = effects.pop_front() {
+            let answer = match effect {
+                MirrorEffect::StoreBallot(id, _) if self.dead.contains(&id.0) => MirrorInput::BallotFailed(id),
+                MirrorEffect::StoreBallot(id, ballot) => MirrorInput::BallotStored(id, ballot.number()),
+                MirrorEffect::Fill(_, copy) => MirrorInput::CopyFilled(copy),
+                MirrorEffect::Delete(_, copy) => {
+                    self.deleted.push(copy);
+                    continue;
+                }
+                MirrorEffect::Drop(_) | MirrorEffect::Fail => continue,
+            };
+            effects.extend(self.membership.handle(self.now, answer));
+        }
+    }
+
+    fn kill(&mut self, sites: &[usize]) {
+        self.dead.extend(sites);
+        for (copy, site) in self.membership.members().clone() {
+            if sites.contains(&site.0) {
+                self.feed(MirrorInput::CopyFailed(copy));
+            }
+        }
+    }
+
+    fn member_sites(&self) -> Vec<usize> {
+        self.membership.members().values().map(|site| site.0).collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    fn tolerance(&self) -> (usize, usize) {
+        let status = self.membership.status(self.now, |_| String::new());
+        (status.survives, status.survives_with_writes)
+    }
+}
+
+#[test]
+fn two_of_six_disks_die_and_their_copies_are_made_again() {
+    let mut bench = Bench::new(6, 3);
+    assert_eq!((bench.member_sites(), bench.tolerance()), ([0, 1, 2].into(), (2, 2)));
+    bench.kill(&[0, 1]);
+    assert_eq!(bench.member_sites(), [2, 3, 4]);
+    assert_eq!((bench.membership.blocked_since(), bench.deleted.len()), (None, 2));
+    assert_eq!(bench.membership.ballot.epoch.voters.tie_breaker, DiskId::new(2));
+}
+
+#[test]
+fn of_two_disks_only_the_tie_breaker_goes_on_alone() {
+    for (dead, is_blocked) in [(0, true), (1, false)] {
+        let mut bench = Bench::new(2, 2);
+        assert_eq!(bench.tolerance(), (1, 0));
+        bench.kill(&[dead]);
+        assert_eq!(bench.membership.blocked_since().is_some(), is_blocked);
+
+        bench.dead.clear();
+        bench.now = bench.now + RETRY_AFTER;
+        bench.feed(MirrorInput::Tick);
+        assert_eq!((bench.membership.blocked_since(), bench.member_sites()), (None, [0, 1].into()));
+    }
+}
+
+#[test]
+fn the_last_member_is_never_dropped() {
+    let mut bench = Bench::new(3, 1);
+    let effects = bench.membership.handle(bench.now, MirrorInput::CopyFailed(CopyId::default()));
+    assert_eq!(effects, [MirrorEffect::Fail]);
+}
+
+#[test]
+fn a_full_member_moves_if_a_disk_has_room_and_otherwise_objects_are_refused() {
+    let mut bench = Bench::new(3, 2);
+    bench.feed(MirrorInput::RoomMeasured(SiteId(0), Room::Short));
+    assert!(bench.member_sites() == [1, 2] && bench.membership.accepts_objects(bench.now));
+    bench.feed(MirrorInput::RoomMeasured(SiteId(1), Room::Short));
+    assert!(bench.member_sites() == [1, 2] && !bench.membership.accepts_objects(bench.now));
+}
+
+#[test]
+fn copies_leave_a_drained_disk_and_move_to_a_catalog_directory() {
+    let mut bench = Bench::new(3, 3);
+    bench.feed(MirrorInput::SiteChanged(SiteId(0), site(0, SiteRole::Unwanted)));
+    assert_eq!(bench.member_sites(), [1, 2]);
+
+    let mut bench = Bench::new(3, 2);
+    bench.add(9, Site { disk: None, ..site(9, SiteRole::Preferred) });
+    assert!(bench.member_sites().len() == 2 && bench.member_sites().contains(&9));
+    assert_eq!(bench.membership.ballot.epoch.voters.disks.len(), 3);
+}
+
+#[test]
+fn a_new_disk_gets_the_vote_of_the_one_that_it_replaces() {
+    let mut bench = Bench::new(3, 3);
+    bench.kill(&[0]);
+    let disks: BTreeSet<_> = [1, 2, 3].map(DiskId::new).into();
+    bench.feed(MirrorInput::SiteRemoved(SiteId(0)));
+    bench.feed(MirrorInput::DisksChanged(disks.clone()));
+    bench.add(3, site(3, SiteRole::Allowed));
+    let epoch = &bench.membership.ballot.epoch;
+    assert_eq!((&epoch.voters.disks, &epoch.former_voters), (&disks, &None));
+    assert_eq!(bench.member_sites(), [1, 2, 3]);
+}
