@@ -11,6 +11,8 @@
 //!
 //! Next to the catalog is a file with the suffix `-reserve`, which only reserves disk space (`sqlite/room.rs`).
 //!
+//! `lode server` may keep the files on several disks (`sqlite/mirror.rs`). The path of the catalog is then the mirror's name.
+//!
 //! While the catalog is in use, SQLite keeps two more files next to it, with the suffixes `-wal` and `-shm`. They are
 //! part of the catalog: a copy of the main file alone may lack the latest writes. [`SqliteCatalog::backup`] makes a
 //! complete copy.
@@ -35,6 +37,8 @@ mod identity;
 mod journal;
 mod lifecycle;
 mod locks;
+#[doc(hidden)]
+pub mod mirror;
 mod open;
 mod outbox;
 mod place;
@@ -66,6 +70,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures::future::BoxFuture;
 use lode_core::catalog::CatalogFailure;
 use lode_core::catalog::interface::{Answer, Request};
+use lode_core::catalog::mirror::MirrorStatus;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 
@@ -73,6 +78,7 @@ pub use self::error::OpenError;
 pub(super) use self::export::Export;
 pub use self::unfinished::UnfinishedCatalog;
 
+use self::mirror::MirroredFile;
 use self::place::FileId;
 use self::readers::Readers;
 use self::request::{Way, way_of};
@@ -93,6 +99,8 @@ pub struct SqliteCatalog {
     /// Dropped after the readers: only the last connection writes the journal back.
     writer: WriterThread,
     has_failed: AtomicBool,
+    /// Keeps the mirror running, if the catalog is one.
+    mirror: Option<MirroredFile>,
 }
 
 impl SqliteCatalog {
@@ -110,6 +118,10 @@ impl SqliteCatalog {
     /// If the folder does not exist, if the file is not a catalog or was written by a later version of Lode, if it is
     /// not writable, if opening meets [damage](Self::damage), or if the file system is unsuitable. An existing file is then left unchanged.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
+        Self::open_file_or_mirror(path).map_err(OpenError::with_shown_path)
+    }
+
+    fn open_file_or_mirror(path: &Path) -> Result<Self, OpenError> {
         let real = place::behind_links(path);
         if let Some(reason) = place::unsafe_links(path, &real) {
             return Err(OpenError::Link { path: path.to_owned(), reason });
@@ -126,7 +138,20 @@ impl SqliteCatalog {
         let readers = Arc::new(Readers::open(real, readers)?);
         let other = |error: std::io::Error| OpenError::Other { path: path.to_owned(), reason: error.to_string() };
         let writer = writer.spawn().map_err(other)?;
-        Ok(Self { path: path.to_owned(), file, readers, writer, has_failed: AtomicBool::new(false) })
+        let mirror = mirror::at(path);
+        Ok(Self { path: path.to_owned(), file, readers, writer, has_failed: AtomicBool::new(false), mirror })
+    }
+
+    /// Whether its pages have checksums. Only such a catalog can be mirrored. Blocks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_checksums(&self) -> bool {
+        open::for_reading(&self.path).is_ok_and(|connection| vfs::is_sealed(&connection) == Ok(true))
+    }
+
+    /// Why the catalog's mirror takes no writes.
+    fn mirror_obstacle(&self) -> Option<String> {
+        self.mirror.as_ref()?.health().obstacle
     }
 
     /// Whether a request has failed since the last call, for another reason than a full disk. That is a reason to look
@@ -183,7 +208,9 @@ impl Catalog for SqliteCatalog {
     }
 
     fn write_obstacle(&self) -> BoxFuture<'_, Option<String>> {
-        Box::pin(async { self.end().or_else(|| place::if_replaced(&self.path, self.file)) })
+        Box::pin(async {
+            self.end().or_else(|| self.mirror_obstacle()).or_else(|| place::if_replaced(&self.path, self.file))
+        })
     }
 
     fn is_local(&self) -> bool {
@@ -192,6 +219,10 @@ impl Catalog for SqliteCatalog {
 
     fn is_full(&self) -> bool {
         room::is_full(&place::behind_links(&self.path))
+    }
+
+    fn mirror_status(&self) -> Option<MirrorStatus> {
+        self.mirror.as_ref()?.status()
     }
 
     fn ask_at_once(&self, request: &CatalogRequest) -> Option<Result<CatalogAnswer, CatalogFailure>> {
@@ -205,6 +236,8 @@ impl Catalog for SqliteCatalog {
     fn close(&self) {
         if self.end().is_some() {
             tracing::warn!(catalog = %self.path.display(), "a sync of the catalog has failed, so its journal is kept");
+        } else if let Some(reason) = self.mirror_obstacle() {
+            tracing::info!(reason, "the journal of the catalog is kept");
         } else if FileId::at(&self.path) == self.file {
             backup::write_journal_back(&self.path);
         } else {
@@ -215,7 +248,8 @@ impl Catalog for SqliteCatalog {
 
     fn place(&self) -> String {
         // The reader of the message may be in another working directory.
-        let path = std::path::absolute(&self.path).unwrap_or_else(|_| self.path.clone());
+        let shown = place::shown(&self.path);
+        let path = std::path::absolute(&shown).unwrap_or(shown);
         CatalogUrl::Sqlite(path).to_string()
     }
 }

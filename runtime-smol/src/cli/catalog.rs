@@ -15,7 +15,7 @@ mod start_afresh;
 
 use std::borrow::Cow;
 use std::fmt::Display;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use lode_smol::catalog::sqlite::SqliteCatalog;
@@ -23,6 +23,7 @@ use lode_smol::catalog::{Catalog, CatalogUrl};
 use serde::Serialize;
 
 use super::{keys_in_use, settings_file};
+use crate::server::all_in_one::path_for_command;
 use crate::startup::args::{CatalogAction, CatalogArgs, SaveArgs};
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog;
@@ -60,9 +61,9 @@ fn backup(args: &SaveArgs, output: Output) -> Result<(), Failure> {
                       --format=custom --file=FILE URL";
         return Err(Failure::Usage(advice.to_owned()));
     };
-    check_catalog_exists(path)?;
+    let source = existing_catalog(path)?;
     check_target_file(args)?;
-    let bytes = SqliteCatalog::backup(path, &args.file).map_err(|error| Failure::Start(error.to_string()))?;
+    let bytes = SqliteCatalog::backup(&source, &args.file).map_err(|error| Failure::Start(error.to_string()))?;
     let size = bytesize::ByteSize(bytes);
     let message = format!("backed up {} to {}, {size}\n", path.display(), args.file.display());
     output.done(
@@ -85,19 +86,19 @@ pub(super) fn retry_failure(error: impl Display) -> Failure {
     Failure::Start(format!("{error}; run the command again"))
 }
 
-fn check_catalog_exists(path: &Path) -> Result<(), Failure> {
-    if !path.is_file() {
+/// Returns the path to open, which differs from the given one if the catalog is mirrored.
+fn existing_catalog(path: &Path) -> Result<PathBuf, Failure> {
+    let to_open = path_for_command(path)?;
+    if to_open == path && !path.is_file() {
         return Err(Failure::Usage(format!("the catalog {} does not exist", path.display())));
     }
-    Ok(())
+    Ok(to_open)
 }
 
-/// Opens a catalog that must exist.
+/// Opens a catalog that must exist. A command does this once.
 pub(super) fn open(url: &CatalogUrl) -> Result<Arc<dyn Catalog>, Failure> {
     // Opening a missing SQLite file would create an empty catalog.
-    if let CatalogUrl::Sqlite(path) = url {
-        check_catalog_exists(path)?;
-    }
+    let url = if let CatalogUrl::Sqlite(path) = url { &CatalogUrl::Sqlite(existing_catalog(path)?) } else { url };
     open_catalog::open(url)?
         .ok_or_else(|| Failure::Usage("--catalog is missing: give the URL of the catalog".to_owned()))
 }

@@ -16,6 +16,7 @@ mod disks;
 mod folder;
 mod kept_key;
 mod minio;
+mod mirroring;
 mod new_disks;
 mod pattern;
 mod peers;
@@ -40,6 +41,8 @@ use smol::future::or;
 
 use self::announcement::Announcement;
 use self::background::BackgroundTasks;
+use self::mirroring::DiskFollower;
+pub(crate) use self::mirroring::{is_mirrored, path_for_command, single_file_for_move};
 use self::ports::Ports;
 use self::replacer::Replacer;
 use self::settings::{Settings, data_config};
@@ -91,6 +94,8 @@ fn serve(
         tracing::warn!("{} was replaced by a new disk, which is being filled", store.name(*disk));
     }
     store.finish_start(disks.client())?;
+    let follower = DiskFollower::new(&store, &settings.mirror);
+    let mirror = store.mirror.clone();
     let replacer = Arc::new(Replacer::new(store, &disks, data_config(args)));
     let replace_disk = {
         let replacer = Arc::clone(&replacer);
@@ -116,7 +121,7 @@ fn serve(
     };
     // This future never ends, because the API server must complete its requests after the shutdown signal.
     let run_background = async {
-        or(process.shutdown.requested(), background.run(announcement, applied.clone().map(drop))).await;
+        or(process.shutdown.requested(), background.run(announcement, applied.clone().map(drop), follower)).await;
         systemd::stopping();
         pending().await
     };
@@ -133,6 +138,9 @@ fn serve(
     disks.stop();
     if let Some(catalog) = &catalog {
         catalog.close();
+    }
+    if let Some(mirror) = mirror {
+        mirror.stop();
     }
     if let Some(audit) = &audit {
         audit.flush();

@@ -34,7 +34,7 @@ use clap::error::{ContextValue, ErrorKind};
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 
-pub(crate) use self::all_in_one::{DiskArgs, PortAddress, ServerArgs};
+pub(crate) use self::all_in_one::{CatalogCopies, DiskArgs, PortAddress, ServerArgs};
 pub(crate) use self::api_address::ApiAddress;
 pub(crate) use self::bench::{BenchArgs, Choose, Workload};
 pub(crate) use self::bucket::{BucketAction, BucketArgs, OneBucketArgs, Public, Quota, WebsiteArgs};

@@ -21,11 +21,12 @@ impl SqliteCatalog {
     /// If the catalog is damaged or cannot be read, if the copy cannot be written, or if the copy would overwrite the
     /// catalog or its journal. An existing file at `copy` is then left unchanged.
     pub fn backup(path: &Path, copy: &Path) -> Result<u64, OpenError> {
-        let damage = connect(path, Seals::IfSealed).and_then(|connection| damage::find(&connection, path));
-        match damage.map_err(|error| OpenError::Other { path: path.to_owned(), reason: reason(&error) })? {
-            Some(damage) => Err(OpenError::damaged(path, &damage)),
-            None => self::copy(path, copy),
-        }
+        let copied = match connect(path, Seals::IfSealed).and_then(|connection| damage::find(&connection, path)) {
+            Err(error) => Err(OpenError::Other { path: path.to_owned(), reason: reason(&error) }),
+            Ok(Some(damage)) => Err(OpenError::damaged(path, &damage)),
+            Ok(None) => self::copy(path, copy),
+        };
+        copied.map_err(OpenError::with_shown_path)
     }
 }
 

@@ -11,6 +11,9 @@ use std::mem::ManuallyDrop;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
+use super::mirror;
+use super::place::with_suffix;
+
 /// Length of the header. The file contains two copies of it, which differ while SQLite is writing them.
 const HEADER_BYTES: usize = 48;
 
@@ -36,9 +39,11 @@ pub(super) struct Moment([u8; HEADER_BYTES]);
 impl Changes {
     /// Watches the catalog at `path`, which must be open already and must stay open.
     pub(super) fn watch(path: &Path) -> io::Result<Self> {
-        let mut shared = path.as_os_str().to_owned();
-        shared.push("-shm");
-        Ok(Self { shared: ManuallyDrop::new(File::open(shared)?) })
+        let shared = match mirror::at(path) {
+            Some(mirror) => mirror.index_file()?,
+            None => File::open(with_suffix(path, "-shm"))?,
+        };
+        Ok(Self { shared: ManuallyDrop::new(shared) })
     }
 
     /// The current state. `None` while a transaction is being completed, or if the header has an unknown format.

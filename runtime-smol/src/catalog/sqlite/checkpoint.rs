@@ -22,7 +22,7 @@ use rusqlite::{Connection, OpenFlags};
 use super::failure::reason;
 use super::journal::{Progress, progress, write_next_to_nothing};
 use super::open::TIMEOUT;
-use super::place::{FileId, with_suffix};
+use super::place::{FileId, journal_bytes};
 use super::room::{free_bytes, part_of_disk};
 use super::vfs::{self, Seals};
 
@@ -193,7 +193,7 @@ fn copy_most(path: &Path, file: Option<FileId>) -> Result<(), rusqlite::Error> {
 fn restart_short(connection: &Connection, path: &Path) -> Result<(), rusqlite::Error> {
     // The transaction that makes a checkpoint due must fit, too.
     let kept_bytes = few_frames_together(frames_together(path)) * FRAME_BYTES / 2 * 3;
-    let is_long = with_suffix(path, "-wal").metadata().is_ok_and(|file| file.len() > kept_bytes);
+    let is_long = journal_bytes(path).is_some_and(|bytes| bytes > kept_bytes);
     // SQLite shortens the file at the next commit, and a full disk may get none.
     if restart(connection, kept_bytes)? && is_long {
         write_next_to_nothing(connection)?;

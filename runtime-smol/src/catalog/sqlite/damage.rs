@@ -16,6 +16,7 @@ use std::time::Duration;
 use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
 
 use super::journal::{FRAME_HEAD_BYTES, HEAD_BYTES};
+use super::mirror;
 use super::open::TIMEOUT;
 use super::place::{FileId, behind_links, with_suffix};
 use super::seal::{self, PAGE_BYTES};
@@ -33,7 +34,7 @@ const WRONG_SEAL: &str = "a page has a wrong checksum, because the disk is fault
 const UNCACHED_BYTES: u64 = 64 << 20;
 
 /// SQLite never writes the page at this offset.
-const LOCK_PAGE_AT: u64 = 1 << 30;
+pub(super) const LOCK_PAGE_AT: u64 = 1 << 30;
 
 /// A page that is being written looks damaged. It is read again after this time.
 const WRITE_TAKES: Duration = Duration::from_millis(5);
@@ -83,6 +84,9 @@ pub(super) fn noted(error: &rusqlite::Error) -> Option<String> {
 /// Whether all pages in the journal and in the file have the right seal, in use or not, and none of the first `pages` is
 /// missing. This holds up no writer.
 pub(super) fn are_seals_whole(path: &Path, pages: u32) -> io::Result<bool> {
+    if let Some(mirror) = mirror::at(path) {
+        return mirror.scrub();
+    }
     let mut in_journal = BTreeSet::new();
     // The journal comes first, because checkpoints move pages from there to the file. SQLite holds no lock on it.
     if let Ok(journal) = File::open(with_suffix(&behind_links(path), "-wal")) {

@@ -98,6 +98,14 @@ pub enum OpenError {
 }
 
 impl OpenError {
+    /// Replaces the name of a mirror, which means nothing to the operator.
+    pub(super) fn with_shown_path(mut self) -> Self {
+        if let Self::NotACatalog { path } | Self::Newer { path, .. } | Self::Other { path, .. } = &mut self {
+            *path = super::place::shown(path);
+        }
+        self
+    }
+
     pub(super) fn damaged(path: &Path, damage: &str) -> Self {
         Self::Other { path: path.to_owned(), reason: format!("{damage}: {ADVICE}") }
     }

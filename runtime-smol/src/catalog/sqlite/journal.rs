@@ -56,8 +56,6 @@ pub(super) fn write_next_to_nothing(connection: &Connection) -> Result<(), rusql
 fn is_too_short(connection: &Connection, path: &Path) -> Option<bool> {
     let page_bytes: u32 = connection.pragma_query_value(None, "page_size", |row| row.get(0)).ok()?;
     let frame_bytes = FRAME_HEAD_BYTES + u64::from(page_bytes);
-    let mut journal = path.as_os_str().to_owned();
-    journal.push("-wal");
-    let bytes = std::fs::metadata(journal).ok()?.len();
+    let bytes = super::place::journal_bytes(path)?;
     Some(bytes < HEAD_BYTES + (progress(connection).ok()?.frames + 1) * frame_bytes)
 }

@@ -16,7 +16,7 @@ use rustix::fs::Access;
 use super::checkpoint::journal_kept_bytes;
 use super::failure::reason;
 use super::vfs::{self, Seals};
-use super::{OpenError, backup, damage, place};
+use super::{OpenError, backup, damage, mirror, place};
 use crate::base::machine::Machine;
 
 /// How long to wait for another process that is writing before reporting that the catalog is unavailable.
@@ -71,7 +71,9 @@ enum Kind {
 
 /// Opens the writer's connection. Creates the catalog if there is none, and migrates it to the latest schema. Blocks.
 pub(super) fn for_writing(path: &Path) -> Result<Connection, OpenError> {
-    check_place(path)?;
+    if mirror::at(path).is_none() {
+        check_place(path)?;
+    }
     let begun = Instant::now();
     loop {
         // SQLite's own busy timeout does not always apply while the journal is being set up.
@@ -223,7 +225,7 @@ fn migrate(connection: &mut Connection, path: &Path) -> Result<bool, DbError> {
     if found > 0 {
         assert_whole(&transaction, path)?;
         // The transaction keeps other writers out, so the backup has everything that an older server has acknowledged.
-        let backup = place::with_suffix(path, &format!("-schema-{found}"));
+        let backup = place::with_suffix(&place::shown(path), &format!("-schema-{found}"));
         // The disk may have no room for a second copy beside that of an attempt that has failed.
         let _removed = std::fs::remove_file(&backup);
         tracing::info!(backup = %backup.display(), "backing up the catalog before it is migrated");

@@ -7,6 +7,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use super::mirror;
 use crate::base::system;
 
 /// Suffixes of the files that SQLite and Lode create for a catalog.
@@ -25,7 +26,24 @@ pub(super) struct FileId {
 impl FileId {
     /// The ID of the file at this path, or `None` if there is no file.
     pub(super) fn at(path: &Path) -> Option<Self> {
-        fs::metadata(path).ok().map(|found| Self { device: found.dev(), inode: found.ino() })
+        fs::metadata(path).ok().as_ref().map(Self::from_metadata)
+    }
+
+    pub(super) fn from_metadata(found: &fs::Metadata) -> Self {
+        Self { device: found.dev(), inode: found.ino() }
+    }
+}
+
+/// The path by which the operator knows the catalog. It differs from `path` only for a mirror.
+pub(super) fn shown(path: &Path) -> PathBuf {
+    mirror::at(path).map_or_else(|| path.to_owned(), |mirror| mirror.shown_path().to_owned())
+}
+
+/// The length of the journal's file, if there is one.
+pub(super) fn journal_bytes(file: &Path) -> Option<u64> {
+    match mirror::at(file) {
+        Some(mirror) => Some(mirror.health().journal_bytes),
+        None => fs::metadata(with_suffix(file, "-wal")).ok().map(|journal| journal.len()),
     }
 }
 
@@ -55,11 +73,14 @@ pub(super) fn with_suffix(file: &Path, suffix: &str) -> PathBuf {
 
 /// Whether changes are in the journal that are not in the catalog's file yet.
 pub(super) fn has_journal(file: &Path) -> bool {
-    fs::metadata(with_suffix(file, "-wal")).is_ok_and(|journal| journal.len() > 0)
+    journal_bytes(file).is_some_and(|bytes| bytes > 0)
 }
 
 /// Why symbolic links make it unsafe to open the catalog `name`, which leads to `file`. `None` if it is safe.
 pub(super) fn unsafe_links(name: &Path, file: &Path) -> Option<String> {
+    if mirror::at(name).is_some() {
+        return None;
+    }
     let [left, journal] = [name, file].map(|path| with_suffix(path, "-wal"));
     if name != file && !file.exists() {
         // A new catalog would hide the real one.
@@ -102,6 +123,7 @@ pub(super) fn unsafe_name(path: &Path) -> Option<&'static str> {
 /// Whether `other` is the catalog at `path` or one of the files that belong to it.
 pub(super) fn is_part_of(path: &Path, other: &Path) -> bool {
     let other_id = FileId::at(other);
+    let path = &shown(path);
     let mut parts =
         [path.to_owned(), behind_links(path)].into_iter().flat_map(|file| PARTS.map(|part| with_suffix(&file, part)));
     parts.any(|part| (other_id.is_some() && FileId::at(&part) == other_id) || resolved(&part) == resolved(other))

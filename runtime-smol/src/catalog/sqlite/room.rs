@@ -17,6 +17,8 @@
 //! all of the space, and leave none for the pages that the file needs. A deletion takes some ten pages of the journal,
 //! but adds less than one to the file.
 //!
+//! Each member of a mirror has such a file, and frees it by itself when its disk is full.
+//!
 //! [may use it]: lode_core::catalog::room::may_use_reserve
 
 use std::fs::File;
@@ -25,6 +27,9 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use lode_core::redundancy::space::Space;
+
+use super::mirror::{self, MirroredFile};
 use super::place::with_suffix;
 
 /// Limits for the size of the reserve, which is otherwise a fraction of the disk. Deleted objects are remembered for an
@@ -42,27 +47,66 @@ const PART_OF_DISK: u64 = 64;
 /// The pause after a failure to fill the reserve. Each attempt takes all space that a quota has left, for a moment.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// The reserve of one catalog. All processes that use the catalog share the file.
+/// The reserve of one catalog.
+pub(super) enum Reserve {
+    File(ReserveFile),
+    Mirrored(MirroredFile),
+}
+
+impl Reserve {
+    /// The reserve of the catalog at `path`. Creates it if there is enough space.
+    pub(super) fn open(path: &Path) -> Self {
+        if let Some(mirror) = mirror::at(path) {
+            return Self::Mirrored(mirror);
+        }
+        let mut file = ReserveFile::new(path);
+        file.is_kept();
+        Self::File(file)
+    }
+
+    /// Whether writes that may not use the reserve are allowed. Tries to fill it again if not.
+    pub(super) fn is_kept(&mut self) -> bool {
+        match self {
+            Self::File(file) => file.is_kept(),
+            Self::Mirrored(mirror) => !mirror.health().refuses_objects,
+        }
+    }
+
+    /// Whether all of the reserved space is there.
+    pub(super) fn is_there(&self) -> bool {
+        match self {
+            Self::File(file) => file.is_there(),
+            Self::Mirrored(mirror) => !mirror.health().is_short_of_room,
+        }
+    }
+
+    /// Frees the reserved space. Returns false if it was freed before.
+    pub(super) fn give_up(&mut self) -> bool {
+        match self {
+            Self::File(file) => file.give_up(),
+            Self::Mirrored(_) => false,
+        }
+    }
+}
+
+/// The file of padding. All processes that use the catalog share it.
 #[derive(Debug)]
-pub(super) struct Reserve {
+pub(super) struct ReserveFile {
     path: PathBuf,
     size_bytes: u64,
     is_kept: bool,
     failed_at: Option<Instant>,
 }
 
-impl Reserve {
-    /// The reserve of the catalog at `path`. Creates it if there is enough space.
-    pub(super) fn open(path: &Path) -> Self {
-        let mut file = path.as_os_str().to_owned();
-        file.push("-reserve");
+impl ReserveFile {
+    /// The reserve of the catalog at `path`, which need not exist yet.
+    pub(super) fn new(path: &Path) -> Self {
+        let file = with_suffix(path, "-reserve");
         // A link would reserve space on another disk, and overwrite what it leads to.
-        if Path::new(&file).is_symlink() {
+        if file.is_symlink() {
             let _removed = std::fs::remove_file(&file);
         }
-        let mut reserve = Self { path: file.into(), size_bytes: reserve_bytes(path), is_kept: false, failed_at: None };
-        reserve.is_kept = reserve.is_there() || reserve.keep();
-        reserve
+        Self { path: file, size_bytes: reserve_bytes(path), is_kept: false, failed_at: None }
     }
 
     /// Whether the reserve exists. Tries to fill it again if not.
@@ -72,7 +116,7 @@ impl Reserve {
     }
 
     /// Whether the reserved space is there. Another process may have freed or filled it.
-    pub(super) fn is_there(&self) -> bool {
+    fn is_there(&self) -> bool {
         self.path.metadata().map_or(self.is_kept, |file| file.len() >= self.size_bytes)
     }
 
@@ -123,14 +167,22 @@ fn lacks(path: &Path, bytes: u64) -> bool {
 
 /// Whether the disk of the catalog at `path` has too little room for objects. This writes nothing, so it misses a quota.
 pub(super) fn is_full(path: &Path) -> bool {
+    if let Some(mirror) = mirror::at(path) {
+        return mirror.health().refuses_objects;
+    }
     let wanted = reserve_bytes(path);
     let is_kept = with_suffix(path, "-reserve").metadata().is_ok_and(|file| file.len() >= wanted);
     let needed = if is_kept { COMMIT_BYTES } else { wanted + wanted / 4 };
-    disk(path).is_some_and(|disk| disk.f_blocks > 0 && disk.f_bavail.saturating_mul(disk.f_frsize) < needed)
+    space(path).is_some_and(|space| space.total_bytes > 0 && space.free_bytes < needed)
 }
 
 fn reserve_bytes(path: &Path) -> u64 {
-    part_of_disk(path).saturating_mul(TIMES_LITTLE).clamp(LEAST_BYTES, MOST_BYTES)
+    space(path).map_or(MOST_BYTES, |space| reserve_bytes_for(space.total_bytes))
+}
+
+/// The size of the reserve on a disk of this size.
+pub(super) fn reserve_bytes_for(disk_bytes: u64) -> u64 {
+    (disk_bytes / PART_OF_DISK * TIMES_LITTLE).clamp(LEAST_BYTES, MOST_BYTES)
 }
 
 /// Whether next to nothing can be written beside the catalog at `path`, for lack of space.
@@ -146,15 +198,26 @@ pub(super) fn give_up_on_full_disk(path: &Path) -> bool {
 
 /// A small fraction of the disk that holds the catalog at `path`, in bytes.
 pub(super) fn part_of_disk(path: &Path) -> u64 {
-    disk(path).map_or(u64::MAX, |disk| disk.f_blocks.saturating_mul(disk.f_frsize) / PART_OF_DISK)
+    space(path).map_or(u64::MAX, |space| space.total_bytes / PART_OF_DISK)
 }
 
 pub(super) fn free_bytes(path: &Path) -> Option<u64> {
-    disk(path).map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    space(path).map(|space| space.free_bytes)
 }
 
-fn disk(path: &Path) -> Option<rustix::fs::StatVfs> {
-    rustix::fs::statvfs(folder_of(path)).ok()
+/// The space on the disk that holds the catalog at `path`. For a mirror, it is the least of all members.
+fn space(path: &Path) -> Option<Space> {
+    let Some(mirror) = mirror::at(path) else { return space_in(folder_of(path)) };
+    let health = mirror.health();
+    Some(Space { free_bytes: health.free_bytes?, total_bytes: health.total_bytes? })
+}
+
+pub(super) fn space_in(directory: &Path) -> Option<Space> {
+    let disk = rustix::fs::statvfs(directory).ok()?;
+    Some(Space {
+        free_bytes: disk.f_bavail.saturating_mul(disk.f_frsize),
+        total_bytes: disk.f_blocks.saturating_mul(disk.f_frsize),
+    })
 }
 
 fn folder_of(path: &Path) -> &Path {

@@ -1,7 +1,7 @@
 //! A layer between SQLite and its files (<https://sqlite.org/vfs.html>) that [seals](super::seal) the pages that are written,
 //! and checks those that are read. A wrong seal fails the read with `SQLITE_IOERR_DATA`.
 //!
-//! SQLite's own layer opens each file. We put a [`Layer`] behind its data, and replace five of its methods.
+//! The inner layer opens each file. That is SQLite's own, or the [mirror's](super::mirror). We put a [`Layer`] behind its data, and replace five of its methods.
 //!
 //! After another connection has written, SQLite reads the first page before any other. So each connection knows in time:
 //!
@@ -22,6 +22,7 @@ use rusqlite::ffi::{self, sqlite3_file, sqlite3_io_methods, sqlite3_vfs};
 use rusqlite::{Connection, OpenFlags};
 
 use super::journal::FRAME_HEAD_BYTES;
+use super::mirror;
 use super::seal::{self, Page, SEAL_BYTES};
 use super::tail::Tail;
 
@@ -38,20 +39,29 @@ pub(super) enum Seals {
     All,
 }
 
-impl Seals {
-    const fn name(self) -> &'static CStr {
-        match self {
-            Self::IfSealed => c"lode",
-            Self::All => c"lode-sealing",
-        }
+/// The layer below ours.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Inner {
+    Files,
+    Mirror,
+}
+
+/// The name under which SQLite knows this combination of layers.
+const fn name(seals: Seals, inner: Inner) -> &'static CStr {
+    match (seals, inner) {
+        (Seals::IfSealed, Inner::Files) => c"lode",
+        (Seals::All, Inner::Files) => c"lode-sealing",
+        (Seals::IfSealed, Inner::Mirror) => c"lode-mirror",
+        (Seals::All, Inner::Mirror) => c"lode-mirror-sealing",
     }
 }
 
 /// Opens a connection whose files go through this layer. Only one thread at a time uses it, so it has no mutex.
 pub(super) fn connect(path: &Path, access: OpenFlags, seals: Seals) -> Result<Connection, rusqlite::Error> {
-    static REGISTERED: LazyLock<()> = LazyLock::new(|| [Seals::IfSealed, Seals::All].into_iter().for_each(register));
+    static REGISTERED: LazyLock<()> = LazyLock::new(register_all);
     LazyLock::force(&REGISTERED);
-    let connection = Connection::open_with_flags_and_vfs(path, access | OpenFlags::SQLITE_OPEN_NO_MUTEX, seals.name())?;
+    let vfs = name(seals, if mirror::at(path).is_some() { Inner::Mirror } else { Inner::Files });
+    let connection = Connection::open_with_flags_and_vfs(path, access | OpenFlags::SQLITE_OPEN_NO_MUTEX, vfs)?;
     // On macOS, commits and checkpoints then use `F_FULLFSYNC`. It reads no page, and changes nothing on Linux.
     connection.pragma_update(None, "fullfsync", true)?;
     Ok(connection)
@@ -115,14 +125,29 @@ impl Layer {
 }
 
 /// If this fails, connections fail with "no such vfs".
-fn register(seals: Seals) {
+fn register_all() {
     // SAFETY: A null name asks for the default, which lives as long as the process.
-    let inner = unsafe { ffi::sqlite3_vfs_find(ptr::null()) };
+    let files = unsafe { ffi::sqlite3_vfs_find(ptr::null()) };
     // SAFETY: It is null or valid. SQLite changes it only to register another, and `connect` does that on one thread.
-    let Some(vfs) = (unsafe { inner.as_ref() }).copied() else { return };
+    let Some(default) = (unsafe { files.as_ref() }).copied() else { return };
+    let mirror = mirror::vfs(default);
+    for seals in [Seals::IfSealed, Seals::All] {
+        // SAFETY: Both are valid, and never freed.
+        unsafe {
+            register(name(seals, Inner::Files), seals, files);
+            register(name(seals, Inner::Mirror), seals, mirror);
+        }
+    }
+}
+
+/// # Safety
+/// `inner` is valid for as long as the process runs.
+unsafe fn register(name: &'static CStr, seals: Seals, inner: *mut sqlite3_vfs) {
+    // SAFETY: The caller says so.
+    let vfs = unsafe { *inner };
     let layer_at = (vfs.szOsFile.unsigned_abs() as usize).next_multiple_of(align_of::<Layer>());
     let Ok(file_bytes) = c_int::try_from(layer_at + size_of::<Layer>()) else { return };
-    let vfs = sqlite3_vfs { zName: seals.name().as_ptr(), szOsFile: file_bytes, xOpen: Some(open), ..vfs };
+    let vfs = sqlite3_vfs { zName: name.as_ptr(), szOsFile: file_bytes, xOpen: Some(open), ..vfs };
     // SAFETY: The box is never freed. The methods that we have copied find their own `pAppData` in it.
     unsafe { ffi::sqlite3_vfs_register(Box::into_raw(Box::new(Vfs { vfs, inner, layer_at, seals })).cast(), 0) };
 }
@@ -140,7 +165,7 @@ unsafe fn layers<'a>(file: *mut sqlite3_file) -> (&'a Layer, &'a Layer) {
     }
 }
 
-/// Writes data at an offset with SQLite's own layer.
+/// Writes data at an offset with the inner layer.
 ///
 /// # Safety
 /// As for [`layers`].

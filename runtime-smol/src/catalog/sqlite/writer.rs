@@ -20,6 +20,7 @@ use super::checkpoint::{Checkpoints, SYNC_FAILED, has_lost_pages};
 use super::commit::{Commits, as_commit};
 use super::failure::{lack_of_room, reason};
 use super::journal::has_surely_forgotten;
+use super::mirror::{self, MirroredFile};
 use super::open::check_schema;
 use super::place::FileId;
 use super::room::Reserve;
@@ -91,6 +92,7 @@ pub(super) struct Writer {
     path: PathBuf,
     /// The file that was opened.
     file: Option<FileId>,
+    mirror: Option<MirroredFile>,
 }
 
 /// Why a transaction failed, with the message from SQLite.
@@ -116,12 +118,17 @@ impl Writer {
             name: name.to_owned(),
             path: path.to_owned(),
             file,
+            mirror: mirror::at(path),
         }
     }
 
     /// Fails if the file no longer has its name. SQLite would go on writing to it, and all of that would be lost when
     /// the process ends.
     fn check_file(&self) -> Result<(), String> {
+        // Each member of a mirror checks its own files.
+        if self.mirror.is_some() {
+            return Ok(());
+        }
         super::place::if_replaced(&self.name, self.file).map_or(Ok(()), Err)
     }
 
@@ -234,9 +241,15 @@ impl Writer {
         let begun = self.connection.transaction_with_behavior(TransactionBehavior::Immediate);
         let transaction = begun.map_err(|error| Broken::undone(&error, &self.path, Broken::NotBegun))?;
         check_schema(&transaction).map_err(Broken::NotBegun)?;
+        let changes_before = transaction.total_changes();
         // Dropping the transaction without a commit rolls it back.
         let answers =
             answer_all(&transaction, orders).map_err(|error| Broken::undone(&error, &self.path, Broken::Undone))?;
+        // A mirror without a majority still answers requests that turn out to change nothing. The API server needs these to read.
+        if let Some(obstacle) = self.mirror.as_ref().and_then(|mirror| mirror.health().obstacle) {
+            let has_changed = transaction.total_changes() != changes_before;
+            return if has_changed { Err(Broken::Undone(obstacle)) } else { Ok(answers) };
+        }
         match self.tail.during(|| transaction.commit()) {
             // The file may have been replaced just before the commit.
             Ok(()) => self.check_file().map_err(Broken::Open).map(|()| answers),

@@ -3,6 +3,7 @@
 use lode_smol::catalog::{CatalogUrl, MoveProgress, PostgresCatalog, move_to_postgres};
 use serde::Serialize;
 
+use crate::server::all_in_one::{is_mirrored, single_file_for_move};
 use crate::startup::args::MoveArgs;
 use crate::startup::failure::Failure;
 use crate::startup::output::{Output, to_json};
@@ -24,11 +25,12 @@ pub(super) async fn run(args: &MoveArgs, output: Output) -> Result<(), Failure> 
             "a catalog can only be moved from SQLite to PostgreSQL: give --catalog sqlite:PATH and --to postgres://…";
         return Err(Failure::Usage(advice.to_owned()));
     };
-    if !from.is_file() {
+    if !from.is_file() && !is_mirrored(from) {
         let advice = "`lode server` has it in lode.sys/catalog/catalog.db, on one of its disks";
         return Err(Failure::Usage(format!("the catalog {} is not a file. {advice}", from.display())));
     }
     let to = PostgresCatalog::connect(url).await.map_err(|error| Failure::Start(error.to_string()))?;
+    single_file_for_move(from)?;
     let mut copying = Some(Counting::without_end(output, "copying", "rows"));
     let mut comparing = None;
     let moved = move_to_postgres(from, &to, |progress| {

@@ -19,6 +19,7 @@ use super::job::{self, Job, Outcome, RepairOptions};
 use super::open;
 use super::servers::{Servers, discover_on_bus};
 use super::stale::{StaleCheck, detect_stale, record_new_id};
+use crate::server::all_in_one::is_mirrored;
 use crate::startup::args::{EarlierBuckets, ReconcileArgs, RecoverArgs, RecoveryArgs};
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog;
@@ -38,7 +39,7 @@ pub(super) async fn run(args: &RecoverArgs, output: Output) -> Result<(), Failur
     let client = job::client(*recovery.timeout, &recovery.tls, &recovery.cluster_key)?;
     // An empty catalog in memory stands in for a missing file. The file is created only when the data servers have been found,
     // and never in a dry run.
-    let is_missing = matches!(url, CatalogUrl::Sqlite(path) if !path.exists());
+    let is_missing = matches!(url, CatalogUrl::Sqlite(path) if !path.exists() && !is_mirrored(path));
     let mut catalog = if is_missing { Arc::new(MemoryCatalog::default()) } else { open(url)? };
 
     let mut known: BTreeSet<_> = data_servers.iter().cloned().collect();

@@ -48,6 +48,9 @@ pub(super) fn builder(
         .s3(s3_endpoint(settings, &ports, &root.key))
         .reserved_port(ports.s3)
         .reserved_port(ports.console);
+    if store.mirror.is_some() {
+        server = server.mirrored_catalog();
+    }
     if let Some(memory) = args.held_memory {
         server = server.held_memory(memory.as_u64());
     }

@@ -15,6 +15,7 @@ use super::announcement::Announcement;
 use super::bucket_folders::BucketFolders;
 use super::disks::RunningDisks;
 use super::folder::Dir;
+use super::mirroring::DiskFollower;
 use super::replacer::Replacer;
 use super::settings::Settings;
 use super::watchdog::Watchdog;
@@ -40,7 +41,12 @@ pub(super) struct BackgroundTasks<'a> {
 
 impl BackgroundTasks<'_> {
     /// Runs all tasks, and never returns. `applied` ends when the work on the `--apply` file has ended.
-    pub(super) async fn run(&self, announcement: Announcement, applied: impl Future<Output = ()>) {
+    pub(super) async fn run(
+        &self,
+        announcement: Announcement,
+        applied: impl Future<Output = ()>,
+        follower: Option<DiskFollower>,
+    ) {
         // The announcement waits for the buckets only for a while, but their creation continues after that.
         let buckets_created = self.create_buckets_in_shared_catalog().shared();
         let announce = async {
@@ -53,6 +59,9 @@ impl BackgroundTasks<'_> {
                 self.bucket_folders.watch(catalog, self.readiness);
             }
             announcement.publish();
+            if let Some(follower) = follower {
+                follower.run(self.replacer, self.disks.bay(), self.readiness).await;
+            }
         };
         let remember_peers = async {
             match self.shared_catalog() {

@@ -9,9 +9,19 @@ use std::time::SystemTime;
 
 use lode_smol::catalog::sqlite::SqliteCatalog;
 
-use super::folder::{Dir, create_durably, sync_directory};
+use super::folder::{Dir, SYSTEM, create_durably, sync_directory};
 
 const CATALOG: &str = "catalog";
+const CATALOG_FILE: &str = "catalog/catalog.db";
+const MIRROR: &str = "catalog-mirror";
+
+/// While the catalog is mirrored, one disk has this text in place of its file, so that scripts which search for that file find a
+/// path. The text identifies the note, and must not change.
+const MIRROR_NOTE: &str = "This catalog is mirrored, and its copies are in lode.sys/catalog-mirror or in the catalog directories.\n\
+     `lode catalog` commands accept the path of this file. Use `lode catalog backup` to get an SQLite file.\n";
+
+/// The "file format write version" in the header of an SQLite file.
+const WRITE_VERSION_OFFSET: usize = 18;
 
 /// This marker exists while a new catalog is being made.
 const UNFINISHED: &str = "catalog-unfinished";
@@ -25,7 +35,67 @@ const UNCHECKED: &str = "catalog-unchecked";
 impl Dir {
     /// The path of the SQLite file.
     pub(super) fn catalog(&self) -> PathBuf {
-        self.file(CATALOG).join("catalog.db")
+        self.file(CATALOG_FILE)
+    }
+
+    /// The directory whose [catalog](Self::catalog) has this path.
+    pub(super) fn with_catalog_at(path: &Path) -> Option<Self> {
+        let path = lode_smol::disk::resolved(path);
+        let below = Path::new(SYSTEM).join(CATALOG_FILE);
+        let directory = path.ancestors().nth(below.components().count())?;
+        path.ends_with(&below).then(|| Self::unresolved(directory))
+    }
+
+    /// The directory for this disk's part in a mirror.
+    pub(super) fn mirror(&self) -> PathBuf {
+        self.file(MIRROR)
+    }
+
+    fn has_mirror_note(&self) -> bool {
+        // A real catalog must not be opened here, because closing it would release SQLite's locks.
+        let has_its_length = self.catalog().metadata().is_ok_and(|file| file.len() == MIRROR_NOTE.len() as u64);
+        has_its_length && fs::read(self.catalog()).is_ok_and(|content| content == MIRROR_NOTE.as_bytes())
+    }
+
+    /// Errors are ignored here and in the next two functions, because the mirror works without any of that.
+    pub(super) fn write_mirror_note(&self) {
+        _ = create_durably(&self.file(CATALOG), 0o700);
+        if self.lacks_catalog() {
+            _ = self.write(CATALOG_FILE, MIRROR_NOTE).and_then(|()| self.remove(UNFINISHED));
+        }
+    }
+
+    pub(super) fn remove_mirror_note(&self) {
+        if self.has_mirror_note() {
+            _ = fs::remove_file(self.catalog()).and_then(|()| fs::remove_dir(self.file(CATALOG)));
+        }
+    }
+
+    /// Removes what belonged to a single file that has become a copy of a mirror.
+    pub(super) fn clear_single_catalog(&self) {
+        _ = fs::remove_file(self.file(&format!("{CATALOG_FILE}-reserve")));
+        self.skip_check_at_next_start();
+    }
+
+    /// Whether there is a finished SQLite file. Call this and the next function only while it is not open.
+    pub(super) fn has_database_file(&self) -> bool {
+        !self.lacks_catalog()
+            && read_header(&self.catalog()).is_some_and(|header| header.starts_with(b"SQLite format 3"))
+    }
+
+    /// A catalog is in WAL mode from its first use, but backups are written with a rollback journal.
+    pub(super) fn has_unopened_backup(&self) -> bool {
+        const ROLLBACK_JOURNAL: u8 = 1;
+        read_header(&self.catalog()).is_some_and(|header| header[WRITE_VERSION_OFFSET] == ROLLBACK_JOURNAL)
+    }
+
+    /// Whether there is a catalog that needs no comparison with the disks.
+    pub(super) fn has_current_catalog(&self) -> bool {
+        self.has_database_file() && !self.has_unopened_backup() && !self.file(RESTORED).exists()
+    }
+
+    pub(super) fn mark_restored(&self) -> io::Result<()> {
+        self.write(RESTORED, "")
     }
 
     /// Makes an empty directory for a catalog, which does not count until it is [finished](Self::finish_catalog).
@@ -45,11 +115,11 @@ impl Dir {
     /// Call this while the catalog is not open: opening makes a backup look like any catalog, and closing the file here would
     /// release SQLite's locks.
     pub(super) fn detect_restore(&self) -> bool {
-        if !is_unopened_backup(&self.catalog()) {
+        if !self.has_unopened_backup() {
             return self.file(RESTORED).exists();
         }
         // The marker matters only if this start is interrupted, and the server must start even if the disk is full.
-        if let Err(error) = self.write(RESTORED, "") {
+        if let Err(error) = self.mark_restored() {
             tracing::warn!(%error, "cannot record that the catalog was restored: restore it again if this start fails");
         }
         true
@@ -63,7 +133,7 @@ impl Dir {
     /// Whether the catalog is certainly missing or unfinished. A file that cannot be accessed may still exist.
     pub(super) fn lacks_catalog(&self) -> bool {
         let is_gone = fs::symlink_metadata(self.catalog()).is_err_and(|error| error.kind() == ErrorKind::NotFound);
-        is_gone || self.file(UNFINISHED).exists()
+        is_gone || self.file(UNFINISHED).exists() || self.has_mirror_note()
     }
 
     /// Reads the whole catalog, and describes its damage if it has any. This blocks.
@@ -107,21 +177,22 @@ impl Dir {
             // Nothing here is worth keeping: it is an interrupted rebuild, or a journal without its catalog.
             return fs::remove_dir_all(&directory);
         }
-        let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string().replace(':', "-");
-        let aside = self.file(&format!("{CATALOG}-set-aside-{time}"));
-        fs::rename(&directory, &aside)?;
-        tracing::warn!("a catalog that is no longer used was set aside; you can remove {}", aside.display());
-        sync_directory(&self.system())
+        set_aside(&directory)
     }
 }
 
-/// A catalog is in WAL mode from its first use, but backups are written with a rollback journal.
-fn is_unopened_backup(catalog: &Path) -> bool {
-    // The "file format write version" in the header of an SQLite file.
-    const WRITE_VERSION_OFFSET: usize = 18;
-    const ROLLBACK_JOURNAL: u8 = 1;
+/// Renames a directory of the catalog, and says so in the log.
+pub(super) fn set_aside(directory: &Path) -> io::Result<()> {
+    let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string().replace(':', "-");
+    let aside = directory.with_file_name(format!("{CATALOG}-set-aside-{time}"));
+    fs::rename(directory, &aside)?;
+    tracing::warn!("a catalog that is no longer used was set aside; you can remove {}", aside.display());
+    directory.parent().map_or(Ok(()), sync_directory)
+}
 
+/// The start of an SQLite file, up to its write version.
+fn read_header(file: &Path) -> Option<[u8; WRITE_VERSION_OFFSET + 1]> {
     let mut header = [0; WRITE_VERSION_OFFSET + 1];
-    let read = File::open(catalog).and_then(|mut file| file.read_exact(&mut header));
-    read.is_ok() && header[WRITE_VERSION_OFFSET] == ROLLBACK_JOURNAL
+    File::open(file).and_then(|mut file| file.read_exact(&mut header)).ok()?;
+    Some(header)
 }

@@ -2,26 +2,32 @@
 //!
 //! | member         | content                                                                                        |
 //! |----------------|------------------------------------------------------------------------------------------------|
-//! | `format`       | 1                                                                                              |
+//! | `format`       | 2 while the catalog is mirrored, so that earlier releases refuse the disk; otherwise 1         |
 //! | `disk`         | the id of this disk. All other members are the same on each disk                               |
 //! | `store`        | the id of the store, in hexadecimal                                                            |
 //! | `revision`     | rises with each change                                                                         |
 //! | `settings_key` | 32 bytes in Base64, which open the copy of the access keys and the settings                    |
 //! | `catalog`      | `"shared"`, `"not_made"`, or `{"own": …}` with `generation`, `disk`, `id` and `partial`        |
 //! | `disks`        | for the id of each disk: its last `folder` and `mount_point`, and whether it is `replaced`     |
+//! | `mirror`       | optional: the `choice`, `copies`, `series` and `directories` of [`Mirroring`]                  |
 //!
 //! Unknown members are ignored. [`lode_core::data_server::disk_set`] says what they mean.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use lode_core::base::address::DiskId;
 use lode_core::data_server::disk_set::{CatalogHome, DiskSet, OwnCatalog, Place, StoreId};
 use lode_smol::catalog::settings::SettingsKey;
+use lode_smol::catalog::sqlite::mirror::Series;
 use serde::{Deserialize, Serialize};
 
-const FORMAT: u64 = 1;
+use crate::startup::args::CatalogCopies;
+
+const SINGLE_FORMAT: u64 = 1;
+const MIRRORED_FORMAT: u64 = 2;
 
 /// The content of a `disk.json`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,6 +35,20 @@ pub(super) struct DiskFile {
     pub(super) disk: DiskId,
     pub(super) set: DiskSet,
     pub(super) settings_key: SettingsKey,
+    pub(super) mirroring: Mirroring,
+}
+
+/// What a store has recorded about the copies of its own catalog.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Mirroring {
+    /// The last `--catalog-copies`. It is `None` in a store from before that option, until the operator gives it.
+    pub(super) choice: Option<CatalogCopies>,
+    /// The number of copies that this choice gave at the last start.
+    pub(super) copies: usize,
+    /// `None` while the catalog is a single file.
+    pub(super) series: Option<Series>,
+    /// The catalog directories that may hold a copy.
+    pub(super) directories: Vec<PathBuf>,
 }
 
 /// Why the file cannot be used.
@@ -54,6 +74,36 @@ struct DiskJson {
     settings_key: String,
     catalog: CatalogJson,
     disks: BTreeMap<String, PlaceJson>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mirror: Option<MirrorJson>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct MirrorJson {
+    choice: String,
+    copies: usize,
+    series: Option<String>,
+    directories: Vec<String>,
+}
+
+impl MirrorJson {
+    fn new(mirroring: &Mirroring) -> Option<Self> {
+        Some(Self {
+            choice: mirroring.choice?.to_string(),
+            copies: mirroring.copies,
+            series: mirroring.series.map(|series| series.to_string()),
+            directories: mirroring.directories.iter().map(|directory| directory.display().to_string()).collect(),
+        })
+    }
+
+    fn parse(self) -> Option<Mirroring> {
+        Some(Mirroring {
+            choice: Some(self.choice.parse().ok()?),
+            copies: self.copies,
+            series: self.series.map(|series| series.parse()).transpose().ok()?,
+            directories: self.directories.into_iter().map(PathBuf::from).collect(),
+        })
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -73,7 +123,7 @@ struct PlaceJson {
 
 impl DiskFile {
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, DiskFileError> {
-        if serde_json::from_slice::<FormatOnly>(bytes).is_ok_and(|version| version.format > FORMAT) {
+        if serde_json::from_slice::<FormatOnly>(bytes).is_ok_and(|version| version.format > MIRRORED_FORMAT) {
             return Err(DiskFileError::Newer);
         }
         serde_json::from_slice(bytes).ok().and_then(Self::from_json).ok_or(DiskFileError::Damaged)
@@ -98,11 +148,12 @@ impl DiskFile {
         }
         let key_bytes = STANDARD.decode(json.settings_key).ok()?;
         let settings_key = SettingsKey(key_bytes.try_into().ok()?);
-        Some(Self { disk: json.disk.parse().ok()?, set, settings_key })
+        let mirroring = json.mirror.map_or_else(|| Some(Mirroring::default()), MirrorJson::parse)?;
+        Some(Self { disk: json.disk.parse().ok()?, set, settings_key, mirroring })
     }
 
     pub(super) fn to_text(&self) -> String {
-        let Self { disk, set, settings_key } = self;
+        let Self { disk, set, settings_key, mirroring } = self;
         let catalog = match set.catalog.own() {
             Some(OwnCatalog { generation, disk, id, is_partial: partial }) => {
                 CatalogJson::Own { generation, disk: disk.to_string(), id: id.to_string(), partial }
@@ -114,13 +165,14 @@ impl DiskFile {
             (disk.to_string(), PlaceJson { folder, mount_point, replaced: set.replaced.contains(&disk) })
         });
         let json = DiskJson {
-            format: FORMAT,
+            format: if mirroring.series.is_some() { MIRRORED_FORMAT } else { SINGLE_FORMAT },
             disk: disk.to_string(),
             store: format!("{:016x}", set.store.0),
             revision: set.revision,
             settings_key: STANDARD.encode(settings_key.0),
             catalog,
             disks: disks.collect(),
+            mirror: MirrorJson::new(mirroring),
         };
         let Ok(text) = serde_json::to_string_pretty(&json) else { unreachable!("all keys are strings") };
         text + "\n"
@@ -172,8 +224,23 @@ mod tests {
     }
 
     #[test]
+    fn only_a_mirrored_catalog_needs_format_2() {
+        let mut file = DiskFile::parse(FORMAT_1.as_bytes()).unwrap();
+        for (series, format) in [(None, 1), (Some(Series(0xab)), 2)] {
+            let directories = vec!["/mnt/ssd".into()];
+            file.mirroring = Mirroring { choice: Some(CatalogCopies::Auto), copies: 3, series, directories };
+            let json: serde_json::Value = file.to_text().parse().unwrap();
+            let series = series.map(|_| "00000000000000ab");
+            let mirror =
+                serde_json::json!({ "choice": "auto", "copies": 3, "series": series, "directories": ["/mnt/ssd"] });
+            assert_eq!((&json["format"], &json["mirror"]), (&format.into(), &mirror));
+            assert_eq!(DiskFile::parse(file.to_text().as_bytes()).as_ref(), Ok(&file));
+        }
+    }
+
+    #[test]
     fn a_later_format_is_told_from_damage() {
-        assert_eq!(DiskFile::parse(br#"{"format": 2}"#), Err(DiskFileError::Newer));
+        assert_eq!(DiskFile::parse(br#"{"format": 3}"#), Err(DiskFileError::Newer));
         for end in 0..FORMAT_1.len() - 2 {
             assert_eq!(DiskFile::parse(&FORMAT_1.as_bytes()[..end]), Err(DiskFileError::Damaged));
         }

@@ -4,7 +4,8 @@
 //! DIR/lode.sys/                          locked (flock) while a server uses the directory
 //! DIR/lode.sys/disk.json                 the ids of disk and store; see `disk_file.rs`
 //! DIR/lode.sys/data/                     the directory of this disk's data server
-//! DIR/lode.sys/catalog/catalog.db        the catalog, on one of the disks
+//! DIR/lode.sys/catalog/catalog.db        the catalog, on one of the disks; only a note if the catalog is mirrored
+//! DIR/lode.sys/catalog-mirror/           this disk's part in a mirrored catalog: its ballot, and maybe a copy
 //! DIR/lode.sys/catalog-unfinished        exists while that catalog is being made
 //! DIR/lode.sys/catalog-unchecked         exists from a start until the catalog was checked, or the server stops cleanly
 //! DIR/lode.sys/catalog-restored          exists until a restored backup was compared with the disks

@@ -5,8 +5,8 @@
 use lode_smol::catalog::sqlite::SqliteCatalog;
 
 use super::recovery::StartOptions;
-use super::redundancy;
 use super::store::Store;
+use super::{mirroring, redundancy};
 use crate::startup::failure::Failure;
 
 /// Call this before anything is written to the empty directories.
@@ -21,7 +21,10 @@ pub(super) fn check_allowed(store: &Store, options: StartOptions) -> Result<(), 
     // A setting in the catalog may give some objects fewer copies. If the catalog is lost, its recovery finds that setting, and
     // ends the start before any disk is given up.
     let catalog_disk = store.catalog_disk().filter(|disk| !disk.dir.lacks_catalog());
-    let catalog = catalog_disk.and_then(|disk| SqliteCatalog::open(&disk.dir.catalog()).ok());
+    let catalog = match catalog_disk {
+        Some(disk) => SqliteCatalog::open(&disk.dir.catalog()).ok(),
+        None => mirroring::peek(store),
+    };
     let settings = catalog.and_then(|catalog| smol::block_on(redundancy::read_settings(&catalog)).ok());
     let copies = settings.map_or(options.copies, |settings| settings.fewest_copies(options.copies));
     if store.set.admits_new_disks(copies, &store.attendance(options.missing_disks)) {

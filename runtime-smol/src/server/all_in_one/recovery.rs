@@ -8,19 +8,18 @@ mod placement;
 mod progress;
 mod repair;
 
-use std::sync::Arc;
-
 use async_io::Timer;
 use lode_core::catalog::stale::{CatalogId, CatalogStatus};
 use lode_core::data_server::disk_set::{CatalogFile, CatalogLoss, CatalogStart, CatalogStep, OwnCatalog};
 use lode_core::redundancy::copies::Copies;
 use lode_smol::catalog::Catalog;
+use lode_smol::catalog::sqlite::mirror::Mirror;
 use lode_smol::catalog::sqlite::{OpenError, SqliteCatalog};
 use lode_smol::http::client::HttpClient;
 use lode_smol::recovery;
 
-pub(super) use self::placement::move_catalog_off_drained_disk;
-use self::placement::{begin_catalog, finish_catalog, open_failed};
+use self::placement::{begin_catalog, finish_catalog};
+pub(super) use self::placement::{best_disk, move_catalog_off_drained_disk, open_failed};
 use self::progress::{Progress, REPORT_EVERY};
 use super::buckets::{self, BucketSpec};
 use super::redundancy::RequestedRedundancy;
@@ -55,7 +54,7 @@ pub(super) async fn recover(
     client: &HttpClient,
     options: StartOptions,
     buckets: &[BucketSpec],
-) -> Result<Arc<SqliteCatalog>, Failure> {
+) -> Result<SqliteCatalog, Failure> {
     let mut start = CatalogStart::default();
     if store.catalog_disk().is_some_and(|disk| disk.dir.is_check_required()) {
         check_for_damage(store, &mut start).await;
@@ -77,7 +76,7 @@ pub(super) async fn recover(
         }
         // The catalog may be on another disk now, and a check may have removed the marker.
         require_check_at_next_start(store);
-        return Ok(Arc::new(catalog));
+        return Ok(catalog);
     }
 }
 
@@ -90,16 +89,15 @@ fn require_check_at_next_start(store: &Store) {
 
 /// Checks the whole catalog, and sets it aside if it is damaged. Returns whether the caller should begin again, which is true
 /// only for the first damage that this start finds.
-async fn check_for_damage(store: &Store, start: &mut CatalogStart) -> bool {
-    let Some(disk) = store.catalog_disk().filter(|disk| !disk.dir.lacks_catalog()) else { return false };
-    let dir = disk.dir.clone();
-    let checking = smol::unblock(move || {
-        let damage = dir.check_catalog();
-        if damage.is_some() {
-            dir.set_damaged_catalog_aside();
-        }
-        damage
-    });
+async fn check_for_damage(store: &mut Store, start: &mut CatalogStart) -> bool {
+    let checking = if let Some(mirror) = &store.mirror {
+        let file = mirror.file().clone();
+        smol::unblock(move || SqliteCatalog::damage(file.name()))
+    } else {
+        let Some(disk) = store.catalog_disk().filter(|disk| !disk.dir.lacks_catalog()) else { return false };
+        let dir = disk.dir.clone();
+        smol::unblock(move || dir.check_catalog().inspect(|_| dir.set_damaged_catalog_aside()))
+    };
     let reporting = async {
         let mut progress = Progress::new();
         loop {
@@ -108,6 +106,9 @@ async fn check_for_damage(store: &Store, start: &mut CatalogStart) -> bool {
         }
     };
     let damage = smol::future::or(checking, reporting).await;
+    if damage.is_some() && store.mirror.is_some() {
+        store.abandon_mirror();
+    }
     start.checked(damage)
 }
 
@@ -131,6 +132,13 @@ async fn open_or_repair(
             FoundCatalog::Lost(_) => CatalogFile::Lost,
         };
         let step = store.set.next_step(file, options.copies, &store.attendance(options.missing_disks));
+        if step != CatalogStep::Use && store.mirror.as_ref().is_some_and(Mirror::is_read_only) {
+            return Err(Failure::Start(format!(
+                "the catalog is out of date, and cannot be repaired without the missing disks {}: reconnect them, or add \
+                 --recover-without-missing-disks",
+                store.absent_names()
+            )));
+        }
         if start.checks_before(step) && check_for_damage(store, start).await {
             continue;
         }
@@ -144,6 +152,7 @@ async fn open_or_repair(
             }
             FoundCatalog::Lost(loss) => {
                 tracing::warn!("the catalog is lost, because {loss}: rebuilding it from {disks} disks");
+                store.abandon_mirror();
                 repair::rebuild(store, client, &loss, options).await?
             }
         };
@@ -156,11 +165,13 @@ async fn open_or_repair(
 
 /// Opens the catalog, and compares it with what the disks remember.
 async fn open(store: &Store, own: OwnCatalog, client: &HttpClient) -> Result<FoundCatalog, Failure> {
-    let Some(disk) = store.catalog_disk() else { return Ok(FoundCatalog::Lost(CatalogLoss::DiskGone)) };
-    if disk.dir.lacks_catalog() {
-        return Ok(FoundCatalog::Lost(CatalogLoss::FileGone));
-    }
-    let catalog = match SqliteCatalog::open(&disk.dir.catalog()) {
+    let path = match (&store.mirror, store.catalog_disk()) {
+        (Some(mirror), _) => mirror.file().name().to_owned(),
+        (None, None) => return Ok(FoundCatalog::Lost(CatalogLoss::DiskGone)),
+        (None, Some(disk)) if disk.dir.lacks_catalog() => return Ok(FoundCatalog::Lost(CatalogLoss::FileGone)),
+        (None, Some(disk)) => disk.dir.catalog(),
+    };
+    let catalog = match SqliteCatalog::open(&path) {
         Err(OpenError::NotACatalog { .. }) => {
             return Ok(FoundCatalog::Lost(CatalogLoss::Damaged("it is not a Lode catalog".to_owned())));
         }

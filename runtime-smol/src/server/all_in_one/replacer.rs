@@ -23,9 +23,12 @@ use crate::startup::failure::Failure;
 
 const FILLED_POLL_PERIOD: Duration = Duration::from_millis(250);
 
+const LOCK_ATTEMPTS: usize = 50;
+const LOCK_PAUSE: Duration = Duration::from_millis(10);
+
 /// Owns the store while the server runs.
 pub(super) struct Replacer {
-    /// A replacement holds this lock, and may hang with its disk. So nobody ever waits for the lock.
+    /// A replacement holds this lock, and may hang with its disk. So nobody waits long for the lock.
     store: Mutex<Store>,
     bay: DiskBay,
     client: HttpClient,
@@ -67,6 +70,17 @@ impl Replacer {
         self.store.try_lock().ok()
     }
 
+    /// Waits for a task that holds the lock only for a moment, but not for a replacement. This blocks.
+    fn lock_store_soon(&self) -> Option<MutexGuard<'_, Store>> {
+        for _ in 0..LOCK_ATTEMPTS {
+            match self.try_lock_store() {
+                None => std::thread::sleep(LOCK_PAUSE),
+                locked => return locked,
+            }
+        }
+        None
+    }
+
     /// Starts a new disk in the directory of the old one, and returns its ID. This blocks. If the process exits meanwhile, the
     /// next start does the rest.
     ///
@@ -75,7 +89,7 @@ impl Replacer {
     pub(super) fn replace(&self, old: DiskId) -> Result<DiskId, Failure> {
         let refuse = |advice: String| Err(Failure::Start(advice));
         let lock_store = || {
-            self.try_lock_store()
+            self.lock_store_soon()
                 .ok_or_else(|| Failure::Start("another disk is being replaced: try again after that".to_owned()))
         };
         let store = lock_store()?;

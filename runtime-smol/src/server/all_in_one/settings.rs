@@ -25,6 +25,7 @@ use super::buckets::BucketSpec;
 use super::certificates;
 use super::kept_key::GivenRootKey;
 use super::minio::{AddressVariables, MinioReport, Variables};
+use super::mirroring::MirrorOptions;
 use super::redundancy::RequestedRedundancy;
 use super::store::{CatalogKind, Store};
 use crate::server::shared::{scrub_period, upkeep_config};
@@ -76,6 +77,7 @@ pub(super) struct Settings {
     pub(super) encryption_keys: Option<Arc<OperatorKeys>>,
     pub(super) config: ApiConfig,
     pub(super) redundancy: RequestedRedundancy,
+    pub(super) mirror: MirrorOptions,
     pub(super) bus: Arc<dyn Bus>,
     /// The cluster key. On one machine this is a random key, which never leaves the process.
     pub(super) credentials: Credentials,
@@ -165,6 +167,7 @@ impl Settings {
             encryption_keys,
             config: api_config(args)?,
             redundancy,
+            mirror: MirrorOptions::read(args)?,
             bus,
             credentials,
             cluster,

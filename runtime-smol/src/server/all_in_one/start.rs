@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use futures::FutureExt as _;
+use lode_core::base::time::Instant;
 use lode_core::cluster::wire::DiskOwner;
+use lode_core::data_server::disk_set::CatalogWatch;
 use lode_core::redundancy::erasure::Redundancy;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::data::Disks;
@@ -17,8 +19,8 @@ use super::kept_key::{self, ChosenRootKey};
 use super::recovery::{self, StartOptions};
 use super::settings::{Settings, data_config};
 use super::store::{MissingDisks, Store};
-use super::watchdog::{Watchdog, WatchedDisk};
-use super::{new_disks, survey};
+use super::watchdog::{Watchdog, Watched};
+use super::{mirroring, new_disks, redundancy, survey};
 use crate::server::shared::open_audit_log;
 use crate::startup::args::ServerArgs;
 use crate::startup::failure::Failure;
@@ -50,6 +52,7 @@ pub(super) fn start(
     let mut store = Store::plan(survey::survey_all(&settings.folders)?, settings.catalog_kind())?;
     settings.redundancy.check_disk_count(&store)?;
     settings.minio_report.check_encryption_continues(&store.dirs())?;
+    settings.mirror.check_new_directories(&store)?;
     new_disks::check_allowed(&store, start_options(args, settings, &store))?;
     let shared_catalog = open_shared_catalog(settings, &store, &mut disks)?;
     let audit = args.audit_log.as_deref().map(open_audit_log).transpose()?;
@@ -66,10 +69,14 @@ pub(super) fn start(
         Some(opened) => opened,
         None => {
             let options = start_options(args, settings, &store);
+            mirroring::open(&mut store, &settings.mirror, options)?;
             let recovering = recovery::recover(&mut store, disks.client(), options, &settings.buckets);
             let interrupted = process.shutdown.requested().map(|()| None);
             let Some(recovered) = smol::block_on(or(interrupted, recovering.map(Some))) else { return Ok(None) };
             let catalog = recovered?;
+            let form = smol::block_on(redundancy::read_settings(&catalog))?.cluster;
+            let form = form.unwrap_or(Redundancy::Copies(options.copies.among(store.set.disks.len())));
+            let catalog = Arc::new(mirroring::arrange(&mut store, catalog, &settings.mirror, options, form)?);
             watchdog = start_watchdog(args, &store, &disks, &catalog, process);
             Opened::new(catalog)
         }
@@ -77,7 +84,7 @@ pub(super) fn start(
     let catalog = opened.catalog.as_deref();
     if let Some(catalog) = catalog
         && settings.cluster.is_none()
-        && store.set.takes_writes(&store.working())
+        && store.takes_writes()
     {
         smol::block_on(bucket_folders.create_buckets(catalog));
     }
@@ -112,14 +119,16 @@ fn start_watchdog(
     catalog: &Arc<SqliteCatalog>,
     process: &Process,
 ) -> Option<Arc<Watchdog>> {
-    let disk = store.catalog_disk()?;
-    let watched = WatchedDisk {
-        dir: disk.dir.clone(),
-        health: disks.watch(disk.id),
-        scrub_every: data_config(args)(disk.dir.space()).scrub_every,
-        has_other_disks: store.disks.len() > 1,
+    let watched = match &store.mirror {
+        Some(mirror) => Watched::Mirror(mirror.clone()),
+        None => {
+            let disk = store.catalog_disk()?;
+            Watched::File { dir: disk.dir.clone(), health: disks.watch(disk.id) }
+        }
     };
-    let watchdog = Arc::new(Watchdog::new(Arc::clone(catalog), watched));
+    let scrub_every = data_config(args)(store.disks.first()?.dir.space()).scrub_every;
+    let watch = CatalogWatch::new(Instant::START, scrub_every, store.disks.len() > 1);
+    let watchdog = Arc::new(Watchdog::new(Arc::clone(catalog), watched, watch));
     let in_thread = Arc::clone(&watchdog);
     let shutdown = process.shutdown.clone();
     std::thread::spawn(move || in_thread.run(&shutdown));

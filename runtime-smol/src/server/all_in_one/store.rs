@@ -3,6 +3,7 @@
 //! `store/plan.rs` builds a [`Store`] from the surveyed directories, and `store/create.rs` turns empty directories into disks.
 
 mod create;
+mod mirrored;
 mod plan;
 
 use std::collections::BTreeSet;
@@ -15,10 +16,11 @@ use lode_core::catalog::stale::CatalogId;
 use lode_core::data_server::disk_set::{Attendance, Devices, DiskSet};
 use lode_core::redundancy::placement::hardware::HardwareName;
 use lode_smol::catalog::settings::SettingsKey;
+use lode_smol::catalog::sqlite::mirror::{Mirror, Series};
 use lode_smol::http::client::HttpClient;
 use lode_smol::recovery::{known_peers, tell_former};
 
-use super::disk_file::DiskFile;
+use super::disk_file::{DiskFile, Mirroring};
 use super::folder::{DISK_FILE, Dir, ROOT_KEY, cannot_write, write_failed};
 use crate::startup::failure::Failure;
 
@@ -27,6 +29,9 @@ pub(super) struct Store {
     pub(super) set: DiskSet,
     /// On one machine, this encrypts the copy of the access keys and settings on the disks.
     pub(super) settings_key: SettingsKey,
+    pub(super) mirroring: Mirroring,
+    /// The running mirror of the catalog.
+    pub(super) mirror: Option<Mirror>,
     /// The disks that work, in the order in which they were given.
     pub(super) disks: Vec<Disk>,
     /// The disks that were absent when the present catalog was made, so that it may lack what they hold.
@@ -42,6 +47,10 @@ pub(super) struct Store {
 pub(super) struct Disk {
     pub(super) id: DiskId,
     pub(super) dir: Dir,
+    /// The name of its device, which is looked up once because that may hang later.
+    pub(super) device: HardwareName,
+    /// The mirror that its `disk.json` named at the start.
+    pub(super) series: Option<Series>,
     /// Whether its `disk.json` had the latest set. A disk that was absent may have missed a change.
     is_current: bool,
     /// Whether the directory was empty, and becomes a disk now.
@@ -103,7 +112,10 @@ impl Store {
     /// # Errors
     /// If the catalog's disk cannot be written. Any other disk that fails is updated at a later start.
     pub(super) fn save(&self) -> Result<(), Failure> {
-        let catalog_disk = self.catalog_disk();
+        self.save_beginning_with(self.catalog_disk())
+    }
+
+    fn save_beginning_with(&self, catalog_disk: Option<&Disk>) -> Result<(), Failure> {
         if let Some(disk) = catalog_disk {
             disk.check_identity()?;
             disk.dir.write(DISK_FILE, &self.disk_file_text(disk)).map_err(write_failed(&disk.dir))?;
@@ -114,8 +126,10 @@ impl Store {
                 tracing::warn!("{swapped}");
                 continue;
             }
-            let saved =
-                disk.dir.write(DISK_FILE, &self.disk_file_text(disk)).and_then(|()| disk.dir.set_catalog_aside());
+            let mut saved = disk.dir.write(DISK_FILE, &self.disk_file_text(disk));
+            if self.mirroring.series.is_none() {
+                saved = saved.and_then(|()| disk.dir.set_catalog_aside());
+            }
             if let Err(error) = saved {
                 tracing::warn!("{}", cannot_write(disk.dir.path(), &error));
             }
@@ -157,12 +171,13 @@ impl Store {
     /// As for [`save`](Self::save).
     pub(super) fn finish_run(&mut self, is_forgotten: impl Fn(DiskId) -> bool) -> Result<(), Failure> {
         let Some(own) = self.set.catalog.own() else { return Ok(()) };
+        let holds_catalog = |disk: DiskId| disk == own.disk && self.mirroring.series.is_none();
         if let Some(disk) = self.catalog_disk() {
             // The server has stopped cleanly.
             disk.dir.skip_check_at_next_start();
         }
         let gone: BTreeSet<_> =
-            self.set.disks.keys().copied().filter(|disk| *disk != own.disk && is_forgotten(*disk)).collect();
+            self.set.disks.keys().copied().filter(|disk| !holds_catalog(*disk) && is_forgotten(*disk)).collect();
         self.disks.retain(|disk| !gone.contains(&disk.id));
         self.set.remove(&gone);
         if gone.is_empty() { Ok(()) } else { self.save() }
@@ -174,8 +189,13 @@ impl Store {
         current.map(|disk| disk.dir.file(ROOT_KEY)).find(|file| file.exists())
     }
 
-    /// The disk with the catalog, if it works.
+    /// The disk with the catalog, if that is a single file and the disk works.
     pub(super) fn catalog_disk(&self) -> Option<&Disk> {
+        self.home_disk().filter(|_| self.mirroring.series.is_none())
+    }
+
+    /// The disk that has the catalog, or had it before it was mirrored, if that disk works.
+    pub(super) fn home_disk(&self) -> Option<&Disk> {
         let own = self.set.catalog.own()?;
         self.disks.iter().find(|disk| disk.id == own.disk)
     }
@@ -205,7 +225,7 @@ impl Store {
 
     /// Returns a hardware name for each working disk. Disks that fail together get the same name.
     pub(super) fn hardware(&self) -> Vec<HardwareName> {
-        let mut names: Vec<_> = self.disks.iter().map(|disk| disk.dir.hardware()).collect();
+        let mut names: Vec<_> = self.disks.iter().map(|disk| disk.device.clone()).collect();
         HardwareName::unite(&mut names);
         names
     }
@@ -233,7 +253,8 @@ impl Store {
     }
 
     fn disk_file_text(&self, disk: &Disk) -> String {
-        DiskFile { disk: disk.id, set: self.set.clone(), settings_key: self.settings_key.clone() }.to_text()
+        let settings_key = self.settings_key.clone();
+        DiskFile { disk: disk.id, set: self.set.clone(), settings_key, mirroring: self.mirroring.clone() }.to_text()
     }
 }
 

@@ -15,6 +15,7 @@ use lode_smol::api::Readiness;
 use lode_smol::base::shutdown::Shutdown;
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::sqlite::SqliteCatalog;
+use lode_smol::catalog::sqlite::mirror::Mirror;
 use lode_smol::data::DiskWatch;
 use smol::future::or;
 
@@ -24,29 +25,56 @@ use crate::startup::output::complain;
 
 const PERIOD: Duration = Duration::from_millis(500);
 
-/// The disk that holds the catalog.
-pub(super) struct WatchedDisk {
-    pub(super) dir: Dir,
-    /// Tells whether the disk's data server has found a fault.
-    pub(super) health: Option<DiskWatch>,
-    pub(super) scrub_every: Option<Duration>,
-    /// Whether the store has other working disks.
-    pub(super) has_other_disks: bool,
+/// Where the catalog is.
+pub(super) enum Watched {
+    File {
+        dir: Dir,
+        /// Tells whether the disk's data server has found a fault.
+        health: Option<DiskWatch>,
+    },
+    /// A mirror deals with the failure of a disk itself, unless that has its last copy.
+    Mirror(Mirror),
+}
+
+impl Watched {
+    fn trouble(&self) -> Option<DiskFault> {
+        match self {
+            Self::File { health, .. } => health.as_ref()?.trouble(),
+            Self::Mirror(mirror) => mirror.is_stuck().then_some(DiskFault::Stuck),
+        }
+    }
+
+    fn check(&self) -> Sign {
+        Sign::Checked(match self {
+            Self::File { dir, .. } => dir.check_catalog(),
+            Self::Mirror(mirror) => SqliteCatalog::damage(mirror.file().name()),
+        })
+    }
+
+    fn set_aside(&self) -> Sign {
+        match self {
+            Self::File { dir, .. } => dir.set_damaged_catalog_aside(),
+            Self::Mirror(mirror) => {
+                if let Err(error) = mirror.mark_damaged() {
+                    tracing::warn!(%error, "the damaged catalog cannot be set aside");
+                }
+            }
+        }
+        Sign::SetAside
+    }
 }
 
 pub(super) struct Watchdog {
     catalog: Arc<SqliteCatalog>,
-    dir: Dir,
-    disk_health: Option<DiskWatch>,
+    watched: Watched,
     /// The clock of `watch` counts from this moment.
     began: Instant,
     watch: Mutex<CatalogWatch>,
 }
 
 impl Watchdog {
-    pub(super) fn new(catalog: Arc<SqliteCatalog>, disk: WatchedDisk) -> Self {
-        let watch = Mutex::new(CatalogWatch::new(time::Instant::START, disk.scrub_every, disk.has_other_disks));
-        Self { catalog, dir: disk.dir, disk_health: disk.health, began: Instant::now(), watch }
+    pub(super) fn new(catalog: Arc<SqliteCatalog>, watched: Watched, watch: CatalogWatch) -> Self {
+        Self { catalog, watched, began: Instant::now(), watch: Mutex::new(watch) }
     }
 
     /// Watches until the shutdown. Give it a thread of its own, because other threads may be stuck on the catalog's disk.
@@ -83,8 +111,15 @@ impl Watchdog {
     async fn poll_catalog_file(&self) {
         loop {
             Timer::after(PERIOD).await;
-            let catalog = Arc::clone(&self.catalog);
-            if smol::unblock(move || smol::block_on(catalog.write_obstacle())).await.is_some() {
+            let is_gone = match &self.watched {
+                // A mirror that lacks its majority takes no writes either, but it still serves reads.
+                Watched::Mirror(mirror) => mirror.failure().is_some(),
+                Watched::File { .. } => {
+                    let catalog = Arc::clone(&self.catalog);
+                    smol::unblock(move || smol::block_on(catalog.write_obstacle())).await.is_some()
+                }
+            };
+            if is_gone {
                 self.note(Sign::FileGone);
             }
         }
@@ -93,17 +128,14 @@ impl Watchdog {
     async fn take_steps(self: &Arc<Self>) {
         loop {
             Timer::after(PERIOD).await;
-            self.note(Sign::Disk(self.disk_health.as_ref().and_then(DiskWatch::trouble)));
+            self.note(Sign::Disk(self.watched.trouble()));
             if self.catalog.take_failure() {
                 self.note(Sign::RequestFailed);
             }
-            let work: fn(&Dir) -> Sign = match self.with_watch(CatalogWatch::step) {
+            let work: fn(&Watched) -> Sign = match self.with_watch(CatalogWatch::step) {
                 None => continue,
-                Some(WatchStep::Check) => |dir| Sign::Checked(dir.check_catalog()),
-                Some(WatchStep::SetAside) => |dir| {
-                    dir.set_damaged_catalog_aside();
-                    Sign::SetAside
-                },
+                Some(WatchStep::Check) => Watched::check,
+                Some(WatchStep::SetAside) => Watched::set_aside,
                 Some(WatchStep::End(loss)) => {
                     complain(&self.exit_message(&loss));
                     std::process::exit(Exit::Failed.status().into());
@@ -111,7 +143,7 @@ impl Watchdog {
             };
             // The work may hang with the disk, so the loop does not wait for it.
             let watchdog = Arc::clone(self);
-            smol::unblock(move || watchdog.note(work(&watchdog.dir))).detach();
+            smol::unblock(move || watchdog.note(work(&watchdog.watched))).detach();
         }
     }
 
@@ -123,10 +155,13 @@ impl Watchdog {
         } else {
             ""
         };
+        let catalog = match &self.watched {
+            Watched::File { dir, .. } => format!("the catalog in {dir}"),
+            Watched::Mirror(_) => "every copy of the catalog".to_owned(),
+        };
         format!(
-            "the catalog in {} is lost, because {loss}. The server is exiting: start it again, and it recovers the catalog \
-             from its disks{advice}",
-            self.dir
+            "{catalog} is lost, because {loss}. The server is exiting: start it again, and it recovers the catalog from its \
+             disks{advice}"
         )
     }
 }

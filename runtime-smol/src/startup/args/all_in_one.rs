@@ -1,5 +1,7 @@
 //! Arguments of `lode server`.
 
+use std::fmt;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -214,6 +216,19 @@ pub(crate) struct DiskArgs {
     #[arg(long, value_name = "N")]
     pub(crate) copies: Option<usize>,
 
+    /// Number of copies of the catalog on one machine [default: auto for a new store; otherwise as at the last start]
+    ///
+    /// `auto` is one more than the disks that the store's redundancy survives, or one in each of --catalog-dirs. With several
+    /// copies, the server keeps running when a disk with one of them fails. 1 is a single file, as in earlier releases.
+    #[arg(long, value_name = "auto|N", env = "LODE_CATALOG_COPIES")]
+    pub(crate) catalog_copies: Option<CatalogCopies>,
+
+    /// Keep the catalog in these directories, such as on SSDs, and not on the data disks
+    ///
+    /// Each gets one copy. Without this option, the catalog moves back to the data disks.
+    #[arg(long, value_name = "DIR", env = "LODE_CATALOG_DIRS", value_delimiter = ',')]
+    pub(crate) catalog_dirs: Vec<String>,
+
     /// Space to keep free on each disk, for the catalog and for deletions [default: 1 % of the disk, at most 1GiB]
     #[arg(long, value_name = "SIZE", value_parser = bytes)]
     pub(crate) reserve: Option<ByteSize>,
@@ -232,6 +247,33 @@ pub(crate) struct DiskArgs {
     /// object has its old content.
     #[arg(long)]
     pub(crate) recover_without_missing_disks: bool,
+}
+
+/// The value of `--catalog-copies`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CatalogCopies {
+    Auto,
+    Exactly(NonZeroUsize),
+}
+
+impl FromStr for CatalogCopies {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        if text == "auto" {
+            return Ok(Self::Auto);
+        }
+        text.parse().map(Self::Exactly).map_err(|_| "write auto, or a number of at least 1")
+    }
+}
+
+impl fmt::Display for CatalogCopies {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Auto => f.write_str("auto"),
+            Self::Exactly(copies) => copies.fmt(f),
+        }
+    }
 }
 
 #[derive(Debug, Args)]

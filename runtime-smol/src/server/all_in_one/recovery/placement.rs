@@ -56,7 +56,7 @@ pub(in crate::server::all_in_one) fn move_catalog_off_drained_disk(store: &mut S
 }
 
 /// The disk for a new catalog or for temporary files. It is one that is being drained only if all are.
-pub(super) fn best_disk(store: &Store) -> &Disk {
+pub(in crate::server::all_in_one) fn best_disk(store: &Store) -> &Disk {
     let Some(disk) = best_staying_disk(store).or(store.disks.first()) else {
         unreachable!("a server starts only if one of its disks works")
     };
@@ -73,6 +73,6 @@ fn best_staying_disk(store: &Store) -> Option<&Disk> {
     Some(disk)
 }
 
-pub(super) fn open_failed(error: OpenError) -> Failure {
+pub(in crate::server::all_in_one) fn open_failed(error: OpenError) -> Failure {
     Failure::Start(error.to_string())
 }

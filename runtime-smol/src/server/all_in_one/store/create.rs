@@ -37,6 +37,8 @@ impl Store {
         for (disk, disk_file) in self.disks.iter_mut().zip(disk_files).filter(|(disk, _)| disk.is_new) {
             let result = disk.create(&disk_file, root_key.as_deref(), &mut created);
             result.map_err(write_failed(&disk.dir)).inspect_err(|_| created.remove_all())?;
+            // The directory may not have existed before.
+            disk.device = disk.dir.hardware();
         }
         for disk in self.disks.iter().filter(|disk| disk.is_outdated()) {
             if let Err(error) = set_root_key(&disk.dir, root_key.as_deref()) {
@@ -84,7 +86,16 @@ impl Store {
         }
         self.is_new = false;
         let is_unfilled = self.set.catalog.own().is_some();
-        self.disks.push(Disk { id, dir, is_current: false, is_new: true, is_unfilled, lock });
+        self.disks.push(Disk {
+            id,
+            device: dir.hardware(),
+            dir,
+            series: None,
+            is_current: false,
+            is_new: true,
+            is_unfilled,
+            lock,
+        });
         if let Err(failure) = self.create_disks() {
             self.disks.pop();
             self.set = previous_set;

@@ -7,6 +7,7 @@ use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::http::cluster_key::random_secret;
 
 use super::{CatalogKind, Disk, Store, id_generator};
+use crate::server::all_in_one::disk_file::Mirroring;
 use crate::server::all_in_one::folder::{Dir, UNFILLED};
 use crate::server::all_in_one::survey::SurveyedDir;
 use crate::startup::cluster_key::no_random_bytes;
@@ -34,9 +35,22 @@ impl Store {
         let latest_file = leader.and_then(|index| surveyed.get(index)?.file.clone());
         let settings_key = latest_file.as_ref().map_or(SettingsKey(secret), |file| file.settings_key.clone());
         let is_new = latest_file.is_none() || set.catalog == CatalogHome::NotMade;
+        let mut mirroring = latest_file.as_ref().map(|file| file.mirroring.clone()).unwrap_or_default();
+        if is_shared {
+            mirroring = Mirroring::default();
+        }
         let latest_set = latest_file.map(|file| file.set);
-        let mut store =
-            Self { set, settings_key, disks: Vec::new(), unread, is_new, moved_catalog, has_dropped_disks: false };
+        let mut store = Self {
+            set,
+            settings_key,
+            mirroring,
+            mirror: None,
+            disks: Vec::new(),
+            unread,
+            is_new,
+            moved_catalog,
+            has_dropped_disks: false,
+        };
 
         for (SurveyedDir { dir, file, lock, problem, is_forbidden, .. }, role) in surveyed.into_iter().zip(roles) {
             let problem = problem.unwrap_or_else(|| format!("{dir} does not exist"));
@@ -46,10 +60,20 @@ impl Store {
                     if is_new && !dir.path().exists() {
                         check_for_typo(&dir)?;
                     }
+                    let series = file.as_ref().and_then(|file| file.mirroring.series);
                     let is_current = file.is_some_and(|file| Some(&file.set) == latest_set.as_ref());
                     let has_own_catalog = store.set.catalog.own().is_some();
                     let is_unfilled = has_own_catalog && (is_new || dir.file(UNFILLED).exists());
-                    store.disks.push(Disk { id, dir, is_current, is_new, is_unfilled, lock });
+                    store.disks.push(Disk {
+                        id,
+                        device: dir.hardware(),
+                        dir,
+                        series,
+                        is_current,
+                        is_new,
+                        is_unfilled,
+                        lock,
+                    });
                 }
                 Role::NotMounted(disk) => {
                     let point = store.set.disks.get(&disk).map_or("", |place| &place.mount_point);

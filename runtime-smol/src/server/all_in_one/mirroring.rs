@@ -1,0 +1,237 @@
+//! Keeps the store's own catalog on several disks. [`lode_smol::catalog::sqlite::mirror`] does that while the server runs, and
+//! this module decides at a start whether the catalog is mirrored.
+//!
+//! A rebuild, a restored backup and a move to PostgreSQL all work on a single file. So a start first [opens](open) the mirror or
+//! returns to a single file, then brings the catalog in line with the disks, and finally [arranges](arrange) the copies that
+//! the operator wants.
+//!
+//! | the store's catalog is mirrored, and                 | the start                                                        |
+//! |------------------------------------------------------|------------------------------------------------------------------|
+//! | a disk has a `catalog.db` that the operator restored | continues with that file, and compares it with the disks         |
+//! | a member is current                                  | opens the mirror                                                 |
+//! | only an outdated copy is left                        | copies it to a single file, and compares that with the disks     |
+//! | too few disks are present to tell                    | opens one copy for reading                                       |
+//! | no copy is left                                      | rebuilds the catalog                                             |
+
+mod commands;
+mod following;
+mod leaving;
+mod options;
+mod sites;
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use lode_core::catalog::mirror::{CopyId, Doubt, StartDecision};
+use lode_core::data_server::disk_set::{CatalogFile, CatalogStep};
+use lode_core::redundancy::erasure::Redundancy;
+use lode_smol::catalog::Catalog as _;
+use lode_smol::catalog::sqlite::SqliteCatalog;
+use lode_smol::catalog::sqlite::mirror::{self, Mirror, MirrorSite, MirrorSurvey, Purpose, Series};
+
+pub(crate) use self::commands::{is_mirrored, path_for_command, single_file_for_move};
+pub(super) use self::following::DiskFollower;
+pub(super) use self::options::MirrorOptions;
+use super::folder::{sync_directory, write_failed};
+use super::recovery::StartOptions;
+use super::store::{MissingDisks, Store};
+use crate::startup::failure::Failure;
+
+/// How long a start that has changed the copies waits for them. A new store has them much sooner.
+const FIRST_COPIES_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Opens the store's mirror into [`Store::mirror`], or makes the store one with a single file, which may be lost. Does nothing if
+/// the catalog is not mirrored.
+///
+/// # Errors
+/// If the mirror cannot be opened, or its catalog directories lack the copies and the operator has not given these up.
+pub(super) fn open(store: &mut Store, wanted: &MirrorOptions, options: StartOptions) -> Result<(), Failure> {
+    let Some(series) = store.mirroring.series else { return Ok(()) };
+    if leaving::adopt_restored_file(store)? {
+        return Ok(());
+    }
+    let copies = store.mirroring.copies;
+    // A catalog directory must be on record before it may hold the only copies. Until then, no copy is made or removed.
+    let purpose = if wanted.is_recorded(&store.mirroring) { Purpose::Serve { copies } } else { Purpose::Command };
+    let survey = read_sites(series, &sites::all(store, &wanted.directories))?;
+    let holding = survey.sites_with_copies();
+    let holds_copy = |directory: &PathBuf| holding.contains(&sites::path_in(directory, store.set.store));
+    let empty_directories: Vec<_> =
+        store.mirroring.directories.iter().filter(|dir| !holds_copy(dir)).cloned().collect();
+    let is_confirmed = options.missing_disks == MissingDisks::GiveUp;
+    let attendance = store.attendance(options.missing_disks);
+    let may_recover = store.set.next_step(CatalogFile::Lost, options.copies, &attendance) == CatalogStep::Rebuild;
+
+    let loss = match survey.decide() {
+        StartDecision::Open(opening) => {
+            store.mirror = Some(survey.open(opening, purpose, &store.catalog_path()).map_err(cannot_open)?);
+            let is_obsolete = |dir: &PathBuf| empty_directories.contains(dir) && !wanted.directories.contains(dir);
+            store.change_mirroring(|mirroring| mirroring.directories.retain(|dir| !is_obsolete(dir)));
+            return Ok(());
+        }
+        StartDecision::ReadOnly(copy) if !is_confirmed => {
+            store.mirror = Some(survey.open_read_only(copy, purpose, &store.catalog_path()).map_err(cannot_open)?);
+            return Ok(());
+        }
+        StartDecision::Outdated(_, Doubt::NoMember) | StartDecision::Lost
+            if !is_confirmed && let Some(directory) = empty_directories.first() =>
+        {
+            return Err(Failure::Start(format!(
+                "the catalog was in {}, which is missing or empty: mount its disk. If that disk is lost, add \
+                 --recover-without-missing-disks, and the catalog is rebuilt from the objects",
+                directory.display()
+            )));
+        }
+        StartDecision::ReadOnly(copy) => use_as_backup(store, survey, copy, "too few disks are present")?,
+        StartDecision::Outdated(copy, doubt) if may_recover => use_as_backup(store, survey, copy, &doubt.to_string())?,
+        StartDecision::Outdated(_, doubt) => Some(doubt.to_string()),
+        StartDecision::Damaged => Some("the last run has found the same damage in all of them".to_owned()),
+        StartDecision::Lost => Some("all of them are gone".to_owned()),
+    };
+    if let Some(loss) = loss {
+        tracing::warn!("no copy of the catalog can be used, because {loss}");
+        store.abandon_mirror();
+    }
+    Ok(())
+}
+
+/// Opens the newest copy for reading, whether or not it is current.
+pub(super) fn peek(store: &Store) -> Option<SqliteCatalog> {
+    let survey = MirrorSurvey::read(store.mirroring.series?, &sites::all(store, &[])).ok()?;
+    let copy = match survey.decide() {
+        StartDecision::Open(opening) => opening.newest,
+        StartDecision::ReadOnly(copy) | StartDecision::Outdated(copy, _) => copy,
+        StartDecision::Damaged | StartDecision::Lost => return None,
+    };
+    let mirror = survey.open_read_only(copy, Purpose::Command, &store.catalog_path()).ok()?;
+    SqliteCatalog::open(mirror.file().name()).ok()
+}
+
+/// Continues with a single file that is made from this copy. Returns why the copy cannot be used, if it cannot.
+fn use_as_backup(
+    store: &mut Store,
+    survey: MirrorSurvey,
+    copy: CopyId,
+    doubt: &str,
+) -> Result<Option<String>, Failure> {
+    tracing::warn!("the newest copy of the catalog is used like a backup, because {doubt}");
+    let mirror = survey.open_read_only(copy, Purpose::Command, &store.catalog_path()).map_err(cannot_open)?;
+    if let Some(damage) = SqliteCatalog::damage(mirror.file().name()) {
+        return Ok(Some(format!("the newest is damaged ({damage})")));
+    }
+    leaving::continue_as_from_backup(store, &mirror).map(|()| None)
+}
+
+/// Gives the catalog the copies that the operator wants. Call this once it matches the disks. `form` is the redundancy of the
+/// store's objects.
+///
+/// # Errors
+/// If the catalog cannot be opened again. If it merely cannot be mirrored, the server goes on with the single file.
+pub(super) fn arrange(
+    store: &mut Store,
+    catalog: SqliteCatalog,
+    wanted: &MirrorOptions,
+    options: StartOptions,
+    form: Redundancy,
+) -> Result<SqliteCatalog, Failure> {
+    if store.mirror.as_ref().is_some_and(Mirror::is_read_only) {
+        return Ok(catalog);
+    }
+    if store.mirror.is_none() {
+        leaving::set_old_copies_aside(store, &wanted.directories);
+    }
+    let copies = wanted.record(store, form);
+    let wants_single_file = copies == 1 && wanted.directories.is_empty();
+    let is_arranged = match &store.mirror {
+        Some(mirror) => !wants_single_file && mirror.purpose() == Purpose::Serve { copies },
+        None => wants_single_file,
+    };
+    if is_arranged {
+        store.place_mirror_note();
+        return Ok(catalog);
+    }
+
+    if store.mirror.is_none() && !catalog.has_checksums() {
+        tracing::warn!("the catalog keeps a single copy until it has checksums");
+        return Ok(catalog);
+    }
+    catalog.close();
+    drop(catalog);
+    match store.mirror.take() {
+        Some(mirror) if wants_single_file => leaving::return_to_single_file(store, &mirror, None)?,
+        Some(mirror) => {
+            mirror.stop();
+            store.save()?;
+        }
+        None => turn_on(store)?,
+    }
+    open(store, wanted, options)?;
+    store.place_mirror_note();
+    let path = match &store.mirror {
+        Some(mirror) => {
+            mirror.await_copies(FIRST_COPIES_TIMEOUT);
+            Some(mirror.file().name().to_owned())
+        }
+        None => store.catalog_disk().filter(|disk| disk.dir.has_current_catalog()).map(|disk| disk.dir.catalog()),
+    };
+    let failed =
+        || "a disk has failed while the catalog's copies were being changed: start the server again".to_owned();
+    let path = path.ok_or_else(|| Failure::Start(failed()))?;
+    SqliteCatalog::open(&path).map_err(|error| Failure::Start(error.to_string()))
+}
+
+/// Makes the closed single file the first copy of a mirror.
+fn turn_on(store: &mut Store) -> Result<(), Failure> {
+    let Some(dir) = store.catalog_disk().map(|disk| disk.dir.clone()) else { return Ok(()) };
+    let file = dir.catalog();
+    let (series, target) = match prepare(store, &file) {
+        Ok(prepared) => prepared,
+        Err(error) => {
+            tracing::warn!("the catalog keeps a single copy until the next start, because {error}");
+            leaving::remove_copies(store);
+            return Ok(());
+        }
+    };
+    // If the process dies before the file has moved, the next start takes that file for a restored backup.
+    store.begin_mirror(series)?;
+    fs::rename(&file, &target).map_err(write_failed(&dir))?;
+    let directories = [target.parent(), file.parent()];
+    directories.into_iter().flatten().try_for_each(sync_directory).map_err(write_failed(&dir))?;
+    dir.clear_single_catalog();
+    Ok(())
+}
+
+/// Writes the ballots of a new mirror. Returns its series, and the path that the catalog's `file` must get.
+fn prepare(store: &Store, file: &Path) -> io::Result<(Series, PathBuf)> {
+    if !store.takes_writes() {
+        return Err(io::Error::other("too few disks work"));
+    }
+    // The last connection to close removes the journal.
+    if ["catalog.db-wal", "catalog.db-shm"].iter().any(|name| file.with_file_name(name).exists()) {
+        return Err(io::Error::other("another program has it open"));
+    }
+    File::open(file)?.sync_all()?;
+    let home = store.catalog_disk().map(|disk| disk.id);
+    let mut voters = sites::all(store, &[]);
+    voters.retain(|site| site.disk().is_some());
+    voters.sort_by_key(|site| site.disk() != home);
+    let series = Series(fastrand::u64(..));
+    Ok((series, mirror::create(series, &voters)?))
+}
+
+fn read_sites(series: Series, sites: &[MirrorSite]) -> Result<MirrorSurvey, Failure> {
+    MirrorSurvey::read(series, sites).map_err(|error| {
+        let user = rustix::process::geteuid().as_raw();
+        Failure::Start(format!(
+            "the catalog cannot be opened ({error}): let user {user} own that directory and its files"
+        ))
+    })
+}
+
+fn cannot_open(error: io::Error) -> Failure {
+    Failure::Start(format!(
+        "the copies of the catalog cannot be opened, because {error}: check the disks, and start again"
+    ))
+}
