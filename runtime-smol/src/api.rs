@@ -12,6 +12,8 @@ mod bucket_figures;
 mod buckets;
 mod buffered;
 mod builder;
+#[doc(hidden)]
+pub mod catalog_copies;
 mod change_log;
 mod client;
 mod client_body;

@@ -66,13 +66,31 @@ impl ApiServer {
     #[must_use]
     pub fn on_disks(mut self, set: &DiskSet) -> Self {
         let all = set.disks.keys().filter(|disk| !set.replaced.contains(disk)).map(|disk| (*disk).into()).collect();
-        self.own_disks = set.catalog.own().map(|own| OwnDisks { all, home: own.disk.into() });
+        self.own_disks = set.catalog.own().map(|own| OwnDisks { all, home: Some(own.disk.into()) });
         self
     }
 
-    /// The disk with the store's own catalog, if it hangs.
+    /// Says that the catalog is mirrored, so that it depends on no single disk. Any half of the disks may then write, unless the
+    /// mirror refuses. Call this after [`on_disks`](Self::on_disks).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_mirrored_catalog(mut self) -> Self {
+        if let Some(disks) = &mut self.own_disks {
+            disks.home = None;
+        }
+        self
+    }
+
+    /// The disk with the only copy of the store's own catalog. `None` if the catalog is mirrored or shared.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn catalog_disk(&self) -> Option<&ServerAddress> {
+        self.own_disks.as_ref()?.home.as_ref()
+    }
+
+    /// The disk with the catalog's only copy, if it hangs. A mirror drops a copy that hangs, and continues.
     pub(super) fn hung_catalog_disk(&self) -> Option<&ServerAddress> {
-        let home = &self.own_disks.as_ref()?.home;
+        let home = self.catalog_disk()?;
         self.membership.member(home)?.health().has_stuck_disk().then_some(home)
     }
 

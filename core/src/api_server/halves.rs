@@ -10,11 +10,12 @@ use crate::cluster::wire::FolderName;
 use crate::data_server::disk_set::may_write;
 use crate::http::refusal::Refusal;
 
-/// The disks of a store whose catalog is on one of them.
+/// The disks of a store that has a catalog of its own.
 #[derive(Debug, Clone)]
 pub(super) struct OwnDisks {
     pub(super) all: BTreeSet<ServerAddress>,
-    pub(super) home: ServerAddress,
+    /// The disk with the catalog's only copy. `None` if the catalog is mirrored.
+    pub(super) home: Option<ServerAddress>,
 }
 
 impl OwnDisks {
@@ -27,11 +28,19 @@ impl OwnDisks {
     pub(super) fn refusal(&self, membership: &Membership) -> Option<Refusal> {
         let counted = || self.all.iter().filter(|disk| !membership.is_forgotten(disk));
         let (all, present) = (counted().count(), counted().filter(|disk| works(membership, disk)).count());
+        // Between equal halves, a mirror decides by itself: it refuses writes without its tie-breaker.
+        let wins_tie = self.home.as_ref().is_none_or(|home| works(membership, home));
         // A single disk has no other half, and it may still be able to delete.
-        (all > 1 && !may_write(present, all - present, works(membership, &self.home))).then(|| {
+        (all > 1 && !may_write(present, all - present, wins_tie)).then(|| {
+            // `lode forget` writes to the catalog, which a mirror does not allow without a majority.
+            let forget = if self.home.is_some() {
+                "run `lode forget`"
+            } else {
+                "restart with `--recover-without-missing-disks` and then run `lode forget`"
+            };
             let reason = format!(
                 "it accepts no writes with only {present} of its {all} disks, and may serve outdated objects: \
-                 bring the others back, or run `lode forget` for those that are lost"
+                 bring the others back, or {forget} for those that are lost"
             );
             Refusal::CatalogUnavailable { reason }
         })

@@ -9,6 +9,7 @@ mod get;
 mod instants;
 mod locate;
 mod members;
+mod mirrored_catalog;
 mod put;
 mod second_tries;
 mod timing;

@@ -20,6 +20,7 @@ use super::{ApiServer, Unhealthy};
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
 use crate::catalog::history::History;
+use crate::catalog::mirror::MirrorStatus;
 use crate::catalog::outbox::{ReplicaReport, TargetReport};
 use crate::http::refusal::Refusal;
 use crate::s3::health::HealthCheck;
@@ -48,6 +49,9 @@ pub struct Observed {
     pub targets: Vec<TargetReport>,
     #[doc(hidden)]
     pub replicas: Vec<ReplicaReport>,
+    /// `None` unless the catalog is mirrored.
+    #[doc(hidden)]
+    pub mirror: Option<MirrorStatus>,
 }
 
 /// How bad a finding is.
@@ -122,6 +126,7 @@ causes! {
     OtherRootSecret "other_root_secret" "A recovery would need another root secret than that of this server."
     Unchecked "unchecked" "The copies and shards have not been counted since the server started."
     RedundancyWeakening "redundancy_weakening" "A bucket with an undo window is going to get weaker redundancy."
+    CatalogCopies "catalog_copies" "A mirrored catalog has fewer copies than it should."
 }
 
 /// One thing that is wrong. Its texts are whole sentences, with commands in backticks.
@@ -153,6 +158,7 @@ impl ApiServer {
     pub fn verdict(&self, now: Instant, observed: &Observed) -> Vec<Finding> {
         let mut judge = Judge { server: self, now, observed, obstacle: self.unready_reason(now), findings: Vec::new() };
         judge.catalog();
+        judge.catalog_copies();
         judge.root_secret();
         judge.disks();
         judge.bus();

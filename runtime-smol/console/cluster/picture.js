@@ -4,6 +4,7 @@ import { h, name, plainName, svg } from "../lib/dom.js";
 import { counted, duration, number, sentence, size } from "../lib/format.js";
 import { icon } from "../lib/icons.js";
 import { badge, bar, gauge } from "../lib/widgets.js";
+import { drawCatalog } from "./catalog.js";
 import { drawRedundancy } from "./redundancy.js";
 
 /** @typedef {import("./state.js").Cluster} Cluster */
@@ -32,7 +33,13 @@ export class Picture {
       nameOf(one).localeCompare(nameOf(other), "en", { numeric: true }),
     );
     const drawn = ordered.map((disks) => this.#machine(cluster, disks, isLocal ? "This machine" : nameOf(disks)));
-    return [parts(cluster), h("div", { class: "machines" }, drawn), drawRedundancy(cluster.redundancy), this.repair(cluster)];
+    return [
+      parts(cluster),
+      h("div", { class: "machines" }, drawn),
+      drawRedundancy(cluster.redundancy),
+      drawCatalog(cluster.catalog),
+      this.repair(cluster),
+    ];
   }
 
   /** The progress of the repair, if one is running or waiting, or else of rebalancing. @param {Cluster} cluster */

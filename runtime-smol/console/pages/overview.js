@@ -1,5 +1,6 @@
 // The overview: whether all is well, the main figures, the cluster at work, and its traffic.
 
+import { catalogTolerance } from "../cluster/catalog.js";
 import { charts } from "../cluster/charts.js";
 import { Picture } from "../cluster/picture.js";
 import { serversOf, watchCluster } from "../cluster/state.js";
@@ -49,6 +50,7 @@ function figures(cluster) {
     h("li", { class: "card" }, h("span", { class: "muted" }, title), h("strong", {}, value), ...more);
   const note = (/** @type {import("../lib/dom.js").Content} */ text) => h("span", { class: "muted" }, text);
   const [survived, limit] = survival(cluster);
+  const ofCatalog = catalogTolerance(cluster.catalog);
   const full = usable_bytes && 1 - free_bytes / usable_bytes;
   const kept = cluster.undo?.reduce((sum, { kept }) => sum + kept.bytes, 0) ?? 0;
   const begin = h("a", { href: "#/buckets" }, "Upload the first one");
@@ -72,7 +74,7 @@ function figures(cluster) {
       objects === null ? "–" : number(objects),
       note(objects === 0 && !cluster.api.obstacle ? begin : "old versions included"),
     ),
-    figure("May fail without data loss", survived, note(limit)),
+    figure("May fail without data loss", survived, note(limit), ofCatalog !== null && note(ofCatalog)),
   );
 }
 

@@ -35,6 +35,15 @@ groups:
           summary: "The catalog of {{ $labels.instance }} is older than the data"
           description: "`lode status` shows how to recover it. See also backup.md in the manual."
 
+      - alert: LodeCatalogCopiesMissing
+        # A store with fewer disks than wanted copies has no remedy, and reports no problem.
+        expr: max by (job) (lode_catalog_copies_wanted - lode_catalog_copies) > 0 and on (job) lode_verdict{cause="catalog_copies"}
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The catalog lacks {{ $value }} of its copies"
+          description: A new copy is still being filled, or no disk can take one. `lode status` shows what to do.
+
       - alert: LodeDiskDead
         expr: min by (job, server, folder) (lode_disk_up) == 0
         for: 1m
@@ -144,7 +153,7 @@ groups:
       - alert: LodeNeedsAttention
         expr: >-
           max by (job, cause) (lode_verdict{level!="notice",
-          cause!~"bus|target_down|events_missed|replica_(behind|failing)|writes_refused|catalog_(down|stale)|disk_(failed|hangs|missing|unreachable|full)|undo_shortening|little_space|objects_unreadable"}) == 1
+          cause!~"bus|target_down|events_missed|replica_(behind|failing)|writes_refused|catalog_(down|stale|copies)|disk_(failed|hangs|missing|unreachable|full)|undo_shortening|little_space|objects_unreadable"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:

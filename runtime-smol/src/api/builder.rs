@@ -63,6 +63,7 @@ pub struct ApiServerBuilder {
     local: LocalDisks,
     expected_disks: Vec<(DiskId, FolderName)>,
     disk_set: Option<DiskSet>,
+    is_catalog_mirrored: bool,
     catalog_scrub: Option<CatalogScrub>,
     replace_disk: Option<Arc<node::ReplaceDisk>>,
     external_cas: ExternalCas,
@@ -104,6 +105,7 @@ impl ApiServer {
             local: LocalDisks::default(),
             expected_disks: Vec::new(),
             disk_set: None,
+            is_catalog_mirrored: false,
             catalog_scrub: None,
             replace_disk: None,
             external_cas: ExternalCas::default(),
@@ -308,6 +310,14 @@ impl ApiServerBuilder {
     #[must_use]
     pub fn disk_set(mut self, set: DiskSet) -> Self {
         self.disk_set = Some(set);
+        self
+    }
+
+    /// Says that the catalog of the [disk set](Self::disk_set) is mirrored, so that it depends on no single disk.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn mirrored_catalog(mut self) -> Self {
+        self.is_catalog_mirrored = true;
         self
     }
 

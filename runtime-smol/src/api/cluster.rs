@@ -7,6 +7,7 @@ use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::verdict::Observed;
 use lode_core::base::address::ServerAddress;
 use lode_core::base::time::Instant;
+use lode_core::catalog::mirror::CopyStatus;
 use lode_core::cluster::health::Symptom;
 use lode_core::cluster::membership::{BusState, Member, Trust, TurnedAway};
 use lode_core::redundancy::copies::Copies as ConfiguredCopies;
@@ -16,6 +17,7 @@ use serde::Serialize;
 pub(super) use self::totals::usage;
 use self::totals::{Totals, Usage};
 use self::upkeep::Upkeep;
+use super::catalog_copies::CatalogCopies;
 use super::node::CatalogView;
 use super::redundancy::Redundancy;
 use crate::base::clock::{millis, since_ms};
@@ -172,6 +174,9 @@ struct Catalog {
     is_lost: bool,
     is_stale: bool,
     copies: Copies,
+    /// The copies of the catalog itself, whereas `copies` is about objects.
+    #[serde(flatten)]
+    own_copies: CatalogCopies,
 }
 
 #[derive(Debug, Serialize)]
@@ -275,6 +280,7 @@ impl Cluster {
                 is_lost: machine.is_catalog_lost(),
                 is_stale: machine.catalog_status().is_some_and(|status| status.is_stale),
                 copies: copies(machine.copies()),
+                own_copies: catalog_copies(machine, now, observed),
             }),
             data_servers: data_servers(machine, now),
             gone: missed(machine, now),
@@ -331,6 +337,16 @@ pub(super) fn store_facts(machine: &Machine, now: Instant) -> StoreFacts {
         parity: machine.survival(now).map_or(0, |survival| survival.disks),
         disks: heard.chain(gone).chain(absent).collect(),
     }
+}
+
+fn catalog_copies(machine: &Machine, now: Instant, observed: &Observed) -> CatalogCopies {
+    if let Some(mirror) = &observed.mirror {
+        return CatalogCopies::mirrored(mirror);
+    }
+    let Some(disk) = machine.catalog_disk() else { return CatalogCopies::default() };
+    let directory = machine.folder_of(disk).map_or_else(|| disk.to_string(), ToString::to_string);
+    let spare_disks = machine.survival(now).map_or(0, |survival| survival.disks);
+    CatalogCopies::single(&CopyStatus { directory, disk: disk.disk() }, spare_disks)
 }
 
 const fn copies(copies: ConfiguredCopies) -> Copies {

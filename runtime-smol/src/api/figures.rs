@@ -8,6 +8,7 @@ use lode_core::api_server::{ApiServer as Machine, Strangers};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::time::Instant;
 use lode_core::catalog::history::History;
+use lode_core::catalog::mirror::MirrorStatus;
 use lode_core::cluster::health::Symptom;
 use lode_core::cluster::membership::{Membership, Trust};
 use lode_core::cluster::wire::DiskFault;
@@ -120,6 +121,9 @@ pub(super) fn collect(
             .gauge("lode_catalog_up", "Whether the catalog answers.", catalog.trouble.is_none().into())
             .gauge("lode_catalog_stale", "Whether the catalog is older than the data.", is_stale.into());
     }
+    if let Some(mirror) = &observed.mirror {
+        figures = with_mirror(figures, mirror);
+    }
     if catalog.is_some_and(|catalog| catalog.histories.is_some()) {
         figures = with_kept(figures, &observed.histories);
     }
@@ -147,6 +151,27 @@ pub(super) fn collect(
         Some(report) => with_upkeep(figures, &report),
         None => figures,
     }
+}
+
+fn with_mirror(figures: Figures, mirror: &MirrorStatus) -> Figures {
+    figures
+        .gauge("lode_catalog_copies", "Complete and current copies of the catalog.", mirror.copies.len() as u64)
+        .gauge("lode_catalog_copies_wanted", "Copies that the catalog should have.", mirror.wanted_copies as u64)
+        .gauge(
+            "lode_catalog_survives_devices",
+            "Devices that may fail without the loss of the catalog.",
+            mirror.survives as u64,
+        )
+        .counter(
+            "lode_catalog_copies_dropped",
+            "Copies of the catalog that were dropped because they failed or were too slow.",
+            mirror.dropped_copies,
+        )
+        .counter(
+            "lode_catalog_pages_repaired",
+            "Damaged pages of the catalog that were repaired from another copy.",
+            mirror.repaired_pages,
+        )
 }
 
 fn with_kept(figures: Figures, all: &[History]) -> Figures {

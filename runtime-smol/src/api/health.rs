@@ -34,6 +34,7 @@ pub(super) fn observe(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> O
     observed.replicas = engine.own.state.lock().map(|state| state.replicas().to_vec()).unwrap_or_default();
     observed.needs_other_secret = engine.own.copy_needs_other_secret.load(Ordering::Relaxed)
         || engine.own.state.lock().is_ok_and(|state| state.log_needs_other_secret());
+    observed.mirror = engine.own.catalog.as_ref().and_then(|catalog| catalog.mirror_status());
     if let Some(catalog) = catalog {
         observed.catalog_error.clone_from(&catalog.trouble);
         observed.histories = catalog.histories.clone().unwrap_or_default();

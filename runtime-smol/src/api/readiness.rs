@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_io::Timer;
 use lode_core::api_server::ApiServer as Machine;
-use lode_core::base::address::DiskId;
+use lode_core::base::address::{DiskId, ServerAddress};
 use lode_core::cluster::membership::BusState;
 use lode_core::s3::health::HealthCheck;
 
@@ -47,6 +47,17 @@ impl Readiness {
     #[must_use]
     pub fn is_forgotten(&self, disk: DiskId) -> bool {
         self.engine.driver.look(|machine, _| machine.membership().is_forgotten(&disk.into()))
+    }
+
+    /// Whether this disk is a member that is being drained, or has been. This reads no disk.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_draining(&self, disk: DiskId) -> bool {
+        let address = ServerAddress::from(disk);
+        self.engine.driver.look(|machine, _| {
+            let membership = machine.membership();
+            membership.member(&address).is_some_and(|member| member.is_draining() || membership.is_forgotten(&address))
+        })
     }
 
     /// How the catalog has contradicted itself, if it has. See [`lode_core::api_server::ApiServer::catalog_damage`].

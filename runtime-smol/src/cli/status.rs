@@ -147,6 +147,9 @@ struct Catalog {
     /// Empty from older servers.
     #[serde(default)]
     notes: Vec<String>,
+    /// Lines about the copies of the catalog itself. Empty if there is nothing to report, and from older servers.
+    #[serde(default)]
+    fault_tolerance: Vec<String>,
     copies: Copies,
 }
 

@@ -5,10 +5,11 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Severity::{Critical, Warning};
-use super::{Cause, Judge, MOST_NAMED, Observed, sentence};
+use super::{Cause, Judge, MOST_NAMED, Observed, counted, sentence};
 use crate::api_server::ApiServer;
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
+use crate::cluster::membership::Member;
 use crate::http::refusal::Refusal;
 
 /// How long the catalog counts as full after it has said so. A load balancer then sends no write that could show otherwise.
@@ -28,12 +29,26 @@ impl Judge<'_> {
             let remedy = "Unfreeze the file system if it is frozen. Otherwise take the disk offline or reboot, and start \
                  the server without it: it recovers the catalog from its other disks.";
             self.find(Cause::CatalogDown, Critical, &summary, remedy);
+        } else if let Some(error) = &self.observed.catalog_error
+            && self.observed.mirror.is_some()
+        {
+            let summary = "The catalog takes no writes or does not answer, so requests fail.";
+            let remedy = format!(
+                "Check its disks: {}. If half of the disks or more are missing or have failed, bring them back, or \
+                 restart with `--recover-without-missing-disks` and then run `lode forget` for those that are lost.",
+                error.trim_end_matches('.')
+            );
+            self.find(Cause::CatalogDown, Critical, summary, &remedy);
         } else if let Some(error) = &self.observed.catalog_error {
             let remedy = format!("Check its database or its disk: {}.", error.trim_end_matches('.'));
             self.find(Cause::CatalogDown, Critical, "The catalog does not answer, so requests fail.", &remedy);
         }
         if server.is_catalog_full(self.now, self.observed) {
-            let summary = "The catalog's disk is full, so new objects are refused.";
+            let summary = if self.observed.mirror.is_some() {
+                "A disk with a copy of the catalog is full, and the copy cannot move, so new objects are refused."
+            } else {
+                "The catalog's disk is full, so new objects are refused."
+            };
             self.find(
                 Cause::CatalogFull,
                 Critical,
@@ -75,6 +90,35 @@ impl Judge<'_> {
                 &sentence(&copies),
             );
         }
+    }
+
+    pub(super) fn catalog_copies(&mut self) {
+        let Some(mirror) = &self.observed.mirror else { return };
+        if !mirror.lacks_copies(self.disks_for_catalog()) {
+            return;
+        }
+        let copies = counted(mirror.copies.len() as u64, "copy", "copies");
+        let summary = format!("The catalog has {copies} instead of {}.", mirror.wanted_copies);
+        let remedy = match &mirror.filling {
+            Some(filling) => format!(
+                "Keep the server running: it is filling a new copy in {} ({}% done).",
+                filling.copy.directory,
+                filling.percent()
+            ),
+            None => "Bring back or replace the disks that are missing or have failed, or free some space on them. The \
+                     server then makes a new copy. The log says why a copy was dropped."
+                .into(),
+        };
+        self.find(Cause::CatalogCopies, Warning, &summary, &remedy);
+    }
+
+    /// How many disks could hold a copy of the catalog if all of them worked. Those that leave the store do not count.
+    fn disks_for_catalog(&self) -> usize {
+        let membership = &self.server.membership;
+        let is_leaving = |disk: &ServerAddress| {
+            membership.is_forgotten(disk) || membership.member(disk).is_some_and(Member::is_draining)
+        };
+        self.server.own_disks.iter().flat_map(|disks| &disks.all).filter(|disk| !is_leaving(disk)).count()
     }
 
     pub(super) fn root_secret(&mut self) {

@@ -41,3 +41,21 @@ pub struct FillStatus {
     pub copied_bytes: u64,
     pub total_bytes: u64,
 }
+
+impl MirrorStatus {
+    /// Whether there are fewer copies than wanted, although one of the store's `disks` has none.
+    #[must_use]
+    pub fn lacks_copies(&self, disks: usize) -> bool {
+        // A copy in a catalog directory takes up no data disk.
+        let disks_with_copy = self.copies.iter().filter(|copy| copy.disk.is_some()).count();
+        self.copies.len() < self.wanted_copies && disks_with_copy < disks
+    }
+}
+
+impl FillStatus {
+    /// How much has been copied, from 0 to 100.
+    #[must_use]
+    pub fn percent(&self) -> u64 {
+        self.copied_bytes.saturating_mul(100).checked_div(self.total_bytes).unwrap_or(0).min(100)
+    }
+}

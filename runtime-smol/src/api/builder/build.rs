@@ -50,6 +50,9 @@ impl ApiServerBuilder {
         if let Some(set) = &self.disk_set {
             machine = machine.on_disks(set);
         }
+        if self.is_catalog_mirrored {
+            machine = machine.with_mirrored_catalog();
+        }
         if self.is_alone {
             machine = machine.alone();
         }

@@ -17,6 +17,7 @@ static FILES: &[(&str, &str)] = embedded![
     "buckets/frame.js",
     "buckets/rules.js",
     "buckets/website.js",
+    "cluster/catalog.js",
     "cluster/charts.js",
     "cluster/picture.js",
     "cluster/redundancy.js",

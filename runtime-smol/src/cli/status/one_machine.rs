@@ -22,7 +22,7 @@ impl View {
         first.is_some() && endpoints.all(|other| other == first)
     }
 
-    /// Mentions the message bus, the cluster key and the catalog only if they need attention.
+    /// Mentions the message bus, the cluster key and the catalog's state only if they need attention.
     pub(super) fn render_one_machine(&self, colours: bool) -> String {
         let Self { bus, api, catalog, unauthenticated, .. } = self;
         let uptime = duration(api.uptime_ms);
@@ -145,6 +145,21 @@ FOLDER  DISK    STATE    WRITES  DEVICE     FREE    TOTAL
 /c      disk-3  missing  no      -             ?        ?
 ";
         assert_eq!(view().render(false), expected);
+    }
+
+    #[test]
+    fn the_fault_tolerance_of_the_catalog_follows_that_of_the_objects() {
+        let mut view = view();
+        let survives = serde_json::json!({"disks": 2, "machines": 0, "servers_without_machine": 0});
+        view.survives = serde_json::from_value(survives).unwrap();
+        view.catalog.as_mut().unwrap().fault_tolerance = vec!["1 copy, in /a".to_owned(), "a remedy".to_owned()];
+        let expected = "
+survives     any 2 disks, but not the loss of a machine
+catalog      1 copy, in /a
+             a remedy
+";
+        let text = view.render(false);
+        assert!(text.contains(expected) && !text.contains(" is up"), "{text}");
     }
 
     #[test]

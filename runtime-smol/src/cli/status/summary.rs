@@ -3,6 +3,7 @@
 use super::upkeep::{CopyTarget, ServerLosses};
 use super::{Api, Bus, Catalog, Copies, Redundancy, Shortfall, Unauthenticated, View, duration, versions};
 use crate::cli::table::Tone;
+use crate::startup::name::for_people;
 use crate::startup::progress::{counted, size};
 
 impl View {
@@ -58,6 +59,10 @@ impl View {
         }
         if let Some(survival) = &self.survives {
             text += &survival.render(colours);
+        }
+        // The catalog may survive less than the objects, so its figure comes right after theirs.
+        if let Some(catalog) = &self.catalog {
+            text += &catalog.render_fault_tolerance();
         }
         let redundancy = self.used_redundancy();
         if let Some(redundancy) = redundancy {
@@ -125,6 +130,15 @@ impl Catalog {
         let copies = counted(number, "copy", "copies");
         let fewer = if fewer_with_fewer_servers { ", fewer with fewer data servers" } else { "" };
         format!("{}wanted       {copies} of each version{fewer}\n", self.render_state(colours))
+    }
+
+    fn render_fault_tolerance(&self) -> String {
+        let mut text = String::new();
+        for (index, line) in self.fault_tolerance.iter().enumerate() {
+            let label = if index == 0 { "catalog" } else { "" };
+            text += &format!("{label:13}{}\n", for_people(line));
+        }
+        text
     }
 
     /// Whether the status of a store on one machine shows the catalog's state, which it otherwise leaves out.

@@ -1,12 +1,16 @@
 //! The message that `lode server` prints once it is ready: where it listens, how much it can store, and what it survives.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::AsFd as _;
 
+use lode_core::base::address::DiskId;
+use lode_core::catalog::mirror::{CopyStatus, MirrorStatus};
 use lode_core::redundancy::erasure::{Code, Redundancy};
 use lode_core::redundancy::space::Capacity;
+use lode_smol::api::catalog_copies::CatalogCopies;
 use lode_smol::api::s3::Region;
 use serde::Serialize;
 
@@ -37,6 +41,7 @@ struct Facts<'a> {
     capacity: Capacity,
     /// How many disks may be lost. It is `None` with several machines, because this one does not know the others yet.
     spare_disks: Option<usize>,
+    catalog: CatalogCopies,
     root: &'a ChosenRootKey,
     /// The secret of a new root key, if it may be shown.
     secret: Option<&'a str>,
@@ -53,6 +58,9 @@ struct Listener {
 struct JsonMessage<'a> {
     access_key: &'a str,
     api: String,
+    /// Absent if there is nothing to report about the catalog's copies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    catalog: Option<&'a CatalogCopies>,
     /// The erasure code, such as `4+2`.
     code: Option<String>,
     console: String,
@@ -93,6 +101,7 @@ impl Announcement {
             capacity.code = form.code();
             capacity
         };
+        let mirror = started.catalog.catalog.as_ref().and_then(|catalog| catalog.mirror_status());
         let shows_secret = root.source.is_generated() && !args.anonymous && !is_stdout_the_journal();
         let facts = Facts {
             api: Listener { address: ports.s3.address(), has_tls: settings.tls.is_some() },
@@ -104,12 +113,14 @@ impl Announcement {
             disks: store.disks.len(),
             capacity,
             spare_disks,
+            catalog: catalog_copies(store, mirror.as_ref(), spare_disks),
             root,
             secret: shows_secret.then(|| root.key.secret().expose()),
             region: settings.region.clone().unwrap_or_default(),
         };
         let text = if args.json { facts.to_json() } else { facts.to_text(args) };
-        Self { text, status: format!("API: {}", facts.api.url()), warnings: warnings(store, settings, copies) }
+        let warnings = warnings(store, settings, copies, mirror.as_ref());
+        Self { text, status: format!("API: {}", facts.api.url()), warnings }
     }
 
     pub(super) fn publish(self) {
@@ -133,6 +144,10 @@ impl Facts<'_> {
         if !args.quiet {
             text += &line("Capacity:", self.describe_capacity());
             text += &line("Survives:", self.describe_fault_tolerance());
+            // The catalog may survive less than the objects, so its figure comes right after theirs.
+            for (index, description) in self.catalog.lines().iter().enumerate() {
+                text += &line(if index == 0 { "Catalog:" } else { "" }, description.clone());
+            }
         }
         if !args.quiet || self.root.source.is_generated() {
             text += &line("Root key:", describe_root_key(self.root));
@@ -158,6 +173,7 @@ impl Facts<'_> {
         let message = JsonMessage {
             message: format!("API: {}", self.api.url()),
             api: self.api.url(),
+            catalog: (!self.catalog.lines().is_empty()).then_some(&self.catalog),
             console: self.console.url(),
             website: self.website.as_ref().map(Listener::url),
             disks: self.disks,
@@ -211,7 +227,25 @@ impl Listener {
     }
 }
 
-fn warnings(store: &Store, settings: &Settings, copies: usize) -> Vec<String> {
+fn catalog_copies(store: &Store, mirror: Option<&MirrorStatus>, spare_disks: Option<usize>) -> CatalogCopies {
+    if let Some(mirror) = mirror {
+        return CatalogCopies::mirrored(mirror);
+    }
+    let Some(disk) = store.catalog_disk() else { return CatalogCopies::default() };
+    let copy = CopyStatus { directory: disk.dir.to_string(), disk: Some(disk.id) };
+    CatalogCopies::single(&copy, spare_disks.unwrap_or(0))
+}
+
+/// Whether a mirrored catalog takes writes with these disks.
+fn has_majority(mirror: &MirrorStatus, working: &BTreeSet<DiskId>, missing_disks: usize) -> bool {
+    match working.len().cmp(&missing_disks) {
+        Ordering::Greater => true,
+        Ordering::Equal => mirror.tie_breaker.is_none_or(|disk| working.contains(&disk)),
+        Ordering::Less => false,
+    }
+}
+
+fn warnings(store: &Store, settings: &Settings, copies: usize, mirror: Option<&MirrorStatus>) -> Vec<String> {
     let mut warnings = Vec::new();
     for disk in store.missing() {
         warnings.push(format!(
@@ -229,7 +263,11 @@ fn warnings(store: &Store, settings: &Settings, copies: usize) -> Vec<String> {
             dirs.join(", ")
         ));
     }
-    if !store.set.takes_writes(&store.working()) {
+    if mirror.is_some_and(|mirror| !has_majority(mirror, &store.working(), store.missing().len())) {
+        let message = "nothing can be written, because half of the disks or more are missing: reconnect them, or restart \
+             with --recover-without-missing-disks and then run `lode forget` for those that are lost";
+        warnings.push(message.to_owned());
+    } else if mirror.is_none() && !store.set.takes_writes(&store.working()) {
         let message = "nothing can be written, because more than half of the disks are missing: reconnect them, or run `lode \
              forget` for those that are lost";
         warnings.push(message.to_owned());
@@ -263,4 +301,20 @@ fn is_stdout_the_journal() -> bool {
     // systemd sets this variable to the device and inode of the stream that leads to the journal.
     let output = rustix::fs::fstat(std::io::stdout().as_fd()).map(|found| format!("{}:{}", found.st_dev, found.st_ino));
     output.is_ok_and(|output| std::env::var("JOURNAL_STREAM") == Ok(output))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn half_of_the_disks_are_a_majority_only_with_the_tie_breaker() {
+        let mirror = MirrorStatus { tie_breaker: Some(DiskId::new(1)), ..MirrorStatus::default() };
+        let with_tie_breaker = BTreeSet::from([1, 2].map(DiskId::new));
+        let without_tie_breaker = BTreeSet::from([3, 4].map(DiskId::new));
+        assert!(has_majority(&mirror, &with_tie_breaker, 2));
+        assert!(!has_majority(&mirror, &with_tie_breaker, 3));
+        assert!(has_majority(&mirror, &without_tie_breaker, 1));
+        assert!(!has_majority(&mirror, &without_tie_breaker, 2));
+    }
 }
