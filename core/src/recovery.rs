@@ -213,6 +213,10 @@ pub enum Event<'a> {
     /// This record in the log was decrypted, but is invalid. It is treated like one that cannot be decrypted.
     #[doc(hidden)]
     RecordUnreadable(&'a UnreadableRecord),
+    /// [`Pass::Sorting`] has looked at so many more copies and shards, not counting those of the log. Unlike the number of blobs,
+    /// their total is known before the pass.
+    #[doc(hidden)]
+    CopiesSorted(usize),
 }
 
 /// A pass over all blobs.

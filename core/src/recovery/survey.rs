@@ -162,6 +162,7 @@ impl Survey<'_> {
             let Some(path) = finding.path() else { continue };
             if !finding.copies.is_empty() && !is_log(path) {
                 self.blobs += 1;
+                self.io.report(Event::CopiesSorted(finding.copies.len()));
             }
             self.io.report(Event::Progress { pass: Pass::Sorting, blobs: 1 });
             let is_evidence = !finding.is_gone

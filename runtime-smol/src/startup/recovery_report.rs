@@ -144,6 +144,7 @@ impl<'a> Reporter<'a> {
             Event::KeyUnreadable(id) => _ = report.unreadable_keys.insert(id.to_string()),
             Event::BatchUnreadable(_) => report.unreadable_batches += 1,
             Event::RecordUnreadable(error) => tracing::warn!("in the change log: {error}"),
+            Event::CopiesSorted(_) => {}
             _ => tracing::debug!(?event),
         }
     }

@@ -1,7 +1,11 @@
 //! Reads all disks to bring an outdated catalog up to date, or to rebuild a lost one, and logs the outcome.
 
 use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
+use async_io::Timer;
+use futures::future::join_all;
+use http_types::Method;
 use lode_core::base::address::ServerAddress;
 use lode_core::catalog::interface::{RecoveryRequest, Request};
 use lode_core::catalog::settings_copy::FoundSettings;
@@ -10,13 +14,15 @@ use lode_core::data_server::disk_set::{CatalogFile, CatalogLoss, CatalogStep};
 use lode_core::object::Bucket;
 use lode_core::recovery::{Choices, Event, Options, Recovery, SettingsSource};
 use lode_core::redundancy::copies::Copies;
+use lode_core::routes::maintenance::Maintenance;
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::sqlite::SqliteCatalog;
-use lode_smol::http::client::HttpClient;
+use lode_smol::http::client::{HttpClient, Request as HttpRequest};
 use lode_smol::recovery::{self, AskError, Recoverer, new_id};
+use serde::Deserialize;
 
 use super::placement::{begin_catalog, best_disk, finish_catalog};
-use super::progress::Progress;
+use super::progress::RecoveryProgress;
 use super::{StartOptions, too_many_absent};
 use crate::server::all_in_one::folder::write_failed;
 use crate::server::all_in_one::redundancy;
@@ -25,6 +31,18 @@ use crate::startup::failure::Failure;
 use crate::startup::progress::counted;
 use crate::startup::recovery_report::{Report, Reporter, listed, versions};
 use crate::startup::settings_copy::source_of;
+
+/// How long the disks may take to count their blobs. The count only serves the estimate of the time left.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The largest accepted response with such a count.
+const MAX_COUNT_BYTES: usize = 4096;
+
+/// The part of a data server's response to `GET /drain` that says how much it holds.
+#[derive(Deserialize)]
+struct Holdings {
+    blobs: u64,
+}
 
 /// The result of reading all disks into a catalog.
 struct Recovered {
@@ -102,21 +120,24 @@ async fn recover_from_disks(
     catalog: &SqliteCatalog,
     options: StartOptions,
 ) -> Result<Option<Recovered>, Failure> {
-    let progress = Mutex::new(Progress::new());
-    let report_progress = |pass: &'static str, done: u64| {
-        let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
-        progress.report(|| format!("recovering the catalog, {pass}: {done}"));
+    let servers = store.servers();
+    let progress = Mutex::new(RecoveryProgress::new(count_copies(client, &servers).await));
+    // The reporter's running counts have no totals, so the progress is taken from the events instead.
+    let ignore_count = |_: &'static str, _: u64| {};
+    let reporter = Reporter::new(false, &ignore_count);
+    let note_event = |event: Event<'_>| {
+        progress.lock().unwrap_or_else(PoisonError::into_inner).note_event(Instant::now(), event);
+        reporter.note(event);
     };
-    let reporter = Reporter::new(false, &report_progress);
-    let note_event = |event: Event<'_>| reporter.note(event);
+    let note_copies_read = |copies: u64| {
+        progress.lock().unwrap_or_else(PoisonError::into_inner).note_copies_read(Instant::now(), copies);
+    };
     let temporary_dir = best_disk(store).dir.path().to_owned();
     let driver =
         Recoverer::new(catalog, client, &temporary_dir, &note_event)?.with_settings_key(store.settings_key.clone());
 
     let mut recovery = Recovery::begin(&driver, recovery_options(store)).await?;
-    let failed = driver
-        .read_servers(&mut recovery, &store.servers(), |copies| report_progress("reading the disks", copies))
-        .await?;
+    let failed = driver.read_servers(&mut recovery, &servers, note_copies_read).await?;
     if !failed.is_empty() {
         skip_unreadable_disks(store, &failed)?;
         return Ok(None);
@@ -140,6 +161,31 @@ async fn recover_from_disks(
             .map_err(recovery::ReconcileError::from)?;
     }
     Ok(Some(Recovered { id, fewest_copies, report }))
+}
+
+/// Returns how many copies and shards these data servers hold together, or `None` if one of them does not say so in time.
+async fn count_copies(client: &HttpClient, servers: &[ServerAddress]) -> Option<u64> {
+    let counting = async {
+        let counts = join_all(servers.iter().map(|server| count_copies_on(client, server))).await;
+        counts.into_iter().sum::<Option<u64>>()
+    };
+    let timeout = async {
+        Timer::after(COUNT_TIMEOUT).await;
+        None
+    };
+    smol::future::or(counting, timeout).await
+}
+
+async fn count_copies_on(client: &HttpClient, server: &ServerAddress) -> Option<u64> {
+    // A GET begins no drain, and also works on a disk that is not being drained.
+    let request = HttpRequest::new(Method::Get, Maintenance::Drain.path());
+    let response = client.send(server, &request).await.ok()?;
+    if response.status() != 200 {
+        return None;
+    }
+    let body = response.read_whole(MAX_COUNT_BYTES).await.ok()?;
+    let holdings: Holdings = serde_json::from_slice(&body).ok()?;
+    Some(holdings.blobs)
 }
 
 fn recovery_options(store: &Store) -> Options {
