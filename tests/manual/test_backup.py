@@ -5,6 +5,10 @@ from terminal import TerminalTest
 
 
 class Backup(TerminalTest):
+    def test_a_restored_backup_replaces_a_mirrored_catalog(self):
+        self.use_separate_disks()
+        self.test_a_restored_backup_gets_later_objects()
+
     def test_a_restored_backup_gets_later_objects(self):
         server = self.start_store("lode server /mnt/d{1...6} --buckets photos")
         find, back_up, _pg_dump = steps("backup.md", "Back up the catalog")
