@@ -39,6 +39,7 @@ class Disks(TerminalTest):
 
     def test_the_catalogs_disk_fails(self):
         heading = "If the catalog's disk fails"
+        self.variables["LODE_CATALOG_COPIES"] = "1"
         server = self.start_with_photo()
         self.type("mount -o remount,abort /mnt/d1")
         server.wait_for(blocks(PAGE, heading)[0].text)

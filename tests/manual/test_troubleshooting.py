@@ -22,6 +22,7 @@ class Troubleshooting(TerminalTest):
 
     def test_a_mirror_loses_the_catalogs_disk(self):
         self.use_separate_disks(2)
+        self.variables["LODE_CATALOG_COPIES"] = "1"
         start = "lode server /mnt/d1 /mnt/d2 --buckets photos"
         server = self.start_store(start)
         self.type("lode put s3://photos/ photo.jpg")

@@ -13,6 +13,7 @@ print(*sqlite3.connect(f"file:{sys.argv[1]}?mode=ro", uri=True).execute(sys.argv
 class Upgrade(TerminalTest):
     def test_downgrade_the_directories_and_upgrade_them_again(self):
         self.use_separate_disks()
+        self.variables["LODE_CATALOG_COPIES"] = "1"
         start = "lode server /mnt/d{1...6} --buckets photos"
         server = self.start_store(start)
         data_format, schema = steps("upgrade.md", "Note the schema and format")

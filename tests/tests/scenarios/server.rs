@@ -10,6 +10,7 @@ mod frozen;
 mod guide;
 mod halves;
 mod in_process;
+mod mirror;
 mod moving;
 mod packed;
 mod power_cuts;
@@ -24,6 +25,9 @@ use std::process::Output;
 use lode_tests::base::wait;
 use lode_tests::disks::folder;
 use lode_tests::server::{LIMIT, OneMachine};
+
+/// The options for a test of the single catalog. Without them, a new store on several devices mirrors its catalog.
+const SINGLE_CATALOG: [&str; 2] = ["--catalog-copies", "1"];
 
 /// A running store with the bucket `photos`, which has the objects `0` to `9`.
 fn filled(folders: usize) -> OneMachine {

@@ -8,7 +8,7 @@ use lode_tests::disks::disk::Disk;
 use lode_tests::disks::folder;
 use lode_tests::server::{LIMIT, OneMachine};
 
-use super::{assert_holds, assert_says, await_copies, fill, filled, filled_with, printed};
+use super::{SINGLE_CATALOG, assert_holds, assert_says, await_copies, fill, filled, filled_with, printed};
 
 pub(super) fn id_of(store: &OneMachine, at: usize) -> String {
     let file = fs::read(store.folders[at].join("lode.sys/disk.json")).expect("it is a disk");
@@ -143,7 +143,7 @@ fn a_full_store_starts_and_deletes() {
 #[test]
 #[ignore = "takes minutes: tests/run --all"]
 fn a_disk_that_hangs_ends_the_server_only_if_it_has_the_catalog_and_stops_no_start() {
-    let mut store = OneMachine::with_folders(4).and(&["--buckets", "photos", "--copies", "3"]);
+    let mut store = OneMachine::with_folders(4).and(&["--buckets", "photos", "--copies", "3"]).and(&SINGLE_CATALOG);
     let disks = [0, 1].map(|at| Disk::mount(&store.folders[at]));
     store.start();
     fill(&store, 0..10);

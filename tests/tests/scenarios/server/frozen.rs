@@ -12,18 +12,39 @@ use lode_tests::server::{LIMIT, OneMachine};
 use lode_tests::verdict::Judged as _;
 
 use super::bad_days::follow;
-use super::{assert_holds, assert_says, fill};
+use super::{SINGLE_CATALOG, assert_holds, assert_says, fill};
 
 /// Declare the store first: the disks must thaw before it can be killed.
-fn mounted(count: usize) -> (OneMachine, Vec<Ext4>) {
-    let mut store = OneMachine::with_folders(count).and(&["--buckets", "photos"]);
+pub(super) fn mounted(count: usize, options: &[&str]) -> (OneMachine, Vec<Ext4>) {
+    let mut store = OneMachine::with_folders(count).and(&["--buckets", "photos"]).and(options);
     // A pool that the disks shared would be used up in seconds, not in minutes.
     store.variables.push(("BLOCKING_MAX_THREADS".into(), "8".into()));
     let disks = store.folders.iter().map(|folder| Ext4::mount_thick(folder)).collect();
     store.start();
     fill(&store, 0..10);
+    (store, disks)
+}
+
+/// Six disks, of which only the first has the catalog.
+fn mounted_with_single_catalog() -> (OneMachine, Vec<Ext4>) {
+    let (store, disks) = mounted(6, &SINGLE_CATALOG);
     assert_eq!(store.catalog_folder(), 0);
     (store, disks)
+}
+
+/// Waits until the store reports that this disk has failed, and returns its advice.
+pub(super) fn await_failure(store: &OneMachine, at: usize) -> String {
+    let named = format!("d{} has failed", at + 1);
+    store.await_verdict(&named, |all| {
+        let finding = all.iter().find(|finding| finding["summary"].to_string().contains(&named))?;
+        Some(finding["remedy"].to_string())
+    })
+}
+
+/// Mounts an empty disk in the place of this one.
+pub(super) fn mount_new_disk(store: &OneMachine, disks: &mut Vec<Ext4>, at: usize) {
+    drop(disks.remove(at));
+    disks.insert(at, Ext4::mount_thick(&store.folders[at]));
 }
 
 /// Clients write, read and delete small and large objects during `faults`. No request may fail.
@@ -55,10 +76,10 @@ fn under_load(store: &OneMachine, faults: impl FnOnce()) {
 #[test]
 #[ignore = "needs root and a loop device"]
 fn a_frozen_disk_is_named_and_fails_no_request() {
-    let (store, disks) = mounted(6);
+    let (store, disks) = mounted(6, &[]);
     let frozen_for = Duration::from_secs(extent::rounds("LODE_FROZEN_SECONDS", 10, 70));
     under_load(&store, || {
-        // The first disk has the catalog.
+        // The tests of the mirror also freeze the first disk.
         for (at, disk) in disks.iter().enumerate().skip(1).take(extent::some_or_all(1, 5)) {
             disk.freeze();
             let named = format!("d{} does not respond", at + 1);
@@ -74,7 +95,7 @@ fn a_frozen_disk_is_named_and_fails_no_request() {
 #[test]
 #[ignore = "needs root and a loop device"]
 fn a_frozen_disk_with_the_catalog_is_named_and_stops_the_server() {
-    let (mut store, disks) = mounted(6);
+    let (mut store, disks) = mounted_with_single_catalog();
     store.await_health();
     disks[0].freeze();
     // The catalog falls silent some seconds before its disk reports that it hangs.
@@ -93,21 +114,12 @@ fn a_frozen_disk_with_the_catalog_is_named_and_stops_the_server() {
 #[test]
 #[ignore = "needs root and a loop device"]
 fn disks_die_and_are_replaced_under_load() {
-    let (mut store, mut disks) = mounted(6);
+    let (mut store, mut disks) = mounted_with_single_catalog();
     let mut swap = |store: &OneMachine, dead: &[usize], replaces: bool| {
         dead.iter().for_each(|at| disks[*at].shut_down());
         for &at in dead {
-            let named = format!("d{} has failed", at + 1);
-            let advice = replaces.then(|| {
-                store.await_verdict(&named, |all| {
-                    Some(
-                        all.iter().find(|finding| finding["summary"].to_string().contains(&named))?["remedy"]
-                            .to_string(),
-                    )
-                })
-            });
-            drop(disks.remove(at));
-            disks.insert(at, Ext4::mount_thick(&store.folders[at]));
+            let advice = replaces.then(|| await_failure(store, at));
+            mount_new_disk(store, &mut disks, at);
             advice.inspect(|advice| follow(store, advice, "replace"));
         }
     };
@@ -130,7 +142,7 @@ fn disks_die_and_are_replaced_under_load() {
 #[test]
 #[ignore = "needs root and a loop device"]
 fn beside_two_busy_disks_an_object_is_acknowledged_with_all_its_copies() {
-    let (store, disks) = mounted(6);
+    let (store, disks) = mounted(6, &[]);
     let copies = || {
         store.folders[..4].iter().flat_map(|folder| folder::blobs(&folder.join("lode.sys/data"))).filter(
             |(_, (file, range))| fs::read(file).unwrap()[range.clone()].windows(8).any(|bytes| bytes == b"precious"),
@@ -146,7 +158,7 @@ fn beside_two_busy_disks_an_object_is_acknowledged_with_all_its_copies() {
 #[test]
 #[ignore = "needs root and a loop device"]
 fn rot_that_another_program_has_read_into_the_cache_is_not_served() {
-    let (store, disks) = mounted(1);
+    let (store, disks) = mounted(1, &[]);
     let (file, body) = (store.scratch.join("large"), content::bytes("large", 4 << 20));
     fs::write(&file, &body).unwrap();
     let _ = store.send_with("/photos/large", &["-T", &file.to_string_lossy()]).expect(200);

@@ -13,10 +13,13 @@ use lode_tests::base::wait;
 use lode_tests::disks::ext4::Ext4;
 use lode_tests::disks::folder;
 use lode_tests::server::{LIMIT, OneMachine};
+use lode_tests::verdict::Judged as _;
 use lode_tests::workload::acknowledged::{Change, Key};
 use serde_json::json;
 
-use super::assert_says;
+use super::frozen::mount_new_disk;
+use super::mirror::{SURVIVES_TWO, assert_no_recovery, await_members};
+use super::{SINGLE_CATALOG, assert_says};
 
 /// Short records, long ones as copies and as shards of 4+2, and files with and without the page cache.
 const SIZES_BYTES: [usize; 10] = [30, 30, 30, 5000, 100_000, 100_000, 250_000, 600_000, 1 << 20, 2_200_000];
@@ -56,8 +59,8 @@ fn cut_power(store: &mut OneMachine, disks: &[Ext4]) {
     disks.iter().for_each(Ext4::remount);
 }
 
-fn on_ext4(disks: usize) -> (OneMachine, Vec<Ext4>) {
-    let mut store = OneMachine::with_folders(disks);
+fn on_ext4(disks: usize, options: &[&str]) -> (OneMachine, Vec<Ext4>) {
+    let mut store = OneMachine::with_folders(disks).and(options);
     let disks = store.folders.iter().map(|folder| Ext4::mount_thick(folder)).collect();
     start_open(&mut store);
     (store, disks)
@@ -125,7 +128,7 @@ fn interrupted_puts_do_not_come_back_when_the_catalog_is_lost_later() {
 #[test]
 #[ignore = "needs root and a loop device"]
 fn version_ids_keep_their_bytes_when_the_catalog_is_lost_with_the_power() {
-    let (mut store, disks) = on_ext4(1);
+    let (mut store, disks) = on_ext4(1, &[]);
     let mut key = key(&store, "key", true);
     assert!(["one", "two", "long *100000", "three"].into_iter().all(|text| key.change(put(text))));
     assert!(key.change(Change::Remove(key.ids().remove(0))));
@@ -169,10 +172,15 @@ fn load(clients: &mut [Vec<Key>], answers: u64, end: impl FnOnce()) {
     assert!(answered.into_inner() >= answers, "the server has stopped answering by itself");
 }
 
+/// The keys of each of six clients.
+fn six_clients(store: &OneMachine) -> Vec<Vec<Key>> {
+    let keys = |client| (0..4).map(|number| key(store, &format!("{client}-{number}"), number % 2 == 0)).collect();
+    (0..6).map(keys).collect()
+}
+
 fn survives_power_cuts(disks: usize) {
-    let (mut store, disks) = on_ext4(disks);
-    let keys = |client| (0..4).map(|number| key(&store, &format!("{client}-{number}"), number % 2 == 0)).collect();
-    let mut clients: Vec<Vec<Key>> = (0..6).map(keys).collect();
+    let (mut store, disks) = on_ext4(disks, &SINGLE_CATALOG);
+    let mut clients = six_clients(&store);
     let check = |clients: &mut [Vec<Key>]| clients.iter_mut().flatten().for_each(Key::check);
     for round in 0..rounds("LODE_POWER_CUTS", 3, 18) {
         load(&mut clients, fastrand::u64(20..200), || cut_power(&mut store, &disks));
@@ -213,4 +221,25 @@ fn what_three_disks_have_acknowledged_outlives_power_cuts() {
 #[ignore = "needs root and a loop device"]
 fn what_six_disks_have_acknowledged_as_shards_outlives_power_cuts() {
     survives_power_cuts(6);
+}
+
+#[test]
+#[ignore = "takes minutes: tests/run --all"]
+fn a_mirrored_catalog_outlives_a_power_cut_and_any_two_of_six_disks() {
+    let (mut store, mut disks) = on_ext4(6, &SURVIVES_TWO);
+    let mut clients = six_clients(&store);
+    let pairs = (0..6).flat_map(|one| (one + 1..6).map(move |other| [one, other]));
+    for pair in pairs {
+        let members = await_members(&store, 3);
+        println!("the disks {members:?} have the catalog, and the disks {pair:?} will be lost");
+        load(&mut clients, fastrand::u64(20..200), || cut_power(&mut store, &disks));
+        for at in pair {
+            mount_new_disk(&store, &mut disks, at);
+        }
+        store.start();
+        assert_no_recovery(&store);
+        clients.iter_mut().flatten().for_each(Key::check);
+        store.await_filled();
+        store.await_health();
+    }
 }

@@ -11,7 +11,7 @@ use lode_tests::disks::ext4::Ext4;
 use lode_tests::peers::curl::Curl;
 use lode_tests::server::{LIMIT, OneMachine};
 
-use super::{assert_holds, assert_says, await_copies, fill, filled, printed};
+use super::{SINGLE_CATALOG, assert_holds, assert_says, await_copies, fill, filled, printed};
 
 const CATALOG: &str = "lode.sys/catalog/catalog.db";
 
@@ -237,7 +237,7 @@ fn a_lost_catalog_is_not_rebuilt_unasked_while_absent_disks_could_hide_objects()
 #[ignore = "needs root and a loop device"]
 fn a_file_system_that_fails_under_the_catalog_ends_the_server_and_is_left_out() {
     for fail in [Ext4::abort, Ext4::shut_down] {
-        let mut store = OneMachine::with_folders(0).and(&["--buckets", "photos"]);
+        let mut store = OneMachine::with_folders(0).and(&["--buckets", "photos"]).and(&SINGLE_CATALOG);
         let others = lode_tests::disks::folder::SmallDisk::mount(256 << 20);
         store.folders = vec![store.scratch.join("ext4"), others.path().join("a"), others.path().join("b")];
         let disk = Ext4::mount(&store.folders[0]);
