@@ -5,6 +5,7 @@ mod case;
 mod failure;
 mod figures;
 mod many;
+mod mirror;
 mod one;
 mod output;
 mod progress;
@@ -52,6 +53,7 @@ fn start(cli: &Cli, simulator: &Simulator, output: &mut Output<'_>) -> Result<Ex
         Job::Replay(path) => one::run(case::of_file(simulator, &path)?, simulator, wishes, output),
         Job::Seed(seed) => one::run(case::of_seed(simulator, seed)?, simulator, wishes, output),
         Job::Scale(study) => study::scale(study.plot.as_deref(), output),
+        Job::Mirror(seeds) => mirror::run(seeds, output),
         Job::Swarm(swarm) => many::run(&swarm, simulator, wishes, output),
     }
 }

@@ -22,6 +22,7 @@
 //! | [`shrink`] | the smallest plan that still fails |
 //! | [`swarm`] | many runs |
 //! | [`scale`] | measurements of large clusters |
+//! | `mirror` | one server whose catalog is mirrored on several disks |
 //!
 //! The same plan always gives the same run, byte for byte. For this the library uses no real clock, no threads and no
 //! unordered collections. Random numbers come only from streams that are keyed by the plan's seed, by the node that
@@ -42,6 +43,8 @@ pub mod base;
 pub mod check;
 pub mod draw;
 pub mod history;
+#[doc(hidden)]
+pub mod mirror;
 pub mod picture;
 pub mod plan;
 pub mod run;

@@ -26,6 +26,18 @@ for name in "${names[@]}"; do
     rm -rf "$out/sources" && mv "$folder/sources" "$out/sources"
     find "$out/sources/core" "$out/sources/sim" -name '*.rs' -exec touch {} +
     cargo build --quiet --release --manifest-path "$out/sources/Cargo.toml" -p lode-sim || exit 1
+    # Runs of the mirrored catalog have no plan that could be shrunk or drawn.
+    if grep -qx 'Found by: --mirror' "sim/tests/planted/$name.patch"; then
+        "$CARGO_TARGET_DIR/release/lode-sim" --mirror --runs "${SIM_RUNS:-50000}" --quiet >"$folder/printed" 2>&1
+        if grep -q '^seed [0-9]* violates' "$folder/printed"; then
+            found=$((found + 1))
+            echo "$name: found; see $folder/printed"
+        else
+            missed=$((missed + 1))
+            echo "$name: NOT found; see $folder/printed"
+        fi
+        continue
+    fi
     # Some bugs need the plans of a special range of seeds.
     seed=$(sed -n 's/^First seed: //p' "sim/tests/planted/$name.patch")
     "$CARGO_TARGET_DIR/release/lode-sim" --seed "${seed:-1}" --runs "${SIM_RUNS:-50000}" --shrink="$folder/plan.json" \

@@ -9,6 +9,7 @@ use lode_sim::plan::Demands;
 use lode_sim::swarm::Swarm;
 
 use super::failure::EXIT_STATUS_HELP;
+use super::mirror::MirrorSeeds;
 use super::scenarios::ALL;
 use super::study::Study;
 
@@ -47,7 +48,7 @@ const EXAMPLES: &str = "Examples:
     version,
     max_term_width = 110,
     arg_required_else_help = true,
-    group = ArgGroup::new("what").args(["seed", "runs", "scenario", "scenarios", "replay", "scale"]).multiple(true).required(true),
+    group = ArgGroup::new("what").args(["seed", "runs", "scenario", "scenarios", "replay", "scale", "mirror"]).multiple(true).required(true),
     after_help = EXAMPLES,
     after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"),
 )]
@@ -96,6 +97,18 @@ pub(super) struct Cli {
     /// Draw the measurements as an SVG chart
     #[arg(long, value_name = "FILE", requires = "scale", help_heading = "What to run")]
     pub(super) plot: Option<PathBuf>,
+
+    /// Instead of a cluster, run one server whose catalog is mirrored on several disks
+    ///
+    /// Takes --seed and --runs, and uses one thread. If a situation is not reached in 2000 runs or more, that is a failure.
+    #[arg(
+        long,
+        conflicts_with_all = [
+            "scenario", "scenarios", "replay", "scale", "plot", "threads", "collect", "demanded", "save", "shrink", "html"
+        ],
+        help_heading = "What to run"
+    )]
+    pub(super) mirror: bool,
 
     /// Number of threads [default: one per core]
     #[arg(long, value_name = "N", requires = "runs", help_heading = "What to run")]
@@ -193,6 +206,8 @@ pub(super) enum Job {
     Swarm(Swarm),
     /// The study of how the cluster scales.
     Scale(Study),
+    /// Runs of a mirrored catalog.
+    Mirror(MirrorSeeds),
 }
 
 impl Cli {
@@ -208,6 +223,7 @@ impl Cli {
 
     pub(super) fn job(&self) -> Job {
         match self {
+            Self { mirror: true, .. } => Job::Mirror(MirrorSeeds { first: self.seed.unwrap_or(1), runs: self.runs }),
             Self { scale: true, plot, .. } => Job::Scale(Study { plot: plot.clone() }),
             Self { scenario: Some(name), .. } if name == ALL => Job::AllScenarios,
             Self { scenario: Some(name), .. } => Job::Scenario(name.clone()),

@@ -11,6 +11,13 @@
 //!
 //! A start may adopt any epoch that was issued, even if only one disk has it. That is safe, because a copy gets all commits from
 //! before the first epoch that names it, until a majority has an epoch that does not.
+//!
+//! The driver must keep these rules. `lode-sim --mirror` checks the result.
+//!
+//! - Write a commit to a database file only once it could be acknowledged. While commits are blocked, the next start may choose
+//!   the journal of a member that never had it, and that journal would not fit the database file.
+//! - Announce all sites of a start before the first answer. A member at an unknown site would be retired.
+//! - Report a filling that stands still as failed, because no other copy is filled until it ends.
 
 mod placement;
 #[cfg(test)]
@@ -20,7 +27,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::epoch::{Ballot, BallotNumber, CopyId, EpochNumber, Voters};
+use super::epoch::{Ballot, BallotNumber, CopyId, Epoch, EpochNumber, Voters};
 use super::start::Opening;
 use crate::base::address::DiskId;
 use crate::base::time::Instant;
@@ -61,7 +68,7 @@ pub enum SiteRole {
     Unwanted,
 }
 
-/// The free space of a site.
+/// The free space of a site. The files of stale copies count as free, because [`MirrorEffect::Fill`] removes them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Room {
     /// A new copy fits.
@@ -78,7 +85,8 @@ pub enum MirrorInput {
     SiteChanged(SiteId, Site),
     /// The disk of this site has left the store.
     SiteRemoved(SiteId),
-    /// All data disks of the store, including those that are absent. A voter that is not among them loses its vote.
+    /// The data disks of the store, including those that are absent, but not those that are being drained. A voter that is not
+    /// among them loses its vote. That takes the old majority, so a disk must be left out here before it is taken away.
     DisksChanged(BTreeSet<DiskId>),
     RoomMeasured(SiteId, Room),
     /// Completes [`MirrorEffect::StoreBallot`]. A ballot that a later one has overtaken needs no answer.
@@ -96,7 +104,7 @@ pub enum MirrorInput {
 pub enum MirrorEffect {
     /// Store this durably, after all earlier ballots for the site.
     StoreBallot(SiteId, Ballot),
-    /// Create this copy, and fill it from the members.
+    /// Remove all other copies at the site, create this one, and fill it from the members.
     Fill(SiteId, CopyId),
     /// Stop reading and writing this copy.
     Drop(CopyId),
@@ -137,6 +145,9 @@ pub struct Membership {
     issued_at: Instant,
     /// Whether a majority has stored the latest ballot.
     is_committed: bool,
+    /// The latest epoch that a majority has stored, or the one that the start has adopted. Once commits were unblocked, the next
+    /// start adopts this epoch or a later one.
+    confirmed: Epoch,
     blocked: Option<Blocked>,
     has_failed: bool,
 }
@@ -166,6 +177,7 @@ impl Membership {
             filling: None,
             stale,
             copies_begun: 0,
+            confirmed: opening.ballot.epoch.clone(),
             ballot: Ballot { reserved_term: term, epoch: opening.ballot.epoch },
             issued_at: now,
             is_committed: false,
@@ -175,7 +187,7 @@ impl Membership {
     }
 
     /// Since when commits have been waiting for a majority. A commit that all members have synced may be acknowledged only while
-    /// this is `None`.
+    /// this is `None`. The same goes for copying it to the database files, in a checkpoint.
     #[must_use]
     pub fn blocked_since(&self) -> Option<Instant> {
         self.blocked.map(|blocked| blocked.since)
@@ -185,6 +197,14 @@ impl Membership {
     #[must_use]
     pub const fn members(&self) -> &BTreeMap<CopyId, SiteId> {
         &self.members
+    }
+
+    /// Whether this disk may still have a vote or a member. A drained disk must stay in the store for as long as this is true.
+    #[must_use]
+    pub fn needs(&self, disk: DiskId) -> bool {
+        self.blocked.is_some()
+            || self.possible_voters().any(|voters| voters.disks.contains(&disk))
+            || self.members.values().filter_map(|site| self.sites.get(site)).any(|state| state.site.disk == Some(disk))
     }
 
     pub fn handle(&mut self, now: Instant, input: MirrorInput) -> Vec<MirrorEffect> {
@@ -308,9 +328,12 @@ impl Membership {
         if self.blocked.is_some_and(|blocked| self.is_on_quorum(blocked.needed)) {
             self.blocked = None;
         }
-        self.is_committed |= self.is_on_quorum(self.ballot.number());
         if !self.is_committed {
-            return;
+            if !self.is_on_quorum(self.ballot.number()) {
+                return;
+            }
+            self.is_committed = true;
+            self.confirmed = self.ballot.epoch.clone();
         }
         if !self.is_term_reserved() {
             return self.issue_epoch(now, effects);
@@ -326,6 +349,12 @@ impl Membership {
             return self.issue_epoch(now, effects);
         }
         self.place_copies(now, effects);
+    }
+
+    /// The voters whose majority the next start may need.
+    fn possible_voters(&self) -> impl Iterator<Item = &Voters> {
+        let epochs = [&self.confirmed, &self.ballot.epoch];
+        epochs.into_iter().flat_map(|epoch| epoch.former_voters.iter().chain([&epoch.voters]))
     }
 
     fn is_on_quorum(&self, number: BallotNumber) -> bool {

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use super::{MOST_DOUBLINGS, Membership, MirrorEffect, RETRY_AFTER, Room, SiteId, SiteRole, SiteState};
 use crate::base::address::DiskId;
 use crate::base::time::Instant;
-use crate::catalog::mirror::epoch::CopyId;
+use crate::catalog::mirror::epoch::{CopyId, Voters};
 use crate::catalog::mirror::status::{CopyStatus, FillStatus, MirrorStatus};
 use crate::redundancy::placement::hardware::HardwareName;
 
@@ -36,11 +36,16 @@ impl Membership {
             let state = self.sites.get(&id).filter(|state| state.site.is_healthy && !self.has_failed)?;
             Some(CopyStatus { directory: directory(id), disk: state.site.disk })
         };
-        let sites: BTreeSet<_> = self.members.values().copied().collect();
-        let copies: Vec<_> = sites.into_iter().filter_map(describe).collect();
-        let healthy = self.member_sites().filter(|state| state.site.is_healthy && !self.has_failed);
+        // A start does not trust a new member before a majority has an epoch that names it. Until then, it counts as being filled.
+        let (confirmed, unconfirmed): (Vec<_>, Vec<_>) =
+            self.members.iter().partition(|(copy, _)| self.confirmed.members.contains(copy));
+        let sites: BTreeSet<_> = confirmed.into_iter().map(|(_, site)| *site).collect();
+        let copies: Vec<_> = sites.iter().copied().filter_map(describe).collect();
+        let states = sites.iter().filter_map(|site| self.sites.get(site));
+        let healthy = states.filter(|state| state.site.is_healthy && !self.has_failed);
         let survives = healthy.map(|state| &state.site.device).collect::<BTreeSet<_>>().len().saturating_sub(1);
-        let filling = self.filling.and_then(|(_, site)| describe(site));
+        let filling = self.filling.map(|(_, site)| site).or(unconfirmed.first().map(|(_, site)| **site));
+        let filling = filling.and_then(describe);
         let voters = &self.ballot.epoch.voters;
         MirrorStatus {
             wanted_copies: self.wanted_copies,
@@ -55,10 +60,18 @@ impl Membership {
     }
 
     fn devices_that_the_quorum_survives(&self, now: Instant) -> usize {
-        let voters = &self.ballot.epoch.voters;
+        // Until this term has an epoch, the next start may adopt one that this start has not seen.
+        if self.confirmed.number.term < self.ballot.reserved_term {
+            return 0;
+        }
+        self.possible_voters().map(|voters| self.devices_that_voters_survive(now, voters)).min().unwrap_or_default()
+    }
+
+    fn devices_that_voters_survive(&self, now: Instant, voters: &Voters) -> usize {
         let mut by_device = BTreeMap::<&HardwareName, BTreeSet<DiskId>>::new();
         for state in self.sites.values().filter(|state| self.may_be_responsive(now, state)) {
-            by_device.entry(&state.site.device).or_default().extend(state.site.disk);
+            let vote = state.site.disk.filter(|disk| voters.disks.contains(disk));
+            by_device.entry(&state.site.device).or_default().extend(vote);
         }
         // In the worst case, the devices with the most votes fail first. The tie-breaker counts a little more than the others.
         let mut devices: Vec<_> = by_device.into_values().collect();
@@ -131,7 +144,10 @@ impl Membership {
         // Among equals, one that has stored the ballot is better than waiting for one that may be frozen.
         let (id, best) = candidates.min_by_key(|(_, state)| (rank(state), !self.is_responsive(state)))?;
         let is_improvement = |member: &SiteState| self.rank_of_member(member) > rank(best);
-        let is_needed = self.settled().count() < self.wanted_copies || self.settled().any(is_improvement);
+        let settled = self.settled().count();
+        // A surplus member is about to be retired, and may be the one that a new copy would improve on.
+        let is_needed =
+            settled < self.wanted_copies || (settled == self.wanted_copies && self.settled().any(is_improvement));
         (is_needed && self.is_responsive(best)).then_some(*id)
     }
 
@@ -143,6 +159,10 @@ impl Membership {
     fn member_to_retire(&self) -> Option<CopyId> {
         let settled = self.settled().count();
         if settled < self.attainable_copies() {
+            return None;
+        }
+        // A member that has just failed must not take the place of one that works.
+        if !self.settled().all(|state| self.is_responsive(state)) {
             return None;
         }
         let state_of = |site: &SiteId| self.sites.get(site).filter(|state| is_settled(state));
