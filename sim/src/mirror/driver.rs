@@ -233,8 +233,8 @@ impl World {
                 directory.copies.entry(*copy).and_modify(|files| files.apply(*change));
             }
             Job::BeginFill(copy) => {
-                self.deleted.extend(directory.copies.keys());
-                directory.copies = [(*copy, CopyFiles::default())].into();
+                self.deleted.extend(directory.copies.extract_if(..*copy, |_, _| true).map(|(stale, _)| stale));
+                directory.copies.insert(*copy, CopyFiles::default());
             }
             Job::FinishFill(copy) => {
                 directory.copies.entry(*copy).and_modify(|files| files.clone_from(catalog));

@@ -104,7 +104,8 @@ pub enum MirrorInput {
 pub enum MirrorEffect {
     /// Store this durably, after all earlier ballots for the site.
     StoreBallot(SiteId, Ballot),
-    /// Remove all other copies at the site, create this one, and fill it from the members.
+    /// Create this copy, and fill it from the members. First remove the site's copies with a lower id, which are all stale. One
+    /// with a higher id may be a member by the time that a slow thread gets here.
     Fill(SiteId, CopyId),
     /// Stop reading and writing this copy.
     Drop(CopyId),
