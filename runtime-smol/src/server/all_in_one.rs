@@ -96,6 +96,7 @@ fn serve(
     store.finish_start(disks.client())?;
     let follower = DiskFollower::new(&store, &settings.mirror);
     let mirror = store.mirror.clone();
+    let working_disks = store.working();
     let replacer = Arc::new(Replacer::new(store, &disks, data_config(args)));
     let replace_disk = {
         let replacer = Arc::clone(&replacer);
@@ -139,9 +140,8 @@ fn serve(
     if let Some(catalog) = &catalog {
         catalog.close();
     }
-    if let Some(mirror) = mirror {
-        mirror.stop();
-    }
+    let draining = working_disks.into_iter().filter(|disk| readiness.is_draining(*disk));
+    let still_needed = mirror.map(|mirror| mirroring::stop(&mirror, draining)).unwrap_or_default();
     if let Some(audit) = &audit {
         audit.flush();
     }
@@ -154,7 +154,14 @@ fn serve(
     // A replacement that still holds the store may hang with its disk, so the server does not wait for it.
     let Some(mut store) = replacer.try_lock_store() else { return Ok(()) };
     recovery::move_catalog_off_drained_disk(&mut store)?;
-    store.finish_run(|disk| readiness.is_forgotten(disk))
+    store.finish_run(|disk| readiness.is_forgotten(disk) && !still_needed.contains(&disk))?;
+    if !still_needed.is_empty() {
+        return Err(Failure::Start(format!(
+            "the catalog could not be moved off {}: free some space on another disk, and start the server with all disks",
+            store.names(still_needed)
+        )));
+    }
+    Ok(())
 }
 
 /// Applies the `--apply` file, if there is one, and logs what that has changed.

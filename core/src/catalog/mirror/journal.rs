@@ -11,6 +11,9 @@ const FRAME_HEADER_BYTES: usize = 24;
 /// The length of a frame, which is a header and one page of 4 KiB.
 pub const FRAME_BYTES: usize = FRAME_HEADER_BYTES + 4096;
 
+/// A power failure can tear a write at any multiple of this.
+const SECTOR_BYTES: u64 = 512;
+
 /// A journal begins with one of these numbers, which gives the byte order of its checksums.
 const MAGIC_LITTLE_ENDIAN: u32 = 0x377f_0682;
 const MAGIC_BIG_ENDIAN: u32 = 0x377f_0683;
@@ -62,8 +65,11 @@ impl JournalScan {
 #[derive(Debug, Clone)]
 pub struct JournalScanner {
     salts: [u8; 8],
-    /// The checksum so far. `None` after the first bad frame.
-    checksum: Option<Checksum>,
+    is_big_endian: bool,
+    /// The checksum that the last frame stores, or the header.
+    stored_sum: [u8; 8],
+    /// False after the first bad frame.
+    is_valid: bool,
     frames: u64,
     follows_commit: bool,
     scan: JournalScan,
@@ -74,22 +80,34 @@ impl JournalScanner {
     #[must_use]
     pub fn new(salts: [u8; 8], header: &[u8; JOURNAL_HEADER_BYTES]) -> Self {
         let checksum = Checksum::of_header(header).filter(|_| salts_in(header) == salts);
-        let scan = JournalScan { has_lost_header: checksum.is_none(), ..JournalScan::default() };
-        Self { salts, checksum, frames: 0, follows_commit: false, scan }
+        Self {
+            salts,
+            is_big_endian: checksum.is_some_and(|sum| sum.is_big_endian),
+            stored_sum: core::array::from_fn(|at| header[24 + at]),
+            is_valid: checksum.is_some(),
+            frames: 0,
+            follows_commit: false,
+            scan: JournalScan { has_lost_header: checksum.is_none(), ..JournalScan::default() },
+        }
     }
 
     pub fn add(&mut self, frame: &[u8; FRAME_BYTES]) {
         let is_of_generation = frame[8..16] == self.salts;
-        let is_commit = is_of_generation && frame[4..8] != [0; 4];
-        if is_of_generation && self.follows_commit {
+        let sum =
+            Checksum::resume(self.is_big_endian, self.stored_sum).with(&frame[..8]).with(&frame[FRAME_HEADER_BYTES..]);
+        // What is left of an abandoned transaction has the right salts too, but was not written after the frame before it.
+        let continues_previous = is_of_generation && sum.is_stored_in(&frame[16..24]);
+        if continues_previous && self.follows_commit {
             self.scan.synced_frames = self.frames;
         }
-        self.follows_commit = is_commit;
+        // If a sector ends before the salts, a torn write can leave the commit mark of an earlier generation.
+        let salts_at = JOURNAL_HEADER_BYTES as u64 + self.frames * FRAME_BYTES as u64 + 8;
+        let is_mark_certain = continues_previous || !salts_at.is_multiple_of(SECTOR_BYTES);
+        self.follows_commit = is_of_generation && is_mark_certain && frame[4..8] != [0; 4];
+        self.stored_sum = core::array::from_fn(|at| frame[16 + at]);
+        self.is_valid &= continues_previous;
         self.frames += 1;
-
-        let next = self.checksum.map(|sum| sum.with(&frame[..8]).with(&frame[FRAME_HEADER_BYTES..]));
-        self.checksum = next.filter(|sum| is_of_generation && sum.is_stored_in(&frame[16..24]));
-        if is_commit && self.checksum.is_some() {
+        if self.is_valid && self.follows_commit {
             self.scan.valid_frames = self.frames;
         }
     }
@@ -118,6 +136,11 @@ impl Checksum {
         };
         let sum = Self { is_big_endian, first: 0, second: 0 }.with(&header[..24]);
         sum.is_stored_in(&header[24..]).then_some(sum)
+    }
+
+    fn resume(is_big_endian: bool, stored: [u8; 8]) -> Self {
+        let word = |start: usize| u32::from_be_bytes(core::array::from_fn(|at| stored[start + at]));
+        Self { is_big_endian, first: word(0), second: word(4) }
     }
 
     fn with(mut self, bytes: &[u8]) -> Self {
@@ -166,6 +189,24 @@ mod tests {
         let mut scanner = JournalScanner::new(SALTS, header);
         frames.as_chunks().0.iter().for_each(|frame| scanner.add(frame));
         scanner.finish()
+    }
+
+    #[test]
+    fn a_torn_commit_before_the_rest_of_an_abandoned_transaction_is_no_damage() {
+        let mut bytes = journal(&[1, 5]);
+        let shorter = journal(&[1, 2]);
+        bytes[..shorter.len()].copy_from_slice(&shorter);
+        bytes[JOURNAL_HEADER_BYTES + FRAME_BYTES + 100] ^= 1;
+        assert_eq!(scan(&bytes), JournalScan { valid_frames: 1, synced_frames: 0, has_lost_header: false });
+    }
+
+    #[test]
+    fn an_old_commit_mark_in_a_torn_frame_is_no_damage() {
+        let mut bytes = journal(&[1, 50]);
+        let mark_ends_at = JOURNAL_HEADER_BYTES + 41 * FRAME_BYTES + 8;
+        assert!(mark_ends_at.is_multiple_of(512));
+        bytes[mark_ends_at - 1] = 1;
+        assert_eq!(scan(&bytes), JournalScan { valid_frames: 1, synced_frames: 1, has_lost_header: false });
     }
 
     proptest! {

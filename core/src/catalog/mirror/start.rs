@@ -87,13 +87,15 @@ impl Findings {
         if epoch.members.iter().any(|id| self.copies.get(id).is_some_and(|copy| copy.position.is_damaged)) {
             return StartDecision::Damaged;
         }
+        // A stale copy can look newer than a member, by a commit or a restart of the journal that was never acknowledged.
+        let newest_member = self.newest(|id| epoch.members.contains(id));
         if !epoch.is_quorum(&self.present) {
-            return StartDecision::ReadOnly(newest_of_all);
+            return StartDecision::ReadOnly(newest_member.unwrap_or(newest_of_all));
         }
         if !epoch.is_quorum(&self.ballots.keys().copied().collect()) {
-            return StartDecision::Outdated(newest_of_all, Doubt::TooFewBallots);
+            return StartDecision::Outdated(newest_member.unwrap_or(newest_of_all), Doubt::TooFewBallots);
         }
-        let Some(newest) = self.newest(|id| epoch.members.contains(id)) else {
+        let Some(newest) = newest_member else {
             return StartDecision::Outdated(newest_of_all, Doubt::NoMember);
         };
 
@@ -178,7 +180,7 @@ mod tests {
 
     #[test]
     fn a_disk_without_a_ballot_does_not_vote() {
-        let mut findings = findings(&[(0, copy(3, 9))]);
+        let mut findings = findings(&[(0, copy(3, 9)), (2, copy(4, 0))]);
         findings.ballots.pop_first();
         assert_eq!(findings.decide(), StartDecision::Outdated(id(0), Doubt::TooFewBallots));
         findings.present.pop_first();

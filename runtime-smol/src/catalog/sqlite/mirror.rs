@@ -162,6 +162,24 @@ impl Mirror {
         }
     }
 
+    /// Waits until a disk that is being drained has neither a copy nor a vote, and returns whether that is so. It waits for as long
+    /// as a copy is being filled, and otherwise for at most `timeout`.
+    #[must_use]
+    pub fn await_release(&self, disk: DiskId, timeout: Duration) -> bool {
+        let mut deadline = Instant::now() + timeout;
+        let mut state = self.shared.state();
+        while state.membership.as_ref().is_none_or(|membership| membership.needs(disk)) {
+            if state.fill.is_some() {
+                deadline = Instant::now() + timeout;
+            }
+            if Instant::now() >= deadline {
+                return false;
+            }
+            state = self.shared.wait(state);
+        }
+        true
+    }
+
     /// Records on all members that the catalog is damaged, so that the next start does not use it. Blocks.
     ///
     /// # Errors

@@ -77,6 +77,10 @@ impl PartFile {
     /// Gives the complete file its final name.
     pub(super) fn finish(self) -> Result<(), Failure> {
         self.copy_owner_and_mode();
+        // After a power failure, the old file must not have been replaced by one whose content never reached the disk.
+        if self.destination.exists() {
+            self.file.sync_all().map_err(|error| self.failed("write", error))?;
+        }
         fs::rename(&self.path, &self.destination).map_err(|error| self.failed("write", error))
     }
 

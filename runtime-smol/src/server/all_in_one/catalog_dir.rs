@@ -100,6 +100,11 @@ impl Dir {
 
     /// Makes an empty directory for a catalog, which does not count until it is [finished](Self::finish_catalog).
     pub(super) fn prepare_catalog(&self) -> io::Result<()> {
+        // The backups from before migrations stay beside the catalog.
+        if self.has_mirror_note() {
+            self.write(UNFINISHED, "")?;
+            return fs::remove_file(self.catalog());
+        }
         self.set_catalog_aside()?;
         self.write(UNFINISHED, "")?;
         create_durably(&self.file(CATALOG), 0o700)
@@ -172,6 +177,10 @@ impl Dir {
         let directory = self.file(CATALOG);
         if !directory.exists() {
             return Ok(());
+        }
+        if self.has_mirror_note() {
+            fs::remove_file(self.catalog())?;
+            return fs::remove_dir(&directory).or_else(|_| set_aside(&directory));
         }
         if self.lacks_catalog() {
             // Nothing here is worth keeping: it is an interrupted rebuild, or a journal without its catalog.

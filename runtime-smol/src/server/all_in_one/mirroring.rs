@@ -19,11 +19,13 @@ mod leaving;
 mod options;
 mod sites;
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use lode_core::base::address::DiskId;
 use lode_core::catalog::mirror::{CopyId, Doubt, StartDecision};
 use lode_core::data_server::disk_set::{CatalogFile, CatalogStep};
 use lode_core::redundancy::erasure::Redundancy;
@@ -34,13 +36,18 @@ use lode_smol::catalog::sqlite::mirror::{self, Mirror, MirrorSite, MirrorSurvey,
 pub(crate) use self::commands::{is_mirrored, path_for_command, single_file_for_move};
 pub(super) use self::following::DiskFollower;
 pub(super) use self::options::MirrorOptions;
+pub(super) use self::sites::probe_directories;
 use super::folder::{sync_directory, write_failed};
 use super::recovery::StartOptions;
+use super::redundancy;
 use super::store::{MissingDisks, Store};
 use crate::startup::failure::Failure;
 
 /// How long a start that has changed the copies waits for them. A new store has them much sooner.
 const FIRST_COPIES_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a stop waits for the mirror to let go of a drained disk, in addition to the time that a new copy takes.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Opens the store's mirror into [`Store::mirror`], or makes the store one with a single file, which may be lost. Does nothing if
 /// the catalog is not mirrored.
@@ -52,6 +59,7 @@ pub(super) fn open(store: &mut Store, wanted: &MirrorOptions, options: StartOpti
     if leaving::adopt_restored_file(store)? {
         return Ok(());
     }
+    leaving::set_other_series_aside(store, series);
     let copies = store.mirroring.copies;
     // A catalog directory must be on record before it may hold the only copies. Until then, no copy is made or removed.
     let purpose = if wanted.is_recorded(&store.mirroring) { Purpose::Serve { copies } } else { Purpose::Command };
@@ -61,12 +69,12 @@ pub(super) fn open(store: &mut Store, wanted: &MirrorOptions, options: StartOpti
     let empty_directories: Vec<_> =
         store.mirroring.directories.iter().filter(|dir| !holds_copy(dir)).cloned().collect();
     let is_confirmed = options.missing_disks == MissingDisks::GiveUp;
-    let attendance = store.attendance(options.missing_disks);
-    let may_recover = store.set.next_step(CatalogFile::Lost, options.copies, &attendance) == CatalogStep::Rebuild;
 
     let loss = match survey.decide() {
         StartDecision::Open(opening) => {
             store.mirror = Some(survey.open(opening, purpose, &store.catalog_path()).map_err(cannot_open)?);
+            // A migration makes its backup beside the note.
+            store.place_mirror_note();
             let is_obsolete = |dir: &PathBuf| empty_directories.contains(dir) && !wanted.directories.contains(dir);
             store.change_mirroring(|mirroring| mirroring.directories.retain(|dir| !is_obsolete(dir)));
             return Ok(());
@@ -75,7 +83,7 @@ pub(super) fn open(store: &mut Store, wanted: &MirrorOptions, options: StartOpti
             store.mirror = Some(survey.open_read_only(copy, purpose, &store.catalog_path()).map_err(cannot_open)?);
             return Ok(());
         }
-        StartDecision::Outdated(_, Doubt::NoMember) | StartDecision::Lost
+        StartDecision::Outdated(_, Doubt::NoMember | Doubt::DamagedJournal) | StartDecision::Lost
             if !is_confirmed && let Some(directory) = empty_directories.first() =>
         {
             return Err(Failure::Start(format!(
@@ -84,17 +92,24 @@ pub(super) fn open(store: &mut Store, wanted: &MirrorOptions, options: StartOpti
                 directory.display()
             )));
         }
-        StartDecision::ReadOnly(copy) => use_as_backup(store, survey, copy, "too few disks are present")?,
-        StartDecision::Outdated(copy, doubt) if may_recover => use_as_backup(store, survey, copy, &doubt.to_string())?,
-        StartDecision::Outdated(_, doubt) => Some(doubt.to_string()),
+        StartDecision::ReadOnly(copy) => use_as_backup(store, survey, copy, "too few disks are present", options)?,
+        StartDecision::Outdated(copy, doubt) => use_as_backup(store, survey, copy, &doubt.to_string(), options)?,
         StartDecision::Damaged => Some("the last run has found the same damage in all of them".to_owned()),
-        StartDecision::Lost => Some("all of them are gone".to_owned()),
+        StartDecision::Lost => Some("none is on the disks that are present".to_owned()),
     };
     if let Some(loss) = loss {
         tracing::warn!("no copy of the catalog can be used, because {loss}");
         store.abandon_mirror();
     }
     Ok(())
+}
+
+/// Lets the mirror move off the disks that are being drained, and stops it. Call this once the catalog is closed. Returns the
+/// drained disks that it still needs.
+pub(super) fn stop(mirror: &Mirror, draining: impl Iterator<Item = DiskId>) -> BTreeSet<DiskId> {
+    let needed = draining.filter(|disk| !mirror.await_release(*disk, RELEASE_TIMEOUT)).collect();
+    mirror.stop();
+    needed
 }
 
 /// Opens the newest copy for reading, whether or not it is current.
@@ -115,9 +130,23 @@ fn use_as_backup(
     survey: MirrorSurvey,
     copy: CopyId,
     doubt: &str,
+    options: StartOptions,
 ) -> Result<Option<String>, Failure> {
-    tracing::warn!("the newest copy of the catalog is used like a backup, because {doubt}");
     let mirror = survey.open_read_only(copy, Purpose::Command, &store.catalog_path()).map_err(cannot_open)?;
+    // What the copy lacks must come from the objects, so the same disks are needed as for a rebuild.
+    let catalog = SqliteCatalog::open(mirror.file().name()).ok();
+    let forms = catalog.and_then(|catalog| smol::block_on(redundancy::read_settings(&catalog)).ok());
+    let fewest_copies = forms.map_or(options.copies, |forms| forms.fewest_copies(options.copies));
+    if store.set.next_step(CatalogFile::Lost, fewest_copies, &store.attendance(options.missing_disks))
+        == CatalogStep::Wait
+    {
+        return Err(Failure::Start(format!(
+            "the catalog may be out of date, because {doubt}, and objects may have all their copies on the missing disks {}: \
+             reconnect them, or add --recover-without-missing-disks",
+            store.absent_names()
+        )));
+    }
+    tracing::warn!("the newest copy of the catalog is used like a backup, because {doubt}");
     if let Some(damage) = SqliteCatalog::damage(mirror.file().name()) {
         return Ok(Some(format!("the newest is damaged ({damage})")));
     }
@@ -125,7 +154,7 @@ fn use_as_backup(
 }
 
 /// Gives the catalog the copies that the operator wants. Call this once it matches the disks. `form` is the redundancy of the
-/// store's objects.
+/// store's objects, if the catalog has told it.
 ///
 /// # Errors
 /// If the catalog cannot be opened again. If it merely cannot be mirrored, the server goes on with the single file.
@@ -134,13 +163,14 @@ pub(super) fn arrange(
     catalog: SqliteCatalog,
     wanted: &MirrorOptions,
     options: StartOptions,
-    form: Redundancy,
+    form: Option<Redundancy>,
 ) -> Result<SqliteCatalog, Failure> {
     if store.mirror.as_ref().is_some_and(Mirror::is_read_only) {
+        tracing::warn!("too few disks are present, so the catalog can only be read, and its copies stay as they are");
         return Ok(catalog);
     }
     if store.mirror.is_none() {
-        leaving::set_old_copies_aside(store, &wanted.directories);
+        leaving::set_old_copies_aside(store);
     }
     let copies = wanted.record(store, form);
     let wants_single_file = copies == 1 && wanted.directories.is_empty();

@@ -53,6 +53,7 @@ pub(super) fn start(
     settings.redundancy.check_disk_count(&store)?;
     settings.minio_report.check_encryption_continues(&store.dirs())?;
     settings.mirror.check_new_directories(&store)?;
+    mirroring::probe_directories(&mut store, &settings.mirror.directories);
     new_disks::check_allowed(&store, start_options(args, settings, &store))?;
     let shared_catalog = open_shared_catalog(settings, &store, &mut disks)?;
     let audit = args.audit_log.as_deref().map(open_audit_log).transpose()?;
@@ -74,8 +75,10 @@ pub(super) fn start(
             let interrupted = process.shutdown.requested().map(|()| None);
             let Some(recovered) = smol::block_on(or(interrupted, recovering.map(Some))) else { return Ok(None) };
             let catalog = recovered?;
-            let form = smol::block_on(redundancy::read_settings(&catalog))?.cluster;
-            let form = form.unwrap_or(Redundancy::Copies(options.copies.among(store.set.disks.len())));
+            // If this fails because the catalog is damaged, the watchdog finds that out.
+            let forms = smol::block_on(redundancy::read_settings(&catalog)).ok();
+            let without_setting = Redundancy::Copies(options.copies.among(store.set.disks.len()));
+            let form = forms.map(|forms| forms.cluster.unwrap_or(without_setting));
             let catalog = Arc::new(mirroring::arrange(&mut store, catalog, &settings.mirror, options, form)?);
             watchdog = start_watchdog(args, &store, &disks, &catalog, process);
             Opened::new(catalog)

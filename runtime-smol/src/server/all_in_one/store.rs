@@ -30,6 +30,8 @@ pub(super) struct Store {
     /// On one machine, this encrypts the copy of the access keys and settings on the disks.
     pub(super) settings_key: SettingsKey,
     pub(super) mirroring: Mirroring,
+    /// The catalog directories that work.
+    pub(super) catalog_directories: Vec<CatalogDirectory>,
     /// The running mirror of the catalog.
     pub(super) mirror: Option<Mirror>,
     /// The disks that work, in the order in which they were given.
@@ -59,6 +61,12 @@ pub(super) struct Disk {
     pub(super) is_unfilled: bool,
     /// Keeps other servers out of the directory. A new disk may have no lock until it is created.
     lock: Option<File>,
+}
+
+/// A directory that `--catalog-dirs` names, or has named.
+pub(super) struct CatalogDirectory {
+    pub(super) path: PathBuf,
+    pub(super) device: HardwareName,
 }
 
 /// Where the command line says that the catalog is.

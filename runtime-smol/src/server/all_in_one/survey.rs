@@ -19,7 +19,7 @@ use super::system_files::{is_empty_tree, is_system_file};
 use crate::startup::failure::Failure;
 
 /// How long to wait for a directory. A disk that has spun down answers within this time.
-const TIMEOUT: Duration = Duration::from_secs(40);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(40);
 
 const IMPORT_ADVICE: &str = "start Lode on an empty directory, and copy the objects there with `lode import` (see \"Move from \
      MinIO\" in the manual), or plain files with `mc mirror --preserve`";

@@ -108,13 +108,19 @@ impl Comparison {
             let unit = start..span.bytes.min(start + unit_bytes);
             // The journal's header has no page, and neither has a frame of which the end of the file leaves only a part.
             let has_page = unit.len() == unit_bytes && unit_bytes >= PAGE_BYTES && offset != LOCK_PAGE_AT;
-            let is_sound = |data: &[u8]| !has_page || is_intact(span.part, offset, &data[data.len() - PAGE_BYTES..]);
-            comparison.add_unit(unit, readings, is_sound)?;
+            let is_sound = |data: &[u8]| !has_page || is_intact(span.part, offset, data);
+            comparison.add_unit(span.part, unit, readings, is_sound)?;
         }
         Some(comparison)
     }
 
-    fn add_unit(&mut self, unit: Range<usize>, readings: &[Reading], is_sound: impl Fn(&[u8]) -> bool) -> Option<()> {
+    fn add_unit(
+        &mut self,
+        part: Part,
+        unit: Range<usize>,
+        readings: &[Reading],
+        is_sound: impl Fn(&[u8]) -> bool,
+    ) -> Option<()> {
         let versions: Vec<Option<&[u8]>> =
             readings.iter().map(|reading| reading.data.as_ref().ok().map(|data| &data[unit.clone()])).collect();
         let votes = |version: &[u8]| versions.iter().filter(|other| **other == Some(version)).count();
@@ -125,8 +131,11 @@ impl Comparison {
             self.best.extend_from_slice(versions.iter().flatten().next()?);
             return Some(());
         };
+        // The journal's headers have no checksum that is checked here, so a filling may have copied a bad one and made it the
+        // majority. A start checks them, and needs only one intact journal.
+        let is_outvoted = |own: &[u8]| part == Part::Database && votes(own) < votes(best);
         for (reading, version) in readings.iter().zip(&versions) {
-            let is_wrong = version.is_none_or(|own| own != best && (!is_sound(own) || votes(own) < votes(best)));
+            let is_wrong = version.is_none_or(|own| own != best && (!is_sound(own) || is_outvoted(own)));
             if is_wrong {
                 self.wrong.push((reading.copy, unit.clone()));
             }

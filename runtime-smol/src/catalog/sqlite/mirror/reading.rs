@@ -6,9 +6,9 @@ use std::sync::{Arc, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 
 use lode_core::base::address::DiskId;
-use lode_core::catalog::mirror::{CopyId, SiteId};
+use lode_core::catalog::mirror::{CopyId, FRAME_BYTES, SiteId};
 
-use super::super::seal::{self, PAGE_BYTES, Page};
+use super::super::seal::{self, PAGE_BYTES};
 use super::MirrorSite;
 use super::file::{Fault, Part, PerPart};
 use super::shared::Shared;
@@ -160,9 +160,10 @@ impl Shared {
     }
 }
 
-/// Whether data that was read from this place has the right checksum. Only whole pages have one.
+/// Whether data that was read from this place has the right checksum. Only a whole page has one, alone or at the end of its frame.
 pub(super) fn is_intact(part: Part, offset: u64, data: &[u8]) -> bool {
-    let Ok(page) = <&Page>::try_from(data) else { return true };
+    let has_page = data.len() == PAGE_BYTES || (part == Part::Journal && data.len() == FRAME_BYTES);
+    let Some(page) = data.last_chunk::<PAGE_BYTES>().filter(|_| has_page) else { return true };
     match part {
         Part::Database => seal::is_whole(page, Some(seal::number_at(offset))),
         Part::Journal => seal::is_whole(page, None),

@@ -14,6 +14,7 @@ use lode_core::catalog::mirror::{
     CopyId, CopyStatus, Membership, MirrorEffect, MirrorInput, MirrorStatus, SiteId, SiteRole,
 };
 
+use super::super::room::reserve_bytes_for;
 use super::MirrorSite;
 use super::copying::{Fill, Repairs, Watch};
 use super::file::{Health, Part, PerPart};
@@ -284,8 +285,15 @@ impl State {
         self.copies.values().filter(|copy| copy.stage == Stage::Member)
     }
 
-    pub(super) fn is_short_of_room(&self) -> bool {
+    fn is_short_of_room(&self) -> bool {
         self.membership.as_ref().is_some_and(Membership::is_short_of_room)
+    }
+
+    /// Whether a checkpoint of a journal with this length may find a member's disk full.
+    pub(super) fn is_nearly_full(&self, journal_bytes: u64) -> bool {
+        let mut spaces = self.members().filter_map(|copy| self.sites.get(&copy.files.site)?.space);
+        self.is_short_of_room()
+            || spaces.any(|space| space.free_bytes < journal_bytes + reserve_bytes_for(space.total_bytes))
     }
 
     pub(super) fn is_blocked(&self) -> bool {

@@ -84,8 +84,8 @@ impl LocalFile {
         if shared.lacks_quorum(&state) {
             return Err(Fault::NoQuorum);
         }
-        // SQLite does not ask whether the last pages of a checkpoint have arrived. So on a full disk, each is awaited by itself.
-        let is_awaited = self.part == Part::Database && state.is_short_of_room();
+        // SQLite does not ask whether the last pages of a checkpoint have arrived. So near a full disk, each is awaited alone.
+        let is_awaited = self.part == Part::Database && state.is_nearly_full(shared.length(Part::Journal));
         if is_awaited {
             shared.dispatch(&mut state, self.part);
         }
@@ -301,6 +301,10 @@ impl Shared {
 
     pub(super) fn mark_damaged(self: &Arc<Self>) -> Result<(), Fault> {
         let mut state = self.state();
+        // A read-only mirror has opened one copy. The absent ones may be intact, and can repair it later.
+        if state.membership.is_none() {
+            return Ok(());
+        }
         self.dispatch(&mut state, Part::Journal);
         state.pending.journal.push(Step::MarkDamaged);
         self.await_members(state, Part::Journal).map(drop)

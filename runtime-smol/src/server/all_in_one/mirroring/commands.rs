@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use lode_core::catalog::mirror::StartDecision;
@@ -13,6 +14,7 @@ use crate::server::all_in_one::folder::{DISK_FILE, Dir};
 use crate::server::all_in_one::store::{CatalogKind, MissingDisks, Store};
 use crate::server::all_in_one::survey;
 use crate::startup::failure::Failure;
+use crate::startup::output::remark;
 
 /// Whether this path stands for a mirrored catalog. There need not be a file.
 pub(crate) fn is_mirrored(path: &Path) -> bool {
@@ -46,6 +48,11 @@ pub(crate) fn single_file_for_move(path: &Path) -> Result<(), Failure> {
     let Some(disks) = MirroredDisks::find(path) else { return Ok(()) };
     if disks.connect(path)?.is_some() {
         return Err(Failure::Start(format!("a server uses the catalog {}: stop it first", path.display())));
+    }
+    // This rewrites `disk.json`, which only its owner can read.
+    let user = rustix::process::geteuid().as_raw();
+    if let Some(owner) = disks.given.system().metadata().ok().map(|found| found.uid()).filter(|owner| *owner != user) {
+        return Err(Failure::Usage(format!("the catalog is mirrored: run this command as the server's user, {owner}")));
     }
     let (mut store, mirror) = disks.open(path)?;
     let has_given_disk = store.disks.iter().any(|disk| disk.dir == disks.given);
@@ -104,12 +111,13 @@ impl MirroredDisks {
         // A command makes no new disks. And a disk of another store may be where one of ours was.
         let store_id = surveyed.first().and_then(|given| given.file.as_ref()).map(|file| file.set.store);
         surveyed.retain(|found| found.file.as_ref().is_some_and(|file| Some(file.set.store) == store_id));
-        let store = Store::plan(surveyed, CatalogKind::Own)?;
+        let mut store = Store::plan(surveyed, CatalogKind::Own)?;
+        sites::probe_directories(&mut store, &[]);
         let survey = read_sites(store.mirroring.series.ok_or_else(needs_a_start)?, &sites::all(&store, &[]))?;
         let opened = match survey.decide() {
             StartDecision::Open(opening) => survey.open(opening, Purpose::Command, shown_path),
             StartDecision::ReadOnly(copy) => {
-                eprintln!("warning: too few disks of the store are present, so the catalog may be out of date");
+                remark("warning: too few disks of the store are present, so the catalog may be out of date");
                 survey.open_read_only(copy, Purpose::Command, shown_path)
             }
             StartDecision::Outdated(..) | StartDecision::Damaged | StartDecision::Lost => return Err(needs_a_start()),

@@ -1,12 +1,12 @@
 //! Turns a mirrored catalog into a single file, and removes or sets aside the copies.
 
 use std::fs;
-use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::io::{self, ErrorKind};
+use std::path::Path;
 
 use lode_core::base::address::DiskId;
 use lode_smol::catalog::sqlite::SqliteCatalog;
-use lode_smol::catalog::sqlite::mirror::Mirror;
+use lode_smol::catalog::sqlite::mirror::{Mirror, MirrorSite, Series};
 
 use super::sites;
 use crate::server::all_in_one::catalog_dir::set_aside;
@@ -20,6 +20,14 @@ use crate::startup::failure::Failure;
 /// # Errors
 /// If several disks have such a file, or it cannot be recorded.
 pub(super) fn adopt_restored_file(store: &mut Store) -> Result<bool, Failure> {
+    // A file that is ignored now would replace the mirror much later, when somebody corrects its owner.
+    for disk in &store.disks {
+        if let Err(error) = fs::File::open(disk.dir.catalog())
+            && error.kind() == ErrorKind::PermissionDenied
+        {
+            return Err(write_failed(&disk.dir)(error));
+        }
+    }
     let mut restored = Vec::new();
     for disk in store.disks.iter().filter(|disk| disk.dir.has_database_file()) {
         if disk.series == store.mirroring.series || disk.dir.has_unopened_backup() {
@@ -101,12 +109,28 @@ pub(super) fn remove_copies(store: &Store) {
     }
 }
 
+/// The names of the database files in a site.
+fn copies_in(site: &MirrorSite) -> io::Result<Vec<String>> {
+    let names = fs::read_dir(site.path())?.flatten().map(|entry| entry.file_name().to_string_lossy().into_owned());
+    Ok(names.filter(|name| Path::new(name).extension().is_some_and(|ending| ending == "db")).collect())
+}
+
+/// Keeps the copies of disks that were absent when the catalog was recovered. They may be the only ones with its full history.
+pub(super) fn set_other_series_aside(store: &Store, series: Series) {
+    for site in sites::all(store, &[]) {
+        let copies = copies_in(&site).unwrap_or_default();
+        let has_only_others = !copies.is_empty() && copies.iter().all(|name| !name.starts_with(&series.to_string()));
+        if has_only_others && let Err(error) = set_aside(site.path()) {
+            tracing::warn!(%error, "{} is no longer used, but cannot be set aside", site.path().display());
+        }
+    }
+}
+
 /// Takes what is left of an earlier mirror out of use. The single file may lack something that those copies have, so they are kept.
-pub(super) fn set_old_copies_aside(store: &mut Store, wanted_directories: &[PathBuf]) {
-    for site in sites::all(store, wanted_directories) {
-        let Ok(entries) = fs::read_dir(site.path()) else { continue };
-        let has_copy = entries.flatten().any(|entry| entry.path().extension().is_some_and(|ending| ending == "db"));
-        let done = if has_copy { set_aside(site.path()) } else { fs::remove_dir_all(site.path()) };
+pub(super) fn set_old_copies_aside(store: &mut Store) {
+    for site in sites::all(store, &[]) {
+        let Ok(copies) = copies_in(&site) else { continue };
+        let done = if copies.is_empty() { fs::remove_dir_all(site.path()) } else { set_aside(site.path()) };
         if let Err(error) = done {
             tracing::warn!(%error, "{} is no longer used, but cannot be set aside", site.path().display());
         }

@@ -66,18 +66,21 @@ impl MirrorOptions {
             && self.directories.iter().all(|directory| recorded.directories.contains(directory))
     }
 
-    /// Puts the options into the store's record, which the caller saves. Returns the number of copies.
-    pub(super) fn record(&self, store: &mut Store, form: Redundancy) -> usize {
-        // A store from before mirroring has no choice on record, and keeps its single file until the operator asks.
-        let is_automatic_by_default = store.is_new || !self.directories.is_empty();
-        let choice = self.choice.or(store.mirroring.choice).or(is_automatic_by_default.then_some(CatalogCopies::Auto));
+    /// Puts the options into the store's record, which the caller saves. Returns the number of copies. `form` is the redundancy of
+    /// the store's objects, if the catalog has told it.
+    pub(super) fn record(&self, store: &mut Store, form: Option<Redundancy>) -> usize {
+        let has_new_directory =
+            self.directories.iter().any(|directory| !store.mirroring.directories.contains(directory));
+        let choice = self.choice.or(has_new_directory.then_some(CatalogCopies::Auto)).or(store.mirroring.choice);
+        let by_redundancy = form.map_or(1, |form| store.devices().survive(form) + 1);
         let copies = match choice {
+            // A store from before mirroring keeps its single file until the operator asks.
             None => return 1,
             Some(CatalogCopies::Exactly(copies)) => copies.get(),
             Some(CatalogCopies::Auto) if !self.directories.is_empty() => self.directories.len(),
-            Some(CatalogCopies::Auto) if store.missing().is_empty() => store.devices().survive(form) + 1,
-            // A failed disk must not lower the number.
-            Some(CatalogCopies::Auto) => store.mirroring.copies.max(store.devices().survive(form) + 1),
+            Some(CatalogCopies::Auto) if form.is_some() && store.missing().is_empty() => by_redundancy,
+            // A failure must not lower the number.
+            Some(CatalogCopies::Auto) => store.mirroring.copies.max(by_redundancy),
         };
         store.change_mirroring(|mirroring| {
             mirroring.choice = choice;

@@ -10,6 +10,7 @@ use super::{CatalogKind, Disk, Store, id_generator};
 use crate::server::all_in_one::disk_file::Mirroring;
 use crate::server::all_in_one::folder::{Dir, UNFILLED};
 use crate::server::all_in_one::survey::SurveyedDir;
+use crate::startup::args::CatalogCopies;
 use crate::startup::cluster_key::no_random_bytes;
 use crate::startup::failure::Failure;
 
@@ -38,12 +39,15 @@ impl Store {
         let mut mirroring = latest_file.as_ref().map(|file| file.mirroring.clone()).unwrap_or_default();
         if is_shared {
             mirroring = Mirroring::default();
+        } else if latest_file.is_none() {
+            mirroring = Mirroring { choice: Some(CatalogCopies::Auto), copies: 1, ..mirroring };
         }
         let latest_set = latest_file.map(|file| file.set);
         let mut store = Self {
             set,
             settings_key,
             mirroring,
+            catalog_directories: Vec::new(),
             mirror: None,
             disks: Vec::new(),
             unread,
