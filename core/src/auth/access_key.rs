@@ -36,7 +36,9 @@ pub struct AccessKey {
     pub secret: SecretKey,
     /// A reminder of what the access key is for. It may be empty, and need not be unique.
     pub name: String,
+    /// What the key may do, and in which buckets. It does not count if the key has a `holder`.
     pub access: Access,
+    /// Whether the metrics show it all buckets, or only those that it may use.
     pub metrics: MetricsScope,
     /// Signatures of a disabled key are refused.
     pub is_enabled: bool,

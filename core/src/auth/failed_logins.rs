@@ -3,6 +3,10 @@
 //! Each failed login adds one second to the *debt* of the client's address, and the debt shrinks as time passes. The first ten
 //! seconds of debt have no effect, so a client with a misspelled secret notices nothing. Any further debt delays the refusal, by
 //! five seconds at most.
+//!
+//! A *failed login* is any request with an unknown access key or a wrong secret, or a failed single sign-on. Behind a trusted
+//! proxy, the address is that of the client, and not that of the proxy. Only refusals are delayed, so a client with the right
+//! secret never waits. This module does not limit how many guesses a client makes in parallel.
 
 use alloc::collections::BTreeMap;
 use core::net::IpAddr;

@@ -5,6 +5,8 @@
 //! names their groups and policies, and a service account names its owner.
 //!
 //! [`Name`] is the key of a record, and [`Identity`] is its value. The file `identity/stored.rs` defines the stored JSON.
+//!
+//! Here, a `Label` is the name of a group or a policy. It is unrelated to the labels that are stored with blobs.
 
 mod name;
 mod stored;

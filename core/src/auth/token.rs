@@ -93,7 +93,8 @@ fn hmac(key: &SecretKey, parts: &[&str]) -> Hmac<Sha256> {
     hmac.chain_update(parts.join("\n"))
 }
 
-/// The JSON object in a token.
+/// The JSON object in a token. A field with `Option::deserialize` may be null, but must not be missing. One with `or_default` is
+/// read as its default if it has the wrong type.
 #[derive(Serialize, Deserialize)]
 struct Content {
     id: String,
@@ -105,7 +106,7 @@ struct Content {
     expires: u64,
     #[serde(deserialize_with = "Option::deserialize")]
     policy: Option<String>,
-    /// This is null if the token does not come from single sign-on.
+    /// The names of the policies that the sign-in has granted. This is null if the token does not come from single sign-on.
     #[serde(rename = "named", deserialize_with = "Option::deserialize")]
     sign_in_policies: Option<Vec<String>>,
     /// With a sign-in, this is always written, if only as null. Without one, it is neither written nor checked.

@@ -10,7 +10,8 @@ use crate::auth::access_key::{AccessKey, KeyId};
 /// A request about access keys. `Debug` prints no secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeyRequest {
-    /// Adds a key. To add the [same](AccessKey::is_same) key twice is to add it once. Answered by `Done` or `IsTaken`.
+    /// Adds a key. If one with the same ID, secret, name and permissions exists, this succeeds and changes nothing, so the
+    /// request can be repeated. Answered by `Done` or `IsTaken`.
     Add(AccessKey),
     /// Enables or disables a key. Answered by `Done` or `NoSuchKey`.
     Enable { id: KeyId, is_enabled: bool },

@@ -4,6 +4,9 @@
 //! access keys, users and their policies, unfinished uploads, changed tags, locks and ACLs, shared blobs, removals of versions,
 //! and blobs that are not versions.
 //!
+//! A *subject* is one such thing, for example one access key. A *mark* in the catalog says that the log still lacks the subject's
+//! latest change.
+//!
 //! 1. The transaction of a change marks its [`Subject`] in the catalog, and gives that a higher *revision*.
 //! 2. Before the client gets its answer, the API server reads the marked subjects as they are now. It stores these
 //!    [entries](Entry) as one [`Batch`] on the data servers, and clears the marks. If it dies first, another server does that.
@@ -57,7 +60,8 @@ use crate::object::{LOG_KEY, NOTES, ObjectPath};
 #[non_exhaustive]
 pub struct ParseChangeError;
 
-/// The object whose versions are the batches. Its key is not the name of a bucket.
+/// The object whose versions are the batches. It is in the hidden bucket `NOTES`, where other object keys are the names of
+/// buckets. Its own key is not a valid bucket name, so it cannot collide with those.
 #[must_use]
 pub fn path() -> ObjectPath {
     let (Ok(bucket), Ok(key)) = (NOTES.parse(), LOG_KEY.parse()) else { unreachable!("both names are valid") };

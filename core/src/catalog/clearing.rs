@@ -40,7 +40,8 @@ pub enum Queue {
     Dead { until: Option<WallTime> },
     /// Uploads that have ended, were restored, or have lost an object. They are ordered by ID, and all are due.
     Suspect,
-    /// [Single](super::uploads::single) uploads that no object has referred to yet. Those with an ID below `before` are due.
+    /// [Single](super::uploads::single) uploads, which an API server makes by itself for one part, that no object has referred to
+    /// yet. Their IDs contain their start times, so those with an ID below `before` are too old, and are due.
     Unfinished { before: String },
 }
 

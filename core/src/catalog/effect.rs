@@ -8,5 +8,6 @@ pub enum Effect {
     Compares,
     /// It writes, and can be sent again if it is not answered.
     Repeatable,
+    /// It writes, and must not be sent again if it is not answered, because it may have been carried out.
     WritesOnce,
 }

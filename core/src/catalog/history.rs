@@ -8,10 +8,13 @@
 //! A [kept](Kept) version is alive for all requests about blobs and parts, and gone for all requests about keys. Each move
 //! is marked for the [change log](super::changes). Tombstones that are no delete markers are not kept.
 //!
+//! A *tombstone* is the version that a deletion writes. S3 shows it as a delete marker only if the bucket keeps old versions.
+//!
 //! A version was *present* at a time if it was written by then, and was not kept then. The highest present version of each key
 //! makes the view of a bucket, which is read through [`Bucket::at`](crate::object::Bucket::at).
 //!
-//! The *readers* of a bucket are those who want its events: its history, its targets and its listeners.
+//! The *readers* of a bucket are those who want its events: its history, its event targets and replicas, and the API servers
+//! whose clients listen for events.
 //!
 //! All logic is here, and works on the [`Tables`] that each catalog implements.
 //! A catalog carries out a request in one transaction, like this:
@@ -79,7 +82,8 @@ pub fn removal_by_limit(path: &ObjectPath, version: Version) -> Request {
     Request::Attributed { cause: Cause::from_source(Source::Lifecycle), request: Box::new(request) }
 }
 
-/// Whether [`answer`] carries out this request, which has [no cause](Request::without_cause) around it.
+/// Whether [`answer`] carries out this request, instead of the catalog's own code. An `Attributed` request must be
+/// [unwrapped](Request::without_cause) first.
 #[must_use]
 pub fn is_meant(request: &Request) -> bool {
     request.as_history().is_some() || view::bucket_read_by(request).is_some()

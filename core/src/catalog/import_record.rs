@@ -32,7 +32,8 @@ pub type Digests = BTreeMap<String, String>;
 /// The record of an imported bucket. It outlives the bucket, because deleting the bucket is a local change too.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImportedBucket {
-    /// Identifies the local bucket. A later bucket with the same name has a different site.
+    /// Identifies the local bucket. A `Site` is a number that names one bucket of some store, and a later bucket with the same
+    /// name has a different one.
     pub(crate) site: Site,
     /// Identifies the bucket in the other store.
     pub(crate) source: Site,

@@ -9,6 +9,8 @@
 //! Several requests name a *run*, which is one process of an API server from its start until it exits. The *holders* of a blob
 //! are the data servers with its copies or shards. They are given as [entries](crate::redundancy::erasure::Holder::entry) and
 //! compared exactly, so the catalog treats each shard like a copy on a server of its own.
+//!
+//! A *tombstone* is the version that a deletion writes. S3 shows it as a delete marker only if the bucket keeps old versions.
 
 mod blobs;
 mod buckets;
@@ -59,7 +61,7 @@ pub enum Request {
     Version(VersionRequest),
     /// Lists objects or versions.
     List(ListRequest),
-    /// Changes the lock of a version, or removes a version despite it.
+    /// Changes the Object Lock of a version, or removes a version despite a retention in governance mode.
     Lock(LockRequest),
     /// Begins, reads or ends multipart uploads.
     Upload(UploadRequest),

@@ -49,7 +49,8 @@ pub struct Page {
     pub next: Option<String>,
 }
 
-/// One page of a listing, with the further details that S3 shows for each object.
+/// One page of a listing, with the further details that S3 shows for each object. In this file, *tagged* refers to the ETag, and
+/// not to the tags of an object.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TaggedPage {
     pub page: Page,
@@ -80,7 +81,8 @@ pub struct Listed {
 }
 
 impl TaggedRow {
-    /// Returns the row for this version, and whether the version has an origin. `None` for a tombstone, which is not listed.
+    /// Returns the row for this version, and whether the version has an origin. `None` for a tombstone, which records a deletion
+    /// and is not listed.
     pub(super) fn from_record(key: &Key, record: &VersionRecord) -> Option<(Self, bool)> {
         let Stored { size_bytes, checksum, ref metadata, .. } = *record.stored()?;
         let listed =
@@ -180,6 +182,7 @@ impl<'a> Listing<'a> {
     }
 
     /// Like [`read_tagged`](Self::read_tagged), but each row also says whether its object has an origin.
+    /// Imports and replication need that to tell their copies from the objects that clients have written.
     #[doc(hidden)]
     pub fn read_with_origins(&mut self, scan: &Scan, rows: Vec<(TaggedRow, bool)>) {
         let rows = rows.into_iter().map(|(row, has_origin)| {

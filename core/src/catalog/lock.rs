@@ -51,7 +51,8 @@ use crate::base::time::WallTime;
 use crate::object::Properties;
 
 impl LockChange {
-    /// The properties of a version after this change.
+    /// The properties of a version after this change. `written` is the version's time, and `bypasses` says whether the client may
+    /// weaken a retention in governance mode.
     ///
     /// # Errors
     /// The answer of the catalog if it refuses the change: `Locked` or `TooLong`.

@@ -3,6 +3,9 @@
 //! This file has the catalog's state, and commits, reads, lists and removes versions. A request enters through `execute` in
 //! `changes.rs`, which records it for the change log and for undo windows. Then `dispatch.rs` passes it to the file for its
 //! subject.
+//!
+//! A *tombstone* is the version that a deletion writes. A bucket's *retention* is how many old versions of each key it keeps, and
+//! its *floor* is a number above which all of its new versions are numbered.
 
 mod blobs;
 mod buckets;
@@ -54,6 +57,7 @@ pub struct Catalog {
     buckets: Buckets,
     keys: BTreeMap<ObjectPath, Versions>,
     blobs: Blobs,
+    /// The queues of parts and old versions that are removed later, a little at a time.
     clearing: Clearing,
     uploads: BTreeMap<UploadId, Upload>,
     /// The registered runs of API servers. A run is one process, from its start until it exits.
@@ -65,6 +69,7 @@ pub struct Catalog {
     records: BTreeMap<&'static str, BTreeMap<String, String>>,
     /// The keys of the service accounts' records, by owner.
     records_by_owner: BTreeMap<String, BTreeSet<String>>,
+    /// The subjects of the change log, with their revisions and marks.
     changes: Changes,
     outbox: outbox::Outbox,
     history: history::History,
@@ -147,6 +152,7 @@ impl Catalog {
             Ok(version) => version,
             Err(why) => return why.into(),
         };
+        // An imported or replicated version is refused if the key has one that conflicts with its ID from the other store.
         if let Some(origin) = &origin {
             let Ok(is_taken) = at_once(origins::is_taken(&mut At { catalog: self, now }, now, path, origin, rules));
             if is_taken {
@@ -163,6 +169,7 @@ impl Catalog {
         self.blobs.by_id.insert(commit.blob, Blob::for_version(path.clone(), version, &commit.holders));
         let state = commit.state.marked(rules.mark());
         let state = lock::with_default(state, self.buckets.lock_of(&path.bucket)).into_owned();
+        // A recovery could not learn these facts from the blob, so the change log must record the version.
         if state != commit.state || commit.logs_marker(rules) {
             self.changes.mark_changed(now, Subject::Version { path: path.clone(), version });
         }
@@ -180,6 +187,7 @@ impl Catalog {
         displaced.extend(versions.take_surplus(now, path, retention));
         let garbage = displaced.into_iter().filter_map(|record| self.turn_into_garbage(now, &record)).collect();
 
+        // A commit that belongs to a multipart upload also updates that upload's row.
         if let Some(progress) = Progress::for_commit(commit, version, rules) {
             self.advance_upload(written, commit, progress);
         }

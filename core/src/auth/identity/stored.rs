@@ -216,6 +216,7 @@ impl StoredOwner {
 /// Session tokens contain these two fields as well.
 #[derive(Serialize, Deserialize)]
 pub(in crate::auth) struct StoredSignIn {
+    /// The names of the policies that the sign-in has granted.
     #[serde(rename = "named")]
     pub(in crate::auth) policies: Vec<String>,
     pub(in crate::auth) claims: Option<StoredClaims>,
@@ -286,6 +287,7 @@ struct StoredTokenSecret {
     secret: String,
 }
 
+/// A `Label` is the name of a group or a policy.
 fn label_texts(labels: &BTreeSet<Label>) -> Vec<String> {
     labels.iter().map(Label::to_string).collect()
 }

@@ -43,6 +43,8 @@ pub struct IdToken<'a> {
 }
 
 impl<'a> IdToken<'a> {
+    /// Splits and decodes a token, without verifying anything that it says.
+    ///
     /// # Errors
     /// If the text is not a signed JSON Web Token, or its algorithm is not supported.
     pub fn read(text: &'a str) -> Result<Self, String> {
@@ -85,6 +87,7 @@ impl<'a> IdToken<'a> {
     }
 
     /// Checks everything except the signature. If this store began the sign-in, `nonce` is the one that it sent to the provider.
+    /// `issuer` is the one that the provider's discovery document names.
     ///
     /// # Errors
     /// The reason why the token is refused.
@@ -147,6 +150,7 @@ impl<'a> IdToken<'a> {
             id: id_of_person(self.issuer(), &provider.client_id, self.string("sub")),
             sign_on,
             claims,
+            // A role is a fixed set of policies for all of the provider's users. It replaces the policies that the token names.
             policies: provider.role.clone().unwrap_or_else(|| self.policies_in(&provider.claim_name)),
             expires: self.time("exp").unwrap_or(now),
         }

@@ -99,6 +99,7 @@ impl Provider {
         URL_SAFE_NO_PAD.encode(Sha256::digest(settings))
     }
 
+    /// The last part of the role's ARN. It is computed as in MinIO, so that clients can keep their ARNs.
     fn role_id(&self) -> String {
         URL_SAFE_NO_PAD.encode(Sha1::digest(&self.client_id))
     }

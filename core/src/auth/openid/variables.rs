@@ -21,7 +21,8 @@ const PREFIXES: [&str; 2] = ["MINIO_IDENTITY_OPENID_", LODE_PREFIX];
 /// The variables with the console's address. The first one that is set wins.
 const CONSOLE_URLS: [&str; 2] = ["LODE_CONSOLE_URL", "MINIO_BROWSER_REDIRECT_URL"];
 
-/// What can follow the prefix. The order matters to [`SettingAndName::split`].
+/// What can follow the prefix. A further suffix `_NAME` names the provider, if there are several. The first match wins, so
+/// `REDIRECT_URI_DYNAMIC` must come before `REDIRECT_URI`, or `DYNAMIC` would be read as a provider's name.
 const SETTINGS: [&str; 15] = [
     "CONFIG_URL",
     "JWKS_URI",

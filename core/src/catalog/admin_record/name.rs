@@ -11,12 +11,15 @@ use crate::object::Bucket;
 /// Event targets and replication rules use the same two variants, because the [`TargetId`] says which of the two it names.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RecordName {
+    /// A user, a service account, a group, a policy, or the secret that signs session tokens.
     Identity(Name),
     /// The settings of an event target or a replication rule.
     Target(TargetId),
     /// The progress of an event target or a replication rule.
     Progress(TargetId),
+    /// What imports remember about this local bucket, in order to recognize local changes.
     ImportedBucket(Bucket),
+    /// The same for all imported users, service accounts, groups and policies, in one record.
     ImportedUsers,
 }
 

@@ -12,6 +12,7 @@ use crate::catalog::target::{Progress, Target};
 /// The value of a record. `Debug` prints no secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AdminRecord {
+    /// A user, a service account, a group, a policy, or the secret that signs session tokens.
     Identity(Identity),
     EventTarget(EventTargetRecord),
     Replication(ReplicationRecord),

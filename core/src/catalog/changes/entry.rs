@@ -1,4 +1,7 @@
 //! The entries of the change log.
+//!
+//! An entry gives the state of one *subject*, such as a bucket, an access key or a version. Of several entries about a subject,
+//! the one with the highest *revision* counts. A revision is the time of the subject's last change, in milliseconds since 1970.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -51,7 +54,7 @@ pub enum Fact {
     GoneAfter(Option<Version>),
     Bucket(BucketSettings),
     Key(LoggedKey),
-    /// For a sharing, this is the part.
+    /// A version as it is now. For `Subject::Sharing`, this is the record of the part that the shared blob has become.
     Version(VersionRecord),
     /// The version is a delete marker with the id `null`. Earlier releases read this as `Version`.
     NullMarker(VersionRecord),
@@ -62,6 +65,7 @@ pub enum Fact {
     /// An admin record of any kind.
     #[doc(hidden)]
     Identity(LoggedRecord),
+    /// A version that an undo window retains, or that an undo has brought back.
     #[doc(hidden)]
     Kept(Box<Whereabouts>),
     /// The version is a delete marker from another store.
@@ -104,7 +108,7 @@ impl Fact {
 pub enum LoggedRecord {
     /// It has no secret.
     Plain(Box<AdminRecord>),
-    /// Its JSON, as the driver has encrypted it. `None` if that has nothing to encrypt with.
+    /// Its JSON, encrypted by the server that wrote the entry. `None` if that server had nothing to encrypt with.
     Sealed(Option<String>),
 }
 
@@ -113,7 +117,7 @@ pub enum LoggedRecord {
 #[non_exhaustive]
 pub struct LoggedKey {
     pub is_enabled: bool,
-    /// The whole key, as the driver has encrypted it. `None` if it has nothing to encrypt with.
+    /// The whole access key, encrypted by the server that wrote the entry. `None` if that server had nothing to encrypt with.
     pub sealed: Option<String>,
 }
 

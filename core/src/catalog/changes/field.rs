@@ -20,6 +20,7 @@ pub enum BucketField {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum VersionField {
+    /// Its Object Lock retention. This is unrelated to `BucketField::Retention`.
     Retention,
     LegalHold,
     Acl,
@@ -27,6 +28,7 @@ pub enum VersionField {
 }
 
 impl BucketField {
+    /// Reads what `Display` writes.
     pub(super) fn read(text: &str) -> Option<Self> {
         Some(match text {
             "retention" => Self::Retention,
@@ -88,6 +90,7 @@ impl VersionField {
         for field in Self::ALL {
             let _has_room = combined.change(field.property(), source_of(field).get(field.property()));
         }
+        // This property only says that the tags were changed after the write, so it comes from the same source as the tags.
         let _has_room = combined.change(Properties::RETAGGED, source_of(Self::Tags).get(Properties::RETAGGED));
         combined
     }

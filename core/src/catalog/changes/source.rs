@@ -1,4 +1,6 @@
 //! Reads the present state of marked subjects from a catalog, as entries for the change log.
+//!
+//! A *subject* is something that the log has an entry for. The catalog *marks* it while the log lacks its latest change.
 
 use alloc::boxed::Box;
 use alloc::string::{String, ToString as _};
@@ -51,6 +53,8 @@ pub(crate) async fn entries_of(page: &ChangePage, source: &impl Source) -> Resul
 async fn read_entry(change: &Change, page: &ChangePage, source: &impl Source) -> Result<Entry, CatalogFailure> {
     let fact = read_fact(&change.subject, page, source).await?;
     let mut entry = Entry::new(change.clone(), fact);
+    // A write is committed before its label is stored. These three facts can result from such a write, and a recovery must not
+    // apply them while it drops that write for lack of a label. So the entry carries the label.
     let (path, completed) = match (&change.subject, &entry.fact) {
         (Subject::Kept { id, key, .. }, Fact::Kept(_)) => (id.path(key.clone()), None),
         (Subject::Removal { path, .. }, Fact::GoneAfter(_)) => (path.clone(), None),
@@ -65,6 +69,7 @@ async fn read_entry(change: &Change, page: &ChangePage, source: &impl Source) ->
     Ok(entry)
 }
 
+/// Returns `Fact::Gone` if the catalog does not have the subject, or if the subject's text already says everything.
 async fn read_fact(subject: &Subject, page: &ChangePage, source: &impl Source) -> Result<Fact, CatalogFailure> {
     let fact = match subject.clone() {
         Subject::All | Subject::Deletion { .. } | Subject::Void(_) => None,
@@ -111,6 +116,7 @@ async fn read_fact(subject: &Subject, page: &ChangePage, source: &impl Source) -
             }
             None => None,
         },
+        // The version's former blob is now the only part of the upload that `pieces` names. The entry has that part's record.
         Subject::Sharing { pieces, .. } => match share::part_in(&pieces) {
             Some(path) => fetch(source, query::version(path, None)).await?.map(|part| Fact::Version(part.record)),
             None => None,

@@ -1,6 +1,8 @@
 //! The JSON objects in which the change log stores buckets, versions, access keys and completed uploads.
 //!
 //! Times are milliseconds since 1970. A field with `Option::deserialize` may be null, but must not be missing.
+//! `Text` stores a value as a string, and `array_struct!` stores a struct as an array, in the order of its fields. An
+//! `Extensible` array may have further elements, which are ignored.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
@@ -36,6 +38,7 @@ pub(super) fn read_object<'a, T: Deserialize<'a>>(value: &'a Value) -> Option<T>
 #[derive(Serialize, Deserialize)]
 pub(super) struct StoredKey {
     pub(super) enabled: bool,
+    /// The encrypted access key. It is null if the server had nothing to encrypt with.
     #[serde(deserialize_with = "Option::deserialize")]
     pub(super) sealed: Option<String>,
 }
@@ -172,8 +175,10 @@ impl MarkerFields {
 /// What a kept version has beside the fields of a [`StoredVersion`] and the [`MarkerFields`], in the same JSON object.
 #[derive(Serialize, Deserialize)]
 pub(super) struct KeptFields {
+    /// When the version left its bucket. It is null if an undo has made the version live again.
     #[serde(deserialize_with = "Option::deserialize")]
     gone: Option<u64>,
+    /// The earlier periods during which the version was kept, each of which an undo has ended.
     absences: Vec<Extensible<StoredAbsence>>,
     neighbours: Extensible<StoredNeighbours>,
 }
@@ -186,7 +191,8 @@ array_struct! {
 }
 
 array_struct! {
-    /// Zero stands for no version.
+    /// The numbers of the key's live versions just below and above this one, and the last number that was used for the key. Zero
+    /// stands for no version.
     struct StoredNeighbours {
         below: u64,
         above: u64,
@@ -236,6 +242,7 @@ pub(super) struct StoredCompletion {
     upload: Text<UploadRecord>,
     ended: u64,
     number: u64,
+    /// Whether S3 clients know the version by an ID, and not as `null`.
     has_id: bool,
     size: u64,
     properties: Text<Properties>,

@@ -1,4 +1,8 @@
 //! The subjects that the change log has entries for, and their revisions.
+//!
+//! An entry gives the state of one subject, and the entry with the highest revision counts. The transaction that changes a
+//! subject also *marks* it in the catalog. An API server writes the marked subjects to the log and clears their marks, before it
+//! answers the client. A *checkpoint* writes all subjects again, marked or not, and replaces the earlier entries.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -13,22 +17,24 @@ use crate::catalog::runs::BlobRange;
 use crate::catalog::uploads::id::UploadId;
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};
 
-/// How long the log says that something is gone, except for access keys and users. A backup of the catalog that is older does not learn of it.
+/// How long the log says that something is gone. A backup of the catalog that is older does not learn of it. For access keys and
+/// admin records, the log says so forever.
 pub const KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// The revision of what an earlier release had stored. Any change is later.
 #[doc(hidden)]
 pub const MIGRATED: u64 = 1;
 
-/// The revision of an open upload. It changes only once, when it ends.
+/// The revision of an open upload: above `MIGRATED`, and below any real time. It changes only once, when the upload ends.
 pub(crate) const OPEN: u64 = 2;
 
-/// Something that the log has an entry for. Catalogs store its text, and order by it.
+/// Something that the log has an entry for. Catalogs store the text that `Display` writes, and order by it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Subject {
-    /// A checkpoint is due, because a migration or a recovery has added subjects without a mark. Clients would have to wait for
-    /// all of these otherwise. This subject is never marked and has no entry, and its text is the first.
+    /// Not a real subject: a row with it asks the API servers for a checkpoint. A migration or a recovery adds it together with
+    /// many unmarked subjects, because clients would have to wait until all of these are logged if they were marked.
+    /// A purge adds it too. It is never marked and has no entry. Its text sorts first, so reading one row finds it.
     All,
     /// Which bucket has this name, and the fields of it that have no subjects of their own.
     Bucket(Bucket),
@@ -38,8 +44,9 @@ pub enum Subject {
     Deletion { bucket: Bucket, created: Option<WallTime> },
     /// An access key.
     Key(KeyId),
-    /// A version that is not as its blob describes it. A commit marks it if it adds the versioning mark or the default
-    /// retention of a setting that was changed while the body arrived, or if it writes a delete marker `null` or one with an origin.
+    /// A version that is not as its blob describes it. A commit marks it if the bucket's versioning or default retention was
+    /// changed while the body arrived, so that the catalog stores other properties than the blob has.
+    /// A commit also marks a delete marker that has the ID `null` or an origin.
     Version { path: ObjectPath, version: Version },
     /// Its entry has the whole version, but counts only for this field.
     VersionField { path: ObjectPath, version: Version, field: VersionField },
@@ -57,13 +64,14 @@ pub enum Subject {
     /// The blob of this version was [shared](crate::catalog::share): it has become a part, and the manifest has taken its place. One
     /// entry tells of both, so that the log never has only one half.
     Sharing { path: ObjectPath, version: Version, manifest: BlobId, pieces: Extents },
-    /// These blobs are no versions, and never will be. A blob with a label is not judged by this.
+    /// These blobs are left over from the unfinished writes of an API server that has died, and a recovery must not take them for
+    /// versions. This does not apply to those among them that have a label.
     #[doc(hidden)]
     Void(BlobRange),
     /// An [admin record](crate::catalog::admin_record) of any kind. The variant is named after its stored text, which begins with `identity`.
     #[doc(hidden)]
     Identity(RecordName),
-    /// A version that the history keeps, or that an undo has brought back.
+    /// A version that an undo window retains, or that an undo has brought back.
     #[doc(hidden)]
     Kept { id: BucketId, key: Key, version: Version, written: WallTime },
     /// A deleted bucket whose undo window has not passed.
@@ -80,7 +88,8 @@ impl Subject {
         }
     }
 
-    /// Whether this is about a bucket, an access key or a user. There are few of these.
+    /// Whether this is about a bucket, an access key or an admin record. There are few of these, so they are marked when a
+    /// catalog adopts them. A recovery ignores their entries if those come from another catalog.
     #[must_use]
     pub const fn is_setting(&self) -> bool {
         matches!(self, Self::Bucket(_) | Self::BucketField { .. } | Self::Key(_) | Self::Identity(_))
@@ -96,7 +105,7 @@ pub struct Change {
     pub revision: u64,
 }
 
-/// A page of subjects.
+/// A page of subjects, with which the catalog answers `ChangeLogRequest::List`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangePage {
     pub changes: Vec<Change>,

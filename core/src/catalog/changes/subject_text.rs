@@ -19,6 +19,7 @@ use crate::object::{ObjectPath, Version};
 impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            // This text must sort before all others, because API servers read only the first subject to look for it.
             Self::All => f.write_str("all subjects"),
             Self::Bucket(bucket) => write!(f, "bucket {bucket}"),
             Self::BucketField { bucket, field } => write!(f, "bucket {bucket} {field}"),
@@ -38,6 +39,7 @@ impl fmt::Display for Subject {
             Self::Void(ids) => write!(f, "void {} {}", ids.first(), ids.last()),
             Self::Upload(id) => write!(f, "upload {}", id.as_str()),
             Self::Sharing { path, version, manifest, pieces } => {
+                // The text of the extents has spaces, which would be taken for the ends of fields.
                 let pieces = pieces.to_string().replace(' ', "/");
                 write!(f, "sharing {manifest} {pieces} {} {version} {}", path.bucket, path.key.as_str())
             }

@@ -81,7 +81,8 @@ struct StoredEntry<'a> {
 struct Header<'a> {
     subject: &'a str,
     revision: u64,
-    /// Only an entry with a field for its fact may have labels. Earlier releases ignore them.
+    /// The labels of the writes that the fact may result from, in case the disks do not have them yet. Only an entry with a field
+    /// for its fact may have labels, because it would not be read as `Gone` otherwise. Earlier releases ignore them.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     labels: &'a str,
 }
@@ -94,6 +95,7 @@ enum StoredFact<'a> {
     After(u64),
     Bucket(StoredBucket<'a>),
     Key(StoredKey),
+    /// An admin record that has no secret.
     Identity(Value),
     /// An encrypted admin record.
     Sealed(Option<&'a str>),

@@ -24,6 +24,9 @@ use crate::object::{BlobId, Bucket, ObjectPath, Retention, Version};
 pub struct Watched<'a>(Target<'a>);
 
 /// What a request is about to change.
+///
+/// `Retention` is how many old versions a bucket keeps, and is unrelated to Object Lock. In a `Sharing`, the version's blob
+/// becomes a part that copies can refer to, and the manifest takes its place.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Target<'a> {
     Bucket(&'a Bucket),
@@ -135,6 +138,8 @@ impl<'a> Target<'a> {
 
 impl<'a> Watched<'a> {
     /// `None` if the request changes nothing, only what blobs tell, or only [uploads](Subject::Upload).
+    /// It is also `None` for requests about history, which mark their subjects themselves. The caller must first unwrap an
+    /// `Attributed` request.
     #[must_use]
     #[doc(hidden)]
     pub fn new(request: &'a Request) -> Option<Self> {

@@ -11,7 +11,8 @@ use super::window;
 use crate::catalog::listing::{MAX_PAGE, Scan};
 use crate::object::{Key, after_all_with};
 
-/// Returns `None` if the bucket has no view at that time.
+/// Reads one page. Returns `None` if the bucket has no *view* at that time, which means that its undo window does not cover the
+/// time, or that another bucket had its name then.
 pub(super) async fn page<T: Tables>(tables: &mut T, query: &ContentsQuery) -> Result<Option<ContentsPage>, T::Error> {
     // The content is read through the view, so that must show the same bucket.
     let viewed = window::find_at(tables, &query.id.bucket, query.at).await?;
@@ -19,10 +20,12 @@ pub(super) async fn page<T: Tables>(tables: &mut T, query: &ContentsQuery) -> Re
     let Highest { all, last } = view::highest_versions(tables, &id, &query.scan(), query.at).await?;
     let mut keys = Vec::new();
     for (key, highest) in all {
+        // A purge has erased this key's history of that time.
         if query.at < window.since_for(&key) {
             continue;
         }
         let present = view::present_versions(tables, &id, &key, None, query.at).await?;
+        // These are the later changes of tags and ACLs, which are reverted in the result.
         let amendments = tables.amendments(&id, &key, query.at).await?;
         let objects = present.into_iter().filter(Row::is_object);
         let versions: Vec<_> = objects.map(|row| view::before_amendments(&amendments, row.held.record)).collect();

@@ -45,6 +45,8 @@ pub(super) async fn tick<T: Tables>(tables: &mut T, claimed: Duration) -> Result
     Ok(HistoryAnswer::Ran(ran))
 }
 
+/// Applies the changes of a window that have waited long enough, and drops one batch of what the window has passed. A catalog
+/// that is stale or may lack objects does nothing.
 pub(super) async fn expire<T: Tables>(tables: &mut T, now: WallTime, id: &BucketId) -> Result<HistoryAnswer, T::Error> {
     let nothing = HistoryAnswer::Dropped(Usage::default(), false);
     if !tables.is_whole().await? {
@@ -74,6 +76,7 @@ struct Due {
     until: WallTime,
 }
 
+/// Computes the new state of a bucket's window, without storing it. If there is no window, all of the history is due.
 async fn due<T: Tables>(tables: &mut T, now: WallTime, id: &BucketId) -> Result<Due, T::Error> {
     let Some((settings, before)) = window::find(tables, id).await? else {
         return Ok(Due { changed: None, until: END_OF_TIME });
@@ -85,6 +88,7 @@ async fn due<T: Tables>(tables: &mut T, now: WallTime, id: &BucketId) -> Result<
         moment.ran = moment.ran.min(ran);
         moment.time + before.length <= now && moment.ran + before.length + MAX_TICK <= ran
     };
+    // A shorter length takes effect only when the old length has passed since it was requested.
     if let Some((length, _)) = window.shorter.take_if(|(_, asked)| has_passed(asked)) {
         window.length = length;
     }
@@ -101,6 +105,7 @@ async fn due<T: Tables>(tables: &mut T, now: WallTime, id: &BucketId) -> Result<
     if let Some((by_clock, by_running)) = cutoff(now, window.length).zip(ran.checked_sub(window.length + MAX_TICK))
         && let Some(step) = oldest.map(|oldest| oldest + window.length / STEPS).filter(|step| *step < by_clock)
     {
+        // An event that is old enough by the clock, but not by the running time, stays together with all later ones.
         let end = tables.first_event(id, by_clock, by_running).await?.unwrap_or(by_clock);
         if step < end {
             window.since = last_before(tables, id, "", end).await?.unwrap_or(window.since);
@@ -124,6 +129,8 @@ async fn last_before<T: Tables>(
     Ok(tables.events(id, &query).await?.pop().map(|event| event.time))
 }
 
+/// Drops one batch of the history of the keys with this prefix, up to `until`, although the window has not passed it. The window
+/// records the purge, so that no view or undo relies on what is gone.
 pub(super) async fn purge<T: Tables>(
     tables: &mut T,
     id: &BucketId,
@@ -143,7 +150,7 @@ pub(super) async fn purge<T: Tables>(
         *since = last;
         window::store(tables, &settings, &window).await?;
     }
-    // The log has the metadata of these versions until its next checkpoint.
+    // The change log has the metadata of these versions until its next checkpoint, so this asks for one.
     let checkpoint = Change { subject: Subject::All, revision: MIGRATED };
     tables.ask(&Request::ChangeLog(ChangeLogRequest::Adopt(alloc::vec![checkpoint]))).await?;
     drop_some(tables, id, prefix, until).await
@@ -163,6 +170,7 @@ async fn drop_some<T: Tables>(
     prefix: &str,
     until: WallTime,
 ) -> Result<HistoryAnswer, T::Error> {
+    // This is `None` if the bucket is deleted, even if a later one has its name.
     let bucket =
         tables.settings(&id.bucket).await?.map(|live| live.record).filter(|live| BucketId::from_record(live) == *id);
     let dropped = tables.kept(KeptQuery::Gone { id, prefix, until, limit: VERSIONS_PER_REQUEST }).await?;

@@ -25,6 +25,8 @@ impl Row {
         Self { held, is_null_marker, marker_origin: of_marker.origin() }
     }
 
+    /// The properties that the catalog stores with this tombstone: whether its ID is `null`, and its origin. `None` if it has
+    /// neither.
     #[must_use]
     pub fn marker_properties(&self) -> Option<Properties> {
         origins::of_marker(self.is_null_marker, self.marker_origin.as_ref())
@@ -43,7 +45,8 @@ impl Row {
         Some(foreign_id.unwrap_or_else(|| self.held.record.version.to_string()))
     }
 
-    /// Whether it is an object, or may have hidden one. Other tombstones only serve a recovery.
+    /// Whether it is an object, or a tombstone that may have hidden one. Only such versions are kept. Other tombstones only serve
+    /// a recovery.
     pub(super) fn matters(&self, rules: VersionRules) -> bool {
         self.is_object() || rules.versioning.is_some() || rules.is_delete_marker(self.held.record.written)
     }
@@ -52,6 +55,7 @@ impl Row {
         self.held.record.state != State::Tombstone
     }
 
+    /// Whether S3 clients know this version by the ID `null`.
     pub(crate) fn is_null(&self, rules: VersionRules) -> bool {
         let mark = self.held.record.stored().and_then(|stored| stored.metadata.properties().versioning());
         self.is_null_marker || rules.is_null(mark, self.held.record.written)
@@ -92,6 +96,7 @@ pub(super) async fn bring_back<T: Tables>(tables: &mut T, kept: &Kept) -> Result
     tables.release(kept, false).await?;
     tables.ask(&Request::Recovery(RecoveryRequest::RestoreVersions { versions: alloc::vec![held.clone()] })).await?;
     let marker_properties = kept.row.marker_properties().unwrap_or_default();
+    // The restored record of a tombstone has no place for these properties, so they need requests of their own.
     for change in origins::restore_marker(&held.path, held.record.version, &marker_properties) {
         tables.ask(&change).await?;
     }

@@ -25,7 +25,8 @@ use crate::object::Bucket;
 use crate::redundancy::erasure::{Redundancy, Settings};
 
 impl SetRedundancy {
-    /// A change that waits for each window whose setting is not `replaceable`.
+    /// A change that waits for each window whose setting is not `replaceable`. That set has the settings that are no stronger
+    /// than the new one. A setting of `None` stands for the number of copies in the servers' configuration.
     pub(crate) fn new(change: &Change, settings: &Settings, replaceable: BTreeSet<Option<Redundancy>>) -> Self {
         let names = match &change.bucket {
             Some(bucket) => [bucket.clone()].into(),
@@ -72,6 +73,7 @@ impl SetRedundancy {
     }
 }
 
+/// Stores the new setting of a bucket or of the store, and updates the holds of the windows that it affects.
 pub(super) async fn set<T: Tables>(
     tables: &mut T,
     now: WallTime,
@@ -123,6 +125,7 @@ fn own_setting(settings: &BucketSettings) -> Option<Redundancy> {
 
 impl Settings {
     /// Like [`note`](Self::note), and also takes note of an undo window.
+    /// A catalog calls this for the settings of existing buckets, to answer `BucketRequest::Redundancy`.
     #[doc(hidden)]
     pub fn note_live(&mut self, bucket: &Bucket, name: &str, value: &str) {
         if name != SETTING {
@@ -144,6 +147,7 @@ impl Settings {
             Some(setting) => self.protected.held.entry(id.bucket).or_default().insert(setting),
             None => self.protected.deleted.insert(id.bucket),
         };
+        // These settings name the buckets whose data the deleted one refers to, because it has copies of their objects.
         for (name, lender) in &settings.values {
             if name.as_str().starts_with(Self::SHARED_PREFIX) {
                 self.note(bucket, name.as_str(), lender.as_str());

@@ -1,4 +1,7 @@
 //! Requests about history, and their answers. [`query::history`](crate::catalog::query::history) pairs them.
+//!
+//! The *history* of a bucket is what its undo window retains: the events, and the kept versions. A version that is not kept is
+//! *live*. A *view* shows a bucket as it was at some time.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -28,6 +31,7 @@ pub enum HistoryRequest {
     SetWindow {
         bucket: Bucket,
         length: Duration,
+        /// Whether a shorter length takes effect without that wait.
         at_once: bool,
     },
     /// Gives this length to the windows of all deleted buckets with this name. It shortens none, and is refused if all are longer.
@@ -42,11 +46,12 @@ pub enum HistoryRequest {
         id: BucketId,
         instead: Vec<(SettingName, Option<SettingValue>)>,
     },
+    /// Reads events of a bucket, latest first.
     Events {
         id: BucketId,
         query: EventQuery,
     },
-    /// Counts the events in so many steps of time.
+    /// Counts the events under a prefix in `columns` consecutive periods of the length `step`, which begin at `after`.
     Timeline {
         id: BucketId,
         prefix: String,
@@ -57,7 +62,8 @@ pub enum HistoryRequest {
     Undo(Undo),
     /// Lists the versions that a bucket had at some time.
     Contents(ContentsQuery),
-    /// Raises the time that servers have run to this, and tells it.
+    /// Raises the total time that servers have run to this value, but by at most `MAX_TICK`. Answered by `Ran`, with the new
+    /// total. A window must pass in this time too, so that no jump of a clock ends it early.
     Tick {
         ran: Duration,
     },
@@ -121,6 +127,7 @@ pub struct SetRedundancy {
     pub(super) target: Option<Redundancy>,
     /// The settings that are no stronger than `target`. That depends on the machines, which the catalog does not know.
     pub(super) replaceable: BTreeSet<Option<Redundancy>>,
+    /// Whether a weaker setting takes effect at once, without waiting for any window.
     pub(super) is_forced: bool,
 }
 
@@ -161,9 +168,11 @@ pub struct Column {
 pub struct Undo {
     pub id: BucketId,
     pub keys: Keys,
+    /// The time whose state the keys get back.
     pub to: WallTime,
     /// Only what this [user or key](Cause::is_by) has done.
     pub by: Option<String>,
+    /// The `next` of the previous page.
     pub after: Option<Key>,
     /// How many keys with events it looks at.
     pub limit: usize,
@@ -177,7 +186,8 @@ pub struct UndoPage {
     pub keys: Vec<KeyUndo>,
     /// `after` for the next page. `None` at the end.
     pub next: Option<Key>,
-    /// Later events have a higher one.
+    /// The sequence number of the latest event when this page was made. An undo that is carried out with it leaves later changes
+    /// alone.
     pub sequence: u64,
 }
 
@@ -199,7 +209,7 @@ pub enum Action {
     Amend,
     /// The object of that time, of this length, is the current one again.
     Restore(u64),
-    /// It did not exist then, and is kept.
+    /// The key had no object then. The current object is removed, and becomes a kept version.
     Delete,
     /// Later versions stay. So the caller writes the live version `from` anew, if `current` still is the current one.
     Copy { from: Box<VersionRecord>, current: Box<VersionRecord> },
@@ -219,6 +229,7 @@ pub enum Action {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Whereabouts {
     pub record: VersionRecord,
+    /// Whether it is a delete marker with the ID `null`.
     pub is_null_marker: bool,
     pub marker_origin: Option<Origin>,
     /// Since when it is kept. `None` if it is live.
@@ -243,6 +254,7 @@ pub enum Recovered {
     Deleted(BucketId, Option<BucketSettings>),
 }
 
+/// Asks for one page of the keys that a bucket had at the time `at`, with their versions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ContentsQuery {
     pub id: BucketId,

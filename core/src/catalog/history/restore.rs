@@ -11,6 +11,7 @@ use crate::catalog::interface::{BlobRequest, Request};
 use crate::catalog::record::HeldBlob;
 use crate::object::event::Event;
 
+/// Applies the findings in their order. Doing so twice has no further effect, so a recovery can repeat the request.
 pub(super) async fn recover<T: Tables>(tables: &mut T, all: &[Recovered]) -> Result<HistoryAnswer, T::Error> {
     for recovered in all {
         match recovered {
@@ -20,6 +21,8 @@ pub(super) async fn recover<T: Tables>(tables: &mut T, all: &[Recovered]) -> Res
                     tables.mark(kept.row.subject(&kept.id)).await?;
                 }
             }
+            // Both stop being kept. A dropped blob becomes garbage. A returned one is forgotten, so that the recovery can restore
+            // it as a live version.
             Recovered::Returned(blob) | Recovered::Dropped(blob) => {
                 for kept in tables.kept(KeptQuery::Blobs(&[*blob])).await? {
                     let as_garbage = matches!(recovered, Recovered::Dropped(_));
@@ -66,6 +69,7 @@ async fn has_event<T: Tables>(
     id: &BucketId,
     Event { path, time, version, gone, .. }: &Event,
 ) -> Result<bool, T::Error> {
+    // Only the event with which an undo has brought a version back has this time.
     if let Some(gone) = gone {
         return Ok(tables.absences(id, &path.key, *version).await?.contains(&(*gone, *time)));
     }

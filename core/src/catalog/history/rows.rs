@@ -33,7 +33,9 @@ impl BucketId {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
     pub held: HeldBlob,
+    /// Whether it is a delete marker with the ID `null`.
     pub is_null_marker: bool,
+    /// The origin of a delete marker. An object has its origin among its properties instead.
     pub marker_origin: Option<Origin>,
 }
 
@@ -69,7 +71,8 @@ impl<'a> FromIterator<&'a Kept> for Usage {
 pub struct Clocks {
     /// The sequence number of the last event.
     pub sequence: u64,
-    /// For how long servers have run while there were windows, in whole milliseconds.
+    /// For how long servers have run while there were undo windows, in whole milliseconds. A window must pass in this time too,
+    /// so that no jump of a clock ends it early.
     pub ran: Duration,
 }
 
@@ -78,7 +81,8 @@ pub struct Clocks {
 pub struct Neighbours {
     pub below: Option<Version>,
     pub above: Option<Version>,
-    /// The last number that the key was given, or the floor of its bucket if that is higher.
+    /// The last number that the key was given, or its bucket's *floor* if that is higher. All new versions in a bucket get
+    /// numbers above its floor.
     pub last: Option<Version>,
 }
 

@@ -1,4 +1,7 @@
 //! The operations on its tables that each catalog implements for history.
+//!
+//! The *history* of a bucket is what its undo window retains: the events, and the kept versions. A version that is not kept is
+//! *live*. It was *present* at a time if it was written by then, and was not kept then.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -51,9 +54,11 @@ pub trait Tables: OutboxTables {
     /// The stored settings of the deleted buckets that still have an undo window: those with this name, or all.
     async fn deleted_buckets(&mut self, only: Option<&Bucket>) -> Result<Vec<(BucketId, String)>, Self::Error>;
 
+    /// Stores the settings of a deleted bucket as JSON, or removes them if there is no text.
     async fn set_deleted_bucket(&mut self, id: &BucketId, text: Option<&str>) -> Result<(), Self::Error>;
 
-    /// What is kept of each bucket that has any event or kept version. It does not count rows.
+    /// The number and size of the kept objects, for each bucket that has any event or kept version. An implementation should not
+    /// have to count rows for this.
     async fn usage(&mut self) -> Result<Vec<(BucketId, Usage)>, Self::Error>;
 
     /// One live version of a key, or all, lowest first.
@@ -83,6 +88,7 @@ pub trait Tables: OutboxTables {
 
     /// For each key in the range, in order: the highest of its kept versions, or of its live ones, that was present at this
     /// time. It may be a tombstone. The [absences](Self::absences) count. A deleted bucket has no live ones.
+    /// `of_kept` chooses the kept versions instead of the live ones.
     async fn present(
         &mut self,
         id: &BucketId,

@@ -32,6 +32,7 @@ use crate::object::{Key, after_all_with};
 /// A page makes at most this many scans, each of up to its limit of keys. It needs several if most keys have only older events.
 const MAX_SCANS: usize = 16;
 
+/// Plans the undo for one page of keys. If `undo.apply` is set, it also carries out each key's plan.
 pub(super) async fn page<T: Tables>(tables: &mut T, now: WallTime, undo: &Undo) -> Result<HistoryAnswer, T::Error> {
     let id = &undo.id;
     let mut readers = None;
@@ -49,6 +50,7 @@ pub(super) async fn page<T: Tables>(tables: &mut T, now: WallTime, undo: &Undo) 
         }
         Some((settings, window)) => (settings.record.rules(), window),
     };
+    // The caller passes this back when it applies the plan, so that changes which the plan has not shown are left alone.
     let sequence = tables.clocks().await?.sequence;
     let ChangedKeys { keys: changed, next } = changed_keys(tables, undo).await?;
     let mut keys = Vec::new();
@@ -110,6 +112,7 @@ async fn plan_key<T: Tables>(
     if scope.to.is_some_and(|to| to < window.since_for(key)) {
         return Ok(Some(Plan::only(Action::Purged)));
     }
+    // The user or access key whose changes are undone has made none here that can be undone.
     if scope.to.is_none() && !scope.is_overtaken {
         return Ok(None);
     }
@@ -186,6 +189,7 @@ async fn apply<T: Tables>(
         let event = Event { gone: Some(kept.gone), ..kept.row.event(rules, EventKind::Returned, time, cause) };
         readers.tell(tables, event, &kept.row.held.record).await?;
     }
+    // This object was live all the time, so the history gets no event. Only targets and listeners hear that it is current again.
     if let Some(row) = &plan.uncovered {
         readers.announce(tables, row.event(rules, EventKind::Returned, time, cause), &row.held.record).await?;
     }

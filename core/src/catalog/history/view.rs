@@ -1,5 +1,8 @@
 //! Reads a bucket as it was at some time. Such a *view* looks like a bucket without versioning, and answers the ordinary requests
 //! that read one.
+//!
+//! A request reads a view if its bucket was made by `Bucket::at`, which adds the time to the name. A version was *present* at a
+//! time if it was written by then, and had not been removed or was back. The view shows the highest present version of each key.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -68,8 +71,10 @@ struct View {
     purged: Vec<String>,
 }
 
+/// Answers a request for which `bucket_read_by` returns a view. If no undo window covers its time, the bucket seems not to exist.
 pub(super) async fn answer<T: Tables>(tables: &mut T, request: &Request) -> Result<Answer, T::Error> {
-    // Each object of a view has the id `null`.
+    // Each object of a view has the ID `null`, and none has an ID from its origin. So a request that asks for origins is treated
+    // like the ordinary one.
     let plain = request.as_origins().map(OriginRequest::plain);
     let request = plain.as_ref().unwrap_or(request);
     let Some(name) = bucket_read_by(request) else { unreachable!("the request reads a view") };
@@ -303,7 +308,8 @@ pub(super) fn only(key: &Key) -> Scan {
     Scan { from: Bound::Included(key.as_str().into()), until: Some(format!("{}\u{1}", key.as_str())), most: 1 }
 }
 
-/// A version with the tags and the ACL that it had before these [amendments](Tables::amendments).
+/// A version with the tags and the ACL that it had before these [amendments](Tables::amendments), which are the events that have
+/// changed them. They must be ordered latest first, so that the oldest value wins.
 pub(super) fn before_amendments(amendments: &[Event], mut record: VersionRecord) -> VersionRecord {
     let State::Object(stored) = &mut record.state else { return record };
     for event in amendments.iter().filter(|event| event.version == record.version) {
@@ -317,6 +323,7 @@ pub(super) fn before_amendments(amendments: &[Event], mut record: VersionRecord)
     record
 }
 
+/// Shows an object as the only version of its key, with the ID `null`.
 fn as_version(key: &Key, record: &VersionRecord) -> Option<ListedVersion> {
     let stored = record.stored()?;
     let row = VersionRow::new(

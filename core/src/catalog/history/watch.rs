@@ -29,6 +29,7 @@ pub struct Readers {
     pub(super) id: BucketId,
     settings: BucketSettings,
     window: Option<Window>,
+    /// The readers other than the history, whose events go into the outbox.
     audience: Audience,
 }
 
@@ -221,6 +222,8 @@ impl<'a> Watch<'a> {
         let (path, rows, cause) = match change {
             Change::Commit(commit @ Commit { path, options, .. }) => {
                 let rules = readers.rules().for_origin(commit.origin().as_ref());
+                // A commit removes other versions only if the bucket limits its old versions, or if it replaces the version
+                // `null`.
                 let displaces = rules.retention != Retention::Unlimited || rules.replaces_null();
                 let rows =
                     if displaces && readers.window.is_some() { tables.live(path, None).await? } else { Vec::new() };
@@ -248,7 +251,8 @@ impl<'a> Watch<'a> {
         self.time
     }
 
-    /// Whether this is the removal of a version that is kept. The log must not say that it is permanently removed.
+    /// Whether this is the removal of a version that the undo window keeps. If so, the catalog must not mark the removal for the
+    /// change log, which would call it permanent. `end` marks the version as kept instead.
     #[must_use]
     pub fn marks_itself(&self) -> bool {
         matches!(self.change, Change::Version(_, _, EventKind::Removed)) && self.rows.iter().any(|row| self.keeps(row))
@@ -258,7 +262,8 @@ impl<'a> Watch<'a> {
         self.readers.window.is_some() && row.matters(self.readers.rules())
     }
 
-    /// Takes the answer of the catalog's own code. In the one that it returns, kept blobs have no holders to remove them from.
+    /// Call this with the answer of the catalog's own code. It stores the event, and keeps the versions that the request has
+    /// displaced. In the answer that it returns, their blobs have no holders, so that the API server deletes no copies of them.
     ///
     /// # Errors
     /// If the tables fail.

@@ -62,6 +62,7 @@ pub(super) fn read_deleted(id: &BucketId, text: &str) -> (BucketSettings, Window
     };
     let settings = text.parse().ok().and_then(|value| bucket_from_json(&id.bucket, &value)).unwrap_or_else(bare);
     let mut window = Window::from_settings(&settings).unwrap_or(Window::new(MAX_WINDOW, id.created));
+    // This only takes effect for damaged settings, since the window of a deleted bucket always has this moment.
     window.deleted.get_or_insert(Moment { time: id.created, ran: Duration::MAX });
     (settings, window)
 }

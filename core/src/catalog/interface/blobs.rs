@@ -10,7 +10,8 @@ use crate::catalog::record::HeldBlob;
 use crate::catalog::upkeep::RepairStep;
 use crate::object::BlobId;
 
-/// In these requests, `by` is the run of the API server that asks.
+/// In these requests, `by` is the run of the API server that asks. A *run* is one process, from its start until it exits.
+/// *Garbage* is a blob that belongs to no version, and whose copies are to be deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BlobRequest {
     /// Finds out for each blob whether it belongs to a version. One that belongs to none becomes garbage, and no commit accepts it

@@ -1,4 +1,7 @@
 //! Requests about buckets and their settings, and their answers.
+//!
+//! Here, a bucket's *retention* is how many old versions of each key it keeps, and is unrelated to Object Lock. A *tombstone* is
+//! the version that a deletion writes. The bucket `objects` is built in, and holds the objects under `/objects/` in the HTTP API.
 
 use alloc::vec::Vec;
 

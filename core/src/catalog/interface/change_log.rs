@@ -1,4 +1,7 @@
 //! Requests about the marks by which the catalog remembers what the [change log](crate::catalog::changes) must record.
+//!
+//! A *subject* is something that the log has an entry for, such as an access key. Each change raises its *revision* and marks it.
+//! `Logged` and `Forget` do nothing to a subject whose revision has risen, so that a change in the meantime is not lost.
 
 use alloc::vec::Vec;
 
@@ -12,9 +15,10 @@ pub enum ChangeLogRequest {
     List { only_marked: bool, after: Option<Subject>, limit: usize },
     /// Clears the marks of the subjects that still have these revisions.
     Logged(Vec<Change>),
-    /// Forgets the subjects that still have these revisions.
+    /// Forgets the subjects that still have these revisions, because the log no longer needs their entries.
     Forget(Vec<Change>),
     /// Raises subjects to at least these revisions, and marks the [settings](Subject::is_setting) among them. No subject may
     /// occur twice.
+    /// A recovery uses this for the revisions that it has found in the log. Unknown subjects are added.
     Adopt(Vec<Change>),
 }

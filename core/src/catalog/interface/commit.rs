@@ -18,6 +18,7 @@ pub struct Commit {
     pub path: ObjectPath,
     /// The blob that was written for it. Committing the same blob again has no further effect.
     pub blob: BlobId,
+    /// The object's size, checksum and metadata, or a tombstone if the write is a deletion.
     pub state: State,
     /// The servers where copies were put.
     pub holders: Vec<ServerAddress>,

@@ -1,6 +1,8 @@
 //! Requests that remove what is no longer needed, and their answers. *Garbage* is a blob that belongs to no version.
 //!
 //! All durations are measured by the catalog's clock.
+//! A blob's *uploader* is the process of the API server that stored it. An upload is *dead* if it is not open and no object
+//! refers to its parts.
 
 use alloc::vec::Vec;
 use core::time::Duration;

@@ -21,6 +21,7 @@ pub enum ListRequest {
     VersionsOfKey { path: ObjectPath, before: Option<Version>, limit: usize },
     /// Lists up to `limit` [markers](crate::catalog::uploads::marker) of uploads, ordered by their IDs. The time that this takes
     /// does not depend on the number of parts, which stay as long as the finished objects. Answered by `Objects`.
+    /// A marker is the hidden object by which earlier releases recorded an unfinished upload.
     UploadMarkers { after: Option<String>, limit: usize },
 }
 

@@ -1,4 +1,7 @@
 //! Requests that find out whether the catalog is [stale](crate::catalog::stale), or put back what it has lost, and their answers.
+//!
+//! A blob's *uploader* is the process of the API server that stored it. A bucket's *floor* is a number above which all of its new
+//! versions are numbered. Lower numbers may belong to keys that the catalog has forgotten.
 
 use alloc::vec::Vec;
 

@@ -1,4 +1,7 @@
 //! Requests by which API servers tell the catalog about themselves and about the data servers, and their answers.
+//!
+//! A *run* is one process of an API server, from its start until it exits. To *settle* a blob is to ask the catalog whether it
+//! belongs to a version. If it does not, it becomes garbage.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -21,7 +24,8 @@ pub enum ServerRequest {
     /// runs. An empty report says that the run is alive and finds nothing wrong. A report counts for the time `lasting`, by the
     /// catalog's clock. Answered by `SickReports`.
     ReportSick { by: Incarnation, servers: BTreeSet<ServerAddress>, lasting: Duration },
-    /// Adds to the owners whose disks this store uses. Answered by `Owners`.
+    /// Adds to the owner IDs that this store accepts. The store may use only disks that carry one of these IDs, unless the
+    /// operator has allowed all disks on the message bus. Answered by `Owners`.
     AddOwners(Owners),
 }
 

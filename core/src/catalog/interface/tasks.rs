@@ -8,7 +8,8 @@ use core::time::Duration;
 use crate::base::id::Incarnation;
 use crate::catalog::upkeep::{LeaseAnswer, MoveProgress, PassResult};
 
-/// In these requests, `by` is the run of the API server that asks.
+/// In these requests, `by` is the run of the API server that asks. A *run* is one process, from its start until it exits. A
+/// *pass* is one execution of a task over many blobs, and is unrelated to the passes of replication.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TaskRequest {
     /// Takes or renews the lease on a task, unless another run has it. Answered by `Lease`.

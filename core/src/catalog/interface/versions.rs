@@ -1,4 +1,7 @@
 //! Requests about single versions, and their answers.
+//!
+//! A *tombstone* is the version that a deletion writes. S3 shows it as a delete marker only if the bucket keeps old versions.
+//! *Garbage* is a blob that belongs to no version, and whose copies are to be deleted.
 
 use alloc::string::String;
 use alloc::vec::Vec;

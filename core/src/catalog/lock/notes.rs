@@ -16,8 +16,8 @@ use crate::object::{BlobId, NOTES, ObjectPath, Properties};
 /// The key of a note consists of this prefix and the blob ID of the version that it is about.
 const NOTE_PREFIX: &str = "lock/";
 
-/// Like [`kept_until`], but `Some` for every version that may have a note. If only its [tags](tagging) were changed, the result is
-/// the epoch.
+/// When the version's lock ends, like [`kept_until`], but `Some` for every version that may have a note. If only its
+/// [tags](tagging) were changed, the result is the epoch.
 #[must_use]
 pub fn noted_until(path: &ObjectPath, record: &VersionRecord) -> Option<WallTime> {
     match kept_until(path, record) {

@@ -1,4 +1,4 @@
-//! The requests that change the lock of a version, or remove a version despite it.
+//! The requests that change the Object Lock of a version, or remove a version despite a retention in governance mode.
 
 use super::version::LockChange;
 use crate::object::{ObjectPath, Version};

@@ -3,6 +3,7 @@
 //! A blob is *kept* while it belongs to a version, and *gone* after that. It is *condemned* if it became garbage without ever
 //! belonging to one. A *retired* copy no longer counts, and waits to be deleted. A blob's *uploader* is the run of the API server
 //! that stored it, and each uploader counts its ids up.
+//! Unlike in the glossary, *kept* includes the blobs of live versions, and not only those that an undo window retains.
 //!
 //! | a blob is           | commit            | version removed or too old | settle      | forget (no copies, old) |
 //! |---------------------|-------------------|----------------------------|-------------|-------------------------|
@@ -122,6 +123,7 @@ impl Blobs {
         Answer::Done
     }
 
+    /// Stops counting the copy on `server`, if `by` has the claim and all copies in `keep` still count.
     pub(super) fn retire(
         &mut self,
         blob: BlobId,
@@ -171,6 +173,8 @@ impl Blobs {
     pub(super) fn forget_garbage(&mut self, now: WallTime, age: Duration, limit: usize) -> Answer {
         let forgettable = self.by_id.iter().filter_map(|(id, blob)| match blob.state {
             BlobState::Garbage { since, was } if blob.holders.is_empty() => {
+                // Forgetting a condemned blob also refuses its uploader's earlier blobs. Their uploads may still be under way, so
+                // this waits longer.
                 let age = if was.is_some() { age } else { age.saturating_mul(CONDEMNED_FACTOR) };
                 (since + age <= now).then_some((since, *id))
             }

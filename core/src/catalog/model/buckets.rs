@@ -30,6 +30,7 @@ pub(super) struct Buckets {
 /// What the catalog stores about a bucket, apart from its named settings.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct BucketRow {
+    /// How many old versions of each key the bucket keeps. This is unrelated to Object Lock.
     pub(super) retention: Retention,
     pub(super) created: Option<WallTime>,
     /// New versions get numbers higher than this. Lower ones may have been used by keys whose last number was
@@ -220,6 +221,7 @@ impl Catalog {
         if self.buckets.lock_of(bucket).is_some() && !lock::keeps_versions(rules) {
             return Answer::Locked;
         }
+        // The surplus versions are removed later, a little at a time.
         if retention < row.retention {
             self.clearing.queue_bucket(bucket);
         }

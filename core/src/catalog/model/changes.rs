@@ -97,8 +97,10 @@ impl Catalog {
         let answer = if let Some(commit) = request.as_commit() {
             let is_marker = matches!(request, Request::Version(VersionRequest::CommitMarker(_)));
             let kind = if is_marker { CommitKind::DeleteMarker } else { CommitKind::Plain };
+            // Unlike `carry_out`, this passes the watch's time, so that the version is later than the key's last event.
             self.commit(now, watch.time(), commit, kind)
         } else if watch.marks_itself() {
+            // The undo window keeps the removed version, so the log must not call it removed. `Watch::end` marks it as kept.
             self.carry_out(now, request)
         } else {
             self.carry_out_and_mark(now, request)

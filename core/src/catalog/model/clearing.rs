@@ -2,6 +2,9 @@
 //!
 //! An upload is *dead* if it has ended and no object refers to its parts. This file has the queues, and implements [`Tables`] on
 //! them. The [shared logic](crate::catalog::clearing) decides what is due.
+//!
+//! A *marker* is the hidden object by which earlier releases recorded an unfinished upload. A *single* upload has one part, is
+//! made by an API server itself, and has no row in the table of uploads.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;

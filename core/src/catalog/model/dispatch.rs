@@ -50,6 +50,7 @@ impl Catalog {
         }
     }
 
+    /// Here and in `about_lists`, the `false` that the functions of `origins` get leaves the origins out of the answer.
     fn about_versions(&mut self, now: WallTime, request: &VersionRequest) -> Answer {
         match request {
             VersionRequest::Commit(commit) => self.commit(now, now, commit, CommitKind::Plain),

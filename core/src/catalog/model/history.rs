@@ -102,6 +102,7 @@ impl Tables for At<'_> {
 
     async fn next_sequence(&mut self) -> Sure<u64> {
         let sequence = &mut self.catalog.history.clocks.sequence;
+        // Starting from the time puts the numbers above those of a lost catalog. The limit leaves room below 2^63.
         let now_micros = self.now.as_millis().saturating_mul(1000).min(1 << 62);
         *sequence = (*sequence + 1).max(now_micros);
         Ok(*sequence)
@@ -190,6 +191,7 @@ impl Tables for At<'_> {
         let record = &kept.row.held.record;
         self.catalog.history.kept.remove(&record.blob);
         let _collected_later = self.catalog.turn_into_garbage(self.now, record);
+        // The catalog forgets the blob, because it would refuse to restore a version whose blob it knows.
         if !as_garbage {
             self.catalog.blobs.by_id.remove(&record.blob);
         }

@@ -54,6 +54,7 @@ impl Catalog {
         let nothing_removed = || Answer::Version(VersionAnswer::Removed(None));
         let Some(versions) = self.keys.get(path) else { return nothing_removed() };
         let Some(record) = versions.kept.get(&version) else { return nothing_removed() };
+        // All catalogs gather the same facts, and leave the decision to `Remover::refusal`.
         let facts = Facts {
             is_locked: by.is_locked_out(path, record, now),
             is_tombstone: record.state == State::Tombstone,
@@ -73,7 +74,8 @@ impl Catalog {
         if may_lack_locks { Retention::Unlimited } else { uploads::retention_of(path, retention) }
     }
 
-    /// Removes the notes, which are hidden objects, that record the lock of the removed version with this blob.
+    /// Removes the notes about the removed version with this blob. Notes are hidden objects in which earlier releases recorded
+    /// changes of a version's lock or tags.
     pub(super) fn remove_notes(&mut self, now: WallTime, blob: BlobId) {
         for path in lock::notes_about(blob) {
             let versions: Vec<_> = self.records_of(&path).map(|note| note.version).collect();

@@ -20,6 +20,7 @@ pub(super) struct Outbox {
     queues: BTreeMap<String, BTreeMap<u64, Entry>>,
     /// The retry state of the entries that are held back, with the same keys as in `queues`.
     holds: BTreeMap<String, BTreeMap<u64, Hold>>,
+    /// The API servers whose clients listen for events, with one row for each bucket. An empty bucket name means all buckets.
     listeners: Vec<Listener>,
 }
 

@@ -1,4 +1,7 @@
 //! The [records](crate::catalog::records) of the in-memory catalog.
+//!
+//! Records are the small facts that are not about objects, such as access keys and leases. A `Procedure` has the logic of a
+//! request about them, which all catalogs share.
 
 use super::Catalog;
 use crate::base::time::WallTime;
@@ -20,6 +23,7 @@ impl Catalog {
         };
         // A procedure fails only on a record that it cannot read.
         let Ok((writes, answer)) = procedure.decide(now, found) else { unreachable!("only procedures write records") };
+        // Only the records of service accounts have an owner. The index by owner follows each write.
         for Write { key, new, .. } in writes {
             if let Some(owner) = records.remove(&key).and_then(|old| owner_of(kind, &old)) {
                 self.records_by_owner.entry(owner).or_default().remove(&key);

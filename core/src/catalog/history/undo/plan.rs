@@ -29,12 +29,14 @@ use crate::object::{Key, Version};
 /// What a key had at some time.
 #[derive(Default)]
 pub(super) struct Past {
+    /// That time. `None` if the key does not go back, so that only the `older` versions may return.
     pub(super) to: Option<WallTime>,
     /// The kept versions that were present then.
     pub(super) kept: Vec<Kept>,
     /// The highest live version that was present then.
     pub(super) live: Option<Version>,
-    /// Further versions, which return only below the current one.
+    /// Versions that were removed by the one whose changes are undone, before somebody else changed the key. They return only
+    /// below the current version.
     pub(super) older: Vec<Kept>,
     /// The changes of tags and ACLs since then, latest first.
     pub(super) amendments: Vec<Event>,
@@ -49,7 +51,9 @@ pub(super) struct Plan {
     /// An object that was live all the time, and is the current one again.
     pub(super) uncovered: Option<Row>,
     pub(super) amended: Vec<PropertyChange>,
+    /// What becomes of the current object. The caller of the undo must still carry out `Copy` and `Mark`.
     action: Action,
+    /// Whether the ACL of something that returns lets anybody read it.
     becomes_public: bool,
 }
 
@@ -100,6 +104,7 @@ impl Plan {
 
     /// Lets those kept versions return that lie below the highest live one, and whose numbers and IDs are free.
     fn return_below<'a>(&mut self, live: impl Iterator<Item = &'a Row>, mut older: Vec<Kept>, rules: VersionRules) {
+        // A bucket that keeps no old versions has no place for them.
         if !rules.retention.keeps(1) {
             return;
         }
@@ -167,6 +172,8 @@ impl Plan {
         plan.return_below(rows.values(), past.older, rules);
         plan.amend(&rows, &past.amendments, past.to);
 
+        // `top` is the key's highest version after the planned steps. If it is not the wanted object, the caller must write a
+        // copy or a delete marker above it.
         let top = rows.pop_last().map(|(_, row)| row);
         plan.uncovered = top
             .as_ref()

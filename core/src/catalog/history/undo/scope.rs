@@ -42,6 +42,7 @@ impl Scope {
         if undo.by.is_none() {
             scope.to = Some(undo.to);
         }
+        // When a plan is applied, events with a higher sequence number have happened since the operator saw that plan.
         let last_planned_sequence = undo.apply.as_ref().map_or(u64::MAX, |(_, sequence)| *sequence);
         let mut highest_removed_by_other_client = None;
         let mut has_passed_other_change = false;
@@ -85,6 +86,7 @@ impl Scope {
                         scope.earlier_removals.push(Removal { version, time });
                     }
                 } else {
+                    // The key goes back to just before this change. No other transaction on the key has the same time.
                     scope.to = Some(WallTime::from_millis(time.as_millis() - 1));
                 }
             }

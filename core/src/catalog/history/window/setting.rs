@@ -12,6 +12,7 @@ use crate::redundancy::erasure::Redundancy;
 /// The name of the setting.
 pub const SETTING: &str = "undo";
 
+/// A longer window is shortened to this length.
 pub const MAX_WINDOW: Duration = Duration::from_secs(366 * 24 * 60 * 60);
 
 /// For how long a bucket keeps its history, and which changes to that are pending.
@@ -20,11 +21,12 @@ pub struct Window {
     pub length: Duration,
     /// The history is complete from this time on.
     pub since: WallTime,
-    /// The length that it is going to have, and when that was asked for. Zero is off.
+    /// A shorter length, and when it was requested. It takes effect when the present length has passed since then. Zero turns the
+    /// window off.
     pub shorter: Option<(Duration, Moment)>,
     /// When the bucket was deleted.
     pub deleted: Option<Moment>,
-    /// For keys with these prefixes, the history is complete only from a later time on.
+    /// The prefixes that an operator has purged. For keys with such a prefix, the history is complete only from its time on.
     pub purged: BTreeMap<String, WallTime>,
     pub hold: Option<Hold>,
 }

@@ -1,4 +1,7 @@
 //! The text of a bucket's setting `undo`. It is a JSON object, in which all numbers are milliseconds.
+//!
+//! `Window` explains the fields. `array_struct!` stores a struct as an array, in the order of its fields, and an `Extensible`
+//! array may have further elements, which are ignored. A field with `or_default` counts as missing if it has the wrong type.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
