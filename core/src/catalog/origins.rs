@@ -1,4 +1,7 @@
-//! Commits and finds versions that have an [`Origin`].
+//! Commits and finds versions that have an [`Origin`], which means that an import or a replication has copied them.
+//!
+//! An origin may contain the version's ID at its source, by which clients then know the version here too. That ID and the
+//! bucket's versioning decide how the version is written:
 //!
 //! | the id of the origin | without versioning  | enabled or suspended | is refused if the key has                       |
 //! |----------------------|---------------------|----------------------|-------------------------------------------------|
@@ -28,7 +31,8 @@ use crate::object::origin::{Origin, Way};
 use crate::object::{ObjectPath, Properties, Version};
 
 impl OriginRequest {
-    /// The same question where there are no foreign ids: in a view, and in the catalog of another program.
+    /// The same request without origins. It serves where no version has an ID from another store: in a view of a bucket's past,
+    /// and in a catalog that another program implements.
     #[must_use]
     pub fn plain(&self) -> Request {
         match self {
@@ -85,6 +89,7 @@ impl VersionRules {
 }
 
 impl Commit {
+    /// The origin of the object or delete marker that this commit writes, if it has one.
     #[doc(hidden)]
     #[must_use]
     pub fn origin(&self) -> Option<Origin> {
@@ -98,6 +103,7 @@ impl Commit {
     #[doc(hidden)]
     #[must_use]
     pub fn marker_properties(&self, rules: VersionRules) -> Option<Properties> {
+        // `keeps(1)` asks whether the bucket keeps any old versions.
         let origin = self.options.marker_origin().filter(|_| rules.retention.keeps(1));
         (self.state == State::Tombstone).then(|| of_marker(rules.replaces_null(), origin))?
     }
@@ -133,7 +139,7 @@ pub(crate) fn restore_marker(path: &ObjectPath, version: Version, properties: &P
     [Properties::VERSIONING, Properties::ORIGIN].into_iter().filter_map(change).collect()
 }
 
-/// Whether the key has a version that keeps one with this origin out.
+/// Whether a write with this origin must be refused because of a version that the key has. See the table at the top.
 ///
 /// # Errors
 /// If the tables fail.
@@ -154,6 +160,7 @@ pub async fn is_taken<T: Tables>(
     if tables.number_of(path, id).await?.is_some() {
         return Ok(true);
     }
+    // A version that was written here has its number as its ID, and that may equal the ID from the other store.
     let Ok(number) = id.as_str().parse() else { return Ok(false) };
     Ok(tables.live(path, Some(number)).await?.iter().any(|row| row.id(rules).as_deref() == Some(id.as_str())))
 }

@@ -1,7 +1,8 @@
 //! The outbox: the events that wait for [targets](crate::catalog::target) and listeners.
 //!
 //! The transaction of a change adds an [`Entry`] to each [`Queue`] that wants it. A reader takes the oldest entries, and removes
-//! exactly those that it has passed on. A cursor would miss some, because sequences of different keys commit out of order.
+//! exactly those that it has passed on. Entries are ordered by their event's *sequence*, a number that only grows. A cursor would
+//! miss some, because the sequences of different keys commit out of order.
 //!
 //! A *listener* is an API server whose clients are listening for events.
 //!
@@ -46,15 +47,16 @@ use crate::object::{Bucket, Key, ObjectPath};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetReport {
     pub id: TargetId,
-    /// `None` if this server does not know where it is.
+    /// The target's settings. `None` if this server does not know them.
     pub target: Option<Arc<Target>>,
     /// Whether the target is stored in the catalog. Otherwise it is configured by environment variables.
     pub is_stored: bool,
     pub backlog: Option<Backlog>,
     /// Why the backlog was not delivered at the last attempt.
     pub error: Option<String>,
-    /// How much of the backlog is held, and why the target has refused the oldest of those events.
+    /// How many events of the backlog are held: the target has refused them, or an earlier event of their object key.
     pub held: u64,
+    /// Why the target has refused the oldest of the held events.
     pub refusal: Option<String>,
     pub progress: Option<Progress>,
 }
@@ -63,7 +65,9 @@ pub struct TargetReport {
 #[derive(Debug, Clone, Default)]
 pub struct Audience {
     rules: Vec<Rule>,
+    /// The bucket's replication rules.
     feeds: Vec<Feed>,
+    /// The names of the listeners' queues.
     listeners: BTreeSet<String>,
 }
 
@@ -162,6 +166,7 @@ async fn announce<T: HistoryTables>(
     keys: &BTreeSet<Key>,
     since: WallTime,
 ) -> Result<(), T::Error> {
+    // This locks the bucket against other writers until the transaction ends. It has nothing to do with held events.
     tables.hold(bucket).await?;
     let Some(settings) = tables.settings(bucket).await? else { return Ok(()) };
     let mut audience = Audience { rules: Rule::all_of(&settings), ..Audience::default() };
@@ -188,11 +193,13 @@ impl TargetReport {
         self.backlog.map_or(0, |backlog| backlog.events)
     }
 
+    /// The period in which the target may have missed events, until the operator clears it.
     #[must_use]
     pub fn gap(&self) -> Option<Gap> {
         self.progress?.gap
     }
 
+    /// Whether versions still have to be announced again, because their events may have been lost.
     #[must_use]
     pub fn is_resending(&self) -> bool {
         self.progress.is_some_and(|progress| progress.resend.is_some())

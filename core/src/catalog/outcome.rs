@@ -48,7 +48,7 @@ pub struct NotedCopies {
 /// What has become of a blob.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BlobOutcome {
-    /// It belongs to this version of its key.
+    /// It belongs to this version of its key. The name does not refer to the kept versions of an undo window.
     Kept(Version),
     /// It belonged to this version of its key, but that version was removed.
     Gone(Version),

@@ -9,8 +9,8 @@
 //! - If the second attempt is refused, so is the first, because the reason for the refusal came with another revision of the key,
 //!   or with the blob.
 //!
-//! Settling blobs may be repeated too, unless it records where copies are. So may restoring versions, because the second attempt
-//! skips what the first one has restored.
+//! Settling blobs, which turns those that belong to no version into garbage, may be repeated too, unless it records where copies
+//! are. So may restoring versions, because the second attempt skips what the first one has restored.
 //!
 //! ## Writes that are sent only once
 //!
@@ -43,6 +43,7 @@ pub struct Profile {
     pub rows: usize,
 }
 
+/// The value of `Profile::rows` for a request whose number of rows has no known limit.
 const MANY: usize = usize::MAX;
 
 impl Effect {
@@ -112,6 +113,7 @@ fn version_profile(request: &VersionRequest) -> Profile {
 fn list_profile(request: &ListRequest) -> Profile {
     match request {
         ListRequest::Objects(query) | ListRequest::TaggedObjects(query) => {
+            // A view shows a bucket as it was at an earlier time.
             let may_skip_rows = query.bucket.as_view().is_some() || query.delimiter.is_some();
             Reads.on_rows(if may_skip_rows { MANY } else { query.limit })
         }
@@ -159,6 +161,7 @@ fn history_profile(request: &HistoryRequest) -> Profile {
         | HistoryRequest::Contents(_)
         | HistoryRequest::Events { .. }
         | HistoryRequest::Timeline { .. } => Reads.on_rows(MANY),
+        // Without `apply`, an undo is only planned.
         HistoryRequest::Undo(undo) if undo.apply.is_none() => Reads.on_rows(MANY),
         HistoryRequest::Expire { .. } => Repeatable.on_rows(1),
         HistoryRequest::Recover(_) => Repeatable.on_rows(MANY),

@@ -117,7 +117,7 @@ pub(crate) fn listed_version(path: ObjectPath, which: WhichVersion) -> Query<Opt
     query!(request, interface::Answer::Version(VersionAnswer::FoundListed(found)) => found)
 }
 
-/// A page of objects; `None` if there is no such bucket.
+/// A page of objects with their ETags, to which "tagged" refers; `None` if there is no such bucket.
 pub(crate) fn list(query: ListQuery) -> Query<Option<TaggedPage>> {
     let request = Request::List(ListRequest::TaggedObjects(query));
     query!(request, interface::Answer::List(ListAnswer::TaggedObjects(page)) => page)
@@ -247,7 +247,7 @@ pub(crate) fn markers(after: Option<String>, limit: usize) -> Query<Page> {
     query!(request, interface::Answer::List(ListAnswer::Objects(page)) => page.unwrap_or_default())
 }
 
-/// A page of all subjects of the change log.
+/// A page of all subjects of the change log. A subject is one thing whose state the log records, such as a bucket or a user.
 #[doc(hidden)]
 pub fn all_changes(after: Option<Subject>, limit: usize) -> Query<ChangePage> {
     change_log_page(ChangeLogRequest::List { only_marked: false, after, limit })
@@ -265,11 +265,12 @@ fn change_log_page(list: ChangeLogRequest) -> Query<ChangePage> {
 
 /// The id of the catalog, and whether it is stale.
 pub(crate) fn catalog_status() -> Query<CatalogStatus> {
+    // A comparison with no commits finds nothing missing, and so only reads the status.
     let request = Request::Recovery(RecoveryRequest::Compare { catalog: None, commits: Vec::new() });
     query!(request, interface::Answer::Recovery(RecoveryAnswer::Compared(status)) => status)
 }
 
-/// The registered runs of API servers, in order.
+/// The registered runs of API servers, in order. A run is one process, from its start until it exits.
 pub(crate) fn uploaders() -> Query<Vec<Incarnation>> {
     query!(Request::Server(ServerRequest::Uploaders), interface::Answer::Server(ServerAnswer::Uploaders(runs)) => runs)
 }
@@ -310,6 +311,7 @@ pub(crate) fn change_property(
 }
 
 /// [Changes](LockRequest::Change) the lock of a version.
+/// With `bypasses`, the client may weaken a retention in governance mode.
 pub(crate) fn change_lock(path: ObjectPath, version: Version, to: LockChange, bypasses: bool) -> Query<Changed> {
     change_version(Request::Lock(LockRequest::Change { path, version, change: to, bypasses }))
 }

@@ -36,6 +36,7 @@ pub(crate) struct KeyRebuild<'a> {
     pub(crate) path: &'a ObjectPath,
     /// How many old versions the bucket keeps, unless the blobs show that it has versioning.
     pub(crate) retention: Retention,
+    /// What the catalog and the change log tell about the key's version numbers.
     pub(crate) guesses: Guesses,
     /// Whether only one API server has run at a time, so that the order of uploads is known without labels.
     pub(crate) is_of_one_server: bool,
@@ -49,6 +50,7 @@ impl KeyRebuild<'_> {
     pub(crate) fn versions(&self, found: FoundBlobs) -> Vec<HeldBlob> {
         let is_versioned = found.versioned_buckets().contains(&self.path.bucket);
         let bucket_retention = if is_versioned { Retention::Unlimited } else { self.retention };
+        // The parts of uploads and the batches of the change log keep all their versions, whatever their bucket says.
         let retention = uploads::retention_of(self.path, bucket_retention);
 
         let mut blobs: Vec<FoundBlob> = found.by_id.into_values().collect();

@@ -4,6 +4,8 @@
 //! other logic is in a [`Procedure`], which is written once for all catalogs. Each kind has a submodule with its procedures.
 //!
 //! A *run* is one process of an API server, from its start until it exits. A *courier* delivers events to one target.
+//! A *sick report* lists the data servers that one run finds unhealthy. The kind `upkeep` is for background maintenance, and the
+//! kind `lease` only for the task that carries out lifecycle rules.
 //!
 //! | kind          | key                      | members of the value, which is a JSON object            |
 //! |---------------|--------------------------|---------------------------------------------------------|

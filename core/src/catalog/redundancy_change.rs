@@ -31,6 +31,7 @@ pub enum ChangeRefusal {
     /// `domains` is "disks", "machines" or "zones".
     #[error("the store would tolerate fewer failed {domains} with {to:#}: {after}, instead of {before} with {from:#}")]
     Weaker { from: Redundancy, to: Redundancy, domains: &'static str, before: usize, after: usize },
+    /// Like `Weaker`, when missing disks make the comparison impossible.
     #[error(
         "disks are missing, so it is not known whether the store would tolerate as many failed machines with \
          {to:#} as with {from:#}"
@@ -52,6 +53,7 @@ impl Change {
         if self.bucket.is_some() { self.to.or(cluster) } else { self.to }
     }
 
+    /// The name of the bucket setting that stores the change. The cluster's redundancy is a setting of the built-in bucket.
     pub(super) fn setting_name(&self) -> SettingName {
         let name = if self.bucket.is_some() { Settings::OF_BUCKET } else { Settings::OF_CLUSTER };
         name.parse().unwrap_or_else(|_| unreachable!("our names are valid"))

@@ -25,6 +25,7 @@ pub struct Facts {
     /// See [`Remover::is_locked_out`].
     pub is_locked: bool,
     pub is_tombstone: bool,
+    /// Whether Object Lock is enabled for the bucket.
     pub bucket_has_locks: bool,
     /// Whether a recovery may have left out objects that are still on the data servers.
     pub may_lack_objects: bool,
@@ -48,7 +49,7 @@ impl Remover {
     /// The answer to give if the version must stay; `None` if it may be removed.
     #[must_use]
     pub fn refusal(self, facts: Facts) -> Option<Answer> {
-        // A lock can be recorded in a note, which is itself an object that the catalog may lack.
+        // A lock can be recorded in a note, which is an object in a hidden bucket. The catalog may lack that one too.
         let may_lack_lock = facts.may_lack_objects && facts.bucket_has_locks && !facts.is_tombstone;
         let may_be_locked = facts.is_locked || may_lack_lock;
         match self {
@@ -57,6 +58,7 @@ impl Remover {
                 // Removing a current tombstone would bring back an older object, even one that the catalog lacks.
                 let may_change_current_object = facts.is_current && (facts.has_objects || facts.may_lack_objects);
                 let must_stay = may_be_locked || facts.is_stale || may_change_current_object;
+                // For a lifecycle rule this is no error. The answer only says that nothing was removed.
                 must_stay.then_some(Answer::Version(VersionAnswer::Removed(None)))
             }
         }

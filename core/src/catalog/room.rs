@@ -6,7 +6,7 @@
 //! | stores or restores an object, shares a blob, or begins an upload | refused  | it would use up the reserve                |
 //! | stores a batch of the change log, or the copy of the settings    | accepted | a recovery would undo the changes below    |
 //! | deletes an object, a version, an upload or a bucket              | accepted | that frees space                           |
-//! | changes a key, a bucket, or the tags, ACL or lock of a version   | accepted | it may revoke access, or protect something |
+//! | changes an access key, a bucket, or a version's tags, ACL, lock  | accepted | it may revoke access, or protect something |
 //! | is part of maintenance, of a catalog check, or of a recovery     | accepted | without these, deletions free no space     |
 
 use super::interface::{RecoveryRequest, Request, VersionRequest};

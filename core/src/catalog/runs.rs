@@ -16,6 +16,7 @@
 //!
 //! To settle a lease, a server [fences](RunRequest::Fence) its ids, and lists their versions. A run that was only
 //! paused goes on with higher ids.
+//! *Fencing* makes the catalog refuse all further commits of these ids, so that the list is final.
 
 use alloc::vec::Vec;
 use core::time::Duration;

@@ -20,7 +20,7 @@ use crate::object::{Bucket, BucketSize, Retention};
 #[non_exhaustive]
 pub struct BucketRecord {
     pub bucket: Bucket,
-    /// How many old versions of each object the bucket keeps.
+    /// How many old versions of each object the bucket keeps. This has nothing to do with the retention of Object Lock.
     pub retention: Retention,
     /// When the bucket was created, by the clock of the catalog. `None` for the built-in bucket `objects`, and for
     /// buckets of earlier releases. If a bucket is deleted and created again under the same name, the new one always has a

@@ -1,7 +1,7 @@
 //! The copy of the access keys and bucket settings that Lode keeps on the data servers. It is read only when a lost catalog is
 //! rebuilt, or when a stale one is *reconciled*, which means brought up to date from the disks.
 //!
-//! The copy is one encrypted object in the bucket for notes. API servers replace it after each change. All copies of one
+//! The copy is one encrypted object in the hidden bucket `NOTES`. API servers replace it after each change. All copies of one
 //! catalog belong to the same *series*: the first one draws a random id, and each later one takes that of the copy that it
 //! replaces. So a rebuild can tell the copies of a lost catalog from those of an empty one that was used in its place.
 //!
@@ -129,6 +129,8 @@ pub fn is_current(
     let State::Object(stored) = &record.state else { return false };
     let written_for = metadata_entry(&stored.metadata, CATALOG).and_then(|id| id.parse().ok());
     let has_new_id = catalog.is_some_and(|catalog| written_for != Some(catalog));
+    // A new id comes from a recovery or from an accepted backup, and only a recovery leaves a list of the servers that it has
+    // read.
     let was_accepted = has_new_id && reading.is_none_or(|reading| reading.servers.is_empty());
     stored.checksum == checksum && !was_accepted
 }

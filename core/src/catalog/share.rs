@@ -114,6 +114,8 @@ fn shared(manifest: &Commit, source: VersionRecord) -> Option<Shared> {
     let old = source.stored()?;
     let State::Object(new) = &manifest.state else { return None };
     let old_properties = old.metadata.properties();
+    // With `exchanges_manifest`, the version is already shared, and a recovery replaces its manifest by an equal one because the
+    // old one has no copy left.
     let is_allowed = if manifest.options.exchanges_manifest { new == old } else { can_be_shared(old_properties) };
     let extents = new.metadata.properties().pieces()?;
     if !is_allowed || extents.total_bytes() != old.size_bytes {

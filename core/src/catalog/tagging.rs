@@ -27,6 +27,7 @@ impl Properties {
 /// If the properties would become too long. They must then be discarded.
 pub fn change(properties: &mut Properties, name: &str, value: Option<&str>) -> Result<(), PropertiesError> {
     properties.change(name, value)?;
+    // Only a change of the tags marks the version. This function changes other properties too.
     if name == TAGGING {
         properties.set(Properties::RETAGGED, "1")?;
     }

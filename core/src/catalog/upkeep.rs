@@ -23,7 +23,7 @@ pub enum RepairStep {
     Release,
 }
 
-/// The owner IDs of the disks that a store may use.
+/// The owner IDs of the disks that a store may use. A disk's owner ID names the store that has claimed it.
 #[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Owners {

@@ -324,7 +324,7 @@ impl<'a> VersionListing<'a> {
     }
 }
 
-/// A version with its origin. The public types of listings cannot grow.
+/// A version with its origin. This is a pair because a new field in the public types of listings would break other programs.
 #[doc(hidden)]
 pub type WithOrigin<T> = (T, Option<Origin>);
 
@@ -332,7 +332,8 @@ pub type WithOrigin<T> = (T, Option<Origin>);
 #[doc(hidden)]
 pub type OriginPage = (VersionPage, Vec<Option<Origin>>);
 
-/// Like [`VersionRow::shown`]. Our own time decides what the version is, and clients see that of the origin.
+/// Like [`VersionRow::shown`]. The time of the write in this store decides whether the version is `null` or a delete marker, but
+/// clients see the time of its origin.
 pub(super) fn shown((row, origin): WithOrigin<VersionRow>, rules: VersionRules) -> Option<WithOrigin<ListedVersion>> {
     let written = origin.as_ref().map_or(row.written, |origin| origin.time);
     Some((ListedVersion { written, ..row.shown(rules)? }, origin))

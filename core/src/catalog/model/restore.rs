@@ -13,6 +13,7 @@ impl Catalog {
         for HeldBlob { path, record, holders, .. } in versions {
             let number = record.version;
             let has_bucket = self.buckets.get(&path.bucket).is_some();
+            // `versions.kept` holds the key's live versions. It has nothing to do with the kept versions of an undo window.
             let is_number_taken = self.keys.get(path).is_some_and(|versions| versions.kept.contains_key(&number));
             if !has_bucket || is_number_taken || self.blobs.by_id.contains_key(&record.blob) {
                 continue;
@@ -27,16 +28,19 @@ impl Catalog {
 
     /// Whether this version, which a data server holds, proves that the catalog is stale.
     pub(super) fn lacks(&self, held: &HeldVersion) -> bool {
+        // The floor is the number above which the bucket gives out new ones. It covers keys that the catalog has forgotten.
         let floor = self.buckets.get(&held.path.bucket).and_then(|bucket| bucket.floor);
         let last_number = self.keys.get(&held.path).map(|versions| versions.last).max(floor);
         // If the catalog has given out the number, a missing version was removed, and not lost.
         if last_number >= Some(held.version) {
             return false;
         }
+        // The version has left its key on purpose: an undo window keeps it, or it is a part of an upload that is no longer
+        // needed.
         if self.history.kept.contains_key(&held.blob) || self.is_part_of_dead_upload(&held.path) {
             return false;
         }
-        // The blob of an unknown uploader may belong to another catalog.
+        // The uploader is the API server process that wrote the blob. The blob of an unknown one may belong to another catalog.
         let uploader = held.blob.uploader();
         let is_version_by_uploader =
             |(id, blob): (&BlobId, &Blob)| id.uploader() == uploader && matches!(blob.state, BlobState::Kept { .. });

@@ -27,7 +27,7 @@ impl Catalog {
         if let Some(blob) = self.blobs.by_id.get_mut(&part.blob) {
             blob.state = BlobState::Kept { path: part_path.clone(), version };
         }
-        // An exchanged manifest refers to nothing any more.
+        // If the version was already shared, its old blob is a manifest too. That one must no longer keep any parts alive.
         self.clearing.forget_references(part.blob);
         self.clearing.version_added(&source);
         let written = Some(source.written);

@@ -15,6 +15,7 @@ impl Catalog {
     pub(super) fn expire_tombstones(&mut self, now: WallTime, paths: &[ObjectPath], age: Duration) -> Answer {
         let none_forgotten = || Answer::Garbage(GarbageAnswer::Forgotten(0));
         let Some(cutoff) = tombstones::cutoff(now, age) else { return none_forgotten() };
+        // A catalog is whole if it is not stale, and has no reason to believe that it lacks objects.
         if !self.is_whole() || self.blobs.has_garbage_copies(cutoff) {
             return none_forgotten();
         }
@@ -32,7 +33,7 @@ impl Catalog {
                 forgotten += 1;
             }
         }
-        // Each call raises the floor, so there is only one for each bucket.
+        // New versions get numbers above their bucket's floor. Each call of `raise_floor` raises it, so call it once per bucket.
         for (bucket, highest) in highest_numbers {
             self.buckets.raise_floor(bucket, highest);
         }

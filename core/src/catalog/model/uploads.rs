@@ -41,6 +41,7 @@ impl Catalog {
         let id = record.id.clone();
         let has_bucket =
             self.buckets.get(&record.path.bucket).is_some_and(|bucket| record.is_of_bucket(bucket.created));
+        // If an object refers to the upload's parts, the upload was completed, and must not be opened again.
         let is_possible = has_bucket && !self.clearing.is_referred_to(&id);
         let parts = self.parts(&id, "", usize::MAX);
         if let Some(upload) = Upload::restored(record, self.uploads.get(&id), is_possible, &parts) {
@@ -90,7 +91,9 @@ impl Catalog {
         let upload = self.uploads.get_mut(id).filter(|upload| upload.is_open())?;
         upload.ended = Some(now);
         upload.bytes = 0;
+        // Background maintenance checks these uploads, and removes their parts unless an object refers to them.
         self.clearing.suspect_uploads.insert(id.clone());
+        // This marks the upload as having a change that the change log still lacks.
         self.changes.mark_changed(now, Subject::Upload(id.clone()));
         Some(upload)
     }
@@ -107,6 +110,7 @@ impl Catalog {
         if let Some(upload) = self.end_upload(written, &id) {
             upload.completed = completed;
         }
+        // The commit names the parts that the finished object needs. All other parts become garbage with it.
         let Some(needed_parts) = commit.options.kept_parts.as_deref() else { return };
         let parts = self.parts(&id, "", usize::MAX);
         let unused_parts = parts.into_iter().filter(|(key, _)| !needed_parts.contains(key));

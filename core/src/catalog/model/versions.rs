@@ -16,6 +16,7 @@ use crate::catalog::{lock, origins, tagging};
 use crate::object::{Bucket, Key, ObjectPath, Properties, Version};
 
 impl Catalog {
+    /// Answers a read that asks for origins too. Each `true` below says that the answer may include them.
     pub(super) fn with_origins(&self, request: &OriginRequest) -> Answer {
         match request {
             OriginRequest::List(query) => origins::listed(self.list_versions(query), true),
@@ -100,6 +101,7 @@ impl Catalog {
             return Answer::Locked;
         }
         let record = self.keys.get_mut(path).and_then(|versions| versions.kept.get_mut(&version));
+        // A tombstone accepts only the ID `null` and an origin. Its record has no metadata, so these are stored in `markers`.
         if let Some(VersionRecord { state: State::Tombstone, blob, .. }) = &record
             && origins::is_for_marker(name, value)
         {

@@ -17,7 +17,9 @@ pub type ObjectPage = (TaggedPage, Vec<bool>);
 /// A read that also tells origins. [`query::origins`](crate::catalog::query::origins) pairs it with its answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OriginRequest {
+    /// Lists versions and delete markers.
     List(VersionQuery),
+    /// Lists current objects. The answer only says whether each has an origin.
     Objects(ListQuery),
     Find(ObjectPath, Wanted),
 }
@@ -30,6 +32,7 @@ pub enum Wanted {
     Id(OriginId),
 }
 
+/// An answer that contains at least one origin. If there is none, the catalog gives the ordinary answer instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OriginAnswer {
     Listed(Box<OriginPage>),
@@ -38,7 +41,8 @@ pub enum OriginAnswer {
 }
 
 impl Wanted {
-    /// Where to look. `indexed` is the version that has the id from its origin.
+    /// Which version to read. `indexed` is the version whose origin has the wanted ID, if the catalog has found one. Otherwise
+    /// the ID is read as a version number, and an ID that is no number becomes one that no version has.
     #[must_use]
     pub fn which(&self, indexed: Option<Version>) -> WhichVersion {
         match self {

@@ -22,12 +22,15 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// Why an event is held, and until when.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hold {
+    /// The number that identifies the event, and orders it in its queue.
     pub sequence: u64,
+    /// A hash of the event's bucket and object key.
     pub key_digest: String,
     /// `None` while an earlier event of its key is held.
     pub retry_at: Option<WallTime>,
+    /// How often the target has refused the event.
     pub attempts: u32,
-    /// `None` if it was never sent.
+    /// Why the target has last refused the event. `None` if it was never sent.
     pub error: Option<String>,
 }
 
@@ -98,6 +101,7 @@ impl Batch {
 }
 
 impl HeldRequest {
+    /// What the request does to the database, and about how many rows it touches.
     pub(super) const fn profile(&self) -> (Effect, usize) {
         match self {
             Self::NextBatch { limit, .. } | Self::List { limit, .. } => (Effect::Reads, *limit),
@@ -108,5 +112,6 @@ impl HeldRequest {
 }
 
 fn key_digest(path: &ObjectPath) -> String {
+    // `Site` serves only as a hash function here.
     Site::for_bucket(path.bucket.as_str(), path.key.as_str()).to_string()
 }

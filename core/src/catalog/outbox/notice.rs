@@ -41,7 +41,9 @@ array_struct! {
 
 array_struct! {
     struct StoredSummary<S> {
+        /// The name of an `EventKind`.
         kind: S,
+        /// The name of the `Source` that has caused the event.
         source: S,
         bucket: S,
     }
@@ -89,8 +91,10 @@ array_struct! {
 pub struct Notice {
     pub path: ObjectPath,
     pub time: WallTime,
+    /// The number that orders the event in its queue.
     pub sequence: u64,
     pub kind: EventKind,
+    /// What has caused the event, such as a copy, an undo or a lifecycle rule.
     pub source: Source,
     /// The name by which a rule has asked for it, and the id of that rule. Both are empty for a listener.
     pub name: String,
@@ -99,6 +103,7 @@ pub struct Notice {
     pub version_id: Option<String>,
     /// The user, or else the access key.
     pub principal: String,
+    /// The client's address.
     pub address: String,
     pub user_agent: String,
     pub request_id: Option<u64>,
@@ -121,7 +126,7 @@ pub struct Content {
     pub legal_hold: Option<bool>,
 }
 
-/// The kind as receivers see it: a delete marker that returns is like a new one.
+/// The kind as receivers see it: a delete marker that an undo brings back (`Returned`) is like a new one (`Marked`).
 pub(super) fn kind_of(event: &Event) -> EventKind {
     if event.kind == EventKind::Returned && event.content.is_none() { EventKind::Marked } else { event.kind }
 }

@@ -41,6 +41,7 @@ impl fmt::Display for Queue {
 /// An event in a queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
+    /// The number that identifies the entry, and orders it in its queue. The numbers in a queue need not be consecutive.
     pub sequence: u64,
     pub time: WallTime,
     /// The rest of its [`Notice`](super::notice::Notice) or [`Change`](super::replicas::Change), without NUL.
@@ -60,6 +61,7 @@ pub struct Listener {
     pub queue: String,
     /// Empty for all buckets.
     pub bucket: String,
+    /// When the subscription expires, unless the listener renews it.
     pub until: WallTime,
 }
 
@@ -74,7 +76,8 @@ pub(super) fn ranges_of(mut sequences: Vec<u64>) -> Vec<(u64, u64)> {
 pub enum Lane {
     /// What commits have added.
     Changes,
-    /// The keys in which a scan has found a difference. The scan waits for room, so none is dropped.
+    /// The keys in which a scan, which compares the two buckets, has found a difference, and keys to check again. The scan waits
+    /// for room, so none is dropped.
     Found,
     /// One entry for each key that has failed.
     Failed,

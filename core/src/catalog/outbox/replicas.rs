@@ -2,6 +2,8 @@
 //!
 //! Each replication rule has three queues, its [lanes](Lane). An entry says what has happened to one object key. [`stored`] has
 //! the text of an entry.
+//!
+//! A *scan* compares the bucket with the target's bucket, and queues the keys that differ. It makes up for events that were lost.
 
 #[cfg(test)]
 mod format_tests;
@@ -29,7 +31,7 @@ pub const REPLICAS: &str = "replicas";
 pub struct Feed {
     pub id: TargetId,
     pub prefix: String,
-    /// The target's site, if the target is a Lode store.
+    /// The ID of the target's bucket, if the target is a Lode store.
     pub site: Option<Site>,
 }
 
@@ -74,12 +76,14 @@ impl LatestEvent {
 pub struct Change {
     pub key: String,
     pub latest: LatestEvent,
+    /// Whether a version was written, or brought back by an undo.
     pub is_written: bool,
+    /// Whether the object was deleted, with or without a delete marker. Removals of single versions are in `removed`.
     pub is_deleted: bool,
     /// The ids of the versions whose tags or locks have changed, and of those that were removed.
     pub changed: BTreeSet<String>,
     pub removed: BTreeSet<String>,
-    /// Whether a removed one had an origin.
+    /// Whether a removed version had an origin. Its ID is then from another store, and says nothing about the order of versions.
     pub was_imported: bool,
     /// About how much there is to copy.
     pub bytes: u64,
@@ -94,15 +98,18 @@ pub struct Change {
     pub refused_at: Option<WallTime>,
     /// Whether the operator has agreed that the target loses what this store lacks of the key.
     pub is_confirmed: bool,
-    /// Whether this entry checks on a removal that an earlier one has left to later events.
+    /// Whether an earlier attempt found something to remove at the target, and left it to a later event. This entry checks that
+    /// there was such an event. If not, a scan counts the removal for the operator.
     pub is_recheck: bool,
 }
 
 /// What one snapshot of the catalog says about a replica and one of its keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sight {
+    /// The catalog's ID. If the replica's progress names another one, the queues were lost in a recovery.
     pub catalog: u64,
     pub is_stale: bool,
+    /// Whether a recovery may have left out objects that are still on the data servers.
     pub may_lack_objects: bool,
     /// The text of its [`ReplicaProgress`].
     pub record: Option<String>,
@@ -110,6 +117,7 @@ pub struct Sight {
     pub entries: [Option<u64>; 3],
 }
 
+/// A request about the queues of one replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ReplicaRequest {
     /// Reads the first entries from this sequence on.
@@ -190,11 +198,13 @@ impl ReplicaReport {
         self.count(Lane::Failed)
     }
 
+    /// How many removals at the target the last scan has held back for the operator's confirmation.
     #[must_use]
     pub const fn held_removals(&self) -> u64 {
         self.progress.held
     }
 
+    /// Whether a scan is running or due.
     #[must_use]
     pub fn is_scanning(&self) -> bool {
         self.progress.open_since().is_some()

@@ -1,4 +1,7 @@
 //! The requests about the outbox, and their answers.
+//!
+//! A *sequence* is the number that orders an entry in its queue. A *listener* is an API server whose clients listen for events. A
+//! *courier* is the task that delivers the events of one target.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -32,7 +35,7 @@ pub enum OutboxRequest {
         queue: Queue,
         sequences: Vec<u64>,
     },
-    /// Names the first entries that are not among the last `keep`.
+    /// Names the first entries that are not among the last `keep`. It only reads: the caller drops them to limit the queue.
     Excess {
         queue: Queue,
         keep: u64,
@@ -51,6 +54,7 @@ pub enum OutboxRequest {
         keys: BTreeSet<Key>,
         since: WallTime,
     },
+    /// A request about a target's queues, including the *held* events: those that it has refused, and later ones of their keys.
     Held(TargetId, HeldRequest),
     Replica(TargetId, ReplicaRequest),
 }
@@ -76,13 +80,13 @@ pub enum OutboxAnswer {
 pub struct Backlogs {
     /// By the clock of the catalog.
     pub now: WallTime,
-    /// In order, and including held events.
+    /// Ordered by target ID. Each backlog includes the target's held events.
     pub targets: Vec<(TargetId, Backlog)>,
     /// How many events are held.
     pub held: BTreeMap<TargetId, u64>,
     pub has_listeners: bool,
     pub replicas: BTreeMap<(TargetId, Lane), Backlog>,
-    /// The listeners that have left rows behind.
+    /// The listeners whose lease is over, and that have left entries or subscriptions behind.
     pub expired: BTreeSet<u64>,
 }
 
@@ -109,6 +113,7 @@ impl Backlogs {
         let mut targets = BTreeMap::new();
         let mut held = BTreeMap::new();
         for (queue, backlog) in queues {
+            // The names of the queues are those that `Queue` displays.
             let held_for = queue.strip_suffix(" held");
             let Some(id) = TargetId::read(held_for.unwrap_or(queue)) else { continue };
             if held_for.is_some() {

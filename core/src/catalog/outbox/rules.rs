@@ -13,7 +13,8 @@ use crate::object::event::{EventKind, Source};
 /// The setting with the rules of a bucket. It is a JSON array, because commits read it.
 pub const SETTING: &str = "events";
 
-/// The names of each event: MinIO's, and then Amazon's if that differs.
+// The following lists have the names of each event. `CREATED` has one for each way to create an object. In the others, MinIO's
+// name comes first, and then Amazon's if that differs.
 const CREATED: &[&str] = &[
     "s3:ObjectCreated:Put",
     "s3:ObjectCreated:Post",
@@ -117,7 +118,7 @@ impl Filter {
         all.into_iter().flatten().any(|name| includes(wanted, name))
     }
 
-    /// Whether Amazon or MinIO has events of this name.
+    /// Whether Amazon or MinIO has events of this name, even if Lode never sends them.
     #[must_use]
     pub fn knows(wanted: &str) -> bool {
         let is_foreign = |name: &str| name.len() <= 64 && NEVER_SENT.split(' ').any(|start| name.starts_with(start));
@@ -147,6 +148,7 @@ impl Filter {
 }
 
 impl Rule {
+    /// The notification rules of a bucket. It has none if the setting is missing or unreadable.
     #[must_use]
     pub fn all_of(settings: &BucketSettings) -> Vec<Self> {
         settings.get(SETTING).and_then(Self::all_in).unwrap_or_default()

@@ -19,7 +19,8 @@ pub trait Tables {
     /// The first entries from this sequence on.
     async fn queued(&mut self, queue: &str, from: u64, limit: usize) -> Result<Vec<Entry>, Self::Error>;
 
-    /// Reads in one snapshot the catalog's state, this record of the kind `target`, and the entries that begin with this digest.
+    /// Reads in one snapshot the catalog's state, and a replica's progress, which is the admin record with the name `record`. For
+    /// each of the replica's `queues`, it also finds an entry whose text begins with `digest`, the hash of an object key.
     async fn sight(&mut self, record: &str, queues: &[String; 3], digest: &str) -> Result<Sight, Self::Error>;
 
     /// The sequences and times of the first entries that are not among the last `keep`.
@@ -28,6 +29,7 @@ pub trait Tables {
     /// Removes the entries in these ranges of sequences. Both ends are included.
     async fn dequeue(&mut self, queue: &str, ranges: &[(u64, u64)]) -> Result<(), Self::Error>;
 
+    /// Reads events from a queue of held events: those that a target has refused, and the later ones of their object keys.
     async fn held(&mut self, queue: &str, query: HeldQuery<'_>) -> Result<Vec<HeldEvent>, Self::Error>;
 
     /// Gives entries of either queue these holds, and puts them in the queue `held`. Skips those that no longer exist.
@@ -38,7 +40,7 @@ pub trait Tables {
         Ok(())
     }
 
-    /// In any order.
+    /// The name and the backlog of each queue that is not empty, in any order.
     async fn backlogs(&mut self) -> Result<Vec<(String, Backlog)>, Self::Error>;
 
     /// The rows of this bucket and those for all buckets, or else all rows. In any order.

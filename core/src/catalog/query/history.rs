@@ -51,6 +51,7 @@ pub(crate) fn contents(query: ContentsQuery) -> Refusable<Option<ContentsPage>> 
     refusable!(HistoryRequest::Contents(query), HistoryAnswer::Contents(page) => page)
 }
 
+/// Changes a redundancy setting. A bucket with an undo window keeps a stronger setting until its window has passed.
 pub fn set_redundancy(request: SetRedundancy) -> Refusable<()> {
     refusable!(HistoryRequest::SetRedundancy(request), HistoryAnswer::Done => ())
 }
@@ -60,6 +61,7 @@ pub fn revive(id: BucketId, instead: Vec<(SettingName, Option<SettingValue>)>) -
     refusable!(HistoryRequest::Revive { id, instead }, HistoryAnswer::Done => ())
 }
 
+/// Lists the changes that the bucket's history has recorded.
 pub fn events(id: BucketId, query: EventQuery) -> Refusable<Vec<Event>> {
     refusable!(HistoryRequest::Events { id, query }, HistoryAnswer::Events(all) => all)
 }
@@ -69,6 +71,7 @@ pub fn timeline(id: BucketId, prefix: String, after: WallTime, step: Duration, c
     refusable!(HistoryRequest::Timeline { id, prefix, after, step, columns }, HistoryAnswer::Timeline(all) => all)
 }
 
+/// Plans an undo for a page of object keys, or carries it out if `undo.apply` is set.
 pub fn undo(undo: Undo) -> Refusable<UndoPage> {
     refusable!(HistoryRequest::Undo(undo), HistoryAnswer::Undone(page) => page)
 }

@@ -51,19 +51,23 @@ pub fn settle_events(id: &TargetId, removed: Vec<u64>, holds: Vec<Hold>) -> Quer
     outbox_query!(OutboxRequest::Held(id.clone(), HeldRequest::Settle { removed, holds }), OutboxAnswer::Done => ())
 }
 
+/// The events that a target has refused and the later events of their keys, from the sequence number `from` on.
 pub fn held_events(id: &TargetId, path: Option<ObjectPath>, from: u64, limit: usize) -> Query<Vec<HeldEvent>> {
     let request = OutboxRequest::Held(id.clone(), HeldRequest::List { path, from, limit });
     outbox_query!(request, OutboxAnswer::Held(all) => all)
 }
 
+/// Makes these held events due for a retry at once.
 pub fn retry_events(id: &TargetId, sequences: Vec<u64>) -> Query<()> {
     outbox_query!(OutboxRequest::Held(id.clone(), HeldRequest::Retry { sequences }), OutboxAnswer::Done => ())
 }
 
+/// Delays the retry of these held events, without counting a refusal.
 pub fn postpone_events(id: &TargetId, sequences: Vec<u64>) -> Query<()> {
     outbox_query!(OutboxRequest::Held(id.clone(), HeldRequest::Postpone { sequences }), OutboxAnswer::Done => ())
 }
 
+/// The state of all queues.
 pub fn backlogs() -> Query<Backlogs> {
     outbox_query!(OutboxRequest::Backlogs, OutboxAnswer::Backlogs(all) => all)
 }

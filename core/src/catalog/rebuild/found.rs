@@ -57,6 +57,7 @@ impl FoundCopy {
 impl FoundBlobs {
     /// Adds a copy or a shard.
     pub(crate) fn add(&mut self, copy: FoundCopy) {
+        // From here on, a shard has the ID, size and checksum of its whole blob. One that contradicts itself is ignored.
         let Some(copy) = copy.into_whole() else { return };
         let label = copy.plausible_label();
         let FoundCopy { on, blob, size_bytes, checksum, description, stored, .. } = copy;
@@ -78,7 +79,7 @@ impl FoundBlobs {
         found.holders_by_content.entry(Content { size_bytes, checksum }).or_default().insert(on);
     }
 
-    /// The latest [copy of the settings](settings_copy) of each series, oldest first.
+    /// The latest [copy of the settings](settings_copy) of each series, oldest first. A series is all copies of one catalog.
     pub(crate) fn latest_settings(&self) -> Vec<FoundSettings> {
         let mut copies: Vec<FoundSettings> = self.by_id.values().filter_map(FoundBlob::as_settings).collect();
         copies.sort_by_key(|copy| Reverse((copy.written, copy.blob)));

@@ -31,7 +31,8 @@ use crate::object::{Retention, Version, VersionLabel};
 pub(crate) struct Guesses {
     /// The numbers that other versions have or had.
     pub(crate) used: BTreeSet<Version>,
-    /// The numbers that were live right below a kept version, each with the time of that version.
+    /// For each version that an undo window keeps: the number of the live version right before it, as the change log has it, and
+    /// the time of the kept version.
     pub(crate) below_kept: BTreeSet<(Version, WallTime)>,
     /// When anything was last stored.
     pub(crate) end: WallTime,
@@ -44,8 +45,8 @@ pub(crate) struct Guesses {
     pub(crate) lacks_servers: bool,
 }
 
-/// A number above all that were given until this time. Numbers count writes, and no key is written every microsecond. So it also
-/// lies above the guesses of earlier recoveries.
+/// A number above all that were given until this time: the microseconds since 1970. Numbers count writes, and no key is written
+/// every microsecond. So it also lies above the guesses of earlier recoveries.
 pub(crate) fn above_all(end: WallTime) -> Version {
     Version::after(Version::new(end.as_millis().saturating_mul(1000).min(1 << 61)))
 }
@@ -104,6 +105,7 @@ impl Guesses {
 
     /// Whether all versions that were written since this time are known, including those that were removed again.
     fn knows_removals_since(&self, time: Option<WallTime>) -> bool {
+        // The change log remembers a removal only for `KEPT_FOR`.
         !self.lacks_servers && time.is_some_and(|time| time + KEPT_FOR > self.end)
     }
 }
@@ -210,6 +212,7 @@ impl Numbering<'_> {
             if let Some(displaced) = guesses.displaced {
                 found.stored = found.stored.max(displaced);
             }
+            // An imported or replicated version has the ID from its source, which may be a number too.
             let foreign_number = found.description.properties().foreign_id().and_then(|id| id.as_number());
             let version = Version::after(highest.max(foreign_number));
             self.numbered.push(Numbered { version, found });

@@ -19,7 +19,7 @@ struct StoredAccessKey {
     access: Text<Access>,
     is_enabled: bool,
     created: u64,
-    /// Left out for [`MetricsScope::All`].
+    /// Which metrics the key may see. Left out for [`MetricsScope::All`].
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     metrics: Option<String>,
 }
@@ -40,6 +40,7 @@ pub fn manage_access_keys(request: &KeyRequest) -> Procedure<'_, Answer> {
         };
         Some(Answer::AccessKey(match (request, found.first()) {
             (KeyRequest::Read { .. }, _) => KeyAnswer::Keys(found),
+            // Adding the same key again succeeds, so that the request can be repeated.
             (KeyRequest::Add(key), Some(existing)) if existing.is_same(key) => KeyAnswer::Done,
             (KeyRequest::Add(_), Some(_)) => KeyAnswer::IsTaken,
             (KeyRequest::Add(key), None) => write(key.id.as_str(), Some(AccessKey { created: now, ..key.clone() })),

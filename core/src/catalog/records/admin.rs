@@ -12,7 +12,7 @@ use crate::catalog::admin_record::value::AdminRecord;
 use crate::catalog::admin_record::{RecordName, UnreadableRecord};
 use crate::catalog::interface::Answer;
 
-/// The text by which [`Procedure::owner`] finds a stored record.
+/// The text by which [`Procedure::owner`] finds a stored record: the JSON of a service account's `owner`.
 pub(in crate::catalog) fn owner_of(kind: &str, record: &str) -> Option<String> {
     if kind != IDENTITY_KIND {
         return None;
@@ -20,6 +20,8 @@ pub(in crate::catalog) fn owner_of(kind: &str, record: &str) -> Option<String> {
     record.parse::<Value>().ok()?.get("owner").map(Value::to_string)
 }
 
+/// Answers with the records that the request selects. If it has a swap, replaces the one record instead, provided that it still
+/// has the old value.
 #[must_use]
 pub fn admin_records(request: &AdminRecordRequest) -> Procedure<'_, Answer> {
     let procedure = Procedure::reporting_damage(request.kind, request.key.as_deref(), move |records| {
@@ -35,6 +37,7 @@ pub fn admin_records(request: &AdminRecordRequest) -> Procedure<'_, Answer> {
         if present == *old {
             records.write(&name.to_string(), new.as_ref().map(AdminRecord::to_json));
         }
+        // Finding the new value counts as success, so that a swap can be repeated.
         let is_swapped = present == *old || present == *new;
         Ok(Answer::AdminRecord(AdminRecordAnswer::Swapped(is_swapped)))
     });

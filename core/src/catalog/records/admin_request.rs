@@ -7,6 +7,7 @@ use crate::auth::identity::{Name, Owner};
 use crate::catalog::admin_record::RecordName;
 use crate::catalog::admin_record::value::AdminRecord;
 
+/// The kind of the records of users, groups, policies and service accounts.
 pub(super) const IDENTITY_KIND: &str = "identity";
 
 /// Event targets and replication rules have a kind of their own, because servers read them often.
@@ -20,10 +21,11 @@ const IMPORT_KIND: &str = "import";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AdminRecordRequest {
     pub(super) kind: &'static str,
-    /// The text of the name, which a [`Procedure`](super::procedure::Procedure) borrows.
+    /// The text of the name, which a [`Procedure`](super::procedure::Procedure) borrows. `None` reads all records of the kind.
     pub(super) key: Option<String>,
-    /// See [`Procedure::owner`](super::procedure::Procedure::owner).
+    /// Selects only the service accounts of this owner. See [`Procedure::owner`](super::procedure::Procedure::owner).
     pub(super) owner: Option<String>,
+    /// `None` if the request only reads.
     pub(super) swap: Option<Swap>,
 }
 

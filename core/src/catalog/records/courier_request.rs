@@ -23,6 +23,7 @@ impl CourierRequest {
     /// Reads the last errors of all targets.
     pub const ERRORS: Self = Self(None);
 
+    /// A step of the courier with the number `by`, which tells it from the couriers of other API servers.
     #[must_use]
     pub fn step(target: &TargetId, by: u64, step: CourierStep) -> Self {
         Self(Some((target.to_string(), by, step)))

@@ -1,6 +1,7 @@
 //! The leases by which one API server at a time delivers to a target, and their last errors.
 //!
 //! The task that delivers a target's events is its *courier*. A record's key is the target's ID.
+//! These are not admin records, and the change log does not have them.
 
 use alloc::string::String;
 use core::time::Duration;
@@ -22,18 +23,23 @@ pub const COURIER_LEASE: Duration = Duration::from_secs(10);
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 struct StoredCourier {
+    /// The number that identifies the courier with the lease. Its requests have it as `by`.
     #[serde(deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     holder: Option<u64>,
+    /// When the lease ends, in milliseconds since 1970 by the catalog's clock.
     #[serde(deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     until: Option<u64>,
     #[serde(deserialize_with = "or_default")]
     error: Option<String>,
 }
 
+/// Carries out a courier's step, and answers `Holds(true)` unless another courier has the lease. That includes a release. A
+/// request without a step lists the last errors of all targets.
 #[must_use]
 pub fn couriers(request: &CourierRequest) -> Procedure<'_, Answer> {
     let key = request.0.as_ref().map(|(target, ..)| target.as_str());
     Procedure::new("courier", key, move |records| {
+        // A record with an invalid key, or that is not JSON, ends the procedure with `None`, which reports it as damaged.
         let mut found = records.all(|key, value| {
             let stored: StoredCourier = json::read(value).unwrap_or_default();
             Some((TargetId::read(key)?, stored))

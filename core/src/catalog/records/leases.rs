@@ -1,7 +1,7 @@
 //! The leases by which API servers divide background maintenance among themselves. Each task has one record.
 //!
-//! One server takes a task's lease, makes a pass, and leaves the result for the others. A *view* is a digest of what a server
-//! knows about the cluster. Servers rely only on the passes of servers with the same view.
+//! One server takes a task's lease, does the task once (a *pass*), and leaves the result for the others. A *view* is a digest of
+//! what a server knows about the cluster. Servers rely only on the passes of servers with the same view.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -29,6 +29,7 @@ struct TaskRecord {
     /// A [`StoredResult`], or null.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     result: Option<Value>,
+    /// Whether rebalancing is paused. No other task uses this.
     #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     is_paused: Option<Value>,
     #[serde(flatten)]
@@ -58,6 +59,7 @@ struct StoredResult {
     view: u64,
     at: u64,
     took: u64,
+    /// JSON, which only the task itself reads.
     findings: String,
 }
 
@@ -127,6 +129,7 @@ impl TaskRecord {
         Some(LeaseAnswer::Done { result: PassResult { view, took, findings: stored.findings }, ago })
     }
 
+    /// Takes or renews the lease, unless another server has it. The answer `Proceed` does not imply that `by` has got it.
     fn take(&mut self, by: Incarnation, now: WallTime, lasting: Duration, view: u64) -> LeaseAnswer {
         let lease = self.lease();
         let longest = if lasting.is_zero() { DEFAULT_LONGEST_LEASE } else { lasting };

@@ -29,6 +29,7 @@ pub fn take_lifecycle_turn(by: Incarnation, ttl: Duration) -> Procedure<'static,
             // A lease that ends later than a new one would was taken before the clock was set back.
             let is_valid = now < until && until <= end;
             if is_valid && lease.holder.0 != by {
+                // The turn is refused. An outer `None` would report a damaged record.
                 return Some(None);
             }
         }

@@ -17,7 +17,9 @@ const KEY: &str = "owners";
 #[derive(Serialize, Deserialize)]
 struct StoredOwners {
     ids: Vec<String>,
+    /// Whether the store may use all disks, whatever their owner IDs.
     shares_all: bool,
+    /// The owner ID that new disks get.
     #[serde(default, deserialize_with = "or_default")]
     for_new_disks: Option<Text<OwnerId>>,
 }

@@ -14,6 +14,7 @@ use crate::catalog::admin_record::UnreadableRecord;
 
 /// Reads some records of one kind, and decides what to write and what to answer.
 pub struct Procedure<'a, T> {
+    /// The kind of the records, such as `access key`. The parent module lists all kinds.
     pub kind: &'static str,
     /// The key of the record that it reads. With `None`, it reads all of the kind.
     pub key: Option<&'a str>,
@@ -28,8 +29,8 @@ type Decide<'a, T> = Box<dyn FnOnce(&mut Records) -> Result<T, DamageReport> + S
 
 /// Replaces the value of a record, if it still is `old`. `None` stands for no record.
 ///
-/// If the last write of a procedure finds another value, the procedure must begin again. The others only remove what has expired,
-/// so they need no transaction. There is no `Debug`, because values have secrets.
+/// If the last write of a procedure finds another value, the procedure must begin again. Its earlier writes only remove what has
+/// expired, so they need no transaction. There is no `Debug`, because values have secrets.
 #[non_exhaustive]
 pub struct Write {
     pub key: String,
@@ -90,6 +91,7 @@ impl<'a, T> Procedure<'a, T> {
     where
         T: Send + 'a,
     {
+        // A procedure always reads something, so this one names a record that does not exist.
         Self::new("upkeep", Some(""), |_| Some(answer))
     }
 

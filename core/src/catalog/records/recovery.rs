@@ -1,4 +1,8 @@
 //! The record in which a catalog remembers its recoveries, until it is accepted as complete.
+//!
+//! A *reading* is the set of data servers that the last recovery has read. Any other data server may hold versions that the
+//! catalog lacks, and may remember commits under one of the catalog's former IDs. Both are compared with the catalog when it
+//! comes back.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;

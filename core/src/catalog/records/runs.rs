@@ -18,7 +18,9 @@ use crate::object::BlobId;
 struct StoredLease {
     first: Text<BlobId>,
     last: Text<BlobId>,
+    /// Rises with each renewal. Other runs watch this number to see whether the run is alive, so the lease has no end time.
     renewals: u64,
+    /// Whether another run has taken the holder for dead. A closed lease can no longer be renewed or given back.
     is_closed: bool,
 }
 

@@ -15,6 +15,8 @@ impl Change {
     #[doc(hidden)]
     pub fn lease_requests(by: Incarnation, lasting: Duration) -> [Request; 2] {
         let task = || "redundancy".to_string();
+        // With one `view` for all, a second change is told to wait. With no `max_age`, no earlier result can stand in for the
+        // lease.
         let take =
             Request::Task(TaskRequest::TakeLease { task: task(), by, lasting, view: 0, max_age: Duration::ZERO });
         let release = Request::Task(TaskRequest::ReleaseLease { task: task(), by, result: None });

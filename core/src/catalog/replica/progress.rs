@@ -194,6 +194,7 @@ impl ReplicaProgress {
 
 /// Times are milliseconds since 1970.
 #[derive(Serialize, Deserialize)]
+// `standing` is the stored word for a replica's progress, and must not change.
 #[serde(tag = "kind", rename = "standing")]
 struct StoredReplicaProgress {
     bucket: String,

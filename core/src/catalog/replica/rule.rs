@@ -13,7 +13,8 @@ use crate::object::origin::Site;
 pub struct Replica {
     /// The local bucket.
     pub bucket: Bucket,
-    /// Identifies the local bucket. A later bucket with the same name has a different site, and is not replicated.
+    /// A *site* is a hash that identifies one bucket of one store. This is the local bucket's. A later bucket with the same name
+    /// has a different site, and is not replicated.
     pub site: Site,
     /// Identifies the target bucket, if the target is a Lode store.
     pub far_site: Option<Site>,

@@ -26,7 +26,8 @@ impl Target {
     /// Creates a target from a JSON object. The scheme of its `url` decides whether the target is a webhook or an AMQP exchange.
     ///
     /// Any target may have a `queue_limit`. A webhook may have an `auth_token`. An AMQP target may have `exchange`,
-    /// `exchange_type`, `routing_key`, `durable`, `auto_deleted` and `skip_full_queues`.
+    /// `exchange_type`, `routing_key`, `durable`, `auto_deleted` and `skip_full_queues`. With the last one, an event counts as
+    /// delivered even if one of the broker's queues rejects it.
     ///
     /// # Errors
     /// A message that says what is wrong, and quotes no value.
@@ -146,6 +147,7 @@ impl<'a> TargetUrl<'a> {
         let http_scheme = scheme.replace("amqp", "http");
         let slash = if path.starts_with('/') { "" } else { "/" };
         let as_http = WebUrl::read(&format!("{http_scheme}://{host_and_port}{slash}{path}"))?;
+        // A URL without a port gets its scheme's default, so `None` means that the port is invalid.
         if as_http.port().is_none() || as_http.host().is_empty() {
             return None;
         }

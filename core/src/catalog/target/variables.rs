@@ -13,7 +13,8 @@ use super::{MAX_QUEUE_LIMIT, Target};
 use crate::auth::variables::{SettingAndName, parse_switch};
 use crate::base::json;
 
-/// What can follow `MINIO_NOTIFY_WEBHOOK_` or `MINIO_NOTIFY_AMQP_`. The order matters to [`SettingAndName::split`].
+/// What can follow `MINIO_NOTIFY_WEBHOOK_` or `MINIO_NOTIFY_AMQP_`. [`SettingAndName::split`] takes the first one that matches,
+/// so `EXCHANGE_TYPE` must come before `EXCHANGE`.
 const SETTINGS: [&str; 10] = [
     "ENABLE",
     "ENDPOINT",

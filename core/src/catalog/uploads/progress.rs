@@ -11,7 +11,8 @@ use crate::catalog::versioning::{VersionRules, Versioning};
 use crate::object::{Version, s3_properties};
 
 impl Progress {
-    /// What this commit does if it is written as this version, in a bucket with these rules.
+    /// What this commit does if it is written as this version, in a bucket with these rules. A part adds its size to its upload,
+    /// and the finished object ends the upload. `None` for any other commit.
     #[must_use]
     #[doc(hidden)]
     pub fn for_commit(commit: &Commit, version: Version, rules: VersionRules) -> Option<Self> {
@@ -33,6 +34,7 @@ impl Progress {
                 }),
             }
         };
+        // A single upload is one that an API server makes by itself. It has no row.
         (!is_single(&progress.upload)).then_some(progress)
     }
 }

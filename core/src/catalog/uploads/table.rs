@@ -17,10 +17,10 @@ use crate::object::{
     after_all_with,
 };
 
-/// How long the row of an upload stays after its end. So long a client can repeat its completion.
+/// How long the row of an upload stays after its end. A client can repeat its completion for this long.
 const ENDED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Sorts behind the IDs of all uploads.
+/// Sorts after the IDs of all uploads, because these are hexadecimal.
 const BEHIND_IDS: &str = "g";
 
 /// The most bytes that are counted for an upload, which is the limit of databases.
@@ -60,6 +60,7 @@ pub struct Upload {
     pub bytes: u64,
     /// When it was completed or aborted. `None` while it is open.
     pub ended: Option<WallTime>,
+    /// `None` while the upload is open, or if it was aborted.
     pub completed: Option<CompletedUpload>,
 }
 
@@ -67,7 +68,7 @@ pub struct Upload {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CompletedUpload {
     pub version: Version,
-    /// Whether the bucket had versioning enabled, so that S3 tells the number.
+    /// Whether the bucket had versioning enabled, so that the response has the version's number as its ID.
     pub has_id: bool,
     pub size_bytes: u64,
     pub properties: Properties,
@@ -189,6 +190,7 @@ impl FromStr for UploadRecord {
             let Described::Object { content_type, metadata } = description.what else { return None };
             Some(Self { id, path: description.path, begun, bucket_created, content_type, metadata })
         };
+        // Only the exact text that `Display` writes is accepted.
         read().filter(|record| record.to_string() == text).ok_or(UploadRecordError)
     }
 }
@@ -201,7 +203,8 @@ impl Upload {
     }
 
     /// The row to store for a request that [puts an upload back](UploadRequest::Restore); `None` if nothing changes.
-    /// `is_possible` says that its bucket is there and that no object refers to its parts.
+    /// `there` is the row that the catalog already has. `is_possible` says that the upload's bucket exists and that no object
+    /// refers to its parts.
     #[must_use]
     pub fn restored(
         record: UploadRecord,
@@ -243,10 +246,11 @@ impl UploadQuery {
     /// The first uploads to keys that begin with this text.
     #[must_use]
     pub fn new(bucket: Bucket, prefix: &str, limit: usize) -> Self {
+        // No key contains NUL, so this returns a query with an empty range.
         if prefix.contains('\0') {
             return Self { bucket, after: Default::default(), until: String::new(), limit };
         }
-        // No key can contain so many characters of four bytes.
+        // If no text follows all those with this prefix, the end is one that is too long for a key, and sorts after all keys.
         let until = after_all_with(prefix).unwrap_or_else(|| "\u{10ffff}".repeat(MAX_KEY_BYTES / 4 + 1));
         Self { bucket, after: (prefix.into(), String::new()), until, limit }
     }

@@ -1,4 +1,6 @@
-//! Carries out the requests about held events.
+//! Carries out the requests about held events: those that a target has refused, and the later events of their object keys.
+//!
+//! Only the first held event of each key has a retry time. The others wait behind it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString as _};
@@ -73,6 +75,7 @@ async fn next_batch<T: Tables>(
     // This queue is read first, so that an event that moves meanwhile is seen twice and not overtaken.
     let mut ready = tables.queued(&queues.new, 0, limit).await?;
     let mut retries = tables.held(&queues.held, HeldQuery::NextRetries { limit: RETRIED_KEYS.min(limit) }).await?;
+    // This includes the retries that are not due yet. So if there are none, no event is held at all.
     if retries.is_empty() {
         return Ok(Batch { ready, ..Batch::default() });
     }
@@ -115,6 +118,7 @@ async fn settle<T: Tables>(
     let sequences: Vec<_> = holds.iter().map(|hold| hold.sequence).chain(removed.iter().copied()).collect();
     let before = tables.held(&queues.held, HeldQuery::Sequences(&sequences)).await?;
     let before: BTreeMap<_, _> = before.into_iter().map(|event| (event.hold.sequence, event.hold)).collect();
+    // The holds with an error were refused just now. The others only line up behind an earlier event of their key.
     for hold in holds.iter_mut().filter(|hold| hold.error.is_some()) {
         hold.attempts = before.get(&hold.sequence).map_or(1, |old| old.attempts.saturating_add(1));
         let delay = Duration::from_secs(2_u64.saturating_pow(hold.attempts));

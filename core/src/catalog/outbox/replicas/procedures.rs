@@ -32,11 +32,12 @@ impl Feed {
             EventKind::Written | EventKind::Returned => {
                 change.is_written = true;
                 change.bytes = event.content.map_or(0, |(bytes, _)| bytes);
-                // It may be an old version, and have other tags than its copy.
+                // A version that an undo has brought back may already be at the target, with other tags.
                 if event.kind == EventKind::Returned {
                     change.changed = id();
                 }
             }
+            // `Marked` is a new delete marker, and `Deleted` is a deletion in a bucket that keeps no versions.
             EventKind::Deleted | EventKind::Marked => change.is_deleted = true,
             EventKind::Removed => {
                 change.removed = id();
@@ -50,6 +51,7 @@ impl Feed {
     }
 }
 
+/// Reads in one snapshot the catalog's state, the replica's progress record, and which of its queues have an entry for this key.
 async fn look<T: Tables>(tables: &mut T, id: &TargetId, key: &str) -> Result<Sight, T::Error> {
     tables
         .sight(&RecordName::Progress(id.clone()).to_string(), &Lane::ALL.map(|lane| lane.queue(id)), &digest(key))
@@ -77,6 +79,7 @@ pub(in crate::catalog::outbox) async fn answer<T: HistoryTables>(
             Ok(OutboxAnswer::Done)
         }
         ReplicaRequest::Clear => {
+            // Only the progress record matters here, so any key will do.
             let has_progress = look(tables, id, "").await?.record.is_some();
             if !has_progress {
                 for lane in Lane::ALL {
@@ -97,6 +100,7 @@ async fn add_entry<T: HistoryTables>(
     mut change: Change,
 ) -> Result<(), T::Error> {
     let has_failed = change.error.is_some();
+    // A failed key waits in a queue of its own. Any other entry joins the keys that a scan has found.
     let lane = if has_failed { Lane::Failed } else { Lane::Found };
     let queue = lane.queue(id);
     // A key has only one failed entry, so a further failure is merged into it. The keys are compared because two of them may

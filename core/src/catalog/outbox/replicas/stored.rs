@@ -33,7 +33,7 @@ array_struct! {
 }
 
 array_struct! {
-    /// It is generic, so that a commit can write it from borrowed values.
+    /// `Change` explains the fields. This struct is generic, so that a commit can write it from borrowed values.
     struct StoredChange<S, Ids> {
         key: S,
         latest_millis: Option<u64>,
@@ -64,6 +64,7 @@ struct LaterFields {
     recheck: bool,
 }
 
+/// The hash of an object key with which an entry's text begins. `Site` serves only as a hash function here.
 pub(super) fn digest(key: &str) -> String {
     Site::for_bucket("", key).to_string()
 }
@@ -135,7 +136,8 @@ impl Change {
             needs_scan: self.needs_scan,
             error: self.error.as_ref(),
         });
-        // After a downgrade, an entry with the later fields causes a scan. So ordinary entries do not have them.
+        // After a downgrade, an entry with the later fields counts as damaged, and causes a scan of the whole bucket. So ordinary
+        // entries do not have them.
         let needs_later_fields = !self.refused.is_empty() || self.refusals > 0 || self.is_confirmed || self.is_recheck;
         if needs_later_fields && let Some(values) = array.as_array_mut() {
             values.push(json::to_value(&LaterFields {
