@@ -132,6 +132,7 @@ pub fn decide_version(
     }
     let is_visible = |record: &&VersionRecord| record.stored().is_some() || rules.is_delete_marker(record.written);
     let latest_visible = before.current.filter(is_visible).map(|record| record.version);
+    // An import or a replication may demand that the key's latest version is still the one that it has listed.
     if !commit.options.may_follow(latest_visible) {
         return Err(NotWritten::PreconditionFailed);
     }

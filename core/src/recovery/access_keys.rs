@@ -39,6 +39,7 @@ impl Survey<'_> {
     /// The access keys that the catalog must have, if it has the `present` ones now.
     fn wanted_access_keys(&self, present: &BTreeMap<KeyId, AccessKey>) -> BTreeMap<KeyId, AccessKey> {
         let mut wanted = match &self.source {
+            // The operator has given up the lost settings, so the log is not applied.
             SettingsSource::None => return present.clone(),
             SettingsSource::Log => present.clone(),
             SettingsSource::Copy { keys, .. } => keys.iter().map(|key| (key.id.clone(), key.clone())).collect(),
@@ -51,6 +52,8 @@ impl Survey<'_> {
                 // The catalog has the latest state itself.
                 EntrySource::Catalog | EntrySource::Unlogged => present.get(id).cloned(),
                 EntrySource::DataServers => {
+                    // The log has the access key in encrypted form. If that cannot be decrypted, the key from the catalog or the
+                    // copy stands in, with the logged status.
                     logged.sealed.as_ref().and_then(|sealed| self.io.driver.open(sealed)).or(earlier)
                 }
             };

@@ -56,6 +56,7 @@ impl Survey<'_> {
 
     /// `None` if the record was deleted, cannot be decrypted, or is invalid.
     fn logged_record(&self, name: &RecordName, fact: &Fact) -> Option<AdminRecord> {
+        // Despite its name, `Fact::Identity` carries every kind of admin record. A sealed record is an encrypted one.
         let Fact::Identity(logged) = fact else { return None };
         match logged {
             LoggedRecord::Plain(record) => Some(AdminRecord::clone(record)),

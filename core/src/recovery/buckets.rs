@@ -24,7 +24,9 @@ use crate::s3::call::BucketSetting;
 /// A bucket as the catalog has it, and as it must be after the recovery.
 #[derive(Debug, Clone, Default)]
 pub(super) struct BucketPlan {
+    /// `None` if the catalog lacks the bucket.
     pub(super) present: Option<BucketSettings>,
+    /// `None` if the bucket must not exist after the recovery.
     pub(super) wanted: Option<BucketSettings>,
     pub(super) certainty: Certainty,
     /// The last known change of its settings. Versions that were written later got its default retention.
@@ -45,10 +47,12 @@ pub(super) struct UndoSettings {
 /// How well the settings of a bucket are known.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Certainty {
+    /// No source has them, so they are inferred from the blobs. The recovery reports such a bucket.
     Unknown,
     /// They come from the catalog or from a copy of the settings, and the log does not confirm them.
     #[default]
     MaybeOutdated,
+    /// They come from the change log.
     Logged,
 }
 
@@ -98,6 +102,8 @@ impl Survey<'_> {
             if !name.is_hidden()
                 && let Some(BucketSettings { record, .. }) = &mut plan.wanted
             {
+                // The retention is the number of old versions to keep. If it is unknown, all are kept for now. The first pass
+                // over the keys lowers it again for a bucket that has neither versioning nor old versions.
                 record.retention = match (choices.least_retention, plan.certainty) {
                     (None, Certainty::Unknown) => Retention::Unlimited,
                     (None, Certainty::MaybeOutdated | Certainty::Logged) => record.retention,
@@ -145,6 +151,7 @@ impl Survey<'_> {
         let is_other_bucket = logged.bucket_settings().is_some_and(|other| other.record.created != record.created);
         let is_foreign = is_other_bucket && !self.log.has_deletion(&record.bucket, record.created);
         // An earlier recovery may have logged a retention without knowing the other settings.
+        // It does so with the revision `MIGRATED`, which is lower than that of any real change.
         let is_of_recovery =
             logged.revision() == MIGRATED && matches!(entry.change.subject, Subject::BucketField { .. });
         if is_foreign || is_of_recovery { None } else { Some(entry) }

@@ -116,6 +116,7 @@ struct HeldLine {
     path: String,
     record: Value,
     holders: Vec<String>,
+    /// The holders that no longer count, and that wait for the removal of their copies.
     retired: Vec<String>,
 }
 

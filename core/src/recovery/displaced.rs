@@ -32,6 +32,7 @@ pub(super) struct Writes {
 }
 
 impl Writes {
+    /// `removals` are those in the change log. `removed_by_catalog` are the numbers whose removal the catalog itself knows of.
     pub(super) fn new(blobs: &[Finding], removals: &[LoggedRemoval], removed_by_catalog: BTreeSet<Version>) -> Self {
         let mut seen = removed_by_catalog;
         seen.extend(blobs.iter().filter_map(|finding| Some(finding.held.as_ref()?.record.version)));
@@ -60,6 +61,7 @@ impl Writes {
     }
 
     /// Whether writes that the catalog has never seen explain why the data of this version is gone.
+    /// `later_versions` counts the key's newer versions that still exist.
     pub(super) fn explain_absence(&self, finding: &Finding, later_versions: usize, rules: VersionRules) -> bool {
         let Some(label) = finding.label() else { return false };
         let later_unseen = self.unseen.len() - self.unseen.partition_point(|version| *version <= label.version);
@@ -71,6 +73,7 @@ impl Writes {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Vanished {
     pub(super) version: Version,
+    /// When the catalog noted that the version needs an entry in the log. This is unrelated to the versioning mark.
     pub(super) marked: WallTime,
 }
 

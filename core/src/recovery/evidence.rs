@@ -24,6 +24,7 @@ pub(super) struct Evidence {
     marks: Marks,
     /// What the committed objects show, by the creation time of their bucket. Each of these marks was read from the catalog.
     committed_marks: BTreeMap<Option<WallTime>, Marks>,
+    /// Whether any object has Object Lock properties, which shows that its bucket had Object Lock.
     has_locks: bool,
     latest_note: Option<Note>,
 }
@@ -69,6 +70,7 @@ impl Marks {
 }
 
 impl Evidence {
+    /// Adds what one blob shows to the evidence in `all`, which is kept by bucket name.
     pub(super) fn add(all: &mut BTreeMap<Bucket, Self>, path: &ObjectPath, finding: &Finding) {
         let time = finding.time();
         let properties = finding.properties();
@@ -99,6 +101,8 @@ impl Evidence {
         }
         own.has_locks |= lock::is_in(&properties);
         own.marks.add(&properties, time);
+        // A label proves the commit. The mark of an imported or replicated version may follow from its ID in the other store, and
+        // then says nothing about this bucket.
         if finding.label().is_some() && !properties.has_mark_of_origin() {
             own.committed_marks.entry(properties.bucket_created()).or_default().add(&properties, time);
         }

@@ -1,4 +1,8 @@
 //! Combines all [clues](Clue) about one blob into a *finding*: which version the blob is, and what state that version has now.
+//!
+//! An *entry* is an entry in the change log, and its *revision* is its time in milliseconds. A *field* is a part of a version
+//! that is logged separately, such as its retention. A *sharing* is a server-side copy that has turned the version's blob into a
+//! part of a hidden upload, and has given the version a manifest instead.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -34,6 +38,7 @@ struct LoggedVersion {
 /// All statements about one blob.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Finding {
+    /// The copies and shards that were found on the data servers.
     pub(super) copies: Vec<FoundCopy>,
     /// Its version in the catalog that is being recovered.
     pub(super) held: Option<HeldBlob>,

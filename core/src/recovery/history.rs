@@ -8,6 +8,8 @@
 //!
 //! When a write displaces a version, the entry about that is logged about a second later, and may be lost with the catalog. The
 //! time of the write then tells when the version went. The history's events are made from all these times, and have no author.
+//!
+//! A version *moves* when it becomes a kept version, and when an undo brings it back.
 
 mod moves;
 
@@ -68,6 +70,7 @@ impl HistoryPlan {
             plan: Self::default(),
             removal_events: Vec::new(),
         };
+        // If the catalog still has one of these as a kept version, its blob becomes garbage.
         let dropped = timeline.removed.into_iter().filter(|blob| moves.by_blob.contains_key(blob));
         planner.plan.before_restoring.extend(dropped.map(Recovered::Dropped));
         for version in timeline.live {
@@ -105,6 +108,7 @@ impl Planner<'_> {
         let row = self.row(version);
         if let Some(moved) = moved {
             self.plan.logged.push(Change { subject: row.subject(&id), revision: moved.revision });
+            // If the catalog has the blob as a kept version, it must forget that before the version can be restored.
             self.plan.before_restoring.push(Recovered::Returned(row.held.record.blob));
         }
         if let Some(undo) = self.bucket.windows.get(&id.created) {

@@ -39,6 +39,7 @@ pub(super) struct Moved {
 
 impl Moved {
     /// `None` unless the catalog has the blob, and it has moved.
+    /// `read` are the data servers that the recovery has read completely.
     pub(super) fn detect(finding: &Finding, read: &BTreeSet<ServerAddress>) -> Option<Self> {
         let HeldBlob { record, holders, retired, .. } = finding.held.as_ref()?;
         let has_right_content = |copy: &&FoundCopy| match &record.state {
@@ -84,6 +85,7 @@ impl Recovery<'_> {
                 if moved.found.is_empty() {
                     None
                 } else if is_dry_run {
+                    // The blob is counted, but no request is sent for it.
                     Some(Vec::new())
                 } else {
                     Some(alloc::vec![RepairStep::Note { held: moved.found, gone: Vec::new() }])

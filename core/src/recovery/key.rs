@@ -187,6 +187,7 @@ impl Survey<'_> {
     /// The versions that are not live, but that the undo history may keep.
     fn former_versions<'f>(&self, findings: &'f KeyFindings, live: &[FoundVersion<'f>]) -> Vec<FoundVersion<'f>> {
         let live_blobs: BTreeSet<_> = live.iter().map(|found| found.record.blob).collect();
+        // A version without a label has only a guessed number, which is raised below so that no live version has it too.
         let mut last_number = live.last().map(|found| found.record.version);
         let mut former = Vec::new();
         for (blob, finding) in findings.by_blob() {

@@ -223,6 +223,7 @@ impl Log {
         let Change { subject, revision } = entry.change.clone();
         let logged = SourcedEntry { entry, source };
         match subject {
+            // This subject only asks for a checkpoint, and states nothing.
             Subject::All => {}
             Subject::Void(range) => {
                 let latest = self.void.entry(range).or_default();
@@ -256,6 +257,8 @@ impl Log {
             Subject::Upload(_) => io.put_entry("upload", &logged)?,
             Subject::Sharing { .. } => io.put_entry("sharing", &logged)?,
             Subject::Version { path, version } if logged.entry.fact == Fact::Gone => {
+                // The version was gone before its entry was written. `displaced` uses this to recognize delete markers with the
+                // ID `null` that a write has replaced.
                 let line = format!("vanished {version} {revision}");
                 io.put_line(&format!("key {path}\0{line}"), &line)?;
             }

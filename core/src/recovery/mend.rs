@@ -3,6 +3,9 @@
 //! Repairing takes two passes over the object keys. The first one removes versions, so that deleted buckets are empty and numbers
 //! are free. Then come the buckets and the access keys. The second pass restores versions. No blob is deleted while a catalog is
 //! stale, so this order loses nothing. Plans are not stored: each pass makes them again from the sort file.
+//!
+//! To *adopt* a subject of the change log is to tell the catalog about it, so that the log's next checkpoint repeats it. A *run*
+//! is one process of an API server, from its start to its end. The ID of each blob names the run that has uploaded it.
 
 mod adopt;
 mod uploads;
@@ -111,6 +114,7 @@ impl Survey<'_> {
         let mut keys = io.groups("key");
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &buckets, choices, Pass::Writing)? {
             let mut logged = logged_changes(plans);
+            // The logged removals are given up like everything else that the catalog lacks.
             logged.retain(|change| !matches!(change.subject, Subject::Removal { .. }));
             io.adopt(logged, Revision::AboveLog).await?;
         }
@@ -296,6 +300,7 @@ impl Survey<'_> {
     /// This catalog has not seen all that the [runs](crate::catalog::runs) with leases have done since. So it must not be used to
     /// decide which of their blobs were never committed.
     async fn forget_run_leases(&self) -> Result<(), RecoveryError> {
+        // Without blob IDs, this takes no lease. It is sent only for its answer, which lists the leases.
         let list_leases = RunRequest::Renew { by: Incarnation::new(0), ids: None };
         if let Answer::Run(RunAnswer::Leases(leases)) = self.io.execute(list_leases.into()).await? {
             for lease in leases {

@@ -107,6 +107,7 @@ impl Survey<'_> {
             lost.extend(core::mem::take(&mut plan.without_copy));
         }
         let store = |upload: &UploadId, role: Role, held: HeldBlob| {
+            // `Comparing` is the first pass. The second one makes the same plans, and need not store them again.
             if pass != Pass::Comparing {
                 return Ok(());
             }
@@ -132,6 +133,7 @@ impl Survey<'_> {
         }
 
         let Some(upload) = own_upload else { return Ok(()) };
+        // A blob is set aside if it lacks the proof of its commit.
         let is_unlabelled = |finding: &Finding| plan.version_count == 0 && self.is_set_aside(finding);
         let readable = findings.blobs.iter().filter(|finding| finding.is_readable());
         let doubtful = readable.filter(|finding| finding.is_gone || is_unlabelled(finding));

@@ -39,6 +39,7 @@ impl Survey<'_> {
             Some(&end_of_run) if self.options.is_of_one_server => end_of_run,
             Some(_) | None => self.last_write_time(),
         };
+        // `believed_for` is an hour by default. A void blob is one that the log says was never committed.
         let is_recent = finding.time() + self.options.believed_for >= end;
         let is_void = !self.options.believes_void_blobs && self.log.is_void(blob);
         is_recent && !is_void

@@ -91,6 +91,7 @@ fn settings_after_revival(deleted: &BucketSettings) -> Option<BucketSettings> {
     let mut window = Window::from_settings(deleted)?;
     window.deleted = None;
     let mut settings = deleted.clone();
+    // An undo changes some settings when it brings a bucket back, and the recovery must come to the same result.
     for (name, value) in changed_settings(deleted) {
         match value {
             Some(value) => settings.values.insert(name, value),

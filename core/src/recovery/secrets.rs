@@ -26,6 +26,7 @@ impl Survey<'_> {
         let needs_secret = |fact: &Fact| fact.ciphertext().is_some() && !self.io.can_read(fact);
         let mut names = BTreeSet::new();
         for (id, SourcedEntry { entry, .. }) in &self.log.keys {
+            // An access key that the catalog or the chosen copy of the settings has is taken from there, and so is not lost.
             if !known_keys.contains(id) && needs_secret(&entry.fact) {
                 names.insert(entry.change.subject.to_string());
             }

@@ -42,6 +42,7 @@ struct Sharing {
     /// The key of the version whose blob was shared.
     path: ObjectPath,
     manifest: BlobId,
+    /// The byte ranges that the manifest lists. They name the hidden upload, and so the part.
     pieces: Extents,
     part: HeldBlob,
     revision: u64,
@@ -193,6 +194,7 @@ impl Io<'_> {
     /// Gives the manifest the entries that were logged while its version had this other blob.
     fn hand_over_entries(self, other: BlobId, manifest: BlobId, extents: &Extents) -> Result<(), RecoveryError> {
         // Only the log tells that a client has removed it. The garbage of the catalog may be from a recovery.
+        // This matches the clue named `gone by the log`.
         if !self.clues(other, "gone by")?.is_empty() {
             self.put_clue(manifest, "gone", &Clue::Gone)?;
         }

@@ -32,9 +32,11 @@ pub struct Survey<'a> {
     /// are not trusted.
     pub(super) is_lost: bool,
     pub(super) log: Log,
+    /// Where the access keys and the bucket settings come from: the log, a copy of the settings, or nowhere.
     pub(super) source: SettingsSource,
     /// The series of [copies of the settings](crate::catalog::settings_copy) that the recovered catalog continues.
     pub(super) series: Option<Series>,
+    /// What the blobs show about the buckets of each name.
     pub(super) evidence: BTreeMap<Bucket, Evidence>,
     /// When each API server process last stored something.
     pub(super) last_write_by_run: BTreeMap<Incarnation, WallTime>,
@@ -165,6 +167,7 @@ impl Survey<'_> {
                 self.io.report(Event::CopiesSorted(finding.copies.len()));
             }
             self.io.report(Event::Progress { pass: Pass::Sorting, blobs: 1 });
+            // A blob is set aside if it lacks the proof of its commit.
             let is_evidence = !finding.is_gone
                 && !self.is_set_aside(&finding)
                 && !self.log.is_of_deleted_bucket(&path.bucket, &finding);

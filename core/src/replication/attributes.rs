@@ -63,6 +63,7 @@ impl Mirror {
         let new = self.active_retention(original).map(|new| self.with_inherited_default(new, old));
         let mut wanted =
             Attributes { tags: original.tags.clone(), retention: copy.retention, legal_hold: copy.legal_hold };
+        // An import cannot tell a lock that the source has lifted from one that was set here, so it needs permission for this.
         if self.rules.way == Way::Import && self.rules.weakens_locks {
             if new != old {
                 wanted.retention = new.map(Retention::to_pair);
@@ -210,6 +211,7 @@ impl Mirror {
 
     /// Gives the copy the retention in `new`. Returns a difference if the target accepts the new end, but not the new mode.
     async fn change_retention(&self, copy: At<'_>, old: &Attributes, new: &Attributes) -> Result<Option<Kind>, Error> {
+        // The last argument of `set_retention` says whether the request bypasses governance mode.
         let Err(error) = self.target.set_retention(copy, new.retention, self.rules.weakens_locks).await else {
             return Ok(None);
         };

@@ -115,6 +115,7 @@ async fn is_really_missing(mirror: &Mirror, key: &str) -> Result<bool, Error> {
 /// Neither is exact, so a higher count does not prove a difference.
 pub(super) async fn compare_counts(source: &Remote, listed: &Tally) -> Result<Option<String>, Error> {
     // The statistics cover all versions in the whole bucket, so they cannot be compared with a listing of less.
+    // A limited source lists only current objects. `full_key("")` is the prefix to which the import is restricted.
     if source.is_limited() || !source.full_key("").is_empty() {
         return Ok(None);
     }

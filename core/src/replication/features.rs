@@ -36,9 +36,11 @@ const PROBE_POLL: Duration = Duration::from_millis(50);
 #[derive(Default)]
 pub(crate) struct Features {
     encryption: Probe,
+    /// Whether a bucket at Amazon encrypts with a KMS key by default.
     default_kms: Probe,
     tags: Probe,
     redirects: Probe,
+    /// This and the next two test whether the target keeps an object key as it is if it begins with a slash, has `//`, or both.
     leading_slash: Probe,
     double_slash: Probe,
     both_slashes: Probe,
@@ -46,6 +48,7 @@ pub(crate) struct Features {
     pub(super) needs_equal_parts: AtomicBool,
     /// Whether the target denies writes that do not ask for encryption.
     pub(super) demands_encryption: AtomicBool,
+    /// This and the following flags record the omissions. They only serve the report, and decide nothing about later copies.
     omits_encryption: AtomicBool,
     omits_locks: AtomicBool,
     omits_redirects: AtomicBool,
@@ -241,6 +244,7 @@ impl Mirror {
     /// Whether the target cannot lock this version's copy, and the rule does not allow that. An allowed omission is recorded.
     pub(super) fn lacks_required_lock(&self, original: &Attributes) -> bool {
         let is_locked = original.legal_hold || self.active_retention(original).is_some();
+        // An import gives its bucket Object Lock before it copies anything, and fails if it cannot.
         if !is_locked || self.target.has_locks || self.rules.way == Way::Import {
             return false;
         }

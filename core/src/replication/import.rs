@@ -31,6 +31,7 @@ const LONG_ROUND: Duration = Duration::from_secs(60);
 /// The pause before the second round. It grows with each round.
 const ROUND_PAUSE: Duration = Duration::from_secs(2);
 
+/// One import: the two stores, and what is copied from `source` into `target`, which is this store.
 pub struct Import {
     pub source: Store,
     pub target: Store,
@@ -45,6 +46,7 @@ pub struct Import {
 /// How many object keys an import copies concurrently, unless it is told otherwise.
 pub const DEFAULT_CONCURRENCY: u16 = 32;
 
+/// The operator's choices for an import.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Only this folder of each source bucket is imported, and the object keys lose the prefix. It is empty for the whole bucket.
@@ -63,6 +65,7 @@ pub struct Options {
     pub can_encrypt: bool,
     /// Whether the source wins over deletions and other changes in this store. Objects that clients wrote here always stay.
     pub overwrites_local_changes: bool,
+    /// What the import may leave behind: old versions, encryption, or metadata that is too large.
     pub rules: ImportRules,
 }
 

@@ -105,6 +105,7 @@ impl<'a> Pages<'a> {
 }
 
 impl<'a> Histories<'a> {
+    /// With `after`, the listing resumes after that key.
     pub(super) fn new(bucket: &'a Remote, prefix: &'a str, after: Option<&str>) -> Self {
         let mut pages = Pages::new(bucket, prefix, Detail::WithAttributes, PAGE_SIZE);
         pages.next = after.map(|key| bucket.cursor_after(key));
@@ -133,6 +134,7 @@ impl<'a> Histories<'a> {
             self.is_unordered = true;
         }
         let is_from_one_page = pages_before == self.pages_read();
+        // In a bucket that never had versioning, each key has only one version.
         if is_from_one_page || self.pages.bucket.versioning.is_none() {
             return Ok(history);
         }

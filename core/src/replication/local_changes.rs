@@ -39,10 +39,12 @@ pub(super) struct LocalChanges<'a> {
     store: &'a Store,
     /// The path and query of the admin call that reads and writes the record.
     path: String,
+    /// Identifies the source bucket.
     source: Site,
     pub(super) tracking: Tracking,
     /// The digests of the changed object keys.
     changed_keys: BTreeSet<String>,
+    /// The digest of each setting as the import has left it, by the setting's name.
     settings: Digests,
     /// Whether the server has the same `settings`.
     is_saved: bool,
@@ -60,6 +62,7 @@ pub(super) struct ChangedKeys {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct RecordResponse {
+    /// One of `new`, `deleted`, `replaced`, `tracked` and `untracked`.
     #[serde(deserialize_with = "json::or_default")]
     state: String,
     record: Value,

@@ -189,6 +189,7 @@ impl Mirror {
         events: &KeyEvents,
         refused: &mut BTreeMap<String, String>,
     ) -> Result<(Tally, Vec<Difference>), Error> {
+        // Changes of this key that are still queued may explain a removal, so such a removal is not counted.
         let pass = Pass { counts_queued: false, ..Pass::new(Mode::Copy) };
         // Without an event for a deletion, removals are only reported.
         let removals_left = AtomicU64::new(if events.has_deletion() { u64::MAX } else { 0 });

@@ -32,6 +32,7 @@ use crate::s3::client::Listed;
 #[derive(Clone, Copy)]
 pub(super) struct Planner<'a> {
     pub(super) rules: &'a Rules,
+    /// What the replication queue says has happened to the key. In a pass, it says nothing.
     pub(super) events: &'a KeyEvents,
     pub(super) source_has_versions: bool,
     pub(super) target_versioning: Option<Versioning>,
@@ -117,6 +118,7 @@ impl Planner<'_> {
 
     pub(super) fn plan<'a>(&self, source: &'a [Listed], target: &'a [Listed]) -> Plan<'a> {
         let mut plan = Plan::default();
+        // Without `rules.deletes`, deletions at the source are not passed on to the target.
         let to_copy = SourceHistory {
             versions: source.iter().filter(|version| self.rules.deletes || !version.is_marker).collect(),
             has_null_version: source.iter().any(|version| version.id == NULL),

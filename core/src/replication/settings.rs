@@ -66,6 +66,7 @@ pub(super) struct Run {
     pub(super) finishes: bool,
     /// Whether this store has an encryption key.
     pub(super) can_encrypt: bool,
+    /// What the import may leave behind. With `is_current_only`, a setting that the source denies is no difference.
     pub(super) rules: ImportRules,
 }
 
@@ -88,6 +89,7 @@ struct Job<'a, 'b> {
     name: Bucket,
     make: Make,
     run: Run,
+    /// The record of the values that earlier runs have left, by which changes in this store are recognized.
     local: &'a mut LocalChanges<'b>,
     /// Whether the setting that is being worked on was changed in this store. [`Job::detect_local_change`] sets it.
     is_changed_here: bool,
@@ -119,6 +121,7 @@ pub(super) async fn import_settings(
     run: Run,
 ) -> Result<Vec<Note>, Error> {
     let name = bucket.parse::<Bucket>().map_err(|why| Error::refused(400, "InvalidBucketName", why.to_string()))?;
+    // Only a Lode reports a site, which identifies one of its buckets.
     let make = match source.site {
         Some(_) => Make::Lode,
         None if is_minio(source.store()).await? => Make::Minio,

@@ -99,6 +99,8 @@ impl<'a> Transfer<'a> {
         }
     }
 
+    /// Copies the version or delete marker. It starts over only to do without a false ETag or to trim the metadata. Any other
+    /// error is left to the caller.
     pub(super) async fn run(mut self) -> Result<Sent, Error> {
         if self.version.is_marker {
             return self.delete().await;
@@ -220,6 +222,7 @@ impl<'a> Transfer<'a> {
         if self.must_be_new {
             headers.push("if-none-match", "*");
         } else if self.mirror.is_target_lode() {
+            // With this header, a Lode accepts the write only if the key's latest version has this number, or if it has none.
             match self.latest_number {
                 Some(number) => headers.push(AFTER, number),
                 None => headers.push(AFTER, "none"),

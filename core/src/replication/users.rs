@@ -42,6 +42,7 @@ pub enum Scope {
     CompareOnly,
     /// It changes everything except what was changed in this store since the last import.
     KeepLocalChanges,
+    /// It also reverts what was changed or deleted in this store.
     OverwriteLocalChanges,
 }
 
@@ -80,6 +81,7 @@ pub async fn carry(
     Ok(notes.all)
 }
 
+/// The former name of `declared_state`.
 #[deprecated(note = "renamed to `declared_state`")]
 #[must_use]
 pub fn file_of(items: &[Item]) -> String {
@@ -122,6 +124,7 @@ async fn import_users(
     let subjects: Vec<_> = items.iter().map(Item::subject).collect();
     let mut plan = Plan { items, refused: BTreeSet::new() };
     plan.items.retain(|item| !existing.has_equal_policy(item));
+    // This makes only dry runs. `changes` is what applying the remaining items would change.
     let mut changes = plan.drop_unacceptable(here, &existing, notes).await?;
 
     if keeps_local_changes && record.is_empty() && !changes.is_empty() && has_earlier_import.await? {
@@ -144,6 +147,7 @@ async fn import_users(
     }
 
     if may_write {
+        // Otherwise an import that is killed would take its own changes for local ones in the next run.
         record.forget(&changes.subjects()).await?;
     }
     for key in existing.active_keys() {

@@ -23,6 +23,7 @@ impl Service {
         sent: Option<CannedAcl>,
     ) -> Result<Option<Acl>, S3Error> {
         let settings = self.settings(&path.bucket).await?;
+        // An object that a client writes with its own permissions belongs to the bucket's owner. Otherwise the writer may own it.
         let has_write_permission = match client.grants().map_or(client.access(), |grants| grants.access.as_ref()) {
             Some(access) => access.may(Right::Write, &path.bucket, path.key.as_str()),
             // An ACL names keys, so what a user stores belongs to the owner of the bucket.
@@ -39,6 +40,7 @@ impl Service {
         action: SettingAction,
     ) -> Result<Reply, S3Error> {
         let guard = BucketGuard::from_settings(&self.current_settings(bucket).await?);
+        // This is the default, for which nothing is stored.
         let private = Acl::private(User::BucketOwner);
         if action == SettingAction::Get {
             return Ok(answer::xml(guard.acl().unwrap_or(&private).to_xml(&self.owner)));

@@ -140,6 +140,7 @@ impl Service {
             (_, _) => return None,
         };
         let call = CALLS.iter().find(|call| call.name == name && call.method == head.method);
+        // The name is taken from the table, and never from the path that the client has chosen.
         exchange.note(Note::Administration(call.map_or("unknown", |call| call.name)));
         let answered = async {
             if version.is_some_and(|version| version != "3") {
@@ -197,6 +198,8 @@ impl Service {
     ) -> Reply {
         let error = self.refuse(request, error).await;
         let mut head = self.identified(Head::new(status)).header("content-type", content_type);
+        // The console asks for this, because browsers log every refusal as an error. The response then has the status 200, and
+        // the real one in the header `Lode-Status`.
         head.is_quiet = status < 500 && !request.is_at_s3_address() && request.header(QUIET_HEADER).is_some();
         let body = document(
             name.unwrap_or(error.code().as_str()),
@@ -223,6 +226,8 @@ impl Admin<'_> {
             Permission::OwnOr(action) if self.own_name().is_none() && !call.is_read() => self.require(action)?,
             Permission::Importer => self.require_importer().await?,
             Permission::Everything => self.require_all_permissions("this")?,
+            // For `OwnOr` and `PerBucket`, the handler checks, because only it knows whose records or which buckets are
+            // concerned.
             Permission::OwnOr(_) | Permission::PerBucket(_) | Permission::Login => {}
         }
         Ok(())
@@ -233,6 +238,7 @@ impl Admin<'_> {
         let host = &self.service.host;
         let secret = &self.login.key.secret;
         self.check_permission().await?;
+        // This takes one of the slots that limit how many client requests are served at a time.
         exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
         let body = ReceivedBody::new(&self.request.head, self.login.payload.clone(), self.request.body_bytes, false)?;
         self.body = body.whole_of_any_length(exchange, call.max_body_bytes()).await?;
@@ -292,6 +298,7 @@ impl Admin<'_> {
     }
 
     /// The client's user name, if the client is the user themselves and not one of their service accounts or temporary keys.
+    /// `Kind::Person` is a single sign-on user.
     fn own_name(&self) -> Option<&KeyId> {
         self.login
             .member

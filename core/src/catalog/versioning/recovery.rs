@@ -63,6 +63,7 @@ pub fn found_in(versions: &[HeldBlob]) -> BTreeMap<Bucket, BucketVersioning> {
             notes.insert(note.bucket, note.versioning);
         }
         let Some(ObservedMode { mode, valid_at }) = properties.versioning_of_bucket(record.written) else { continue };
+        // Unmarked versions up to `since` have the ID `null`, so `since` must lie before every marked version.
         let just_before = WallTime::from_millis(record.written.as_millis().saturating_sub(1));
         let found = buckets.entry(path.bucket.clone()).or_insert(BucketVersioning { mode, since: just_before });
         found.since = found.since.min(just_before);

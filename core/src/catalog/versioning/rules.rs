@@ -1,4 +1,7 @@
 //! The versioning state of a bucket, and what follows from it for each version. The [parent module](super) explains the states.
+//!
+//! A *mark* is a property of a version that records the bucket's versioning at the time of its write. A *tombstone* is the
+//! version that records a DELETE, whether or not S3 clients see it as a delete marker.
 
 use core::fmt;
 use core::str::FromStr;

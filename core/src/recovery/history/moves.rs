@@ -17,6 +17,8 @@ use crate::recovery::finding::Finding;
 pub(in crate::recovery) struct Move {
     pub(super) bucket: BucketId,
     pub(super) revision: u64,
+    /// The state after the move. Its `gone` says since when the version is kept, and is `None` if it is live. Its `absences` are
+    /// the earlier periods in which it was kept, each from its removal until its return.
     pub(super) to: Whereabouts,
 }
 
@@ -98,6 +100,7 @@ impl Moves {
             !is_unknown_to_catalog && !self.by_blob.contains_key(blob)
         });
         for one in self.by_blob.values() {
+            // `last` is the highest number that the key had been given. It is the limit if no version was live above.
             let Neighbours { below, above, last } = one.to.neighbours;
             let start = VersionKey { version: below.unwrap_or(Version::FIRST), written: WallTime::EPOCH };
             let passed: Vec<_> = labelled

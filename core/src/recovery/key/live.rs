@@ -139,6 +139,7 @@ impl<'f> Planner<'_, 'f> {
         let newest = self.survey.last_write_by_run.values().max().copied().unwrap_or(time);
         let locked_until = properties.as_ref().and_then(|all| Lock::from_properties(all).until(time));
         let is_locked = locked_until.is_some_and(|until| until > newest);
+        // With `keeps_earlier_buckets`, the operator has chosen to get back the objects of earlier buckets of this name.
         let outlives_its_bucket = !finding.copies.is_empty() && (self.choices.keeps_earlier_buckets || is_locked);
         if finding.held.is_some() {
             // What was written to the earlier bucket after a restore was never deleted.
@@ -265,6 +266,7 @@ impl<'f> Planner<'_, 'f> {
         // A release that writes commit proofs also logs each change of the retention. So for its writes, even an empty log tells
         // that there was none.
         let writer_keeps_log = last_restored.is_some_and(|blob| blob.commit_proof().is_some());
+        // `has_batches` means that some of the log was read, and `lacks_batches` that a damaged batch was skipped.
         let log_is_known =
             log.has_batches || (writer_keeps_log && !log.lacks_batches && !self.survey.options.lacks_servers);
         log_is_known && self.bucket.certainty != Certainty::Unknown
@@ -287,6 +289,7 @@ impl<'f> Planner<'_, 'f> {
 
     /// Plans for a version that the catalog has, and keeps.
     fn keep(&mut self, finding: &'f Finding, held: HeldBlob, number: Version) {
+        // A tombstone that may expire is not reported as lost.
         if self.were_all_holders_read(&held) && !finding.is_readable() && !tombstones::may_expire(&held) {
             self.plan.without_copy.push(number);
         }

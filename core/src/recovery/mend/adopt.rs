@@ -2,6 +2,9 @@
 //!
 //! A checkpoint replaces the log with entries for the subjects that the catalog knows. So the catalog must *adopt* each subject
 //! that still matters, with its revision. Otherwise the next recovery would not learn of it.
+//!
+//! A *subject* is what an entry of the log is about, such as a bucket or a version. Its *revision* is the time of its last
+//! change, in milliseconds. Of several entries about one subject, the one with the highest revision counts.
 
 use alloc::vec::Vec;
 
@@ -41,6 +44,7 @@ impl Io<'_> {
 
     /// Most adopted subjects are not marked for the next batch of the log, so a checkpoint must store them.
     pub(super) async fn ask_for_checkpoint(self) -> Result<(), RecoveryError> {
+        // `Subject::All` stands for the request for a checkpoint.
         self.adopt(alloc::vec![Change { subject: Subject::All, revision: MIGRATED }], Revision::AsLogged).await
     }
 }

@@ -28,6 +28,7 @@ impl Io<'_> {
         let mut by_server: BTreeMap<ServerAddress, Vec<CommittedBlob>> = BTreeMap::new();
         for Found { record, holders } in plans.iter().flat_map(|plan| &plan.unlabelled) {
             for holder in holders.iter().map(Holder::from_entry) {
+                // A data server stores a shard under an ID of its own, which differs from that of the blob.
                 let label = CommittedBlob { blob: holder.stored_id(record.blob), ..record.label() };
                 by_server.entry(holder.server).or_default().push(label);
             }
@@ -132,6 +133,8 @@ impl Io<'_> {
     /// Returns the versions that the catalog neither has now, nor knows to be removed.
     async fn try_to_restore(self, versions: &[HeldBlob]) -> Result<Vec<HeldBlob>, RecoveryError> {
         self.write(Request::Recovery(RecoveryRequest::RestoreVersions { versions: versions.to_vec() })).await?;
+        // This asks what has become of each blob. One that the catalog has not accepted becomes garbage, and is answered as
+        // `Condemned` or `Forgotten`.
         let outcomes = self.fetch(query::settle(versions.iter().map(|held| held.record.blob).collect())).await?;
         let refused = versions
             .iter()

@@ -73,8 +73,10 @@ impl Import {
         };
 
         let mut mirror = Mirror::new(source.clone(), target, rules);
+        // A missing version that these rules may have removed after an earlier import is reported instead of being copied again.
         mirror.lifecycle = lifecycle;
         mirror.will_overwrite = step == Step::Plan && self.options.overwrites_local_changes;
+        // Without tracking, clients may have changed any key here. The pass then adds and removes no versions.
         mirror.is_untracked = local.tracking == Tracking::Off;
         let mut is_complete = match step {
             Step::Plan => outcome.run_pass(&mirror, Pass::new(Mode::Plan), watcher).await?,
@@ -151,6 +153,7 @@ impl Import {
         Ok(())
     }
 
+    /// Whether more than a tenth of the bucket is due for removal, and the operator has not allowed that in advance.
     const fn needs_consent(&self, tally: &Tally) -> bool {
         tally.removes_too_much() && !self.options.removes_any
     }

@@ -33,6 +33,7 @@ impl Import {
     /// Warns about encrypted objects and large metadata. Most stores' listings show neither, so this looks at the first objects.
     pub(super) async fn inspect_sample(&self, source: &Remote, outcome: &mut Outcome) -> Result<(), Error> {
         let mut sample = source.list("", None, SAMPLE_SIZE, true).await?.versions;
+        // If the listing has the attributes of a version, it also shows the encryption, and the pass counts that.
         sample.retain(|version| !version.is_marker && version.attributes.is_none());
         let requests: Vec<_> = sample
             .iter()
@@ -128,6 +129,7 @@ impl Outcome {
         let mut is_complete = compared?;
         match counted {
             // The search is not needed if both listings agree, or if too many keys differ anyway.
+            // `tally.current` counts the current objects in the listing that the comparison has read.
             Ok(count) if count == self.tally.current || self.reported_keys.len() >= MAX_KEYS => {}
             Ok(_) => {
                 let unlisted = Box::pin(find_unlisted(mirror, &self.reported_keys)).await?;

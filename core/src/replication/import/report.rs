@@ -9,6 +9,7 @@ use crate::replication::report::{CHANGED_HERE, MAYBE_CHANGED_HERE};
 use crate::replication::settings::{Note, State};
 use crate::s3::client::Error;
 
+/// The result of a plan, a round or a whole run of an import.
 #[derive(Debug, Clone, Default)]
 pub struct Report {
     pub buckets: Vec<Outcome>,
@@ -24,6 +25,7 @@ pub struct Outcome {
     /// The bucket's name in this store.
     pub target: String,
     pub tally: Tally,
+    /// The notes about the bucket and its settings.
     pub notes: Vec<Note>,
     /// Why the work on the bucket has ended early.
     pub error: Option<Error>,
@@ -74,6 +76,7 @@ impl Report {
         self.total().missing_bytes <= free_bytes
     }
 
+    /// The sum of the counts of all buckets.
     #[must_use]
     pub fn total(&self) -> Tally {
         let mut total = Tally::default();

@@ -55,6 +55,7 @@ impl Visit<'_> {
                     if let Some(alteration) = sent.alteration {
                         self.alterations.push(Kind::Altered(alteration).for_version(version));
                     }
+                    // The target may have ignored the tags and the lock in a multipart upload.
                     if let Some(id) = sent.unchecked_id {
                         let copy = Listed { id, attributes: None, head: None, ..version.clone() };
                         self.sync_attributes(version, &copy).await?;
@@ -74,6 +75,7 @@ impl Visit<'_> {
 
     /// Records in the catalog that a refused version is about to be skipped permanently. Fails if the refusal is really an outage.
     async fn record_skip(&mut self, version: &Listed, reason: &Error) -> Result<(), Error> {
+        // The ledger gives access to the source's catalog. Only replication has one.
         let Some(ledger) = &self.mirror.ledger else { return Ok(()) };
         // A target that refuses every write in this way has an outage. It might still accept a later delete marker, and then this
         // version could never be added.
@@ -90,6 +92,8 @@ impl Visit<'_> {
         let mirror = self.mirror;
         let transfer = || {
             let mut transfer = Transfer::new(mirror, append.version, append.id.clone(), state.latest_number);
+            // R2 takes keys that differ only in their Unicode normalization for one key, so an object that exists there unlisted
+            // is the copy of another key.
             transfer.must_be_new = !state.has_current_object && mirror.target.may_normalize(&self.key);
             Box::pin(transfer.run())
         };

@@ -1,4 +1,7 @@
 //! Gets the versions of one object key in both buckets, with as few requests as are safe.
+//!
+//! *Events* are the changes that the catalog has queued for a replica. A key is visited either because of its events, or by a
+//! pass.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -50,6 +53,8 @@ impl Visit<'_> {
         if !must_remove_versions {
             let recent = self.read_both(Detail::Basic, Depth::SinceLastCopy).await?;
             let changed_found = recent.source.iter().filter(|version| events.changed.contains(&version.id)).count();
+            // `changed` names the versions whose tags or lock have changed. If one is older than what was read, the whole history
+            // is needed.
             if changed_found == events.changed.len() {
                 return Ok(recent);
             }
@@ -104,6 +109,8 @@ impl Visit<'_> {
             copies = read_history(target, key, detail, &|_| false).await?;
             self.fetch_origins(&mut copies).await?;
         }
+        // For an import, this tells whether a client has changed the key in this store. It is fetched last, so that it covers
+        // every change that the histories show.
         let conflict = Box::pin(self.mirror.changed_keys()).await?.conflict(key);
         Ok(Sides { source: originals, target: copies, conflict, is_out_of_order: false })
     }

@@ -34,6 +34,7 @@ impl Visit<'_> {
         let mut next = Next::Done;
         for removal in removals {
             self.current_id.clone_from(&removal.copy().id);
+            // An import has no ledger, which is the access to the source's catalog, and so needs no evidence of the deletion.
             let is_known = self.mirror.ledger.is_none()
                 || self.planner.events.is_confirmed
                 || self.planner.is_known_removal(removal, source, &record);

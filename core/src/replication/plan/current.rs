@@ -1,6 +1,9 @@
 //! Plans how to give the target the same current object as the source, without looking at old versions.
 //!
 //! This is the whole plan if either bucket has no versioning. For a replica with versioning, it is the last step.
+//!
+//! *Events* are the changes to the key that the catalog has queued for a replica. A pass has none. A copy's *origin* records its
+//! source bucket, and the time and the version number that its original had there.
 
 use super::matching::{DELETED, original_time, version_ids};
 use super::{Append, Pair, Plan, Planner, Removal, foreign_version};
@@ -37,6 +40,7 @@ impl Planner<'_> {
         if copy.is_marker || !self.rules.deletes {
             return;
         }
+        // If this bucket was imported from the target, the target's own objects have been here too.
         let was_at_source = self.is_from_source(copy) || self.rules.target.was_import_source;
         let is_deleted_later = self.events.has_deletion() && Some(original_time(copy)) <= self.events.latest.time();
         if was_at_source || is_deleted_later {
@@ -74,6 +78,7 @@ impl Planner<'_> {
             let is_rewritten = events.is_written && events.latest.time() >= Some(written);
             let is_explained = is_rewritten || object.number > number || events.has_removed_since(number);
             let has_event = events.latest.time().is_some();
+            // `is_confirmed` means that the operator has agreed that the target loses what the source lacks.
             !events.is_confirmed && (!has_event || (would_be_lost && !is_explained))
         } else {
             // Clients, or another source, may have written to the target while this store was down.

@@ -2,6 +2,9 @@
 //!
 //! S3 can only add a version at the end of a history. So the plan first matches the target's versions with their originals, and then
 //! appends what the source has after the last match. A version that is missing before that point can only be reported.
+//!
+//! A version at the source is an *original*, and the version that was made from it at the target is its *copy*. An *orphan* is a
+//! version at the target for which the source lists no original.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec;
@@ -46,6 +49,7 @@ impl Planner<'_> {
             }
         };
         let (earlier, mut later) = source.versions.split_at(matches.next);
+        // With `--current-only`, only the newest version is copied, and older ones are not reported as missing.
         if self.rules.import.is_current_only {
             later = match later.last() {
                 Some(latest) if !latest.is_marker || has_current_object(target) => core::slice::from_ref(latest),
@@ -167,6 +171,7 @@ impl Planner<'_> {
         let id = if self.is_import() { origin_id(copy) } else { source_id(copy) };
         // A target with versioning keeps the objects that a source without versioning has replaced.
         let was_version_at_source = origin.id.is_some() || copy.id == NULL;
+        // Replication has made up this delete marker, so it never had an original that could have been removed.
         let is_added_marker = !self.is_import() && id == DELETED;
         let is_removable = was_version_at_source && !is_added_marker && self.is_from_source(copy);
         is_removable.then_some(id)

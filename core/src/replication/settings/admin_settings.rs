@@ -77,6 +77,7 @@ impl Job<'_, '_> {
             Err(error) if error.code == "XMinioAdminNoSuchQuotaConfiguration" => Some(Quota::default()),
             outcome => self.notes.note_refusal(State::Remark, outcome)?,
         };
+        // The source has refused the request, which has become a note.
         let Some(at_source) = at_source else { return Ok(()) };
         let here = self.read_quota_here().await?;
         self.detect_local_change("quota", &here.unwrap_or(0).to_string());

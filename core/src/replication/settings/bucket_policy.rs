@@ -15,6 +15,8 @@ pub(super) enum AccessBlock {
 }
 
 impl Job<'_, '_> {
+    /// If the source has no policy, or none that can be imported, the policy in this store is reduced to its Deny statements,
+    /// unless somebody has changed it here.
     pub(super) async fn import_policy(&mut self, access_block: AccessBlock) -> Result<(), Error> {
         let Documents { source, here } = self.read_both("policy").await?;
         let here = here.map(normalized);

@@ -104,6 +104,7 @@ pub fn plain(setting: BucketSetting, text: &str, notes: &mut Notes) -> Result<Op
             document.descendants().filter(|node| name(*node) == "BlockedEncryptionTypes").map(to_xml).collect();
         text = format!("<ServerSideEncryptionConfiguration><Rule>{blocked}</Rule></ServerSideEncryptionConfiguration>");
     }
+    // This checks the document as a PUT of the setting would, and returns the text that Lode would store.
     setting.accept(text.as_bytes()).map_err(|error| unusable_document(error.message()))
 }
 

@@ -182,6 +182,7 @@ pub fn translate_bucket_policy(
     Ok(if kept.is_empty() { None } else { Some(text) })
 }
 
+/// The former name of `translate_bucket_policy`.
 #[deprecated(note = "renamed to `translate_bucket_policy`")]
 pub fn of_bucket(text: &str, make: Make, old: &str, new: &Bucket, notes: &mut Notes) -> Result<Option<String>, Error> {
     translate_bucket_policy(text, make, old, new, notes)

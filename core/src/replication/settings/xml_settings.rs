@@ -62,6 +62,7 @@ impl Job<'_, '_> {
             self.note_kept();
             return Ok(());
         }
+        // `answer::versioning` makes the XML document. The `None` only keeps the note from saying that a setting is replaced.
         self.replace_setting("versioning", None, Some(&answer::versioning(wanted))).await
     }
 

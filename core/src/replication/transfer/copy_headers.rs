@@ -56,7 +56,9 @@ impl Transfer<'_> {
                 // The original is itself a copy. These entries are ours, and not the user's.
                 ORIGIN_METADATA | PLAIN_METADATA => {}
                 ENCRYPTION if mirror.rules.import.allows_unencrypted => {}
+                // Amazon encrypts every object, but this one has our mark that its original was not encrypted.
                 ENCRYPTION if mirror.source.is_amazon() && !needs_encryption(head) => {}
+                // Any other encryption, including SSE-KMS, becomes SSE-S3.
                 ENCRYPTION => headers.push(name, "AES256"),
                 // SeaweedFS leaves a folder with a content type out of its listing of versions, and this type says nothing.
                 "content-type" if is_folder_at_other_store && value.ends_with("octet-stream") => {}

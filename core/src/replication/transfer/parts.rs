@@ -134,6 +134,7 @@ impl Transfer<'_> {
             if must_be_equal && !is_etag_equal {
                 return Err(self.mismatch_error());
             }
+            // With `must_hash_first`, each part was sent with `Content-MD5`, which the target has checked.
             let is_verified = is_etag_equal || checksum.is_some() || self.must_hash_first();
             let mut headers = self.write_condition();
             if let Some(checksum) = &checksum {
@@ -207,6 +208,7 @@ impl Transfer<'_> {
         let has_right_count = sizes.len() == usize::from(self.original_part_count());
         let total = sizes.iter().try_fold(0, |sum, size| size.checked_add(sum));
         let mut all_but_last = sizes.iter().rev().skip(1);
+        // `part_bytes` is the minimum size of a part.
         let are_large_enough = all_but_last.all(|size| *size >= self.mirror.rules.part_bytes);
         let are_small_enough = self.mirror.is_target_lode() || sizes.iter().all(|size| *size <= MAX_BODY_BYTES);
         has_right_count && total == Some(self.version.size_bytes) && are_large_enough && are_small_enough

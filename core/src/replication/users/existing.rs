@@ -22,6 +22,7 @@ pub(super) struct Existing {
     pub(super) policies: BTreeMap<String, Value>,
     pub(super) groups: Vec<String>,
     users: BTreeMap<String, User>,
+    /// The service accounts, by the name of their user or the ID of the root key.
     keys_by_owner: BTreeMap<String, OwnedKeys>,
 }
 

@@ -42,6 +42,7 @@ pub(super) struct Contents {
     group_mappings: BTreeMap<String, PolicyMapping>,
     #[serde(deserialize_with = "lenient::named_objects")]
     user_mappings: BTreeMap<String, PolicyMapping>,
+    /// The policies of users with temporary access keys. They are read only to report names from LDAP or OpenID.
     #[serde(rename = "stsuser_mappings", deserialize_with = "lenient::named_objects")]
     sts_user_mappings: BTreeMap<String, PolicyMapping>,
 }
@@ -83,6 +84,7 @@ struct ServiceAccount {
     expiration: String,
     #[serde(deserialize_with = "json::or_default")]
     claims: BTreeMap<String, Value>,
+    /// The service account's own policy, which limits the permissions of its owner.
     session_policy: Value,
 }
 

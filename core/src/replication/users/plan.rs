@@ -28,6 +28,7 @@ pub(super) struct Plan {
 /// The body of `POST /-/admin/apply`.
 #[derive(Serialize)]
 struct ApplyRequest {
+    /// The items, in the format of a file for `lode apply`.
     text: String,
     dry_run: bool,
     /// Keeps the server from deleting an access key that a user has created here under the ID of an imported one.

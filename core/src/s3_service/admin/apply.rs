@@ -47,6 +47,7 @@ struct ApplyRequest {
     files: BTreeMap<String, TextField>,
     #[serde(deserialize_with = "or_default")]
     dry_run: bool,
+    /// Becomes `Options::keeps_self_named`. `lode import` sets it.
     #[serde(deserialize_with = "or_default")]
     keep_self_named: bool,
 }
@@ -83,8 +84,11 @@ struct Options {
 }
 
 enum Step {
+    /// Adds or changes a policy, a group, a user or a service account. `old` is the record that the plan has seen.
     Identity { name: Name, old: Option<Identity>, new: Identity },
+    /// Deletes a service account whose ID the file needs.
     Removal { name: Name, old: Identity },
+    /// Changes a bucket, or an access key without an owner.
     Catalog(interface::Request),
 }
 
@@ -161,6 +165,7 @@ impl Admin<'_> {
             self.check_principals(declared, bucket).await?;
         }
         if !options.is_dry_run {
+            // The steps do not write the change log one by one. `after_steps` writes it for all of them.
             let steps = self.service.in_steps();
             let alike = plan.steps.chunk_by(|one, next| one.step.is_like(&next.step));
             for some in alike.flat_map(|alike| alike.chunks(STEPS_AT_A_TIME)) {

@@ -43,6 +43,7 @@ impl Admin<'_> {
     /// checks a request to the HTTP API instead of S3.
     pub(super) async fn check_access(&self) -> Result<Value, Failure> {
         let service = self.service;
+        // `who` is the ID of a user or an access key, `sso:` with the name of a single sign-on user, `root` or `anonymous`.
         let mut who: String = self.parameter("who")?;
         if who.starts_with(SSO_PREFIX) {
             self.require_unless_own(false)?;
@@ -84,6 +85,7 @@ impl Admin<'_> {
         let is_allowed = decided.is_ok();
         let mut reason = decided.unwrap_or_else(|why| why);
         let member = login.as_ref().and_then(|login| login.member.as_ref());
+        // `Kind::Person` is a single sign-on user. The claims of a session are known only from its own sign-in.
         let lacks_claims = member.is_some_and(|member| {
             member.kind == Kind::Person && member.sign_in.is_none() && member.grants.depend_on_claims()
         });
@@ -105,6 +107,7 @@ impl Admin<'_> {
             });
         }
         Ok(match action {
+            // These are the admin actions that heed the buckets which a statement names.
             _ if ON_BUCKETS.contains(&action) => service.decide_on(request, client, &self.bucket()?, action),
             "admin:Prometheus" if client.access().is_some() => {
                 let is_limited = client.0.is_some_and(|login| login.key.buckets_in_metrics().is_some());

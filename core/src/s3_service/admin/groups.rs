@@ -75,6 +75,7 @@ impl Admin<'_> {
             return self.remove_group(&name).await;
         }
         let change = |id: &KeyId, user: &mut User| {
+            // Single sign-on users cannot be added to groups or removed from them by hand.
             refuse_sso_user(id, user)?;
             if removes {
                 user.groups.remove(&name)
@@ -132,6 +133,7 @@ impl Admin<'_> {
         Ok(label_names(all.iter().filter_map(|(name, identity)| identity.as_group().and(name.label()))).into())
     }
 
+    /// Disabling a group suspends its members. It does not merely take the group's policies away from them.
     pub(super) async fn set_group_status(&self) -> Result<Value, Failure> {
         let is_enabled = read_status(&self.parameter::<String>("status")?)?;
         let change = |group: &mut Group| {

@@ -40,6 +40,7 @@ pub(super) struct BucketHistory {
 /// How far a bucket is from a requested time. The fields are compared in this order, and the smallest distance wins.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Distance {
+    /// Whether it is neither the bucket that a view of that time shows, nor one that was deleted at exactly that time.
     is_another_bucket: bool,
     is_created_in_later_second: bool,
     since_deletion_ms: u64,
@@ -50,6 +51,7 @@ struct Distance {
 #[derive(Serialize)]
 struct WindowList {
     now: String,
+    /// The length of the window that new buckets get.
     default_seconds: u64,
     windows: Vec<WindowInfo>,
 }
@@ -58,10 +60,14 @@ struct WindowList {
 struct WindowInfo {
     bucket: String,
     created: String,
+    /// The window's length. It is 0 if the window has ended, and its last kept versions are still being dropped.
     seconds: u64,
+    /// The history is complete from this time on.
     since: Option<String>,
+    /// The time of the latest event.
     latest: Option<String>,
     shorter: Option<PendingShortening>,
+    /// When the bucket was deleted, if it was.
     deleted: Option<String>,
     kept: KeptVersions,
 }
@@ -82,6 +88,7 @@ struct KeptVersions {
 #[derive(Serialize)]
 struct EventPage<'a> {
     events: Vec<EventInfo<'a>>,
+    /// The parameter for the next page, which has older events. It is `None` after a page that is not full.
     cursor: Option<String>,
 }
 
@@ -183,6 +190,7 @@ impl Admin<'_> {
         self.service.rely_on_catalog().await?;
         let mut is_for_deleted = self.optional("deleted")?.unwrap_or(false);
         if !is_for_deleted {
+            // With `false`, a shorter window does not take effect at once. `after_steps` below writes the change log.
             let set = self.service.in_steps().query(history::set_window(bucket.clone(), length, false)).await;
             self.service.forget_settings(&bucket);
             match set? {
@@ -216,6 +224,8 @@ impl Admin<'_> {
         Err(no_such_bucket(bucket).with_message(message).into())
     }
 
+    /// Lists a page of events, newest first. `at` only chooses among buckets that have had this name. `by` selects the events of
+    /// one user or access key.
     pub(super) async fn list_history(&self) -> Result<Value, Failure> {
         let BucketHistory { id, .. } = self.find_history(self.time("at")?).await?;
         let before = match self.optional::<String>("cursor")? {

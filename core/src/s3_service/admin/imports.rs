@@ -22,6 +22,7 @@ use crate::s3_service::answer;
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct SetImportedBucketRequest {
+    /// The site of the source bucket. A *site* identifies a bucket, and tells it from a later one of the same name.
     #[serde(deserialize_with = "or_default")]
     source: Option<String>,
     #[serde(deserialize_with = "or_default")]
@@ -46,6 +47,7 @@ enum ImportState {
     Replaced,
     /// Local changes to the bucket are being recorded.
     Tracked,
+    /// The bucket was imported, but its local changes are not being recorded.
     Untracked,
 }
 
@@ -70,6 +72,7 @@ impl Admin<'_> {
         let path = ObjectPath { bucket, key: "*".parse().map_err(|_| answer::unexpected())? };
         let call = Call::Object { path, version: None, call: ObjectOperation::Put };
         let need = Need::for_call(&call).ok_or_else(answer::unexpected)?.of_action("ReplicateObject");
+        // A backup key (`adds_only`) never counts as an importer.
         let grants = self.client().as_grants().filter(|grants| !grants.adds_only).ok_or_else(refusal)?;
         let acts_for_root = self.service.is_root(grants.principal.as_str());
         let context = self.service.policy_context(self.request, &self.request.head, self.client());
@@ -133,6 +136,7 @@ impl Admin<'_> {
             // The digest leaves out the time of the last update, so that a change which was reverted does not count.
             stored["updated"] = Value::Null;
             let kind = stored["kind"].as_str().unwrap_or_default();
+            // The import looks its items up by this form of name, such as `the user ada`.
             current.insert(format!("the {kind} {name}"), digest(&stored.to_string()));
         }
         let imported = match self.service.admin_record(&RecordName::ImportedUsers).await? {

@@ -2,6 +2,9 @@
 //!
 //! A new access key must not have more permissions than its creator, and must not keep working after its creator was stopped. So
 //! users must sign the request themselves to create or change their own access keys. Doing so for somebody else needs all permissions.
+//!
+//! A login has a `member` if it is that of a user, a service account or a temporary access key. The root key and *ordinary*
+//! access keys, which have no owner, have none.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -187,6 +190,7 @@ impl Admin<'_> {
         let owner = self.owner_named(target.as_ref()).await?;
         self.refuse_root_owner(&owner)?;
         let chosen_id: Option<KeyId> = parse_text("accessKey", &fields.access_key)?;
+        // `lode apply` may delete such an account if its file needs the ID.
         let is_self_named = chosen_id.is_some() && !self.has_all_permissions();
         let id = chosen_id.map_or_else(|| self.service.random_id(), Ok)?;
         if self.login.member.is_some() && RESERVED_IDS.iter().any(|reserved| id.as_str().eq_ignore_ascii_case(reserved))
@@ -395,6 +399,7 @@ impl Admin<'_> {
     /// All service accounts whose owners exist.
     async fn all_accounts(&self) -> Result<Accounts, Failure> {
         let all = self.service.identities().await?;
+        // A user's serial is a random number that tells them from an earlier user of the same name.
         let serials: BTreeMap<_, _> =
             all.iter().filter_map(|(name, identity)| Some((name.as_key()?, identity.as_user()?.serial))).collect();
         let exists = |account: &&ServiceAccount| match &account.owner {
@@ -408,6 +413,8 @@ impl Admin<'_> {
         Ok(all.iter().filter_map(account).collect())
     }
 
+    /// The owner whose service accounts the client counts as its own. It is `None` if the client is, or acts for, an ordinary
+    /// access key.
     pub(super) fn own_owner(&self) -> Option<&Owner> {
         self.login.member.as_ref()?.owner.as_ref()
     }

@@ -72,6 +72,7 @@ fn policies_of(identity: &Identity) -> Option<&BTreeSet<Label>> {
 
 impl Admin<'_> {
     pub(super) async fn policy(&self, name: &Label) -> Result<NamedPolicy, Failure> {
+        // This fails if the catalog is stale, because it may then contain permissions that were revoked since.
         self.service.rely_on_catalog().await?;
         let record = Name::Policy(name.clone());
         let found = self.service.identity(&record).await?.or_else(|| built_in(&record));
@@ -115,6 +116,7 @@ impl Admin<'_> {
         let stored = all
             .iter()
             .filter_map(|(name, identity)| Some((name.label()?.as_str(), identity.as_policy()?.text.as_str())));
+        // A stored policy comes later, and so replaces a built-in one of the same name.
         Ok(BUILT_IN
             .into_iter()
             .chain(stored)

@@ -93,9 +93,13 @@ struct Comparison {
     /// How many differences were found. `differences` may list fewer.
     different: u64,
     differences: Vec<DifferenceInfo>,
+    /// The parameter `after` for the next page, or `None` at the end.
     next: Option<String>,
+    /// How many copies at the target have no original here.
     removals: u64,
+    /// How many of the `removals` need the operator's confirmation, because this store has no record of the deletion.
     unconfirmed: u64,
+    /// The features that some copies lack, such as `tags`.
     omitted: Vec<String>,
 }
 
@@ -105,6 +109,7 @@ struct DifferenceInfo {
     id: String,
     kind: &'static str,
     message: String,
+    /// Whether a pass that copies would fix it.
     pending: bool,
 }
 
@@ -168,6 +173,7 @@ impl Admin<'_> {
             }
         }
         settings["was_import_source"] = was_import_source.into();
+        // A site identifies a bucket, and tells it from a later one of the same name. Only a Lode target reports one.
         settings["far_site"] = target.site.map(|site| site.to_string()).into();
         let rule = Arc::new(Replica::new(&settings).map_err(invalid)?);
         let rivals =
@@ -194,6 +200,8 @@ impl Admin<'_> {
         service
             .change_admin_record(&RecordName::Target(id.clone()), |_| Ok::<_, Failure>(Some(stored.clone())))
             .await?;
+        // This makes the catalog queue the bucket's changes for the replica. The next line asks for a scan of the bucket, and the
+        // one after it clears the rule's last error.
         service.align_feeds(&bucket).await?;
         service.change_replica_progress(&id, &|progress| _ = progress.due.get_or_insert(self.now())).await?;
         service.query_directly(outbox::courier(&id, 0, CourierStep::Release(None))).await?;
@@ -234,11 +242,13 @@ impl Admin<'_> {
     pub(super) async fn resync_replica(&self) -> Result<Value, Failure> {
         let (id, _) = self.running_replica().await?;
         let is_agreed = self.optional("removals")? == Some(true);
+        // This is how many unconfirmed removals the operator has seen. The confirmation is void if the scan finds more.
         let agreed_limit = self.optional("limit")?;
         let start_over = |progress: &mut ReplicaProgress| {
             progress.start_over(self.now());
             progress.is_agreed = is_agreed;
             progress.agreed_limit = agreed_limit;
+            // Unless events were lost, a newer copy at the target is taken as a sign that this store was restored from a backup.
             progress.lacks_events |= is_agreed;
         };
         self.service.change_replica_progress(&id, &start_over).await?;
@@ -315,6 +325,7 @@ impl Admin<'_> {
         found.pop().ok_or_else(|| Failure::named("NoSuchReplica", 404, message))
     }
 
+    /// The rule that the request names. Fails if it has stopped, because its bucket is gone or a recovery could not decrypt it.
     async fn running_replica(&self) -> Result<(TargetId, Arc<Replica>), Failure> {
         let ReplicaReport { id, rule, is_stopped, error, .. } = self.named_replica().await?;
         let message = format!(

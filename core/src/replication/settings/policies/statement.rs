@@ -38,6 +38,7 @@ impl<Actions> Denial<'_, Actions> {
 }
 
 impl Statement {
+    /// The statements of a policy, which may have a single one instead of a list.
     pub(super) fn all_in(policy: &Value) -> Vec<Self> {
         items(&policy["Statement"]).iter().cloned().map(Self).collect()
     }

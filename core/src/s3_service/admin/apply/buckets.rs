@@ -1,4 +1,6 @@
 //! Plans the buckets of a declared state, and their settings.
+//!
+//! A *declared state* is the content of a file for `lode apply`.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -75,12 +77,14 @@ impl Admin<'_> {
         let mut push = |description: String, request| plan.push(description, Step::Catalog(request));
         let present = self.service.query(query::bucket_configuration(bucket.clone())).await?;
         if present.is_none() {
+            // A new bucket must not hide a view, a read-only bucket that shows another one as it was at an earlier time.
             self.service.refuse_view(self.client(), bucket).await?;
             push(
                 format!("create the bucket {bucket}"),
                 Request::Bucket(BucketRequest::Create { bucket: bucket.clone() }),
             );
         }
+        // The default bucket `objects` counts as new as long as nobody has used it.
         let is_new = present.is_none() || self.service.is_hidden(bucket).await?;
         let present = present.unwrap_or_else(|| {
             BucketSettings::new(BucketRecord::new(bucket.clone(), Retention::Old(0), None), [].into())
@@ -136,6 +140,7 @@ impl Admin<'_> {
 
         let wanted = self.wanted_settings(line, declared, &present)?;
         let same = |name: &SettingName| match (present.get(name.as_str()), wanted.get(name.as_str())) {
+            // `packed` gives JSON one spelling, so that a policy does not differ by its formatting alone.
             (Some(old), Some(new)) => old == new || packed(old) == packed(new),
             (old, new) => old == new,
         };
@@ -208,6 +213,7 @@ impl Admin<'_> {
                 "the bucket's public access block does not allow public policies",
             )));
         }
+        // ListBuckets leaves out `objects` while it is unused. This setting records that somebody has asked for the bucket.
         if declared.name == Bucket::objects() && unused_bucket::is_unused(&wanted) {
             set(&mut wanted, unused_bucket::CREATED.0, Some(unused_bucket::CREATED.1))?;
         }
@@ -221,6 +227,7 @@ impl Admin<'_> {
             return Ok(());
         }
         let setting = BucketSetting::ALL.iter().copied().find(|setting| setting.name() == name);
+        // `outbox::SETTING` holds the bucket's rules for event notifications.
         let is_settable = setting
             .map_or([QUOTA, outbox::SETTING, unused_bucket::CREATED.0].contains(&name), |setting| {
                 setting != BucketSetting::Acl

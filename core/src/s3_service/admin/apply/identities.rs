@@ -1,4 +1,7 @@
 //! Plans the policies, groups, users and keys of a declared state.
+//!
+//! A *declared state* is the content of a file for `lode apply`. A field that the file leaves out keeps its present value. A
+//! service account is *self-named* if a user who is not an administrator has chosen its ID.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -196,8 +199,11 @@ impl Admin<'_> {
             None => self.check_unused(&id).await.map(|()| None)?,
         };
         let before = old.cloned().unwrap_or_else(|| ServiceAccount::new(secret.clone(), owner.clone(), self.now()));
+        // `keeps_policy` and `keeps_end` mean that the file does not mention the policy or the expiry. `adds_only` makes it a
+        // backup key.
         let (policy, adds_only) = if keeps_policy { (before.policy, before.adds_only) } else { (policy, adds_only) };
         let new = ServiceAccount {
+            // This is the single sign-on during which the owner obtained the secret, so it does not apply to another owner.
             sign_in: if before.owner == owner { before.sign_in } else { None },
             is_self_named: before.is_self_named,
             secret,
@@ -243,6 +249,7 @@ impl Admin<'_> {
                 );
             }
             old => {
+                // Credentials that expire must not create an access key that would outlive them.
                 self.client().require_permanent()?;
                 // An access key cannot be edited, so it is deleted and created again.
                 if old.is_some() {

@@ -88,6 +88,7 @@ struct PolicyMapping<'a> {
 impl Admin<'_> {
     pub(in crate::s3_service::admin) async fn attach_policies(&self) -> Result<Value, Failure> {
         let (holder, named) = self.attachment()?;
+        // This fails if a policy does not exist.
         for name in &named {
             self.policy(name).await?;
         }
@@ -197,6 +198,7 @@ impl Admin<'_> {
         };
         Ok(match holder {
             Holder::User(name) => {
+                // Single sign-on users get their policies anew at each sign-in, so theirs cannot be changed here.
                 self.change_user(name, |user| refuse_sso_user(name, user).and_then(|()| edit(&mut user.policies)))
                     .await?
                     .policies
