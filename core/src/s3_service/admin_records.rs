@@ -67,6 +67,8 @@ impl Service {
                 return Ok(RecordChange { old, new });
             }
             let new = new.map(|new| new.updated_at(self.host.time_of_day()));
+            // The swap takes effect only if the record is still `old`. `in_steps` leaves waiting for the change log to the code
+            // below.
             let swapped = self.in_steps().query(query::swap_admin_record(name.clone(), old.clone(), new.clone())).await;
             // The cache is cleared even after a failure, because the record may have changed nevertheless.
             self.forget_members();

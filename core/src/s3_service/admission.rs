@@ -24,6 +24,7 @@ use crate::s3::signature::Payload;
 /// How a request has come to the plain interface.
 #[derive(Clone, Copy)]
 pub struct Arrival<'a> {
+    /// The route that the request's method and target have matched.
     pub routed: Routed,
     /// Whether this is the address of the console, which always requires a key.
     pub is_console: bool,
@@ -92,6 +93,7 @@ impl Service {
         if need == Need::Nothing || self.admits_at_once(method, routed, is_console) {
             return Ok(Admission::default());
         }
+        // The purpose decides who is admitted while the rule is uncertain, because the catalog has not answered or may be stale.
         let purpose = Purpose::classify(routed, method, target);
         let mut rule = if is_console { KeyRule::Closed } else { self.key_rule() };
         let mut catalog_failure = None;
@@ -132,6 +134,7 @@ impl Service {
             let checked = Client(login.as_ref()).require_permanent();
             checked.map_err(|error| Rejection::Expiring { message: error.message().into() })?;
         }
+        // A request that changes an access key, the key rule or a bucket must not build on a stale catalog.
         if purpose == Purpose::Granting
             && !login.as_ref().is_some_and(|login| login.is_root)
             && let Err(failure) = self.confirm_catalog().await

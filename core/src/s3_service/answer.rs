@@ -143,6 +143,7 @@ pub(super) fn as_error_page(error: Option<&S3Error>, mut head: Head) -> Head {
 }
 
 /// Adds the headers that tell a client how to try again.
+/// After an invalid range, that is the size of the object.
 pub(super) fn with_retry_headers(mut head: Head, error: &S3Error) -> Head {
     if error.status() == 503 {
         head = head.header("retry-after", "1");
@@ -227,6 +228,7 @@ impl Service {
         let error = subject.complete(error);
         let mut head =
             self.with_request_id(request.id, Head::new(error.status())).header("content-type", "application/xml");
+        // The console asks for refusals to be sent with the status 200, because browsers log each refusal as an error.
         head.is_quiet = error.status() < 500 && !request.is_at_s3_address() && request.header(QUIET_HEADER).is_some();
         head = with_retry_headers(head, &error);
         let is_marker = error.detail("DeleteMarker") == Some("true");

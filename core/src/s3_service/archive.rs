@@ -43,6 +43,7 @@ pub struct Archive<'a> {
     /// The rest of the last page of a listing.
     listed: VecDeque<Key>,
     next_page: Option<ListQuery>,
+    /// Turns object keys into paths that are safe to unpack.
     names: Names,
     has_entries: bool,
 }
@@ -53,6 +54,7 @@ pub struct ArchiveEntry<T> {
     pub path: String,
     pub written: WallTime,
     pub size_bytes: u64,
+    /// What the caller's function `open` has returned for the object.
     pub content: T,
 }
 
@@ -206,6 +208,7 @@ impl Archive<'_> {
             let head = service.read_head(path.clone(), permit.version, head_only()).await?;
             let size_bytes = size_of(&head.object.content);
             let properties = head.metadata.properties();
+            // This finds the encryption key of an encrypted object. It fails for SSE-C, because no customer key is given.
             let key = service.open(properties, None)?;
             let sources = if key.is_some() || properties.pieces().is_some() {
                 service
@@ -221,6 +224,7 @@ impl Archive<'_> {
         };
         for _ in 0..ATTEMPTS {
             match attempt().await {
+                // Both codes mean that the object was replaced after its lookup. `NoSuchUpload` says that its parts are gone.
                 Err(error) if matches!(error.code(), ErrorCode::NoSuchVersion | ErrorCode::NoSuchUpload) => {}
                 opened => return opened,
             }

@@ -29,7 +29,9 @@ const MAX_SIGNING_KEYS: usize = 4096;
 /// What a server remembers about access keys.
 #[derive(Default)]
 pub(super) struct Keys {
+    /// The access keys that were read from the catalog. They also serve while the catalog does not answer.
     known: KnownKeys,
+    /// The recent failed logins by client address, from which `slow_down` gets its delay.
     failed: FailedLogins,
     /// Signing keys are cached, because deriving one takes longer than checking a signature.
     signing: BTreeMap<(KeyId, Scope), CachedSigningKey>,
@@ -84,6 +86,7 @@ pub struct Login {
     pub is_root: bool,
     /// How the body of the request must be checked.
     pub payload: Payload,
+    /// Whether the signature was in a header, in the query or in a form.
     place: SignaturePlace,
     is_version_2: bool,
     /// The policy that a form has signed. Empty for other proofs.
@@ -216,6 +219,7 @@ impl Service {
         };
         match self.verify_proof(request, proof, learned.as_ref().unwrap_or(&nobody)) {
             proven if learned.is_some() => proven,
+            // With that detail, the error says that the secret fits, but that a part of the request was changed after signing.
             Err(error) if error.detail(CHANGED_PART).is_none() => Err(error),
             // Everybody knows the secret that unknown ids are compared with. The answer must not show that it fits.
             Ok(_) | Err(_) => Err(ErrorCode::SignatureDoesNotMatch.into()),
@@ -278,6 +282,7 @@ impl Service {
 
     /// The login of a session of the console, whose key was checked a moment ago.
     pub(super) async fn login_with(&self, key: &Arc<AccessKey>) -> Result<Login, S3Error> {
+        // Only the keys of users, service accounts and temporary credentials have a holder. Their policies must be looked up.
         if key.holder.is_none() {
             return Ok(self.login_of(&Candidate::Key(Arc::clone(key))));
         }

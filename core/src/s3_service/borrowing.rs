@@ -37,6 +37,7 @@ impl Service {
         }
         let source_settings = self.fresh_settings(from).await?;
         let destination_settings = self.settings(to).await?;
+        // A weaker redundancy setting waits for the undo window to pass. Until then, the hold has the one that is in effect.
         let held = |window: Option<Window>| Some(window?.hold?.keeps);
         let has_same_redundancy =
             source_settings.get(Settings::OF_BUCKET) == destination_settings.get(Settings::OF_BUCKET);

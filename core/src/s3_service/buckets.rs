@@ -136,6 +136,7 @@ impl Service {
             return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
         }
         let steps = self.in_steps();
+        // This is the length of the new bucket's undo window, from a request header or from the server's default.
         let window = self.first_window(cx, &bucket)?;
         let is_new = steps.query(query::create_bucket(bucket.clone())).await?;
         let rest = async {
@@ -155,6 +156,7 @@ impl Service {
         wanted: Vec<(BucketSetting, String)>,
         has_locks: bool,
     ) -> Result<(), S3Error> {
+        // The bucket `objects` always exists, but is hidden while nobody uses it. Creating it records that it is now in use.
         if self.is_hidden(bucket).await? {
             let (name, value) = unused_bucket::CREATED;
             self.set_setting_named(bucket, name, Some(value)).await?;
@@ -189,11 +191,14 @@ impl Service {
 
     pub(super) async fn head_bucket(&self, request: &Request<'_>, bucket: &Bucket) -> Result<Reply, S3Error> {
         self.require_bucket(bucket).await?;
+        // An import sends this header to wait until a recovery would restore the versions that the bucket shows.
         // A flush is expensive, so unauthenticated clients must not cause one.
         if request.head.header(origin::FLUSH)?.is_some() && request.head.header("authorization")?.is_some() {
             Box::pin(self.flush_versions(bucket)).await?;
         }
         let reply = answer::empty(200).header(REGION_HEADER, &self.config.region);
+        // Imports and replication also ask for the bucket's site, which identifies it across stores, and for those of its
+        // replicas.
         if origin::are_wanted(&request.head) { self.with_sites(request, reply, bucket).await } else { Ok(reply) }
     }
 

@@ -68,12 +68,14 @@ impl Service {
             | VersionOperation::AskCatalog(_) => return,
         };
         let removal = self.attributed(removal);
+        // These operations have no field for a cause, so the equivalent catalog request takes their place.
         if removal.cause().is_some() {
             *operation = VersionOperation::ask_catalog(removal);
         }
     }
 
     /// Each commit gets its cause, because any bucket may have a listener.
+    /// A listener is a client that receives events as a stream.
     pub(super) fn attribute_commit(&self, conditions: &mut Conditions) {
         if let Some(cause) = &self.cause {
             conditions.commit_options_mut().cause = Some(Arc::clone(cause));

@@ -243,6 +243,7 @@ impl Service {
             }
         }
         self.change_marks(ChangeLogRequest::Forget, checkpoint_requests).await?;
+        // A checkpoint is acknowledged before its last copy is written, so the batches that it replaces stay for a while.
         self.host.sleep(self.config.replaced_batches_stay).await;
         while let batches @ [_, ..] = &*self.batches_before(Some(Version::after(last))).await? {
             for record in batches {
@@ -330,6 +331,8 @@ impl Service {
         Ok(())
     }
 
+    /// The series ID of the settings copy, if there is one. With it, a recovery tells the settings of a lost catalog from
+    /// those of an empty one that was used in its place.
     async fn series(&self) -> Result<Option<Series>, S3Error> {
         let copy = self.query_directly(query::version(settings_copy::path(), None)).await?;
         Ok(copy.and_then(|copy| Series::of_version(&copy.record)))
@@ -350,6 +353,7 @@ impl Service {
     }
 
     /// Sends a query straight to the catalog, and not through the API server's state machine.
+    /// So it does not wait while the machine checks the catalog, its answer may be stale, and it writes no change log.
     pub(super) async fn query_directly<T>(&self, query: Query<T>) -> Result<T, S3Error> {
         changes::fetch(self, query).await.map_err(unavailable)
     }

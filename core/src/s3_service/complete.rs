@@ -134,6 +134,7 @@ impl Service {
             Box::pin(self.check_copier(request, client, &path, call, &origin, Lock::from_properties(properties)))
                 .await?;
         }
+        // A retry finds the upload completed, and gets the same answer without writing anything.
         let Finished { made, written } = match self.find_completed_upload(&path, &upload, &found).await? {
             Some(finished) => finished,
             None => match self.write_object(found, layout, &list, &completion).await {
@@ -157,6 +158,7 @@ impl Service {
         self.log_for_client().await?;
         let checksum = kept::checksum(&made.properties);
         let origin = made.properties.origin();
+        // An imported or replicated version shows the ETag of its original, which may differ from the one computed here.
         let etag = made.properties.s3_tag().unwrap_or(etag);
         let document = documents::upload_completed(&completion.location, &path, &etag, checksum.as_ref());
         let encryption = Encryption::from_properties(&made.properties).ok().flatten();
@@ -278,6 +280,7 @@ impl Service {
         let extents = manifest.as_ref().map(|manifest| manifest.described(blob_bytes)).transpose();
         let extents = extents.map_err(|_| answer::unexpected())?;
         let mut conditions = self.with_order_condition(completion.conditions.clone());
+        // The commit drops all parts of the upload except these.
         if let Some(manifest) = &manifest {
             let used = manifest.names_of(upload).into_iter().map(|name| Some(name.path(upload)?.key));
             let used = used.collect::<Option<_>>().ok_or_else(answer::unexpected)?;

@@ -1,6 +1,8 @@
 //! Copies objects. The copy of an object that consists of extents refers to the same extents, whatever its size. Other large
 //! objects are [shared](super::sharing) first. The data of small ones is read and stored again. So is the data of encrypted
 //! objects, unless the copy has the same key, and of those in a bucket with [another redundancy](super::borrowing).
+//!
+//! An *extent* is a byte range of a stored part, and an object's manifest lists its extents.
 
 use alloc::string::ToString as _;
 use alloc::vec;
@@ -45,7 +47,9 @@ pub(super) struct CopyTerms {
     directives: Directives,
     checksum: Option<ChecksumAlgorithm>,
     encryption: Requested,
+    /// The customer's encryption key (SSE-C) for reading the source.
     source_key: Option<CustomerKey>,
+    /// The result of authorizing the read. If a policy has looked at the source, it names the only version that may be copied.
     permit: Permit,
 }
 
@@ -140,6 +144,7 @@ impl Service {
         self.check_lock(&path.bucket, &metadata).await?;
         let of_source = Encryption::from_properties(from.metadata.properties())?;
         let new_key = self.new_key_of_copy(&path.bucket, encryption, of_source.as_ref()).await?;
+        // This is set if the source is encrypted, and the copy can keep that encryption and so use the same stored data.
         let sharing = new_key.zip(of_source).and_then(|(key, other)| shared(key, encryption.client(), &other));
         let can_refer = sharing.is_some() || (new_key.is_none() && of_source.is_none());
         let new = NewVersion { path: path.clone(), declared_bytes: None, conditions, content_type, metadata };

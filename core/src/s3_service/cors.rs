@@ -14,6 +14,7 @@ use crate::s3::error::{ErrorCode, S3Error};
 enum Rules<'a> {
     /// The settings of a bucket that has rules.
     OfBucket(Arc<KnownSettings>),
+    /// The origins that the server's configuration allows, for buckets without rules of their own.
     OfEndpoint(&'a CorsOrigins),
     /// There are no rules, so no page can.
     None,

@@ -1,4 +1,7 @@
 //! Deletes an object, or a version of it.
+//!
+//! Deleting the current object writes a *tombstone*: a version without content. In a bucket with versioning, clients see it as a
+//! delete marker.
 
 mod many;
 
@@ -156,6 +159,7 @@ impl Service {
 
     /// Waits until a recovery would keep the deletion that another request has made. Returns false if there is an object again.
     async fn confirm_deleted(&self, path: &ObjectPath) -> Result<bool, S3Error> {
+        // With this condition, the deletion cannot remove an object. It serves only to wait for the existing tombstone.
         let conditions = Conditions::from_headers([("if-none-match", "*")]).map_err(|_| answer::unexpected())?;
         match answer::unless_refused(self.host.ask(VersionOperation::Delete { path: path.clone(), conditions }).await) {
             Err(error) if error.code() == ErrorCode::NoSuchKey => Ok(true),
@@ -222,6 +226,7 @@ impl Service {
     ) -> Result<Deleted, S3Error> {
         // A version that is gone may have been removed by an earlier attempt of this client, so it needs the log, too.
         let gone = || Deleted { version: Some(id.clone()), logging: Logging::Needed, ..Deleted::default() };
+        // A listed version without content is a delete marker.
         let Some(ListedVersion { version, content, .. }) = found else {
             return Ok(gone());
         };

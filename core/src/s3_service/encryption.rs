@@ -1,4 +1,7 @@
 //! Encrypts new objects and parts, and finds the keys of existing ones.
+//!
+//! The *operator's key* is the server's own encryption key (SSE-S3), and a *client's key* comes with the request (SSE-C). Content
+//! is encrypted in *frames*, each with an authentication tag. These tags have nothing to do with S3's object tags.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -165,6 +168,8 @@ impl Service {
         Ok(key.or_else(|| source.and(self.config.operator_keys.as_deref()).map(NewKey::Operator)))
     }
 
+    /// The server's own key, for a new object with SSE-S3.
+    ///
     /// # Errors
     /// `NotImplemented` if this server has no key of the operator.
     pub(super) fn require_operator_key(&self) -> Result<NewKey<'_>, S3Error> {

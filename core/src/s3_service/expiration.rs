@@ -60,6 +60,7 @@ impl Service {
 
 impl Expiration {
     /// The value of the header. `None` if no rule applies to this object.
+    /// `written` is the time from which the rules count its age. For an imported version, that is its original time.
     pub(super) fn header(&self, size_bytes: u64, tags: &Tags, written: WallTime) -> Option<String> {
         let object = Content { size_bytes, tags: Some(tags) };
         let expiry = self.settings.lifecycle()?.expiry(self.key.as_str(), object, written, self.calendar)?;

@@ -2,6 +2,9 @@
 //!
 //! A request may die after it has changed the catalog, but before it has written the labels or the change log. Its change is then
 //! visible, but a recovery of the catalog would lose it.
+//!
+//! To *flush* is to wait until the labels or the log entries of such a change are on the disks. A *mark* is the catalog's note
+//! that a change is not in the log yet. A *run* is the time from an API server's start to its end.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;

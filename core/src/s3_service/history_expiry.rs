@@ -18,7 +18,9 @@ const MAX_PAUSE: Duration = Duration::from_secs(20);
 /// What a server remembers while there are windows.
 #[derive(Default)]
 pub(super) struct Running {
+    /// The catalog's last answer. The next estimate adds the time that has passed here since then.
     last_answer: Option<RunningTime>,
+    /// When the histories are next listed and expired.
     next_look: Instant,
 }
 
@@ -44,6 +46,7 @@ impl Service {
                 return Ok(());
             }
         }
+        // A window must pass both by the clock and by the running time, so setting the clock forward does not expire anything.
         let estimate =
             last_answer.map(|last| last.total + self.host.now().saturating_since(last.received).min(MAX_TICK));
         let answer = self.query_directly(query::history::tick(estimate.unwrap_or_default())).await?;

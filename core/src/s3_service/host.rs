@@ -2,6 +2,8 @@
 //! request.
 //!
 //! A driver may drop any of these futures. It must then tell the state machine that the request is gone.
+//!
+//! The *driver* is the code that does the I/O: the runtime or the simulator.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -142,6 +144,7 @@ pub trait Host: Send + Sync {
         false
     }
 
+    /// The disks and the redundancy that `mc admin info` shows.
     #[doc(hidden)]
     fn store_facts(&self) -> StoreFacts {
         StoreFacts::default()
@@ -224,6 +227,7 @@ pub struct StoreFacts {
     pub disks: Vec<DiskFacts>,
 }
 
+/// One disk, as `mc admin info` shows it.
 #[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct DiskFacts {

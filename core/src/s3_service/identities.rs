@@ -58,6 +58,7 @@ impl Service {
 
     /// 40 random characters.
     pub(super) fn random_secret(&self) -> Result<SecretKey, S3Error> {
+        // `salt` is the host's source of cryptographically secure random bytes.
         let (first_half, second_half) = self.host.salt().zip(self.host.salt()).ok_or_else(answer::unexpected)?;
         // Commands would take a secret that begins with a dash for an option.
         let text = URL_SAFE_NO_PAD.encode([first_half, second_half].concat()).replace('-', "x");

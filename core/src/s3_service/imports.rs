@@ -2,6 +2,9 @@
 //!
 //! The note comes before the change. So an import that has seen the change, and then reads the record, finds the note.
 //! New objects need none, because an import sees that they have no origin. A delete marker does, because it may expire.
+//!
+//! *Tracking* is on while the bucket has the setting `TRACKING`. Without it, an import assumes that any key may have been
+//! changed.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -25,6 +28,7 @@ const ATTEMPTS: usize = 50;
 impl Service {
     /// Notes the keys, unless the request is an import's own.
     pub(super) async fn note_client_change(&self, request: &Request<'_>, keys: &[&Key]) -> Result<(), S3Error> {
+        // Imports and replication identify themselves with the header that asks for origins.
         if origin::are_wanted(&request.head) {
             return Ok(());
         }

@@ -41,12 +41,14 @@ impl Service {
         bucket: &Bucket,
         list: &ListObjects,
     ) -> Result<Reply, S3Error> {
+        // For a point-in-time view, `bucket` is an internal name. The response must repeat the name that the client has sent.
         let name = self.name_for_client(cx.request, bucket);
         let Some(query) = list.query(bucket) else {
             self.require_bucket(bucket).await?;
             let page = Page { entries: &[], prefixes: &[], next: None };
             return Ok(answer::xml(list.answer(&name, &self.owner, &page)));
         };
+        // `tagged` is the page with each object's ETag and storage class. `origins` says for each whether it has an origin.
         let (tagged, origins) =
             self.query(query::origins::list_objects(query)).await?.ok_or_else(|| no_such_bucket(bucket))?;
         let mut metadata = Vec::new();

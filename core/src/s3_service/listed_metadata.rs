@@ -56,6 +56,7 @@ impl Service {
                 call(ObjectOperation::Setting { setting: ObjectSetting::Tagging, action: SettingAction::Get });
             let of_head = self.permit_to_read(request, client, head, Some(version)).await?;
             let sees_tags = self.may_read(request, client, tagging, Some(version)).await?;
+            // Most listed versions are current, and were read in one request above. The others are looked up one by one.
             let mut found = current.next().flatten().filter(|found| found.record.version == version);
             if found.is_none() && (of_head.is_some() || sees_tags) {
                 found = self.query(query::version(path(bucket), Some(version))).await?;

@@ -193,6 +193,7 @@ impl Service {
                 listeners.buffer = VecDeque::new();
                 listeners.bytes = 0;
             });
+            // Listening to no buckets ends the subscription.
             let leave = self.query_directly(query::outbox::listen(lease.id, BTreeSet::new()));
             let _expires_otherwise = self.host.within(RENEWAL_INTERVAL, leave).await;
         }

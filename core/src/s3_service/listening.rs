@@ -26,6 +26,7 @@ use crate::s3::notification::{Publisher, write_record};
 use crate::s3::signature::Claim;
 use crate::s3::time::XmlTime;
 
+/// A line without events. It begins the stream, and keeps an idle connection alive.
 const PING: &str = "{\"Records\":null}\n";
 
 /// How often the permissions of a listener are checked while nothing happens.
@@ -92,9 +93,11 @@ enum BucketRemovals {
 struct Listener<'a> {
     service: &'a Service,
     request: &'a Request<'a>,
+    /// The request's signature, which is checked again and again while the stream lasts.
     claim: Claim<'a>,
     login: Login,
     call: Listen,
+    /// The fields with which events identify this server.
     publisher: Publisher,
     /// If it asks for events about buckets: those that exist, each with whether it may see them.
     buckets: BTreeMap<Bucket, bool>,

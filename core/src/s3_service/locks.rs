@@ -26,6 +26,7 @@ impl Service {
         }
         let setting = BucketSetting::ObjectLock;
         let text = lock.to_xml();
+        // `record.versioning` is what a client has set, while `rules().mode()` above is the versioning that is in effect.
         if record.versioning.is_some() {
             return self.set_setting(bucket, setting, Some(&text)).await.map_err(as_invalid_bucket_state);
         }
@@ -134,6 +135,7 @@ impl Service {
                     let message = "There is no room for the lock beside the tags and the other metadata of the object.";
                     return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
                 }
+                // The version was removed or replaced after the lookup.
                 Changed::Gone => {}
             }
         }

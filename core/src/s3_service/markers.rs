@@ -2,6 +2,9 @@
 //!
 //! Those releases recorded an upload as a [marker object](crate::catalog::uploads::marker). When a request needs such an upload,
 //! the upload is *adopted*: it gets a row in the catalog.
+//!
+//! These markers have nothing to do with delete markers. A marker's content names the *target*: the object that the upload will
+//! create.
 
 use futures_util::future::try_join_all;
 

@@ -42,6 +42,7 @@ pub(super) struct Member {
     pub(super) expires: bool,
     /// The single sign-on that its credentials come from.
     pub(super) sign_in: Option<SignIn>,
+    /// The claims of a single sign-on user's ID token, to which policies can refer.
     claims: Option<TokenClaims>,
 }
 
@@ -121,6 +122,7 @@ struct Reader<'a> {
 }
 
 impl Service {
+    /// Empties the cache after this server has changed a record. Only the parsed policies stay.
     pub(super) fn forget_members(&self) {
         self.host.state(|state| {
             let parsed = core::mem::take(&mut state.members.parsed);
@@ -169,6 +171,7 @@ impl Service {
         if token.expires <= self.host.time_of_day() {
             return Err(ErrorCode::ExpiredToken.into());
         }
+        // A serial tells a user from earlier ones with the same name. A token without one was issued to an access key.
         let parent = match token.serial {
             Some(serial) => {
                 reader.owner(&Owner::User { name: token.parent.clone(), serial }, token.sign_in.as_ref()).await?
@@ -400,6 +403,7 @@ impl Reader<'_> {
         let mut member = owner.derive(Kind::ServiceAccount, key);
         member.expires = account.expires.is_some();
         self.limit_by_policy(&mut member, "its own policy", account.policy.as_deref());
+        // This marks a backup key, which may add data but never destroy any.
         member.grants.adds_only = account.adds_only;
         Ok(Some(member))
     }

@@ -1,4 +1,6 @@
 //! A request as the [`Service`](super::Service) gets it, and the response that it returns.
+//!
+//! The *plain interface* is Lode's own HTTP API, and the *driver* is the runtime or the simulator, which does the I/O.
 
 use alloc::borrow::ToOwned as _;
 use alloc::string::String;
@@ -58,7 +60,7 @@ impl<'a> Request<'a> {
         Self { head, body_bytes, address, tls: None, forwarded: None, entrance: Entrance::S3, id: None }
     }
 
-    /// The first value of a header, if it is ASCII. `name` must be in lower case.
+    /// The first ASCII value of a header. `name` must be in lower case.
     pub(super) fn header(&self, name: &str) -> Option<&'a str> {
         self.head.values(name).find(|value| value.is_ascii()).and_then(|value| str::from_utf8(value).ok())
     }

@@ -27,6 +27,7 @@ pub(super) struct SelectedPart {
     pub(super) version: Version,
     /// `None` for an empty object or part.
     pub(super) range: Option<ByteRange>,
+    /// Whether this is a part without bytes. It is false for an empty object that has no manifest.
     pub(super) is_empty: bool,
     /// How many parts the object has, if it was uploaded in parts.
     pub(super) count: Option<usize>,

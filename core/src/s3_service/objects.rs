@@ -1,4 +1,7 @@
 //! Handles PutObject and DeleteObject, dispatches the other calls for an object, and looks up an object's properties.
+//!
+//! Imports and replication send extra headers with a write, which `self` carries: the version's origin, and a condition on the
+//! version before it (`with_order_condition`). They get the new version's internal number back (`number_for_copier`).
 
 mod get;
 
@@ -40,6 +43,7 @@ impl Service {
         let conditions = self.with_order_condition(conditions(head)?);
         let new = NewVersion { path, declared_bytes, conditions, content_type, metadata };
         let encryption = Requested::read(head)?;
+        // Lock headers need a bucket with Object Lock, and a retention must not have ended already.
         self.check_lock(&new.path.bucket, &new.metadata).await?;
         let needed = need_an_object(&new.conditions).then(|| new.path.clone());
         match (self.receive_object(cx, new, body, &encryption).await, needed) {
@@ -68,6 +72,7 @@ impl Service {
         body: ReceivedBody,
         sealing: Option<Sealing>,
     ) -> Result<Reply, S3Error> {
+        // This adds who has made the write, and what the version gets from its bucket's settings.
         let new = self.prepare_version(new).await?;
         let path = new.path.clone();
         let (written, sums) = self.receive_version(cx, new, body, sealing).await?;
@@ -115,9 +120,12 @@ impl Service {
         version: Option<VersionId>,
     ) -> Result<Reply, S3Error> {
         let conditions = conditions(&cx.request.head)?;
+        // Besides the HTTP conditions above, S3 lets a deletion require a certain size and modification time.
         let expected = DeleteConditions::read(&cx.request.head)?;
         let call = Call::Object { path: path.clone(), version: version.clone(), call: ObjectOperation::Delete };
         let bypasses_governance = self.bypasses(cx.request, cx.client, &call).await?;
+        // In an imported bucket, this keeps a later import from bringing the object back. A PUT needs no such note, because an
+        // import sees that the new version has no origin.
         self.note_client_change(cx.request, &[&path.key]).await?;
         let deleted =
             self.delete(&path, version.as_ref(), DeleteOptions { conditions, expected, bypasses_governance }).await?;
@@ -135,6 +143,7 @@ impl Service {
         let Context { request, client, mut permit, .. } = *cx;
         match call {
             ObjectOperation::Attributes { max_parts, part_marker } => {
+                // If a policy has looked at a version's tags or ACL, the permit limits the call to that version.
                 self.attributes(request, &path, version.as_ref(), permit, max_parts, part_marker).await
             }
             ObjectOperation::Setting { setting: ObjectSetting::Tagging, action } => {
@@ -160,6 +169,7 @@ impl Service {
             ObjectOperation::Setting { setting: ObjectSetting::Acl, action } => {
                 self.object_acl(cx, &path, version.as_ref(), action).await
             }
+            // Lode implements none of the remaining calls, so `when_unset` refuses them. A missing object is reported first.
             ObjectOperation::Setting { setting, action } => {
                 let (_, id) = self.look_at_version(&path, version.as_ref()).await?;
                 let status = if action == SettingAction::Delete { 204 } else { 200 };
@@ -231,6 +241,7 @@ fn stored(sums: Option<&BodySums>, checksum: Checksum, of_origin: Option<S3ETag>
     reply.header("x-amz-checksum-type", sum.type_name())
 }
 
+/// The ETag that S3 clients see: the one in the version's properties, or else one made of its checksum.
 pub(super) fn etag(head: &VersionHead) -> S3ETag {
     let checksum = head.object.etag.map_or_else(|| Checksum::new([0; 32]), |etag| etag.checksum());
     kept::etag(head.metadata.properties(), checksum)

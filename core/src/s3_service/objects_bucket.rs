@@ -3,6 +3,8 @@
 //! A write reads them at its start, as in S3. A read needs only the policy and the [rule](KeyRule). The driver
 //! [asks for these](Service::is_key_required) every few seconds, so that reads need not wait. While the catalog does not
 //! answer, the last answer counts.
+//!
+//! The *plain interface* is Lode's own HTTP API, and the *rule* says whether it requires an access key.
 
 use alloc::sync::Arc;
 use core::time::Duration;
@@ -87,6 +89,7 @@ impl Service {
         self.hear(self.host.now(), if is_required { Word::Required } else { Word::NotRequired { is_confirmed: true } });
     }
 
+    /// Updates the rule with the catalog's answer to a request that was sent at `asked`.
     fn hear(&self, asked: Instant, word: Word) {
         self.host.state(|state| state.objects.rule.hear(asked, word));
     }

@@ -2,6 +2,9 @@
 //!
 //! A copier may give a new version an [origin](crate::s3::origin), so that it keeps the ID and time that it had in another store.
 //! This needs more permissions than an ordinary write, because retentions and lifecycle rules depend on that time.
+//!
+//! A copier's *terms* are its extra request headers: the origin, and a condition on the key's latest version. A *site* identifies
+//! a bucket across stores.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -48,6 +51,7 @@ impl Service {
         origin: &Origin,
         lock: Lock,
     ) -> Result<(), S3Error> {
+        // `is_direct` excludes presigned URLs and Signature Version 2. `adds_only` marks a backup key.
         let grants = client.as_grants().filter(|grants| client.0.is_some_and(Login::is_direct) && !grants.adds_only);
         let grants = grants.ok_or_else(|| {
             denied("x-lode-origin needs Signature Version 4 in a header, and cannot be used with a backup key.")

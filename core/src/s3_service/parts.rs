@@ -1,4 +1,6 @@
 //! The parts of a multipart upload: uploads, copies and lists them.
+//!
+//! Each part is stored as an object in a hidden bucket, under a key that begins with the upload's ID and the part's number.
 
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
@@ -141,10 +143,12 @@ impl Service {
         let client_key = CustomerKey::of_upload(&cx.request.head)?;
         let begun = self.upload_for_part(&upload, &path).await?;
         if let Some(chosen) = kept::upload_checksum(begun.metadata.properties()) {
+            // The part stores a checksum with the upload's algorithm, even if the client sends another one.
             body.keep(chosen.algorithm);
         }
         self.check_quota(&path.bucket, body.declared_bytes()).await?;
         let encrypting = self.encrypting_part(&begun, client_key.as_ref())?;
+        // The length of 0 is replaced below. The stored length depends on the encryption, which in turn needs the part's path.
         let new = new_part(self.new_part_path(&upload, &path, part)?, &path.bucket, 0);
         let sealing = encrypting.as_ref().map(|encrypting| encrypting.of_part(&new.path));
         let stored = |bytes| sealing.as_ref().map_or(bytes, |sealing| sealing.stored_bytes(bytes));

@@ -1,4 +1,7 @@
 //! Creates and updates the records of *persons*: the users who sign in through a single sign-on provider.
+//!
+//! A provider's *role* is a fixed set of policies for all of its users. Without a role, a claim in the ID token names the
+//! policies.
 
 use alloc::borrow::ToOwned as _;
 use alloc::format;

@@ -42,6 +42,7 @@ impl Service {
             Ok(None) => Err(ErrorCode::AccessDenied.into()),
             Err(error) => Err(error),
         };
+        // With the detail `CHANGED_PART`, the secret is right but the request was changed, so the error keeps its own message.
         let is_wrong = |error: &S3Error| {
             matches!(error.code(), ErrorCode::SignatureDoesNotMatch | ErrorCode::InvalidAccessKeyId)
                 && error.detail(CHANGED_PART).is_none()
@@ -79,6 +80,7 @@ impl Service {
             is_session: true,
             message: error.to_string(),
         };
+        // A request without the header may carry its session in the URL.
         let in_target = || Session::in_target(request.head.target);
         let session = request.header(SESSION_HEADER).map_or_else(in_target, str::parse).map_err(missing)?;
         session.check(self.host.time_of_day(), &cookies).map_err(missing)?;

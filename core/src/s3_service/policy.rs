@@ -3,6 +3,9 @@
 //! This file gathers what a decision about an S3 call depends on: the bucket's settings and, if a policy asks for them, the
 //! object's tags and ACL. The rules themselves are in [`crate::s3::access`]. [`routes`] does the same for the HTTP API, and
 //! [`documents`] lets clients read and change bucket policies.
+//!
+//! A client's own permissions are either the simple `access` of an access key, or the `grants` that policies give to a user, a
+//! service account or a temporary key. A bucket's `guard` holds its policy and ACL. A `Need` is the action and resource to allow.
 
 mod documents;
 mod routes;
@@ -317,6 +320,7 @@ impl Service {
             call.writes() && matches!(call, Call::Bucket { call: BucketOperation::Setting { .. }, .. });
         for (need, is_source) in [(Some(&need), false), (source_need.as_ref(), true)] {
             let Some(need) = need else { continue };
+            // A view replaces the bucket that is read: the source of a copy, or else the call's only bucket.
             let is_read_side = is_source == source_need.is_some();
             let viewed = if is_read_side { view } else { None };
             let settings = match viewed.and_then(|view| view.former.clone()) {
@@ -383,6 +387,7 @@ impl Service {
                 return Err(ErrorCode::NoSuchKey.into());
             }
             checked?;
+            // `adds_only` marks a backup key.
             if !is_source && grants.is_some_and(|grants| grants.adds_only) {
                 only_adds = must_only_add(call, details, settings.record.rules())?;
                 Box::pin(self.require_own_upload(client, call)).await?;

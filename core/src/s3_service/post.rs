@@ -51,6 +51,7 @@ impl Service {
         self.check_owner_in(&form)?;
         let (new, body, encryption) = new_version(&form, file, lengths, path.clone(), acl)?;
         writer.check_lock(&path.bucket, &new.metadata).await?;
+        // The form was authorized above, so the context needs neither the client nor a permit.
         let mut cx = Context::new(request, exchange, Payload::Unsigned, Client(None), Permit::default())?;
         let stored = writer.receive_object(&mut cx, new, body, &encryption).await?;
         Ok(reply_of_form(&Success::from_form(&form), &path, &self.url_of(request, &path), stored))

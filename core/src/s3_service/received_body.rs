@@ -88,7 +88,7 @@ impl ReceivedBody {
         Ok(Self { declared_bytes: None, taken_bytes: 0, chunks: None, form, state, md5_check: None })
     }
 
-    /// See [`BodyCheck::keep`].
+    /// Keeps a checksum with this algorithm, even if the client sends another one. Call it before any content is taken.
     pub(super) fn keep(&mut self, algorithm: ChecksumAlgorithm) {
         if let State::Receiving(check) = &mut self.state {
             check.keep(algorithm);

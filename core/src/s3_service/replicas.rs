@@ -3,6 +3,8 @@
 //! A [replica](crate::catalog::replica) has a rule, which names the target, and its stored [`ReplicaProgress`]. Every
 //! change for it either waits in one of its [queues](Lane), or will be found by a [scan] that is due or running. So code that drops
 //! queue entries requests a scan first. A [courier] is the task that empties the queues.
+//!
+//! The three queues hold new changes, the keys that a scan has found to differ, and the keys that have failed.
 
 mod circles;
 mod courier;
@@ -128,6 +130,7 @@ impl Service {
                 self.query_directly(outbox::clear(id)).await?;
                 continue;
             };
+            // Above the limit, the oldest entries are dropped. `miss` first asks for a scan, which finds their keys again.
             let limit = match report.rule {
                 Some(rule) if *lane == Lane::Changes => rule.queue_limit,
                 Some(_) | None => DEFAULT_QUEUE_LIMIT,

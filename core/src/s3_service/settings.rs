@@ -38,6 +38,7 @@ pub(super) struct RememberedSettings {
     outdated: u64,
 }
 
+/// One bucket's cached settings, with the number and the time of the catalog request that has returned them.
 struct Remembered {
     question: u64,
     asked: Instant,
@@ -153,6 +154,7 @@ impl Service {
         Ok(self.writing_to(self.fresh_settings(bucket).await?))
     }
 
+    /// A clone of the service that uses these settings for their bucket, instead of looking them up.
     pub(super) fn writing_to(&self, settings: Arc<KnownSettings>) -> Self {
         Self { written: Some(settings), ..self.clone() }
     }

@@ -1,4 +1,7 @@
 //! Lets copies refer to the data of a large object that is one blob. The first copy [shares](crate::catalog::share) it.
+//!
+//! To *share* a version is to turn its blob into a stored part, and to give the version a manifest that lists this part. No data
+//! is moved, and clients see no change.
 
 use alloc::string::ToString as _;
 use alloc::vec;

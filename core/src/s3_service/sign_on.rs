@@ -27,6 +27,7 @@ use crate::s3::sts::WebIdentity;
 
 /// How a browser wants to begin a login.
 pub struct SignOnStart<'a> {
+    /// The provider's name in this server's configuration.
     pub provider: &'a str,
     /// Leaves out the scope for the claim with the policies, because the provider has refused a request with it.
     pub basic_scopes: bool,
@@ -35,6 +36,7 @@ pub struct SignOnStart<'a> {
 /// What a browser brings back from a provider. There is no `Debug`, because it has secrets.
 pub struct SignOnReturn<'a> {
     pub provider: &'a str,
+    /// The secret that the browser has kept since `begin_sign_on`. It does not come from the provider.
     pub verifier: &'a str,
     pub code: &'a str,
     pub state: &'a str,

@@ -152,6 +152,8 @@ impl Service {
         let text = manifest.to_string().into_bytes();
         let mut extents = manifest.described(text.len() as u64).map_err(|_| answer::unexpected())?;
         if !is_encrypted {
+            // With this, the catalog stores the checksum of the content, as for an object of one blob, and not that of the
+            // manifest.
             extents = extents.with_content(checksum, self.host.blob_checksum(&text));
         }
         let metadata = kept::of_upload(new.metadata, part.upload.as_str(), &etag, sum.as_ref(), Some(&extents))?;

@@ -117,6 +117,7 @@ impl SourceQueue {
                 let (first, length_bytes) = source.segments.stored();
                 match source.version {
                     Some(version) => {
+                        // The object is one short encrypted blob. `GetManifest` reads a version's own blob, whatever that holds.
                         let length_bytes = source.segments.content_bytes();
                         stored(VersionOperation::GetManifest { path, version }, length_bytes, Some(source))
                     }

@@ -1,5 +1,7 @@
 //! Finds the stored bytes (the *sources*) of a range of an object, and sends objects that consist of extents or are encrypted.
 //! The S3 API and the HTTP API both use this.
+//!
+//! An *extent* is a byte range of a stored part. The names in the code also call extents *pieces*.
 
 mod manifest_cache;
 
@@ -30,7 +32,7 @@ const MAX_RETRIES: usize = 3;
 pub enum Source {
     /// A stored version or a range of it, with this length. `None` is the current version.
     Version { path: ObjectPath, version: Option<Version>, range: Option<ByteRange>, length_bytes: u64 },
-    /// The manifest of a version that consists of extents.
+    /// A version's own blob as it is stored: the manifest if the version consists of extents, or its encrypted content.
     Manifest { path: ObjectPath, version: Version, length_bytes: u64 },
     /// A range of the content of an encrypted blob.
     Encrypted(Box<EncryptedSource>),
@@ -46,6 +48,7 @@ pub struct EncryptedSource {
     /// The version, if the object is one blob. Such a blob is short, and is read from its start. `None` for a stored part.
     pub(super) version: Option<Version>,
     pub key: BlobKey,
+    /// The encrypted frames that cover the range.
     pub segments: Frames,
     /// The tags of all frames of the blob. Empty if each follows its frame.
     pub tags: Vec<u8>,
@@ -165,6 +168,7 @@ impl Service {
     ) -> Result<Arc<Manifest>, Refusal> {
         let extents = properties.pieces().filter(|extents| extents.manifest_bytes() <= MAX_MANIFEST_BYTES);
         let extents = extents.ok_or_else(no_copy)?;
+        // This converts the catalog's checksum to that of the manifest's text, by which the cache finds it.
         let checksum = extents.exchanged(checksum);
         if let Some(manifest) = self.host.state(|state| state.manifests.find(checksum)) {
             return Ok(manifest);

@@ -32,6 +32,7 @@ pub(super) struct SealedToken {
 impl Login {
     /// The token of temporary credentials with all permissions of this login.
     pub(super) fn token(&self, id: KeyId, expires: WallTime) -> Token {
+        // The serial ties the token to this user, so that it does not work for a later user with the same name.
         let serial = match self.member.as_ref().and_then(|member| member.owner.as_ref()) {
             Some(Owner::User { serial, .. }) => Some(*serial),
             Some(Owner::Root) | None => None,

@@ -114,6 +114,7 @@ impl Service {
         let now = queues.now;
         self.host.state(|state| state.targets.has_listeners = queues.has_listeners);
         self.bound_replicas(&queues).await?;
+        // These listeners' subscriptions have expired. Listening to no buckets removes what they have left in the catalog.
         for id in queues.expired {
             self.query_directly(outbox::listen(id, BTreeSet::new())).await?;
         }
@@ -127,6 +128,7 @@ impl Service {
             let open_since = backlog.map_or(now, |backlog| backlog.oldest.min(now));
             let mut new = progress.unwrap_or(progress_at(catalog, open_since));
             if new.catalog != catalog {
+                // This records a gap, and asks for the versions that were written in it to be announced again.
                 new.miss(new.until, now);
             }
             let is_behind = latest >= Some(new.until) && open_since >= new.until + MARGIN * 2;

@@ -91,9 +91,12 @@ struct RestartedServer {
 struct ClientInfo<'a> {
     id: &'a str,
     kind: &'static str,
+    /// The user or access key for whom the client acts. For a service account, this is its owner, while `id` is its own key.
     principal: &'a str,
     name: &'a str,
+    /// Whether the client has all permissions.
     may_everything: bool,
+    /// The admin actions that the client has, at least on some bucket.
     actions: Vec<&'static str>,
 }
 

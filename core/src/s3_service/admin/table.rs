@@ -32,6 +32,7 @@ pub(super) enum Permission {
 }
 
 /// Which bodies MinIO's clients encrypt.
+/// They do so with the caller's secret key, in addition to any TLS.
 #[derive(Clone, Copy)]
 enum Encrypted {
     Nothing,

@@ -1,5 +1,8 @@
 //! The admin calls that list, retry and drop the events that a target has refused.
 //! The parameter `key`, written as `BUCKET/KEY`, limits each call to one object.
+//!
+//! An event is *held* if the target has refused it, or an earlier event of the same object. A *sequence* is an event's number in
+//! the target's queue.
 
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
@@ -32,6 +35,7 @@ struct HeldEventInfo {
     time: String,
     attempts: u32,
     error: Option<String>,
+    /// The earliest time of the next attempt. It is null while an earlier event of the same object is held.
     retry_at: Option<String>,
 }
 
@@ -72,6 +76,7 @@ impl Admin<'_> {
         }
         let dropped =
             self.change_refused_events(|id, sequences| outbox::settle_events(id, sequences, Vec::new())).await?;
+        // This refreshes the server's cached reports about the targets.
         self.service.read_targets().await?;
         Ok(to_value(&DropResponse { dropped }))
     }

@@ -77,12 +77,15 @@ impl Admin<'_> {
                 format!("The bucket {bucket} sends events to {id}. Remove its rule first, as with `mc event rm`.");
             return Err(Failure::named("TargetInUse", 409, message));
         }
+        // The second queue has the events that the target has refused, and those that wait behind them. With a limit of 0,
+        // `excess` lists any entry of a queue, and `settle_events` removes them.
         for queue in [Queue::Target(id.clone()), Queue::Held(id.clone())] {
             while let entries @ [_, ..] = &*service.query_directly(outbox::excess(queue.clone(), 0)).await? {
                 let sequences = entries.iter().map(|(sequence, _)| *sequence).collect();
                 service.query_directly(outbox::settle_events(&id, sequences, Vec::new())).await?;
             }
         }
+        // This clears the last delivery error, which is stored with the sending task's lease, unless a server holds that now.
         service.query_directly(outbox::courier(&id, 0, CourierStep::Release(None))).await?;
         for name in [RecordName::Target(id.clone()), RecordName::Progress(id)] {
             service.change_admin_record(&name, |_| Ok::<_, Failure>(None)).await?;
@@ -126,6 +129,7 @@ impl Admin<'_> {
         Ok(Value::Null)
     }
 
+    /// Finds the target that the parameter `name` refers to.
     pub(super) async fn named_target(&self) -> Result<TargetReport, Failure> {
         let name: String = self.parameter("name")?;
         let id = TargetId::of_arn(&name).or_else(|| TargetId::read(&name));

@@ -75,12 +75,16 @@ pub(super) struct PageResponse<'a, B, C> {
 /// What the operator should know about the bucket before its objects are restored.
 #[derive(Serialize)]
 struct BucketPlan<'a> {
+    /// The name of a read-only bucket that shows the contents at the time `to`.
     view: String,
     /// Whether the undo recreates a deleted bucket.
     revives: bool,
     left_out: Vec<LeftOutSetting>,
+    /// The prefixes that cannot be restored, because their history was purged.
     purged_prefixes: Vec<&'a str>,
+    /// The settings that were changed after the time `to`. An undo does not change them back.
     changed_settings: Vec<ChangedSetting>,
+    /// The IDs of the lifecycle rules that may delete restored objects again.
     lifecycle_rules: Vec<String>,
     is_public: bool,
 }
@@ -104,6 +108,7 @@ pub(super) struct KeyReport<'a> {
     pub(super) key: &'a str,
     pub(super) action: &'static str,
     pub(super) size: Option<u64>,
+    /// How many versions are restored, without delete markers.
     pub(super) versions: u64,
     /// Whether the object becomes public.
     pub(super) public: bool,
@@ -117,9 +122,13 @@ struct Counts {
     public: usize,
     restore: usize,
     delete: usize,
+    /// The current object stays, and only older versions, tags or ACLs return.
     amend: usize,
+    /// The object stays, because somebody has changed it since the plan, or after the user whose changes are undone.
     overtaken: usize,
+    /// The object stays, because a locked version or one with the same ID is in the way.
     blocked: usize,
+    /// The object stays, because the version to restore was purged.
     purged: usize,
 }
 
@@ -133,6 +142,7 @@ impl Admin<'_> {
             Some((cause_of(self.request, Some(self.login), Source::Undo), self.parameter("plan")?))
         };
         let keys = self.keys()?;
+        // With `by`, only the changes of that user or access key are undone.
         let by = self.optional("by")?;
         let after = self.optional("cursor")?;
         let undo = Undo { id: source.id.clone(), keys, to, by, after, limit: PAGE, apply };
@@ -146,6 +156,7 @@ impl Admin<'_> {
         let is_first_page = undo.after.is_none();
         let page = self.undo_pages(undo).await?;
         // Nothing may be left to undo because an earlier attempt has done it, and failed to write the log.
+        // `after_steps` waits for the change log, which the history queries do not do by themselves.
         let may_be_repeated = is_first_page && page.keys.is_empty();
         if self.call.is_read() && may_be_repeated {
             self.service.after_steps(Ok(())).await?;
@@ -177,6 +188,7 @@ impl Admin<'_> {
         BucketHistory { id, window, settings, clock, now }: &BucketHistory,
     ) -> Result<(), Failure> {
         // The undo can itself be undone, by going back to `now`. So all of its changes must get a later time than that.
+        // `clock` is the catalog's time. `now` is the later of that and the time of the bucket's latest event.
         let until_later = Duration::from_millis(now.as_millis() - clock.as_millis() + 1);
         self.service.host.sleep(until_later.min(TIME_PER_REQUEST)).await;
         if window.deleted.is_none() {
@@ -194,6 +206,7 @@ impl Admin<'_> {
         let mut sequence = u64::MAX;
         for _ in 0..MAX_PAGES {
             let mut page = self.ask_history(history::undo(undo.clone())).await?;
+            // The catalog has made all changes that need no new blob. `finish_undo` writes the new versions and delete markers.
             if let Some((cause, _)) = &undo.apply {
                 self.service
                     .finish_undo(&undo.id, &mut page.keys, cause)

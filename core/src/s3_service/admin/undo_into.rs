@@ -42,8 +42,10 @@ struct Restore<'a> {
     source: BucketHistory,
     /// The source bucket's policy and ACL, which decide what the client may read.
     guard: BucketGuard,
+    /// The time whose contents are restored.
     to: WallTime,
     into: Bucket,
+    /// Whether the old versions of that time are restored too, and not only the current objects.
     has_all_versions: bool,
 }
 
@@ -80,10 +82,12 @@ impl Outcome {
 
 #[derive(Serialize)]
 struct BucketPlan<'a> {
+    /// The name of a read-only bucket that shows the source's contents at the time `to`.
     view: String,
     into: &'a str,
     /// Whether the restore creates the destination.
     creates: bool,
+    /// The prefixes that cannot be restored, because their history was purged.
     purged_prefixes: Vec<&'a str>,
 }
 
@@ -164,6 +168,7 @@ impl Restore<'_> {
         if !exists {
             notes.push(format!("The bucket {} will be created.", self.into));
         }
+        // A hold means that a weaker redundancy setting waits for the undo window to pass.
         if self.source.window.hold.is_some() {
             notes.push(format!(
                 "Somebody has lowered the redundancy of {bucket}. Check that of {} with `lode redundancy`.",

@@ -41,9 +41,12 @@ struct UnreadablePage {
     objects: Vec<UnreadableVersion>,
     /// How many object versions were checked.
     checked: u64,
+    /// How many blobs of this page cannot be read. Unlike `objects`, this includes parts and Lode's internal objects.
     missing_blobs: u64,
+    /// The addresses of the data servers that have not answered. What they hold counts as missing.
     unavailable_disks: Vec<String>,
     /// The parameter `after` for the next page.
+    /// It is null only after an empty page.
     next: Option<String>,
 }
 

@@ -40,6 +40,7 @@ struct UserInfo<'a> {
     updated_at: String,
     /// The name that the identity provider gives a single sign-on user.
     signs_on_as: Option<&'a str>,
+    /// Whether a single sign-on user has no permissions because their provider was removed or its settings have changed.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     suspended: bool,
 }
@@ -150,6 +151,7 @@ impl Admin<'_> {
         if self.service.identity(&record).await?.is_none() {
             self.refuse_inherited_permissions(&[&name], &BTreeSet::new(), |_, refusal| refusal).await?;
         }
+        // The random number is the user's serial, which tells them from earlier users with the same name.
         let new = User::new(secret.clone(), self.service.host.random(), self.now());
         let changed = self.service.change_identity(&record, |old| {
             let caller = if is_own { self.own_owner() } else { None };

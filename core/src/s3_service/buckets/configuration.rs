@@ -33,6 +33,7 @@ impl Service {
             }
             (BucketSetting::ObjectLock, SettingAction::Put) => {
                 let lock = BucketLock::read(&cx.document().await?)?;
+                // Weakening the default retention needs more permissions than setting one.
                 lock.check_change(settings.record.lock, cx.client.governing(bucket))?;
                 self.configure_locks(bucket, lock).await?;
                 return Ok(answer::empty(200));
@@ -58,6 +59,7 @@ impl Service {
             }
             (_, SettingAction::Delete | SettingAction::PutAcl(_)) => {}
         }
+        // `when_unset` gives S3's answer for a setting that the bucket lacks: a default document, no body, or an error.
         let status = if action == SettingAction::Delete { 204 } else { 200 };
         Ok(setting.when_unset(action, &self.owner)?.map_or_else(|| answer::empty(status), answer::xml))
     }
@@ -86,6 +88,7 @@ impl Service {
                            put-bucket-acl --acl private.";
             return Err(S3Error::new(ErrorCode::InvalidBucketAclWithObjectOwnership).with_message(message));
         }
+        // An import infers from the lifecycle rules which objects may have expired, so it must learn when such a rule goes away.
         if setting == BucketSetting::Lifecycle {
             self.note_lifecycle_change(cx.request, settings, document.as_deref()).await?;
         }

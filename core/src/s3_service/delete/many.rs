@@ -111,6 +111,7 @@ impl Service {
     /// The next wave of these objects. It never waits for other requests.
     fn wave(&self, objects: &[ObjectToDelete]) -> Wave<'_> {
         let stores_tombstones = objects.iter().any(|object| fixed_id(object).is_none());
+        // Each request may always delete `own` objects at a time. `shared` is the size of the pool for all requests.
         let (own, shared) = self.host.deletions_at_a_time(stores_tombstones);
         let own = own.clamp(1, objects.len());
         let borrowed = self.host.state(|state| {

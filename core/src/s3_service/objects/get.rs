@@ -56,7 +56,9 @@ struct ResponseOptions {
     expiration: Option<Expiration>,
     /// The key that the client has sent to read the object.
     client_key: Option<CustomerKey>,
+    /// Which of the tag count, the retention and the legal hold the client may not see.
     hidden: HiddenDetails,
+    /// The status for `x-amz-replication-status`, if the object is replicated from here.
     replication: Option<Status>,
 }
 
@@ -99,6 +101,7 @@ impl Service {
             let mut wanted = permit.version.or(number);
             let mut selection = selection.clone();
             if is_guess {
+                // The read then finds the version only if its number really is the ID that clients know.
                 selection.conditions = selection.conditions.by_own_id();
             }
             if let Some(part) = part {
@@ -129,6 +132,8 @@ impl Service {
                 answer::as_error_page(page_for_error, self.identified(shown.head_of(head, last_modified)))
             };
             let get = VersionOperation::Get { path: path.clone(), version: wanted, selection };
+            // `None` means that the content was sent. An object that is encrypted or consists of parts comes back as `Pieces`,
+            // and is sent by `send_pieces`.
             let response = match cx.exchange.get(get, &head_of).await {
                 Some(ApiResponse::Version(VersionResponse::Pieces(found))) => {
                     Box::pin(self.send_pieces(request, cx.exchange, found, shown.client_key.as_ref(), &head_of)).await?
@@ -237,6 +242,7 @@ impl ResponseOptions {
             if origin.way == Way::Replica && self.replication.is_none() {
                 answer = answer.header(REPLICATION_STATUS, "REPLICA");
             }
+            // A copy shows the ETag of its original. The one computed here gets a header of its own if it differs.
             if let Some(computed) = properties.own_s3_tag().filter(|computed| *computed != etag(head)) {
                 answer = answer.header_of(CONTENT_ETAG, computed);
             }

@@ -38,6 +38,7 @@ impl Service {
                     let message = "The bucket's public access block does not allow public policies.";
                     return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
                 }
+                // In a bucket with Object Lock, a policy that allows s3:BypassGovernanceRetention needs more permissions to set.
                 policy.check_bypass(&settings, cx.client.governing(bucket))?;
                 self.check_principals(&policy).await?;
                 let text = String::from_utf8(text).map_err(|_| ErrorCode::MalformedPolicy)?;

@@ -35,6 +35,7 @@ impl Service {
         }
         let Some(call) = equivalent_call(request.head.method, request.head.target) else { return Ok(()) };
         // A write has read the bucket's settings itself. Other requests use the policy that the server has cached.
+        // `since` is `None` until that policy was loaded. `self.written` is set only for a write.
         let (since, guard) = self.host.state(|state| (state.objects.since, state.objects.guard.clone()));
         if self.written.is_none() && since.is_none() && self.config.has_catalog {
             let reason = "the bucket policy has not been loaded yet".to_owned();

@@ -24,6 +24,7 @@ const CIRCLE: &str = "the target's objects come back to this bucket through othe
 const MAX_HOPS: usize = 8;
 
 /// `objects` and the buckets of early releases have no time of creation, so their sites are the same in all stores.
+/// This returns the target's site only if it is not such an ambiguous one.
 pub(in crate::s3_service) fn unique_site(target: &Remote) -> Option<Site> {
     target.site.filter(|site| *site != Site::own(&target.name, None))
 }
@@ -60,6 +61,7 @@ impl Service {
         via.push(own);
         let records = self.query_directly(outbox::targets()).await?;
         let mut questions = Vec::new();
+        // Only a Lode target has a `far_site`, and only a Lode can be asked.
         for (_, rule) in rules_in(&records).filter(|(_, rule)| rule.site == own && rule.far_site.is_some()) {
             questions.push(self.host.within(timeout, self.sites_behind(rule, &via)));
         }

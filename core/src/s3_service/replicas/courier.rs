@@ -132,11 +132,13 @@ struct Dispatcher<'a> {
 /// The state that lasts for one lease.
 #[derive(Default)]
 struct Turn {
+    /// The opened source and target buckets. Setting this to `None` makes the next round open them again.
     link: Option<Arc<Link>>,
     /// The keys of all waiting and running jobs, each with the index of its pool.
     busy: BTreeMap<String, usize>,
     /// For each [`Lane`], the sequence at which the next read begins.
     cursors: [u64; 3],
+    /// Whether a step of the scan is running.
     is_scanning: bool,
     scan_error: Option<ScanFailure>,
 }
@@ -256,6 +258,7 @@ impl<'a> Dispatcher<'a> {
         if now < self.rest.until {
             return Ok(None);
         }
+        // The empty edit reads the progress, and makes it start over if the catalog was recovered.
         let mut progress = service.change_replica_progress(id, &|_| ()).await?;
         let may_scan =
             !self.turn.is_scanning && self.turn.scan_error.as_ref().is_none_or(|failure| now >= failure.retry_at);
@@ -326,6 +329,7 @@ impl<'a> Dispatcher<'a> {
         );
         let note = |progress: &mut ReplicaProgress| {
             if progress.terms != terms || !is_whole {
+                // The operator's confirmation of removals survives the new start, unless a recovery may have lost objects.
                 let is_agreed = progress.is_agreed && is_whole;
                 progress.start_over(service.host.time_of_day());
                 progress.terms = terms.clone();
@@ -431,6 +435,7 @@ impl<'a> Dispatcher<'a> {
         if done.is_empty() {
             return stop;
         }
+        // These are the features, such as tags or locks, that copies lack because the target does not support them.
         let omitted: Vec<_> = self.features.omitted().collect();
         let note = |progress: &mut ReplicaProgress| {
             progress.omitted.extend(omitted.iter().cloned());

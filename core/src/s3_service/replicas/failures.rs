@@ -119,11 +119,14 @@ impl Service {
                 let first = self.query_directly(outbox::read(id, Lane::Failed, 0, failures.len() + 1)).await?;
                 let note = |progress: &mut ReplicaProgress| {
                     progress.dropped += count;
+                    // The flag says that versions were skipped because the target refused them. It is cleared with the last
+                    // failure.
                     progress.has_skipped &= first.len() > failures.len();
                 };
                 self.change_replica_progress(id, &note).await?;
             }
         }
+        // Entries without an error are added to the queue `Found`, so the retries leave the queue of failures.
         self.query_directly(outbox::settle(id, done, retries)).await?;
         Ok(count)
     }

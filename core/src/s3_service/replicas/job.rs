@@ -1,4 +1,6 @@
 //! Copies one key to a replica, and decides what stays in the queues.
+//!
+//! The *engine* is the module `replication`, which compares and copies an object key. An *event* is a queued change of that key.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -34,11 +36,13 @@ pub(super) struct Link {
 
 /// The work on one object key. It merges that key's queue entries.
 pub(super) struct Job {
+    /// The queue in which the job's first entry was found.
     pub(super) lane: Lane,
     /// The queue and the sequence of each entry that it covers.
     pub(super) entries: Vec<(Lane, u64)>,
     /// The time of its oldest entry.
     pub(super) time: WallTime,
+    /// All of its entries merged into one. After a failure it has an error, and becomes the key's entry in the failed queue.
     pub(super) change: Change,
     /// Until when it can rely on a listing in which the target lacked the key.
     pub(super) absent_until: Option<Instant>,
@@ -75,6 +79,7 @@ impl Job {
     /// If the failure concerns the whole replica, for example because the target is down.
     pub(super) async fn run(&mut self, link: &Link) -> Result<(), Error> {
         let mirror = &link.mirror;
+        // An entry without a key is a damaged one, which only asks for a scan.
         // The target may have the only copy of the current version if the catalog lacks objects. The scan that is due does the rest.
         if self.change.key.is_empty() || !(link.is_whole || self.change.is_written) {
             return Ok(());
@@ -173,6 +178,7 @@ impl Job {
 
 /// Gives the change its error, if any of these differences is a failure.
 fn note_failure(change: &mut Change, mut differences: Vec<Difference>, now: WallTime) {
+    // A gap is an old version that the target lacks although it has later ones.
     // The target may let old versions expire. One that it has refused, or that an undo has brought back, was to be copied, though.
     let is_owed = |id: &String| change.refused.contains_key(id) || (change.is_written && change.changed.contains(id));
     differences.retain(|found| found.kind != Kind::Gap || is_owed(&found.id));

@@ -19,6 +19,7 @@ pub(super) struct CatalogLedger {
     service: Service,
     id: TargetId,
     bucket: Bucket,
+    /// Whether the bucket keeps only a limited number of old versions.
     limits_versions: bool,
 }
 
@@ -70,6 +71,7 @@ impl Ledger for CatalogLedger {
                 error: Some(reason.to_string()),
                 ..Change::default()
             };
+            // An entry with an error goes to the queue of failed keys, where the operator sees it.
             let new = vec![(NEW_SEQUENCE, self.service.host.time_of_day(), failure)];
             Ok(self.service.query_directly(outbox::settle(&self.id, Vec::new(), new)).await?)
         })

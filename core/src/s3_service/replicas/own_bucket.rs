@@ -57,6 +57,7 @@ struct Reader<'a> {
 /// Opens the source bucket of a rule.
 pub(super) async fn open(service: &Service, id: &TargetId, rule: &Replica) -> Result<OpenedSource, Error> {
     let expected = read_source_state(service, id, &rule.bucket).await?;
+    // A site depends on the bucket's time of creation, so a new bucket with the same name has another one.
     if site_of(&expected.bucket) != rule.site {
         return Err(Error::broken("the bucket of this rule was deleted"));
     }
@@ -152,6 +153,7 @@ impl Exchange for Reader<'_> {
             let Some((first, length_bytes @ 1..)) = head.object.content.body().filter(|_| !selection.head_only) else {
                 return Some(response);
             };
+            // The service then works out where the content is stored, and passes that to `send`.
             if head.metadata.properties().pieces().is_some() || head.metadata.properties().is_encrypted() {
                 let found = ObjectInExtents { path, version, selection, head: head.clone() };
                 return Some(ApiResponse::Version(VersionResponse::Pieces(Box::new(found))));

@@ -18,8 +18,11 @@ struct ReplicaJson<'a> {
     prefix: &'a str,
     target_prefix: &'a str,
     storage_class: Option<&'a str>,
+    /// The bandwidth limit, in bytes per second.
     rate: Option<u64>,
+    /// Whether deleting an object also deletes it at the target.
     deletes: bool,
+    /// Whether permanently deleting a version also removes it at the target.
     removes_versions: bool,
     state: &'static str,
     backlog: u64,
@@ -28,10 +31,14 @@ struct ReplicaJson<'a> {
     scan: Option<ScanJson>,
     failed: u64,
     /// The report knows only the number of failed keys, so this list is empty here.
+    /// The admin API fills it in for a client with all permissions.
     failures: [Value; 0],
+    /// How many removals at the target wait for the operator's confirmation.
     held_removals: u64,
     error: Option<&'a str>,
+    /// What some copies lack because the target does not support it: `encryption`, `locks`, `redirects` or `tags`.
     omitted: &'a BTreeSet<String>,
+    /// How many failures the operator has dropped since the last scan began.
     dropped: u64,
 }
 

@@ -32,6 +32,7 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
     {
         service.host.sleep(MIN_BACKOFF).await;
     }
+    // The empty edit only serves to read the progress. `is_agreed` in it says that the operator has confirmed removals.
     let progress = service.change_replica_progress(id, &|_| ()).await?;
     let pass = Pass {
         is_thorough: true,
@@ -50,6 +51,7 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
     let mut note_key = |total: &Tally, differences: &[Difference]| {
         let removals = total.removals - before.removals;
         let unconfirmed = if scan.is_confirmed { 0 } else { total.unconfirmed - before.unconfirmed };
+        // These removals need no confirmation, or already have it.
         let known = removals - unconfirmed;
         // The key's removals are queued only if they all fit into what this scan may still remove.
         let is_deleted = (1..=next.allowed).contains(&known);
@@ -109,6 +111,7 @@ pub(super) async fn step(service: &Service, id: &TargetId, mirror: &Mirror, scan
 /// Records a scan's progress. After its last page, this either starts the scan that queues the removals, or holds them.
 fn advance(progress: &mut ReplicaProgress, scan: &Scan) {
     let Scan { removals, unconfirmed, target_versions, .. } = *scan;
+    // The operator's confirmation is void if the scan has found more removals than the operator had seen.
     let is_confirmed = progress.is_agreed && progress.agreed_limit.is_none_or(|limit| unconfirmed <= limit);
     let allowed = if is_confirmed { removals } else { removals.saturating_sub(unconfirmed) };
     let is_too_much = Tally { removals: allowed, target_versions, ..Tally::default() }.removes_too_much();

@@ -65,8 +65,10 @@ struct Cursor {
 #[derive(Default)]
 struct Memory {
     cursor: Option<Cursor>,
+    /// What the answers so far say about an outage of the target, including whether the events themselves may cause it.
     observations: Observations,
     lookahead: Lookahead,
+    /// The pause after a turn. It doubles while the target keeps failing.
     pause: Duration,
     /// No held event is retried before this time.
     next_retry: Instant,
@@ -99,6 +101,7 @@ struct Round {
     has_advanced: bool,
     /// Whether more events are probably ready.
     has_more: bool,
+    /// The error, if the target seems to be down.
     outage: Option<String>,
 }
 
@@ -214,6 +217,7 @@ impl Courier<'_> {
     ) -> Result<Round, S3Error> {
         let host = &self.service.host;
         let may_retry = retried.is_empty() && host.now() >= memory.next_retry;
+        // New events are `ready`, or `blocked` behind a held event of their object. `due` are the held events to retry now.
         let Batch { ready, blocked, due } = self.next_batch(BATCH, may_retry).await?;
         turn.due = self.parse_notices(&due).await?;
         let mut round = Round::default();

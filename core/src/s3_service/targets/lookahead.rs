@@ -49,6 +49,7 @@ impl Lookahead {
         self.next_search = ended + ended.saturating_since(began) * PAUSE_FACTOR;
 
         let Some(first) = found else { return Ok(None) };
+        // If an earlier event of this object was refused and waits for a retry, this one must not overtake it.
         let held = service.query_directly(outbox::held_events(id, Some(first.path.clone()), 0, 1)).await?;
         Ok(held.is_empty().then_some(first))
     }

@@ -27,8 +27,11 @@ struct FailurePage {
 struct FailedObject {
     key: String,
     error: Option<String>,
+    /// The IDs of the versions that the target has refused, each with the target's reason.
     refused_versions: BTreeMap<String, String>,
+    /// The time of the oldest change of this object key that still waits to be copied.
     since: String,
+    /// The earliest time of the next attempt. It is null if the key waits for a new change, a scan or the operator.
     retry_at: Option<String>,
 }
 
@@ -86,6 +89,7 @@ impl Admin<'_> {
                 "This object has not failed, or is being retried. See `lode replicate failures`.",
             ));
         }
+        // Reading the reports again refreshes this server's cached copy, from which its replication task works.
         self.replicas().await.map(|_| count)
     }
 }

@@ -22,7 +22,9 @@ const IMPORT_SEARCH_PAGES: usize = 100;
 
 pub(super) struct Probed {
     pub(super) target: Remote,
+    /// Whether the probe has created the target bucket.
     pub(super) is_created: bool,
+    /// Whether the target already has something below the rule's prefix.
     pub(super) has_objects: bool,
     /// Warnings about what will not work with this target.
     pub(super) warnings: Vec<&'static str>,
@@ -112,6 +114,7 @@ impl Admin<'_> {
         rule: &Replica,
     ) -> Result<Vec<&'static str>, Failure> {
         let mut headers = Headers::default();
+        // Only a Lode target has a site, which is the ID of its bucket. Sending an origin also tests s3:ReplicateObject there.
         if target.site.is_some() {
             let origin = Origin {
                 way: Way::Replica,
@@ -128,6 +131,7 @@ impl Admin<'_> {
         if let Some(class) = &rule.target.storage_class {
             upload_headers.push("x-amz-storage-class", class);
         }
+        // Writing is tested with a multipart upload that is begun and then aborted, so no object appears.
         let upload = target.create_probe(key, upload_headers).await.map_err(|error| {
             let what = if rule.target.storage_class.is_some() && matches!(error.status, 400 | 501) {
                 "does not accept this --storage-class"
@@ -160,6 +164,7 @@ impl Admin<'_> {
                  s3:GetObjectVersion.",
             );
         }
+        // The header `AFTER` makes the deletion depend on the number of the key's latest version.
         // No version has this number, so a Lode writes no delete marker.
         headers.push(AFTER, 1);
         let tries_delete = rule.deletes && (target.site.is_some() || target.versioning.is_none());

@@ -75,6 +75,7 @@ impl Restore<'_> {
         // Read through the catalog's internal name for the view, because a real bucket could have taken the view's public name.
         let path = ObjectPath { bucket: self.source.id.bucket.at(self.to), key: key.clone() };
         let length_bytes = stored.blob_bytes();
+        // `Source::Manifest` reads the version's own blob as it is stored, whether that is a manifest or encrypted content.
         let source = if properties.get(Properties::PIECES).is_some() || properties.is_encrypted() {
             Source::Manifest { path, version: record.version, length_bytes }
         } else {

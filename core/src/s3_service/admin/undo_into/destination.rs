@@ -133,8 +133,10 @@ impl Restore<'_> {
     /// Gives a new destination the source's redundancy, if the store's is weaker. An attacker may have lowered that.
     async fn pass_redundancy_on(&self, steps: &Service) -> Result<(), Failure> {
         let read = |settings: &BucketSettings, name| settings.get(name)?.parse::<Redundancy>().ok();
+        // While a weaker setting waits for the undo window to pass, the hold has the redundancy that the source still keeps.
         let of_source =
             self.source.window.hold.map_or_else(|| read(&self.source.settings, Settings::OF_BUCKET), |hold| hold.keeps);
+        // The store's own setting is kept among those of the bucket `objects`.
         let of_store = read(&*steps.fresh_settings(&Bucket::objects()).await?, Settings::OF_CLUSTER);
         if let Some((of_source, of_store)) = of_source.zip(of_store)
             && of_source.survives() > of_store.survives()
@@ -154,6 +156,8 @@ impl Restore<'_> {
         if bytes > 0 {
             writer.check_quota(&self.into, Some(bytes)).await?;
         }
+        // The copy of an object in parts refers to the source's parts. Recording that makes those parts follow the destination's
+        // redundancy if it is the stronger one.
         if steps.iter().flat_map(Step::versions).any(|record| record.property(Properties::PIECES).is_some()) {
             writer.note_lenders(&self.into, &self.source.settings).await?;
         }

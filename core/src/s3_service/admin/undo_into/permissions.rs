@@ -1,6 +1,8 @@
 //! A restore needs the permissions that copying from a view with an S3 client would need.
 //!
 //! A client with all permissions is not bound by the source's bucket policy, which an attacker may have set.
+//!
+//! A *view* is a read-only bucket that shows what another bucket had at some time.
 
 use alloc::vec::Vec;
 
@@ -58,6 +60,7 @@ impl Restore<'_> {
         // S3 headers have no effect on a restore, so they must not satisfy a condition either.
         let sent = admin.request.head.headers.iter().copied();
         let headers: Vec<_> = sent.filter(|(name, _)| !name.to_ascii_lowercase().starts_with("x-amz-")).collect();
+        // Policies see a listing's prefix only if the query has the parameter `prefix`. Its value comes from `call`.
         let head = RequestHead { method: "GET", target: b"/?prefix", headers: &headers };
         let mut context: RequestContext<'_> = admin.service.policy_context(admin.request, &head, admin.client());
         let some_tags = tags.filter(|tags| !tags.is_empty());
@@ -67,6 +70,7 @@ impl Restore<'_> {
             return grants.decide(&need, &context, |access| access.allows_call(call)).map(drop).map_err(denied);
         }
         context.existing_tags = tags;
+        // The copy gets the source's tags, so the client must be allowed to read those too.
         if some_tags.is_some() && self.guard.hidden_from(&need, &grants, &context).tags {
             return Err(ErrorCode::AccessDenied.into());
         }
