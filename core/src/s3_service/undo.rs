@@ -65,12 +65,14 @@ impl Service {
         keys: &mut [KeyUndo],
         cause: &Arc<Cause>,
     ) -> Result<(), S3Error> {
-        // Only the catalog's answer tells the keys, so here the note for later imports follows the change.
+        // In an imported bucket, changed keys are noted so that a later import recognizes local changes. The note usually comes
+        // before the change, but here only the catalog's answer says which keys have changed.
         let is_changed = |key: &&KeyUndo| matches!(key.action, Action::Amend | Action::Restore(_) | Action::Delete);
         let changed: Vec<_> = keys.iter().filter(is_changed).map(|key| &key.key).collect();
         if !changed.is_empty() {
             self.for_write(&id.bucket).await?.note_local_change(&changed).await?;
         }
+        // The catalog has carried out all other actions. `Copy` writes an old version anew, and `Mark` writes a delete marker.
         let needs_blob = |key: &&mut KeyUndo| matches!(key.action, Action::Copy { .. } | Action::Mark { .. });
         let mut unwritten: Vec<_> = keys.iter_mut().filter(needs_blob).collect();
         if unwritten.is_empty() {
@@ -112,10 +114,12 @@ impl Service {
         let head = self.share(&path, head).await?;
         let mut properties = old.metadata.properties().clone();
         let extents = head.metadata.properties().get(Properties::PIECES);
+        // Without `ACL_IS_LOGGED`, a recovery would have to assume that the ACL may have been revoked since.
         let added = [(Properties::PIECES, extents), (ACL_IS_LOGGED, properties.get(ACL).map(|_| "1"))];
         for (name, value) in NOT_COPIED.map(|name| (name, None)).into_iter().chain(added) {
             properties.change(name, value).map_err(|_| ErrorCode::MetadataTooLarge)?;
         }
+        // `Source::Manifest` reads the blob as it is stored, which is also right for the ciphertext of a small object.
         let is_plain = extents.is_none() && !properties.is_encrypted();
         let stored = Stored { metadata: old.metadata.clone().with_properties(properties), ..old.clone() };
         let length_bytes = stored.blob_bytes();
@@ -188,6 +192,7 @@ impl Service {
         if Window::from_settings(&settings).is_some() || !(is_new || is_repeated) {
             return Ok(());
         }
+        // `at_once` would skip the delay before a window gets shorter, which no request from the network may do.
         let at_once = false;
         let set = self.query(query::history::set_window(bucket.clone(), length, at_once)).await;
         self.forget_settings(bucket);

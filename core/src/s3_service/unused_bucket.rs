@@ -1,4 +1,4 @@
-//! The bucket `objects` exists in every catalog, for the plain interface. People who use only S3 have not created it, and
+//! The bucket `objects` exists in every catalog, for the HTTP API. People who use only S3 have not created it, and
 //! scripts that go through all buckets stumble over it. So an endpoint can leave it out of ListBuckets until it is used.
 
 use crate::catalog::BucketSettings;

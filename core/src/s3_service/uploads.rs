@@ -39,6 +39,7 @@ use crate::s3::upload::UploadHeaders;
 use crate::s3::upload_listing::{OpenUpload, UploadListing};
 
 /// How many manifests of parts, or markers of uploads, are read concurrently.
+/// A marker is the object with which earlier releases recorded an upload. To *adopt* such an upload is to give it a row.
 pub(super) const AT_A_TIME: usize = 16;
 
 /// How the parts of an upload are stored, which its ID tells.
@@ -105,6 +106,7 @@ impl Service {
         let id = UploadId::read(&id)?;
         let (content_type, metadata) = upload.into_metadata()?;
         self.check_lock(&path.bucket, &metadata).await?;
+        // `kept` stores S3's details in an object's properties. It has nothing to do with kept versions.
         let mut metadata = kept::with_upload_checksum(metadata, checksum)?;
         if let Some(id) = backup_key_of(client) {
             metadata = kept::with_upload_backup_key(metadata, id)?;
@@ -119,6 +121,7 @@ impl Service {
         let begun = self.query(query::begin_upload(record)).await?;
         let begun = begun.ok_or_else(|| no_such_bucket(&path.bucket))?.record;
         self.log_for_client().await?;
+        // If a lifecycle rule will abort the upload, the response says when.
         let mut reply = self.with_abort_date(answer::xml(documents::upload_created(&path, &begun.id)), &begun).await;
         if let Some(encrypting) = &encrypting {
             reply = with_encryption_headers(reply, &encrypting.headers);
@@ -155,6 +158,7 @@ impl Service {
         Layout::from_upload_id(upload, path)?;
         let mut row = self.query(query::upload(upload.clone())).await?;
         if row.is_none() {
+            // An earlier release may have begun the upload, and recorded it only as a marker.
             self.adopt(upload.as_str().parse().map_err(|_| answer::unexpected())?, path.clone()).await?;
             row = self.query(query::upload(upload.clone())).await?;
         }
@@ -185,7 +189,7 @@ impl Service {
         if was_open { Ok(answer::empty(204)) } else { Err(ErrorCode::NoSuchUpload.into()) }
     }
 
-    /// Permanently removes one version, without leaving a tombstone.
+    /// Permanently removes one version, without leaving a delete marker. A version that is already gone is not an error.
     pub(super) async fn remove_permanently(&self, path: ObjectPath, version: Version) -> Result<(), S3Error> {
         match answer::unless_refused(self.host.ask(VersionOperation::Remove { path, version }).await) {
             Err(error) if !matches!(error.code(), ErrorCode::NoSuchKey | ErrorCode::NoSuchVersion) => Err(error),
@@ -202,6 +206,7 @@ impl Service {
     ) -> Result<Reply, S3Error> {
         self.require_bucket(bucket).await?;
         let mut listing = UploadListing::new(list);
+        // A view is a read-only bucket that shows an earlier time. It has no uploads.
         if bucket.as_view().is_some() {
             return Ok(answer::xml(listing.answer(&self.name_for_client(request, bucket))));
         }

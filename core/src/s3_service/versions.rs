@@ -42,6 +42,7 @@ impl Service {
     /// # Errors
     /// `NoSuchBucket`, or if no version can have this id.
     pub(super) async fn find_id(&self, path: &ObjectPath, id: &VersionId) -> Result<Option<ListedVersion>, S3Error> {
+        // The query also finds a version by its number. But if its origin has an ID, the version answers only to that ID.
         if let Some(id) = OriginId::read(id.as_str())
             && let Some((found, origin)) = self.query(query::origins::find_id(path.clone(), id.clone())).await?
             && (id.is_null() || origin.and_then(|origin| origin.id).is_none_or(|only| only == id))
@@ -49,6 +50,7 @@ impl Service {
             return Ok(Some(found));
         }
         self.require_bucket(&path.bucket).await?;
+        // An ID of a form that no store uses is `InvalidArgument`, and not merely missing.
         id.check_form().map(|()| None)
     }
 
@@ -92,8 +94,10 @@ impl Service {
         let settings = match self.settings(&path.bucket).await {
             Ok(settings) => settings,
             Err(error) if error.code() == ErrorCode::NoSuchBucket => return Ok(None),
+            // The version is already written, so the error must not suggest that nothing has happened.
             Err(_) => return Err(UnknownOutcome::InPart.into()),
         };
+        // The change log must have the bucket's versioning before the response, or a recovery would drop the earlier versions.
         Box::pin(self.flush_rules(&settings.record)).await?;
         let rules = settings.record.rules().for_origin(origin);
         if rules.mode() != Some(Versioning::Enabled) {
@@ -168,6 +172,7 @@ pub(super) fn likely_number(id: Option<&VersionId>) -> Option<Version> {
 
 /// The id of an object's version for the response. `None` if its bucket never kept versions.
 pub(super) fn id_of(head: &VersionHead, rules: VersionRules) -> Option<VersionId> {
+    // The mark says whether versioning was enabled or suspended when the version was written.
     let mark = head.metadata.properties().versioning();
     let origin = head.metadata.properties().origin();
     let has_id = mark.is_some() || rules.mode().is_some();

@@ -44,6 +44,7 @@ struct Histories {
     all: Vec<History>,
 }
 
+/// A view whose name was resolved.
 #[derive(Clone)]
 pub(super) struct View {
     /// The real bucket that the view shows.
@@ -71,6 +72,7 @@ fn viewable_times(history: &History, now: WallTime) -> Option<RangeInclusive<Wal
     let window = history.window.as_ref()?;
     let last = match window.deleted {
         Some(deleted) => WallTime::from_millis(deleted.time.as_millis().saturating_sub(1)),
+        // The latest change is in the future if the clock was set back.
         None => now.max(history.latest.unwrap_or(now)),
     };
     Some(window.since..=last)
@@ -158,6 +160,7 @@ impl Service {
             return Ok(Some(cached.view));
         }
         let named = ViewName::read(name).zip(self.histories_named(client, name).await?);
+        // The stem is the part of the view's name that stands for the bucket. It may be a short form of the bucket's name.
         let Some((ViewName { stem, time }, Histories { now, all })) = named else { return Ok(None) };
         let missing = |why| no_such_bucket(name).with_message(format!("The specified bucket does not exist. {why}."));
         let Some(base) = all.first().map(|history| &history.id.bucket) else {

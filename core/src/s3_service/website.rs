@@ -30,6 +30,7 @@ const OBJECT_HEADERS: [&str; 6] =
 /// An object that exists and is public.
 struct PublicObject {
     path: ObjectPath,
+    /// If the permission depends on the object's tags or ACL, this names the only version that may be read.
     permit: Permit,
     /// The redirect in the object's metadata, if it has one.
     moved: Option<Moved>,
@@ -79,6 +80,7 @@ impl Service {
             let is_named = |sent: &str| names.iter().any(|name| name.eq_ignore_ascii_case(sent));
             request.head.headers.iter().copied().filter(|(name, _)| is_named(name)).collect()
         };
+        // The S3 code gets a request that names only the bucket, and has none of the visitor's query parameters.
         let target = format!("/{bucket}");
         let of_visitor = named(&VISITOR_HEADERS);
         let all = [&*of_visitor, &named(&OBJECT_HEADERS)].concat();
@@ -90,6 +92,7 @@ impl Service {
             return self.preflight(&request).await.map(Response::Reply);
         }
         self.allow_origin(&request, exchange).await;
+        // The request takes one of the server's slots for clients, or is refused if all are busy.
         exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
         Visitor { service: self, exchange, bucket, request, unconditional }.answer(site, &visit).await
     }
@@ -113,6 +116,7 @@ impl Visitor<'_> {
             Ok(response) => return Ok(response),
             Err(error) => error,
         };
+        // If `/docs` is missing but `/docs/` has an index document, the visitor is redirected there.
         if is_absent(&error)
             && let Some((index, moved)) = site.as_folder(visit)
         {
@@ -152,6 +156,7 @@ impl Visitor<'_> {
         let permit =
             self.service.authorize(&self.request, None, Action::for_call(&get_of(&path), Details::Head)).await?;
         let head = self.service.read_head(path.clone(), permit.version, head_only()).await;
+        // If the permitted version was replaced meanwhile, the error tells the client to try again.
         let head = if permit.version.is_some() { head.map_err(replaced) } else { head }?;
         let moved = head.metadata.properties().get(REDIRECT).map(|location| Moved::to(301, location));
         Ok(PublicObject { path, permit, moved })

@@ -111,6 +111,7 @@ fn json_body(fields: &impl Serialize) -> String {
 struct FailurePage {
     #[serde(deserialize_with = "or_default")]
     failures: Vec<Value>,
+    /// The parameter `from` for the next page, or `None` on the last page.
     #[serde(deserialize_with = "or_default")]
     next: Option<String>,
 }

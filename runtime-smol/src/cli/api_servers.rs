@@ -26,6 +26,7 @@ pub(super) struct ApiServers(Vec<ApiServer>);
 #[derive(Debug)]
 pub(super) struct ApiServer {
     address: ServerAddress,
+    /// Whether the user gave the address, or it was `Guessed` because a local `lode server` would listen there.
     source: AddressSource,
     /// The client, or why it could not be created. That error is reported only when this server is used.
     client: Result<ServerClient, String>,
@@ -165,6 +166,7 @@ impl ApiServer {
         let (marker_header, _) = MARK;
         // A 404 for a missing bucket or object has the marker, and one for an unknown path does not.
         let is_unknown_path = response.status() == 404 && header(&response, marker_header).is_none();
+        // The HTTP API serves S3 requests below `PREFIX`, which is `/s3/`.
         if request.target().starts_with(PREFIX) && is_unknown_path {
             let server = &self.address;
             return Err(Failure::Usage(format!(

@@ -102,6 +102,7 @@ async fn create(
     output: Output,
 ) -> Result<(), Failure> {
     let servers = ApiServers::new(cluster);
+    // The HTTP API serves S3 requests below `PREFIX`, so this is S3's CreateBucket.
     let target = format!("{PREFIX}{name}");
     // The response to the PUT is the same whether the bucket is new or not.
     let existed = servers.send(&Request::new(Method::Head, &target)).await?.status() == 200;
@@ -114,6 +115,7 @@ async fn create(
     let mut message =
         if existed { format!("the bucket {name} already exists\n") } else { format!("created the bucket {name}\n") };
     let mut report = Report { created: Some(!existed), ..Report::new(name) };
+    // The header does not change a window that the bucket already has, so the window is also set with a call of its own.
     if let Some(length) = undo {
         let change = Windows::set(cluster, name, length).await?;
         message += &change.message;

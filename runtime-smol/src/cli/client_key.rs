@@ -89,7 +89,7 @@ pub(super) fn with_lines<'a>(request: &Request<'a>, lines: &'a str) -> Request<'
     headers.fold(request.clone(), |request, (name, value)| request.header(name, value))
 }
 
-/// Returns the first of these that the user has given:
+/// Returns the first of these that the user has given. The type `RootKey` holds any access key here.
 ///
 /// 1. the access key in the profile;
 /// 2. the access key in the environment;

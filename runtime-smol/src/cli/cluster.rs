@@ -40,6 +40,9 @@ impl ServerClient {
         Self { http: with_cluster_key(http, credentials), server }
     }
 
+    /// Creates a client for an API server. An address is `Guessed` if the user gave none, and a local `lode server` would listen
+    /// there.
+    ///
     /// # Errors
     /// If the trusted certificates cannot be loaded.
     pub(super) fn for_api_server(

@@ -22,6 +22,7 @@ use crate::startup::failure::Failure;
 /// How a command reaches data servers.
 pub(super) enum Route<'a> {
     Direct { args: &'a RouteArgs, cluster_key: Option<Credentials> },
+    /// An API server passes the requests on, so the command needs no cluster key.
     Via(ApiServers),
 }
 

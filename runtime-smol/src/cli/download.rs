@@ -41,8 +41,10 @@ pub(super) struct Downloaded {
 pub(super) struct Download<'a> {
     servers: &'a ApiServers,
     target: &'a str,
+    /// Where the bytes go: a partial file, which can start over, or a stream such as standard output, which cannot.
     sink: &'a mut Sink,
     progress: &'a Progress,
+    /// The running checksums of the bytes in the sink. They are compared with the ETag in the end.
     sums: Sums,
     /// The number of bytes in the sink and in the sums.
     position: u64,

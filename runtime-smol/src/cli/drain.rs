@@ -66,6 +66,7 @@ pub(super) async fn run(args: &DrainArgs, output: Output) -> Result<(), Failure>
 /// Starts to drain the server, and waits until it has no blobs.
 async fn drain_until_empty(data_server: &DataServer<'_>, output: Output) -> Result<Report, Failure> {
     let server = data_server.address();
+    // The data server only stops accepting data. The API servers move its blobs, so the drain goes on without this command.
     let mut report: Report = data_server.request(Method::Post, Maintenance::Drain).await?;
     if !report.is_saved {
         remark(&format!(

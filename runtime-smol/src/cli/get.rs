@@ -27,7 +27,10 @@ struct Report<'a> {
     name: &'a str,
     file: &'a str,
     size_bytes: u64,
+    /// The BLAKE3 hash of the received bytes.
     checksum: String,
+    /// Whether the bytes were checked against the server's ETag. A mismatch is an error, so `false` means that no check was
+    /// possible.
     verified: bool,
 }
 
@@ -123,6 +126,7 @@ async fn s3_sums(servers: &ApiServers, target: &str) -> Result<Sums, Failure> {
         Some(ContentRange::Part { .. } | ContentRange::Unsatisfied { .. }) | None => None,
     };
     let parse_etag = |name| header(&response, name)?.parse().ok();
+    // If the shown ETag is that of another store, `CONTENT_ETAG` has the one that Lode has computed for the same bytes.
     let alias = parse_etag("etag").zip(parse_etag(CONTENT_ETAG)).map(|(shown, content)| ETagAlias { shown, content });
     Ok(Sums::for_s3(part_bytes).with_alias(alias))
 }

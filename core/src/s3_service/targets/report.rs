@@ -17,12 +17,18 @@ struct TargetJson<'a> {
     arn: String,
     /// Where the target is configured: in the catalog, in the server's environment variables, or nowhere.
     source: &'static str,
+    /// The scheme, host and port. The rest of the URL may be secret.
     address: Option<&'a str>,
+    /// How many events wait for delivery, including the held ones.
     backlog: u64,
+    /// The time of the oldest waiting event.
     oldest: Option<String>,
+    /// How many events the target has refused, or wait behind a refused event of the same object.
     held: u64,
+    /// Why the last delivery has failed, or else why the target has refused the oldest held event.
     error: Option<&'a str>,
     gap: Option<GapJson>,
+    /// Whether the versions that were written during a gap have yet to be announced again.
     resending: bool,
 }
 

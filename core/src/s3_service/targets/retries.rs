@@ -1,4 +1,5 @@
-//! Runs a round of retries beside other work. A receiver may hang on a held event, and new events must not wait for that.
+//! Runs a round of retries beside other work. A *held* event is one that the target has refused, and a *round* sends those held
+//! events again that are due. A receiver may hang on a held event, and new events must not wait for that.
 
 use alloc::collections::BTreeSet;
 use core::future::poll_fn;
@@ -11,6 +12,7 @@ use crate::s3_service::BoxFuture;
 
 /// What became of a round.
 pub(super) struct Retried {
+    /// Whether the target has accepted at least one event.
     pub(super) has_delivered: bool,
     /// When the next round may begin.
     pub(super) next: Instant,

@@ -39,7 +39,9 @@ pub(super) struct Sender<'a> {
 /// What became of some events. The others stay where they are.
 #[derive(Default)]
 pub(super) struct Outcome {
+    /// The sequence numbers of the events that the target has accepted.
     pub(super) delivered: Vec<u64>,
+    /// The events to hold for a later retry. Later events of the same object wait behind them.
     pub(super) refused: Vec<Hold>,
     /// The events whose failure is not blamed on them, and one such failure.
     pub(super) undelivered: Vec<u64>,
@@ -53,6 +55,7 @@ pub(super) struct Observations {
     failures: usize,
     /// Whether that outage may be caused by its events.
     pub(super) is_unclear: bool,
+    /// Until this time, unclear failures count as refusals.
     trusted_until: Instant,
 }
 
@@ -121,6 +124,7 @@ impl Sender<'_> {
             Endpoint::Webhook { .. } => 8,
             Endpoint::Amqp(_) => 32,
         };
+        // A lane sends one event at a time. Its results are kept outside its future, so that they survive the timeout below.
         let mut lanes = alloc::vec![Attempts::default(); keys.len().min(concurrency)];
         let next = AtomicUsize::new(0);
         let running = FuturesUnordered::new();
@@ -207,6 +211,7 @@ fn group_by_key(notices: &[Notice]) -> Vec<Vec<&Notice>> {
     keys
 }
 
+/// The error message for a target that has exceeded `SEND_TIMEOUT`.
 pub(in crate::s3_service) fn no_answer() -> String {
     format!("it has not answered within {} s", SEND_TIMEOUT.as_secs())
 }

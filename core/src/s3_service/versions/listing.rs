@@ -33,6 +33,7 @@ impl Service {
         bucket: &Bucket,
         list: &ListVersions,
     ) -> Result<Reply, S3Error> {
+        // Imports and replication ask for each version's number and origin with the header `x-lode-origins`.
         let shows_origins = origin::are_wanted(&cx.request.head);
         let mut has_versions = self.has_versions(bucket).await?;
         let mut objects = None;
@@ -83,6 +84,7 @@ impl Service {
                 key: listed.key.as_str(),
                 version: id,
                 is_latest: listed.is_latest,
+                // A copy shows the time of its origin unchanged. A local version never shows a time in the future.
                 last_modified: if origin.exists { listed.written } else { listed.written.min(now) },
                 content: listed.content,
             })

@@ -16,6 +16,7 @@ use crate::startup::output::{Output, to_json};
 /// The file only names its secrets. They are on the client's machine, so the request carries them along.
 #[derive(Serialize)]
 struct ApplyRequest {
+    /// The content of the file.
     text: String,
     dry_run: bool,
     /// Secrets by the name of their environment variable.
@@ -27,6 +28,7 @@ struct ApplyRequest {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct ApplyResponse {
+    /// One line of text for each change that was made, or that a dry run would make.
     changes: StringList,
 }
 
@@ -63,5 +65,6 @@ pub(in crate::cli) async fn run(args: &ApplyArgs, output: Output) -> Result<(), 
     };
     let message = changes.to_lines() + &summary;
     let report = to_json(&Report { dry_run: args.dry_run, changes, warnings });
+    // `--quiet` suppresses what `done` prints, but not what `answer` prints.
     if args.dry_run { output.answer(&message, &report) } else { output.done(&message, &report) }
 }

@@ -20,6 +20,7 @@ struct Decision {
 pub(in crate::cli) async fn run(command: &AccessAction, output: Output) -> Result<(), Failure> {
     let AccessAction::Check { who, action, place, http_api, common } = command;
     let mut query = vec![("who", who.as_str()), ("action", action.as_str())];
+    // The server then decides as for a request to the HTTP API, and not to the S3 API.
     if *http_api {
         query.push(("http", "true"));
     }

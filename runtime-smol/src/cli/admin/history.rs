@@ -41,6 +41,7 @@ struct Event {
 /// Runs the command. It prints each page as soon as it arrives.
 pub(in crate::cli) async fn run(args: &HistoryArgs, output: Output) -> Result<(), Failure> {
     let until = args.until.map(Timestamp);
+    // If several buckets have had this name, `at` selects the one that existed at that time.
     let mut pages = Pages::new(&args.common.cluster, Method::Get, "history", &args.which)?
         .with("since", args.since.map(Timestamp))
         .with("until", until)
@@ -80,6 +81,7 @@ impl Event {
     fn author(&self) -> String {
         match (self.user.as_str(), self.access_key.as_str()) {
             ("", "") => match self.source.as_str() {
+                // `form` is an upload from an HTML form.
                 "request" | "form" => "anonymous".to_owned(),
                 "lifecycle" => "lifecycle".to_owned(),
                 _ => "unknown".to_owned(),

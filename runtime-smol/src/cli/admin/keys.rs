@@ -38,6 +38,7 @@ pub(in crate::cli) struct ServiceAccount {
     pub(in crate::cli) name: Value,
     pub(in crate::cli) user: Value,
     pub(in crate::cli) enabled: bool,
+    /// Where its permissions come from: `backup`, `same as user` or `own policy`.
     pub(in crate::cli) rights: &'static str,
     pub(in crate::cli) expires: Option<String>,
 }
@@ -59,6 +60,7 @@ struct AddAccount<'a> {
     target_user: Option<&'a str>,
     policy: Option<&'a str>,
     expiration: Option<String>,
+    /// If set, this is a backup key. It may replace or delete an object only if the object is retained as an old version.
     backup: Option<BackupScope>,
 }
 
@@ -111,6 +113,7 @@ impl Admin {
         kind.is_some_and(|kind| kind != "root" && kind != "access key")
     }
 
+    /// Creates a service account with the ID and the secret in `key`. Despite its type, `key` is not the store's root key.
     pub(in crate::cli) async fn add_account(&self, key: &RootKey, args: &CreateKeyArgs) -> Result<(), Failure> {
         let is_restricted = args.read_only || args.write_only || !args.buckets.is_empty() || !args.prefixes.is_empty();
         if is_restricted && !args.backup {
@@ -154,6 +157,7 @@ impl Admin {
         Ok(accounts)
     }
 
+    /// Enables, disables or deletes a service account.
     pub(in crate::cli) async fn change_account(&self, id: &KeyId, change: KeyChange) -> Result<(), Failure> {
         let query = [("accessKey", id.as_str())];
         let new_status = match change {

@@ -27,6 +27,7 @@ struct Continuation {
 }
 
 impl Pages {
+    /// Prepares the call without sending it. `which` selects the changes by bucket, by prefix or exact object key, and by author.
     pub(super) fn new(
         cluster: &ClusterArgs,
         method: Method,

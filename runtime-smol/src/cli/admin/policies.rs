@@ -81,6 +81,7 @@ struct ListedPolicy<'a> {
 }
 
 async fn list(admin: &Admin, output: Output) -> Result<(), Failure> {
+    // "Canned policy" is MinIO's term for any named policy, not only for a built-in one.
     let documents_by_name = admin.get("list-canned-policies", &[]).await?;
     let entities: PolicyEntities = lenient_json::read(&admin.get("idp/builtin/policy-entities", &[]).await?);
     let mappings: Vec<PolicyMapping> = entities.mappings.iter().map(lenient_json::read).collect();

@@ -26,17 +26,24 @@ struct AddReplica<'a> {
     secret_key: &'a str,
     token: Option<&'a str>,
     region: Option<&'a str>,
+    /// How requests name the target bucket: `auto`, `path` or `virtual`.
     addressing: &'a str,
     /// The text of the certificates to trust.
     ca: Option<String>,
     prefix: Option<&'a str>,
+    /// Whether an object that is deleted here is also deleted at the target.
     deletes: bool,
+    /// Whether deletions of single versions are replicated too, which destroys data at the target.
     removes_versions: bool,
+    /// The bandwidth limit, in bytes per second.
     rate: Option<u64>,
+    /// If more changes than this are waiting, the server compares the whole bucket instead.
     queue_limit: Option<NonZeroU64>,
     target_prefix: Option<&'a str>,
     storage_class: Option<&'a str>,
+    /// Whether to copy encrypted objects even if the target does not confirm that it encrypts them.
     allows_unencrypted: bool,
+    /// Whether to copy locked objects even if the target bucket has no Object Lock.
     allows_unlocked: bool,
 }
 
@@ -82,6 +89,7 @@ pub(in crate::cli) async fn run(action: &ReplicateAction, output: Output) -> Res
         }
         ReplicateAction::Verify { replica, quick, content } => {
             let mut query = select_replica(replica);
+            // A thorough comparison also fetches the tags and locks that the listings do not show.
             if !quick {
                 query.push(("thorough", "true"));
             }
@@ -111,6 +119,7 @@ pub(in crate::cli) async fn run(action: &ReplicateAction, output: Output) -> Res
             let removal_limit;
             let mut query = select_replica(replica);
             if *allow_removals {
+                // This parameter makes the comparison list only removals, and then allows the resync to carry them out.
                 query.push(("removals", "true"));
                 let removals = comparison::list_removals(&admin, &query, output).await?;
                 if !yes {

@@ -19,10 +19,13 @@ use crate::startup::output::{Output, to_json};
 struct AddTarget<'a> {
     url: String,
     auth_token: Option<String>,
+    /// This and the next two fields are for AMQP targets.
     exchange: Option<&'a str>,
     exchange_type: Option<&'a str>,
     routing_key: Option<&'a str>,
+    /// If more events than this are waiting, the server drops the oldest.
     queue_limit: Option<NonZeroU64>,
+    /// Whether to give up an event that a full or failed AMQP queue rejects, so that the other queues get no duplicates.
     skip_full_queues: bool,
 }
 

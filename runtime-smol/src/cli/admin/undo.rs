@@ -61,6 +61,7 @@ pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), F
     let last_line = if let Some(into) = &args.into {
         format!("The restored objects are in s3://{into}")
     } else {
+        // Returning to the server's time at the start of this undo reverses it.
         let started_at = &done.header.now;
         report.undo_to = Some(started_at);
         format!("To undo this undo: lode undo {} --to {}", as_arguments(&args.which), Printable::new(started_at))
@@ -114,6 +115,7 @@ fn review_plan(plan_text: &str, args: &UndoArgs, output: Output) -> Result<(), F
 }
 
 async fn apply_plan(plan: &Summary, args: &UndoArgs, output: Output) -> Result<Summary, Failure> {
+    // With `plan`, the server skips the object keys that someone has changed since the plan was made.
     let mut pages =
         undo_pages(args, Method::Post)?.with("to", plan.header.to.as_str()).with("plan", plan.header.plan.as_str());
     let bar = Counting::new(output, "undoing", plan.key_count(), "objects");

@@ -18,7 +18,9 @@ struct Page {
     /// Each of these is an [`UnreadableVersion`]. `--json` prints them as the server sent them.
     objects: Vec<Value>,
     checked: u64,
+    /// How many of the checked blobs are missing, whether or not an object needs them.
     missing_blobs: u64,
+    /// The data servers that have not answered. The data may come back with them.
     unavailable_disks: Vec<String>,
     next: Option<String>,
 }

@@ -39,6 +39,8 @@ struct User {
     groups: StringList,
     /// The user's name at an identity provider, or null.
     signs_on_as: Value,
+    /// Whether the server lacks the identity provider's settings under which the user last signed in. Correcting those settings
+    /// ends the suspension.
     suspended: bool,
 }
 
@@ -176,6 +178,7 @@ async fn set_secret(admin: &Admin, args: &WithSecret, status: &str, output: Outp
         let message = format!("the user {name} now has the secret key from the file\n");
         return output.done(&message, &to_json(&NewSecret { name, secret: None }));
     }
+    // These are `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, which many S3 clients read.
     let [id_variable, secret_variable] = AWS_LINES;
     let text = format!("{id_variable}={}\n{secret_variable}={}\n", quote(name), quote(&secret));
     output.answer(&text, &to_json(&NewSecret { name, secret: Some(&secret) }))?;
@@ -186,6 +189,7 @@ async fn set_secret(admin: &Admin, args: &WithSecret, status: &str, output: Outp
 }
 
 fn random_secret() -> Result<String, Failure> {
+    // Only the type's generator is used here. The store's root key is not involved.
     let key = RootKey::random().map_err(|error| Failure::Start(format!("cannot generate a secret key: {error}")))?;
     Ok(key.secret().expose().to_owned())
 }

@@ -27,6 +27,7 @@ pub(in crate::cli) struct Windows(Vec<Window>);
 struct Window {
     #[serde(deserialize_with = "or_default")]
     bucket: Option<String>,
+    /// The length that applies now. Zero means that the window is turned off.
     #[serde(deserialize_with = "or_default")]
     seconds: Option<u64>,
     /// This is null unless the bucket was deleted.

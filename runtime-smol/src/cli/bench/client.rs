@@ -165,6 +165,7 @@ async fn send(socket: &Socket, mut head: &[u8], body: Option<Content<'_>>) -> io
 
 async fn receive(socket: &Socket, mut parser: ResponseParser<'_>) -> Result<Response, Failed> {
     loop {
+        // Body bytes that nobody checks are dropped in the kernel, which saves copying them.
         let taken = match parser.discardable_bytes() {
             bytes if bytes == 0 || !socket.can_discard() => socket.receive(|bytes| parser.take(bytes)).await,
             bytes => socket.discard(bytes).await.map(|count| parser.skip(count)),

@@ -24,6 +24,7 @@ const LARGE_BYTES: f64 = 256.0 * 1024.0;
 const MARKS: [(u64, &str); 5] =
     [(50_000, "50 %"), (90_000, "90 %"), (99_000, "99 %"), (99_900, "99.9 %"), (99_990, "99.99 %")];
 
+/// The classes `c0` and `c1` are the colours of the lines. A workload has at most two operations.
 const STYLE: &str = "\
 .paper{fill:#fff}.ink{fill:#1f2328}.faint{fill:#59636e}.grid{stroke:#d8dee4;stroke-width:1}\
 .c0{stroke:#0969da;fill:#0969da}.c1{stroke:#bc4c00;fill:#bc4c00}\

@@ -27,6 +27,7 @@ pub(super) struct Report<'a> {
     pub(super) args: &'a BenchArgs,
     pub(super) store: &'a Store,
     pub(super) objects: &'a Objects,
+    /// The results of the measured phase only.
     pub(super) tally: Tally,
     /// The result of reading back what was written, if that was done.
     pub(super) read_back: Option<Tally>,
@@ -163,6 +164,7 @@ impl Report<'_> {
         self.tally.cpu.as_secs_f64() * 1e6 / float(self.tally.requests().max(1))
     }
 
+    /// The rates of one operation's successful requests.
     pub(super) fn rates(&self, stats: &OperationStats) -> Rates {
         let seconds = self.tally.measured().as_secs_f64().max(f64::MIN_POSITIVE);
         let per_second = |amount: fn(&Slot) -> f64| stats.slots.iter().map(amount).sum::<f64>() / seconds;

@@ -21,7 +21,7 @@ pub(super) enum Operation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Step {
     pub(super) operation: Operation,
-    /// The number of the object.
+    /// The number of the object. A `List` asks for the page that begins after this object.
     pub(super) number: u32,
 }
 

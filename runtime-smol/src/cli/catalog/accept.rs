@@ -28,9 +28,11 @@ const TIME_TO_CANCEL: Duration = Duration::from_secs(10);
 struct AcceptJson {
     catalog: String,
     dry_run: bool,
-    /// This and `given_up` are null if the loss is unknown.
+    /// The versions in the catalog that have no copies any more. This and `given_up` are null if the loss is unknown.
     without_copy: Option<Vec<Value>>,
+    /// The versions on the data servers that the catalog lacks, and that are discarded.
     given_up: Option<Vec<Value>>,
+    /// Why the command would be refused. Only a dry run prints such a reason here.
     refused: Option<String>,
 }
 
@@ -39,8 +41,10 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
     let client = &job::client(ClientLimits::default().head, &args.tls, &args.cluster_key)?;
     let id = recovery::catalog_status(catalog, None, &[]).await?.id;
     let servers = &Servers::named(client, &args.data_servers, &[]).await?;
+    // Data servers remember the last commits to the catalog, and each other's addresses.
     let memory = recovery::memory(client, &servers.to_read, id).await?;
     let known = &recovery::known_servers(catalog, &memory).await? - &servers.former;
+    // This comparison also marks the catalog as stale if it lacks one of the commits, even in a dry run.
     let is_stale = recovery::catalog_status(catalog, Some(id), &memory.commits).await?.is_stale;
     let lineage = recovery::lineage(catalog, id, client, &servers.to_read).await?;
     let not_named = known.iter().filter(|known| !servers.to_read.contains(known));
@@ -48,6 +52,8 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
     let all: Vec<_> = known.into_iter().chain(servers.to_read.iter().cloned()).collect();
 
     let mut loss = Loss::from_report(Report::default());
+    // The catalog may also lack objects if it went on under another ID after this state of it, or if its last recovery did not
+    // read one of these data servers.
     let may_lose_data = is_stale || lineage.has_successor || recovery::is_any_unread(catalog, &all).await?;
     if may_lose_data {
         let commits = &[memory.commits, lineage.commits.clone()].concat();
@@ -74,6 +80,7 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
                 warn_and_wait(&loss, output).await;
                 survey.accept(new_id()).await?;
             }
+            // The result is in `loss`, so the job's own report is not used.
             Ok(Report::default())
         });
         match outcome.await {
@@ -95,6 +102,7 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
     if let Some(reason) = loss.refusal_reason() {
         return Err(Failure::Usage(reason));
     }
+    // Accepting gives the catalog a new ID. The data servers record it, so that earlier backups can still be reconciled.
     record_new_id(catalog, &lineage, client, &servers.to_read).await;
     catalog.close();
     let mut message =

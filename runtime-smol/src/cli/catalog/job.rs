@@ -38,9 +38,10 @@ pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) commits: &'a [BlobId],
     /// Reads the copies of the settings on the data servers. With `None`, settings come only from the change log.
     pub(in crate::cli) settings: Option<&'a SettingsReader>,
-    /// The age up to which data that was set aside counts as a version. `None` selects the default.
+    /// A blob that an earlier release has left without a label counts as a version if it was stored at most this long before the
+    /// newest blob. `None` selects the default of an hour.
     pub(in crate::cli) believed_for: Option<Duration>,
-    /// Whether data that was set aside comes back, even if the change log says that it is not a version.
+    /// Whether such blobs come back even if the change log says that they are not versions.
     pub(in crate::cli) believes_void_blobs: bool,
     /// Whether to go on without parts of the change log that no data server can send.
     pub(in crate::cli) skips_damaged_log: bool,
@@ -52,6 +53,7 @@ pub(in crate::cli) struct Job<'a> {
 pub(in crate::cli) struct RepairOptions {
     /// What to do with the objects of earlier buckets whose names were used again. `None` fails if there are any.
     pub(in crate::cli) earlier_buckets: Option<EarlierBuckets>,
+    /// Each bucket keeps at least this many old versions.
     pub(in crate::cli) least_retention: Option<Retention>,
     pub(in crate::cli) dry_run: bool,
 }
@@ -153,6 +155,7 @@ impl Job<'_> {
     async fn read<'d>(&self, driver: &'d Recoverer<'_>, progress: impl FnMut(u64)) -> Result<Recovery<'d>, Failure> {
         let mut options = Options::new(self.servers.to_read.iter().cloned().collect());
         options.lacks_servers = !self.servers.left_out.is_empty();
+        // A blob's ID names the run of the API server that wrote it. The blobs of these runs belong to this catalog.
         options.runs = self.commits.iter().map(|blob| blob.uploader()).collect::<BTreeSet<_>>();
         options.skips_damaged_log = self.skips_damaged_log;
         options.believes_void_blobs = self.believes_void_blobs;

@@ -27,6 +27,7 @@ use crate::startup::output::{Output, remark, to_json};
 use crate::startup::recovery_report::{Report, listed, versions};
 use crate::startup::settings_copy::{Copied, SettingsReader};
 
+/// API servers *set aside* data that the catalog has never known, such as that of failed uploads, before they delete it.
 /// With `--set-aside`, data that was set aside counts as a version up to this age. Such data is removed before it gets this old,
 /// unless API servers run with a `--set-aside-for` of more than a year.
 const MAX_SET_ASIDE_AGE: Duration = Duration::from_secs(366 * 24 * 3600);
@@ -146,15 +147,20 @@ struct Summary<'a> {
 #[derive(Serialize)]
 struct RecoverJson<'a> {
     dry_run: bool,
+    /// The versions that were added to the catalog.
     brought_back: Vec<Value>,
+    /// The versions that were written after the backup was restored, and got a new number because older ones came back below
+    /// them.
     renumbered: Vec<Value>,
     settings: Option<Value>,
     removed: Vec<Value>,
+    /// The versions whose tags, ACL or lock were brought up to date.
     changed: Vec<Value>,
+    /// The versions in the catalog of which no copy was found.
     without_copy: Vec<Value>,
     buckets: Vec<String>,
     access_keys: &'a BTreeSet<String>,
-    /// This is present only if the catalog was neither lost nor stale.
+    /// How many blobs got new locations. This is present only if the catalog was neither lost nor stale.
     #[serde(skip_serializing_if = "Option::is_none")]
     moved: Option<usize>,
 }

@@ -76,6 +76,7 @@ impl Servers {
         Self::named(client, &known, left_out).await
     }
 
+    /// Warns that the recovered catalog is incomplete, if `--without` has left out any servers.
     pub(in crate::cli) fn warn_of_left_out(&self) {
         if !self.left_out.is_empty() {
             let left_out: Vec<&str> = self.left_out.iter().map(ServerAddress::as_str).collect();

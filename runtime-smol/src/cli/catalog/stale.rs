@@ -19,6 +19,7 @@ use crate::startup::output::remark;
 /// by five seconds.
 const UNTIL_API_SERVERS_NOTICE: Duration = Duration::from_secs(17);
 
+/// What the recovery of a stale catalog needs to know.
 pub(super) struct StaleCatalog {
     /// The last commits to the catalog under all of its IDs, as the data servers remember them.
     pub(super) commits: Vec<BlobId>,
@@ -36,6 +37,7 @@ pub(super) struct StaleCheck {
 /// Returns `None` if the catalog is not stale. If API servers have not noticed yet that it is stale, this waits until they have,
 /// because nobody may write while it is brought up to date.
 ///
+/// A catalog has a *successor* if it went on under another ID after this state of it.
 /// A catalog that knows all commits is still declared stale if it has a successor, or if its last recovery left out one of these
 /// data servers, or one that has been forgotten since.
 pub(super) async fn detect_stale(
@@ -51,6 +53,7 @@ pub(super) async fn detect_stale(
     };
     servers.check_all_named(&recovery::known_servers(catalog, &memory).await?)?;
     let lineage = recovery::lineage(catalog, before.id, client, &servers.to_read).await?;
+    // This comparison also marks the catalog as stale if it lacks one of the commits, even in a dry run.
     let is_stale = recovery::catalog_status(catalog, Some(before.id), &memory.commits).await?.is_stale;
     let commits = [&memory.commits[..], &lineage.commits].concat();
     if !is_stale {

@@ -23,6 +23,7 @@ struct ShareDisksJson {
 pub(super) async fn run(args: &StartAfreshArgs, output: Output) -> Result<(), Failure> {
     let url = &args.place.catalog;
     let catalog = open(url)?;
+    // This does what `share-disks` does, and marks the catalog as in use. A catalog that is already in use stays as it is.
     let was_unused = recovery::start_afresh(&*catalog).await?;
     catalog.close();
     let message = if was_unused {

@@ -135,6 +135,7 @@ async fn compare(
         let page: Page = lenient_json::read(&admin.call(Method::Post, "verify-replica", &query, "").await?);
         for entry in &page.differences {
             let difference: Difference = lenient_json::read(entry);
+            // The progress bar is hidden while the line is printed.
             bar.above(|| show(&difference.to_text(), entry))?;
             total.has_listed_differences = true;
             total.needs_resync |= difference.pending;

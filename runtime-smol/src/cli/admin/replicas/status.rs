@@ -39,6 +39,7 @@ struct Replica {
     deletes: bool,
     #[serde(deserialize_with = "or_default")]
     removes_versions: bool,
+    /// The most urgent state that applies: `stopped`, `failing`, `held`, `scanning`, `copying` or `current`.
     state: Printable,
     #[serde(deserialize_with = "or_default")]
     lag_seconds: u64,
@@ -154,6 +155,8 @@ pub(in crate::cli) fn table(replicas: &[Value]) -> String {
 }
 
 impl Replica {
+    /// Whether waiting can still help. A replica is `stopped` if its bucket was deleted or its access key is not in the catalog,
+    /// and then makes no progress.
     fn is_busy(&self) -> bool {
         let has_work = self.backlog != 0 || !self.scan.is_null();
         has_work && self.state.as_str() != "stopped"

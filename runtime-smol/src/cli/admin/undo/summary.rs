@@ -94,6 +94,7 @@ pub(super) struct BucketPlan {
     /// Whether the undo recreates a deleted bucket.
     #[serde(deserialize_with = "or_default")]
     revives: bool,
+    /// The selected prefixes whose history was purged. Their objects cannot be restored, and appear in no count.
     #[serde(deserialize_with = "or_default")]
     purged_prefixes: Vec<Value>,
     /// This is null unless the objects are restored into another bucket.

@@ -58,6 +58,7 @@ impl Client<'_> {
         handling: BodyHandling<'_>,
     ) -> Result<Response, Failed> {
         self.write_s3_head(s3, method, target, document.len() as u64);
+        // The document is sent from the head's buffer, because `exchange` takes only generated content as a body.
         self.head.extend_from_slice(document.as_bytes());
         require_success(self.exchange(None, handling).await?)
     }

@@ -14,11 +14,14 @@ use crate::cli::bench::work::Operation;
 pub(super) struct ReportJson<'a> {
     store: String,
     clients: usize,
+    /// The object sizes, which the objects use in turn.
     size_bytes: Vec<u64>,
     objects: u32,
     prefix: &'a str,
+    /// The measured time, without the time that the last requests ran past the deadline.
     seconds: f64,
     operations: Vec<OperationJson<'a>>,
+    /// The check of the written objects after the measurement. It is null with `--no-verify`, or if the workload stores nothing.
     read_back: Option<ReadBackJson<'a>>,
     generator: GeneratorJson,
 }
@@ -61,6 +64,7 @@ struct ErrorJson<'a> {
 /// The load on the benchmark's own threads.
 #[derive(Serialize)]
 struct GeneratorJson {
+    /// The share of their time that the threads have spent on the CPU, from 0 to 1.
     busy: f64,
     cpu_us_per_request: f64,
 }

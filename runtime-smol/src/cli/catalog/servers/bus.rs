@@ -66,7 +66,9 @@ fn heartbeat_senders(events: &Receiver<BusEvent>) -> Result<BTreeSet<ServerAddre
         if heartbeat.details.is_none() {
             continue;
         }
+        // A data server that goes by a disk ID also announces its machine's host and port, which is what can be called.
         let address = Whereabouts::told_by(&message).map_or(heartbeat.address, |disk| disk.endpoint);
+        // Several stores can share a broker, so a heartbeat may say which store its disk belongs to.
         if let Some(store) = DiskOwner::told_by(&message).store() {
             one_sender_per_store.insert(store, address.to_string());
         }
