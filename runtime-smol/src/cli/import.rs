@@ -75,6 +75,7 @@ pub(super) async fn run(args: &ImportStoreArgs, output: Output) -> Result<(), Fa
     let import = Import {
         source: Store::new(source_transport.clone(), endpoint, source_key.clone()),
         target,
+        // The import reads the users from MinIO's admin API with the source's key, and needs a way to unpack that zip file.
         users: if imports_users { Some((source_key, unzip::files)) } else { None },
         buckets,
         options: Options {
@@ -82,7 +83,9 @@ pub(super) async fn run(args: &ImportStoreArgs, output: Output) -> Result<(), Fa
             checks_etags: !args.no_etag_check,
             at_a_time: args.concurrency.into(),
             part_bytes: None,
+            // Only the last run enables lifecycle rules, and the other settings that would disturb the copy.
             finishes: args.finish,
+            // This lets the import remove more than a tenth of a bucket, and weaken locks, without asking.
             removes_any: args.allow_removals,
             can_encrypt: status.api.can_encrypt.unwrap_or(true),
             overwrites_local_changes: args.overwrite_local_changes,
@@ -134,6 +137,7 @@ async fn plan_and_copy(
         return require_equal(&last_round);
     }
     let result = import.run(&mut watch).await.map_err(failed)?;
+    // Something that could not be checked is printed even with `--quiet`, but does not change the exit status.
     let needs_attention = !result.is_equal() || result.unchecked() > 0;
     let importance = if needs_attention { Importance::High } else { Importance::Low };
     watch.print(&report::describe_result(&result, &import.options.rules), importance)?;
@@ -192,6 +196,7 @@ async fn connect_destination(args: &ClusterArgs) -> Result<Destination, Failure>
         _ => return Err(refusal(response).await),
     };
     let status: ClusterStatus = lenient_json::read(&json);
+    // `trust` has the certificates to trust, and is `None` if the server is reached without TLS.
     let (host, trust) = server.place();
     if !json.is_null() && !status.api.keeps_origins {
         return Err(Failure::Usage(format!(
@@ -203,6 +208,7 @@ async fn connect_destination(args: &ClusterArgs) -> Result<Destination, Failure>
     let key = Credentials { id: key.access_key().to_owned(), secret: key.secret().clone(), token: None };
     let endpoint = Endpoint { is_https: trust.is_some(), host, region: None, addressing: Addressing::Path };
     let store = Store::new(Arc::new(transport(&endpoint, trust, *args.timeout)?), endpoint, Some(key));
+    // The address of the HTTP API also serves the S3 API, below the path `PREFIX`.
     Ok(Destination { store: store.under(PREFIX.trim_end_matches('/')), status })
 }
 

@@ -97,6 +97,7 @@ pub(super) async fn run(args: &KeyArgs, output: Output) -> Result<(), Failure> {
 }
 
 async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
+    // `RootKey` serves here only as a pair of an ID and a secret. The new key does not get the root key's permissions.
     let key = match &args.from {
         Some(file) => root_key::of_file(file, AWS_LINES)?,
         None => RootKey::random().map_err(|error| Failure::Start(format!("cannot generate an access key: {error}")))?,
@@ -106,6 +107,7 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
 
     let admin = Admin::new(&args.cluster);
     let has_account_options = args.backup || args.user.is_some() || args.policy.is_some() || args.expires.is_some();
+    // A caller whose permissions come from policies is a user or a service account, and always creates a service account.
     if has_account_options || admin.caller_uses_policies().await {
         admin.add_account(&key, args).await?;
         let rights = if args.backup {

@@ -62,6 +62,7 @@ type UsageByKey = BTreeMap<KeyId, Usage>;
 
 pub(super) fn run(args: &EncryptionKeysArgs, output: Output) -> Result<(), Failure> {
     let keys = encryption_key::of_server(&EncryptionKeyArgs { file: args.file.clone() })?;
+    // A key in MinIO's variables is added after those of the file, as `lode server` does it.
     let keys = encryption_key::with_key_of_minio(keys, &Environment::of_process().with_files(&mut Vec::new())?)?;
     let keys = keys.ok_or_else(|| {
         Failure::Usage("--encryption-key is missing: give the file with the encryption keys".to_owned())

@@ -51,11 +51,14 @@ struct ListedObject {
 struct Version {
     /// A number, or a string for any other S3 version ID, such as `null`.
     version: Value,
+    /// Whether this version is a delete marker. It then has no size.
     deleted: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     size: Option<u64>,
+    /// Only the HTTP API reports this checksum.
     #[serde(skip_serializing_if = "Option::is_none")]
     hash: Option<String>,
+    /// Only the S3 API reports this.
     #[serde(skip_serializing_if = "Option::is_none", skip_deserializing)]
     etag: Option<String>,
     modified: String,
@@ -90,6 +93,7 @@ pub(super) async fn objects(args: &ListArgs, output: Output) -> Result<(), Failu
     let (s3_bucket, prefix) = match S3Url::parse(&typed, false)? {
         None => (None, typed),
         Some(S3Url { bucket: None, .. }) => return s3::buckets(&servers, output).await,
+        // Without an access key, the bucket `objects` is listed through the HTTP API, because the S3 API needs a key.
         Some(S3Url { bucket: Some(bucket), key }) if uses_http_api(&bucket, &servers) => (None, key.into()),
         Some(S3Url { bucket, key }) => (bucket, key.into()),
     };

@@ -21,6 +21,7 @@ struct Holder {
     address: String,
     size_bytes: Option<u64>,
     checksum: Option<String>,
+    /// Which shard it holds, or `None` if it holds a full copy.
     shard: Option<String>,
 }
 

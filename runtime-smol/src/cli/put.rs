@@ -96,6 +96,7 @@ async fn store(
         progress.jump_to(0);
         match store_on(server, request, source, progress, sums.emptied()).await {
             Ok(stored) => return Ok(stored),
+            // `note` returns the failure, and so ends the attempts, if the next server would fail as well.
             Err(failure) => attempts.note(failure)?,
         }
     }
@@ -113,6 +114,7 @@ async fn store_on(
     progress.set_total(source.length_bytes());
     let upload = send_body(upload, source, progress, &mut sums).await?;
     let response = upload.finish().await.map_err(|error| source.explain_upload_error(error))?;
+    // This fails if the request is for the S3 API, and the server does not know that path.
     let response = server.check_s3(request, response)?;
     let verification = sums.verify(header(&response, "etag"));
     small_body(response).await?;

@@ -18,6 +18,7 @@ struct RebalanceJson {
 
 pub(super) async fn run(args: &RebalanceArgs, output: Output) -> Result<(), Failure> {
     let paused = matches!(args.action, RebalanceAction::Pause);
+    // The pause is a resource on the server: a POST creates it, and a DELETE ends it.
     let method = if paused { Method::Post } else { Method::Delete };
     let response = ApiServers::new(&args.cluster).send(&Request::new(method, REBALANCING_PAUSE_TARGET)).await?;
     small_body(response).await?;

@@ -29,16 +29,19 @@ struct RebuildJson {
     catalog: String,
     dry_run: bool,
     data_servers: Vec<String>,
+    /// The data servers that the operator has left out with `--without`.
     without: Vec<String>,
     copies: u64,
     blobs: usize,
     objects: usize,
     versions: usize,
+    /// How many of the versions are delete markers.
     tombstones: usize,
     /// How many version numbers are guesses.
     assumed: usize,
-    /// The blobs that are not versions.
+    /// The first of the blobs that are not versions.
     left_out: Vec<String>,
+    /// Describes the settings copy that was used, if any.
     settings: Option<Value>,
 }
 
@@ -48,6 +51,8 @@ pub(super) fn run(args: &RebuildArgs, output: Output) -> Result<(), Failure> {
     let new_catalog = if args.dry_run { None } else { Some(NewCatalog::open(&args.catalog)?) };
     let client = &job::client(*args.timeout, &args.tls, &args.cluster_key)?;
     let servers = &smol::block_on(Servers::named(client, &args.data_servers, &args.without))?;
+    // Data servers remember the other members of their cluster. The command fails if one of those was neither given nor left out
+    // with `--without`.
     let remembered = smol::block_on(remembered_servers(client, &servers.to_read));
     servers.check_all_named(&remembered)?;
 
@@ -63,13 +68,17 @@ pub(super) fn run(args: &RebuildArgs, output: Output) -> Result<(), Failure> {
         temporary_folder: job::temporary_folder(&args.catalog),
         commits: &[],
         settings: Some(&reader),
+        // This is the age up to which a blob without a label counts as a version.
+        // A void blob is one of which the change log says that it is no version.
         believed_for: Some(*args.believed_for),
         believes_void_blobs: false,
         skips_damaged_log: false,
         output,
     };
     let options = RepairOptions {
+        // This decides about the objects of deleted buckets whose names were used again. `None` fails if there are any.
         earlier_buckets: args.earlier_buckets,
+        // Each bucket keeps at least this many old versions.
         least_retention: Some(args.old_versions),
         dry_run: args.dry_run,
     };

@@ -29,7 +29,9 @@ pub(super) async fn run(args: &RedundancyArgs, output: Output) -> Result<(), Fai
         let RedundancyResponse { redundancy, json } = read_response(response).await?;
         return output.answer(&redundancy.render(colours(&io::stdout())), &json);
     };
+    // Without a bucket, the change is for the whole store. If `to.0` is `None`, it removes the setting.
     let mut change = Change::new(bucket.clone(), to.0);
+    // The server refuses a change after which the store tolerates fewer failures, unless it is confirmed.
     change.is_confirmed = *yes;
     let response = ApiServers::new(cluster).send(&Request::new(Method::Put, &target_of(&change))).await?;
     let RedundancyResponse { redundancy, json } = read_response(response).await?;

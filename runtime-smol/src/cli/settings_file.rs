@@ -35,10 +35,14 @@ struct ExportJson<'a> {
 #[derive(Serialize)]
 struct ImportJson {
     keys: usize,
+    /// The access keys that already exist with another secret or other permissions, and were not changed.
     keys_that_differ: Vec<String>,
     buckets: usize,
+    /// The buckets that keep more old versions than the file says.
     buckets_that_keep_more: Vec<String>,
+    /// The buckets whose limit this import has lowered, so that some of their old versions are deleted.
     buckets_that_keep_fewer: Vec<String>,
+    /// The buckets that did not get the file's Object Lock, because their versioning is suspended.
     buckets_without_lock: Vec<String>,
 }
 
@@ -87,6 +91,7 @@ pub(super) fn import(args: &ImportArgs, output: Output) -> Result<(), Failure> {
     let settings = Settings::of_text(&text).map_err(invalid)?;
 
     let catalog = super::catalog::open(&args.place.catalog)?;
+    // The surplus is the old versions that a bucket keeps beyond the limit in the file.
     let surplus = if args.lower_old_versions { Surplus::Goes } else { Surplus::Stays };
     let imported = smol::block_on(settings::import(&*catalog, &settings, surplus))?;
     catalog.close();

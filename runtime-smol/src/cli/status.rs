@@ -81,6 +81,7 @@ struct View {
     api: Api,
     /// `None` from older servers.
     space: Option<Totals>,
+    /// The undo windows of the buckets.
     #[serde(default)]
     undo: Windows,
     redundancy: Option<Redundancy>,
@@ -102,6 +103,7 @@ struct View {
     unauthenticated: Option<Unauthenticated>,
     /// `None` from older servers.
     tasks: Option<Vec<tasks::Task>>,
+    /// The event targets.
     #[serde(default)]
     targets: Vec<serde_json::Value>,
     #[serde(default)]
@@ -129,6 +131,7 @@ struct Gone {
     address: String,
     last_heard_ms: u64,
     /// Whether the API server has expected it since its start, but has never received a heartbeat from it.
+    /// `last_heard_ms` then counts from that start.
     #[serde(default)]
     never_heard: bool,
     endpoint: Option<String>,
@@ -142,7 +145,7 @@ struct Catalog {
     /// Why the catalog is down. `None` if it is up.
     #[serde(rename = "trouble")]
     error: Option<String>,
-    /// Also `None` from older servers that do not look for data of another catalog.
+    /// A warning about the catalog. `None` if there is none, and from older servers that do not look for data of another catalog.
     warning: Option<String>,
     /// Empty from older servers.
     #[serde(default)]
@@ -157,12 +160,14 @@ struct Catalog {
 #[derive(Debug, Deserialize)]
 struct Copies {
     number: u64,
+    /// Whether `number` is only an upper limit, so that fewer copies are enough while there are fewer data servers.
     fewer_with_fewer_servers: bool,
 }
 
 #[derive(Debug, Deserialize)]
 struct Bus {
     state: String,
+    /// For how long the bus has been in this state. Like the other times in the response, this is a duration and no timestamp.
     since_ms: u64,
 }
 

@@ -121,6 +121,7 @@ impl Sums {
         let is_split_into_parts = md5.part_bytes.is_some();
         let last_part_hash: [u8; 16] = md5.current.clone().finalize().into();
         match tagged {
+            // `Checksum` and `Plain` are two spellings of a BLAKE3 hash. `Content` is the MD5 hash of an upload in one request.
             S3ETag::Checksum(checksum) | S3ETag::Plain(checksum) => Some(blake3_pair(checksum)),
             S3ETag::Content(_) if !is_split_into_parts => {
                 Some(ETagPair { tagged, computed: S3ETag::Content(last_part_hash) })

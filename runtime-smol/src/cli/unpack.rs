@@ -68,6 +68,7 @@ impl Unpacker {
             self.progress
                 .remark(&format!("damaged copies left out: {}; the next copy check replaces them", found.lost));
         }
+        // These segments have parts that could not be read. They are kept, with `.damaged` after their names.
         for path in &found.with_gaps {
             self.progress.remark(&format!("left out: a damaged part of {}", path.display()));
         }

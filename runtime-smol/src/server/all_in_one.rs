@@ -65,6 +65,8 @@ pub(crate) fn run(args: &ServerArgs) -> Result<(), Failure> {
         console: ports.console.address(),
         reads_files: !settings.minio_report.is_any_withheld,
     };
+    // While this value lives, `lode` commands in the same container can find the server's addresses, and learn whether the
+    // variables in MinIO's files apply to it.
     let _published = running.publish();
     let disks = disks::bind(args, &settings, &process)?;
     match ports.while_starting(&settings, || start(args, &settings, disks, &process))? {
@@ -132,6 +134,7 @@ fn serve(
         }
     };
     let serving = or(or(apply_has_failed, run_background), server.run(process.shutdown.clone()));
+    // Meanwhile, `beside` opens a catalog that could not be reached at the start, or checks the catalog's file for damage.
     let result = smol::block_on(opened.beside(serving));
 
     // The disks stop last: the API server needs them to complete its requests and to copy the settings.
@@ -154,6 +157,8 @@ fn serve(
     // A replacement that still holds the store may hang with its disk, so the server does not wait for it.
     let Some(mut store) = replacer.try_lock_store() else { return Ok(()) };
     recovery::move_catalog_off_drained_disk(&mut store)?;
+    // This removes the disks that were drained or forgotten from the set, so that the next start may put new ones in their
+    // places.
     store.finish_run(|disk| readiness.is_forgotten(disk))
 }
 

@@ -37,6 +37,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     check_root_key_without_catalog(args, catalog)?;
     let credentials = cluster_key::of_server(&args.cluster_key)?;
     let encryption_keys = encryption_key::of_server(&args.encryption_key)?;
+    // Data servers know the cluster key, so it must not also be an encryption key.
     encryption_key::assert_separate(encryption_keys.as_deref(), credentials.as_ref())?;
     let providers = providers::from_environment(&Environment::of_process())?;
     let Process { workers, shutdown } = Process::prepare(args.log, args.threads.threads)?;
@@ -97,6 +98,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     if let Some(audit) = &audit {
         server = server.audit_log(Arc::clone(audit));
     }
+    // A PostgreSQL server that cannot be reached yet is no error. `opened.beside` below keeps trying while the server runs.
     let opened = open_catalog::open_or_await(catalog)?;
     if let Some(catalog) = &opened.catalog {
         server = server.catalog(Arc::clone(catalog));

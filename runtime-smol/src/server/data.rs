@@ -28,6 +28,7 @@ pub(crate) fn run(args: &DataArgs) -> Result<(), Failure> {
         .config(config)
         .limits(args.bounds.limits())
         .workers(workers)
+        // A disk without an owner goes to the first store that claims it.
         .owner(DiskOwner::Nobody);
     if let Some(advertised) = advertised {
         server = server.advertise(advertised);

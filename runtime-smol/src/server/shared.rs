@@ -47,6 +47,7 @@ pub(super) fn upkeep_config(args: &UpkeepArgs) -> UpkeepConfig {
         repair_bytes_per_second: args.repair_rate.map_or(UpkeepConfig::NO_REPAIR_RATE, |rate| rate.as_u64()),
         // Rebuilding a shard keeps one CPU core busy.
         max_repairs: Machine::this().processors.clamp(defaults.max_repairs, 4 * defaults.max_repairs),
+        // This is the pause between two copy checks, and has nothing to do with the audit log.
         audit_every: *args.audit_every,
         garbage_age,
         set_aside_for: *args.set_aside_for,

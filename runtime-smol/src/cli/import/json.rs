@@ -9,11 +9,13 @@ use serde_json::Value;
 #[derive(Serialize)]
 #[serde(tag = "type", rename_all = "lowercase")]
 pub(super) enum Line<'a> {
+    /// What the import would do. Every import prints this before it copies anything, and a dry run ends with it.
     Plan {
         #[serde(flatten)]
         report: ReportJson<'a>,
         /// This and `free_bytes` are null if the access key may not read the free space.
         fits: Option<bool>,
+        /// The free space for objects, passed on as the server has sent it.
         free_bytes: &'a Value,
     },
     /// The result of an import without `--follow`.
@@ -49,7 +51,9 @@ pub(super) struct ReportJson<'a> {
     buckets: Vec<BucketJson<'a>>,
     notes: Vec<NoteJson<'a>>,
     counts: Counts,
+    /// How many versions, settings and users differ. A bucket that has failed counts as one more.
     differences: u64,
+    /// How many notes are about something that may differ, but that the source does not reveal.
     unchecked: usize,
 }
 
@@ -62,9 +66,11 @@ struct BucketJson<'a> {
     counts: Counts,
     notes: Vec<NoteJson<'a>>,
     error: Option<ErrorJson<'a>>,
+    /// Whether removals wait for the operator's consent, because they would affect more than a tenth of the bucket.
     removals_held: bool,
 }
 
+/// A message about a setting or a user. `subject` names it, and `state` says how it compares with the one at the source.
 #[derive(Serialize)]
 struct NoteJson<'a> {
     subject: &'a str,
@@ -78,7 +84,7 @@ struct ErrorJson<'a> {
     message: String,
 }
 
-/// [`Tally`] explains these numbers.
+/// `Tally` explains these numbers. There, `to_copy` is called `missing`, and `to_remove` is called `removals`.
 #[derive(Serialize)]
 struct Counts {
     keys: u64,

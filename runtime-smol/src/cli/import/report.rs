@@ -64,6 +64,7 @@ pub(super) fn describe_plan(plan: &Report, space: Option<&Space>, listing: Listi
     let mut text = bucket_table(plan, ["TO COPY", "TO REMOVE"], |bucket| {
         [count_and_size(bucket.tally.missing, bucket.tally.missing_bytes), bucket.tally.removals.to_string()]
     });
+    // A pending note is about a setting or a user that the import would change.
     let routine_state = match listing {
         Listing::Complete => None,
         Listing::Shortened => Some(State::Pending),

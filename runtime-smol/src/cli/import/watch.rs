@@ -158,6 +158,7 @@ impl<'a> Watch<'a> {
         // A pending difference is one that copying will fix, so it is normally no news.
         match mode {
             Mode::Plan => {
+                // A surplus version no longer exists at the source, so the import would remove it here.
                 let is_listed_removal = self.args.dry_run && matches!(kind, Kind::Surplus);
                 (!kind.is_pending() || is_listed_removal).then_some(Stage::Plan)
             }
@@ -234,6 +235,7 @@ impl Watcher for &Watch<'_> {
         let _printed = self.print(&message, Importance::High);
     }
 
+    /// Asks whether more than a tenth of the bucket may be removed. If nobody can be asked, the answer is no.
     fn allows_removals(&mut self, bucket: &str, tally: &Tally) -> bool {
         self.draw("");
         let can_ask = !self.args.follow && !self.args.yes && io::stdin().is_terminal();

@@ -1,6 +1,9 @@
 //! The temporary file `FILE.lode-part`, which `lode get` renames to `FILE` when the download is complete.
 //!
 //! An existing `FILE` therefore stays intact until then, and a later run can resume an interrupted download.
+//!
+//! Nothing here records which object the bytes belong to. A download resumes only if it can verify all bytes against the object's
+//! ETag in the end. `sink.rs` resolves a destination that is a symbolic link, and uses no part file for a device or a pipe.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -84,6 +87,7 @@ impl PartFile {
         self.length_bytes == 0
     }
 
+    /// Deletes the file after a failed download, if it is empty or its content is corrupt.
     pub(super) fn remove(self) {
         // An error is ignored, because the command reports the failure that led here.
         let _removed = fs::remove_file(&self.path);
@@ -107,6 +111,7 @@ impl PartFile {
     }
 
     /// Hashes the whole file, and returns its length. This also moves to its end, where writing continues.
+    /// Call it right after `open`, because it reads from the current position.
     pub(super) fn hash(&mut self, sums: &mut Sums) -> Result<u64, Failure> {
         let mut chunk = vec![0; CHUNK_BYTES];
         self.length_bytes = 0;

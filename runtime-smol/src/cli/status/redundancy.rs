@@ -51,6 +51,8 @@ impl Redundancy {
 
     /// Whether the last count found shards that no setting asks for. Without a setting, shards are not converted.
     fn has_shards_of_earlier_setting(&self) -> bool {
+        // `effective` is the store's setting, or else the configured number of copies. `held` has the stronger redundancies that
+        // undo windows keep for their buckets.
         let is_wanted = |code: &String| {
             *code == self.0.effective
                 || self.0.buckets.values().chain(self.0.held.values()).any(|setting| setting == code)
@@ -102,6 +104,8 @@ impl Redundancy {
     fn render_shards(&self, colours: bool) -> String {
         let warn = |warning: &str| format!("warning      {}\n", Tone::Doubtful.paint(warning, colours));
         let mut text = self.0.warning.as_deref().map(warn).unwrap_or_default();
+        // All figures count blobs. `by_spare` groups them by how many more shards they may lose, and `short` ones lack shards.
+        // `lack_room` counts those that cannot be completed, converted or drained, because too few disks have room.
         let Some(Stored { by_code, by_spare, short, unreadable, lack_room, .. }) = &self.0.stored else { return text };
         if !by_code.is_empty() {
             let mut figures = Vec::new();

@@ -49,10 +49,12 @@ struct CopyCheck {
     blobs: u64,
     /// How many blobs have too few copies.
     short: u64,
+    /// How many blobs have no copy at all.
     without_copy: u64,
     /// How many blobs are not repaired yet, because their data servers may come back.
     #[serde(default)]
     awaited: u64,
+    /// Whether something has changed since the check began. A new check then starts soon.
     #[serde(default)]
     outdated: bool,
     by_copies: Vec<BlobsWithCopies>,

@@ -79,6 +79,7 @@ impl Announcement {
         let Started { store, root, redundancy, .. } = started;
         let configured = settings.copies(store);
         let wanted_copies = redundancy.map_or(configured, |setting| configured.with_number(setting.copies()));
+        // This is the number of copies that an object gets with the disks that work now.
         let copies = wanted_copies.among(store.disks.len());
         // This is how new objects are stored.
         let form = redundancy.unwrap_or(Redundancy::Copies(copies));
@@ -102,6 +103,7 @@ impl Announcement {
             capacity
         };
         let mirror = started.catalog.catalog.as_ref().and_then(|catalog| catalog.mirror_status());
+        // `--anonymous` keeps the secret out of the output. It has nothing to do with anonymous access.
         let shows_secret = root.source.is_generated() && !args.anonymous && !is_stdout_the_journal();
         let facts = Facts {
             api: Listener { address: ports.s3.address(), has_tls: settings.tls.is_some() },
@@ -123,6 +125,7 @@ impl Announcement {
         Self { text, status: format!("API: {}", facts.api.url()), warnings }
     }
 
+    /// Logs the warnings, prints the message, and tells systemd that the server is ready.
     pub(super) fn publish(self) {
         for warning in &self.warnings {
             tracing::warn!("{warning}");

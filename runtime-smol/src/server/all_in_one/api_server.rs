@@ -36,6 +36,7 @@ pub(super) fn builder(
         .workers(Arc::clone(&process.workers))
         .trusted_proxies(args.proxies.trusted())
         .cluster_key(settings.credentials.clone())
+        // This is the table of the disks' network addresses, and no directory of the file system.
         .directory(disks.directory().clone())
         .local_disks(disks.local().clone())
         .disk_set(store.set.clone())
@@ -54,6 +55,7 @@ pub(super) fn builder(
     if let Some(memory) = args.held_memory {
         server = server.held_memory(memory.as_u64());
     }
+    // An expected disk counts as gone until its first heartbeat, even if the catalog lists nothing on it.
     for (disk, place) in store.set.disks.iter().filter(|(disk, _)| !store.set.replaced.contains(disk)) {
         server = server.expect_disk(*disk, place.folder.as_ref());
     }
@@ -64,12 +66,15 @@ pub(super) fn builder(
         server = server.console(console_endpoint(console_address, settings.s3_url.clone()));
     }
     if settings.cluster.is_none() {
+        // The key opens the settings copy. `alone` says that no other API server uses the catalog, so this one need not wait
+        // until the leases of its earlier runs expire.
         server = server.settings_key(store.settings_key.clone()).alone();
     }
     if let Some(catalog) = &catalog.catalog {
         server = server.catalog(Arc::clone(catalog));
     }
     if let Some(watchdog) = watchdog.clone() {
+        // Each scrub also checks the catalog. `begins` is true to start that check, and false to ask for its progress.
         server = server.catalog_scrub(move |begins| watchdog.scrub(begins));
     }
     if let Some(tls) = &settings.console_tls {

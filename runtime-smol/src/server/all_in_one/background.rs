@@ -34,8 +34,10 @@ pub(super) struct BackgroundTasks<'a> {
     /// The directories of the disks that worked at the start.
     pub(super) dirs: &'a [Dir],
     pub(super) disks: &'a RunningDisks,
+    /// Creates a bucket for each directory that a user makes on a disk.
     pub(super) bucket_folders: &'a Arc<BucketFolders>,
     pub(super) replacer: &'a Replacer,
+    /// Watches the store's own catalog, and exits the process if the catalog is lost, so that the next start recovers it.
     pub(super) watchdog: Option<&'a Watchdog>,
 }
 

@@ -115,6 +115,7 @@ impl BucketFolders {
         let mut scan = Scan::default();
         for name in user_directories(&disk.dir)? {
             let path = disk.dir.path().join(&name);
+            // A hidden bucket is one in which Lode keeps its own data.
             let Some(bucket) = name.parse::<Bucket>().ok().filter(|bucket| !bucket.is_hidden()) else {
                 scan.warnings.insert(format!(
                     "{path:?} cannot become a bucket: use 3 to 63 lower-case letters, digits and dashes"

@@ -43,6 +43,7 @@ pub(super) fn find(args: &ServerArgs, minio: &mut Variables) -> Result<Option<Ce
     } else if minio.environment.get("MINIO_SCHEME") == Some("https")
         && minio.take_unless_withheld("MINIO_SCHEME").is_some()
     {
+        // Bitnami's image turns TLS on with this variable. It is withheld (ignored) for a store of an earlier release.
         return read_directory(BITNAMI_DIR.as_ref(), minio).map(Some);
     } else if let Some(dir) = std::env::home_dir().map(|home| home.join(".minio/certs"))
         && dir.join(CERTIFICATE).exists()

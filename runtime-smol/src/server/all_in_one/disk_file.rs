@@ -33,6 +33,7 @@ const MIRRORED_FORMAT: u64 = 2;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct DiskFile {
     pub(super) disk: DiskId,
+    /// The store's disks, and where its catalog is, as this disk has last recorded them.
     pub(super) set: DiskSet,
     pub(super) settings_key: SettingsKey,
     pub(super) mirroring: Mirroring,
@@ -45,7 +46,8 @@ pub(super) struct Mirroring {
     pub(super) choice: Option<CatalogCopies>,
     /// The number of copies that this choice gave at the last start.
     pub(super) copies: usize,
-    /// `None` while the catalog is a single file.
+    /// The random ID that all copies of one mirror share. A catalog that is mirrored anew gets another one, so that the old copy
+    /// on a returning disk does not count. `None` while the catalog is a single file.
     pub(super) series: Option<Series>,
     /// The catalog directories that may hold a copy.
     pub(super) directories: Vec<PathBuf>,
@@ -109,8 +111,12 @@ impl MirrorJson {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum CatalogJson {
+    /// The catalog is in a database that several machines share.
     Shared,
+    /// The store is new, and has no catalog yet.
     NotMade,
+    /// The catalog is on `disk`. `generation` rises with each recovery, and `partial` says that disks were missing at the last
+    /// one.
     Own { generation: u64, disk: String, id: String, partial: bool },
 }
 

@@ -66,6 +66,7 @@ pub(super) struct RunningDisks {
     /// Adds and removes disks while the others run.
     bay: DiskBay,
     client: HttpClient,
+    /// Each of these tells what its disk's heartbeat would say now, without accessing the disk.
     watches: BTreeMap<DiskId, DiskWatch>,
     stop: ShutdownTrigger,
     /// Nothing is sent on this channel. It closes when the thread ends.
@@ -85,12 +86,14 @@ impl RunningDisks {
     ) -> Result<Self, Failure> {
         let directory = Directory::default();
         if settings.cluster.is_some() {
+            // A missing disk whose last known address is on another machine has moved there, and no longer belongs to this one.
             peers::recall(&store.dirs(), &directory);
             let moved_away = peers::moved_away(&store.missing(), &store.working(), &directory);
             store.set.remove(&moved_away);
         }
         let mut watches = BTreeMap::new();
         for (index, disk) in store.disks.iter().enumerate() {
+            // Another disk may have been mounted at this path since the directory was surveyed.
             disk.check_identity()?;
             let another_may_work = !watches.is_empty() || index + 1 < store.disks.len();
             let config = data_config(args)(disk.dir.space());

@@ -23,10 +23,12 @@ pub(super) fn check_allowed(store: &Store, options: StartOptions) -> Result<(), 
     let catalog_disk = store.catalog_disk().filter(|disk| !disk.dir.lacks_catalog());
     let catalog = match catalog_disk {
         Some(disk) => SqliteCatalog::open(&disk.dir.catalog()).ok(),
+        // This opens the newest copy of a mirrored catalog, even if that copy is outdated.
         None => mirroring::peek(store),
     };
     let settings = catalog.and_then(|catalog| smol::block_on(redundancy::read_settings(&catalog)).ok());
     let copies = settings.map_or(options.copies, |settings| settings.fewest_copies(options.copies));
+    // The attendance says which disks are present, and whether the operator has given up the missing ones.
     if store.set.admits_new_disks(copies, &store.attendance(options.missing_disks)) {
         return Ok(());
     }

@@ -93,6 +93,7 @@ impl RequestedRedundancy {
         let setting = match self {
             Self::Copies(_) => None,
             Self::Setting(setting) => Some(setting),
+            // One or two disks get no setting, so that the number of copies rises when disks are added.
             Self::ByDisks(parity) => store.devices().first_setting(parity.map(|parity| parity.0)),
         };
         let blobs = catalog
@@ -105,7 +106,8 @@ impl RequestedRedundancy {
         Ok(())
     }
 
-    /// Returns the setting of the store, and warns if it is not what was requested for.
+    /// Returns the setting of the store, and warns if it is not what was requested. Returns `None` if there is no setting, but
+    /// also if the catalog fails or does not answer in time.
     pub(super) async fn read_and_compare(self, store: &Store, catalog: &dyn Catalog) -> Option<Redundancy> {
         let timeout = Timer::after(TIMEOUT).map(|_| None);
         let setting = smol::future::or(read_settings(catalog).map(Result::ok), timeout).await?.cluster;

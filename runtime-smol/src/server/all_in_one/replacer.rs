@@ -30,6 +30,7 @@ const LOCK_PAUSE: Duration = Duration::from_millis(10);
 pub(super) struct Replacer {
     /// A replacement holds this lock, and may hang with its disk. So nobody waits long for the lock.
     store: Mutex<Store>,
+    /// Adds and removes the data servers of single disks while the others run.
     bay: DiskBay,
     client: HttpClient,
     /// Returns the settings of a data server on a disk of the given size.
@@ -131,6 +132,7 @@ impl Replacer {
             Failure::Start(format!("the new disk does not start, because {error}. Fix that, and restart the server"))
         })?;
         tracing::warn!("{} was replaced by a new disk, which is being filled", store.name(old));
+        // As at the end of a start, this ends the membership of the replaced disk, and saves the set of disks.
         if let Err(error) = store.finish_start(&self.client) {
             tracing::warn!(%error, "the new disk will be recorded on the other disks at the next start");
         }

@@ -58,11 +58,14 @@ pub(super) struct Settings {
     /// Where browsers find the console, if the operator has said so.
     pub(super) console_url: Option<ConsolePlace>,
     pub(super) website_address: Option<PortAddress>,
+    /// The public URL of the S3 API, for the console's presigned URLs.
     pub(super) s3_url: Option<S3Url>,
+    /// `None` if the operator has given no root key. The server then uses a stored one, or generates one.
     pub(super) root: Option<GivenRootKey>,
     pub(super) region: Option<Region>,
     pub(super) domains: Vec<String>,
     pub(super) buckets: Vec<BucketSpec>,
+    /// The undo window of new buckets, or zero for none.
     pub(super) default_undo: Duration,
     /// The content of the `--apply` file.
     pub(super) declared: Option<Declared>,
@@ -77,6 +80,7 @@ pub(super) struct Settings {
     pub(super) encryption_keys: Option<Arc<OperatorKeys>>,
     pub(super) config: ApiConfig,
     pub(super) redundancy: RequestedRedundancy,
+    /// The options for the copies of the catalog.
     pub(super) mirror: MirrorOptions,
     pub(super) bus: Arc<dyn Bus>,
     /// The cluster key. On one machine this is a random key, which never leaves the process.
@@ -110,6 +114,7 @@ impl Settings {
         let console_address = minio.address(args.console_address.clone(), &CONSOLE_ADDRESS)?;
         let browser = minio.first_valid(&["MINIO_BROWSER"], |text| is_on(text).ok_or("write on or off"));
         let has_console = !args.no_console && browser != Some(false);
+        // Unlike most of MinIO's variables, this one does not make CORS allow all origins by default (see below).
         let redirects_browsers = has_console
             && minio.take_keeping_cors_default("MINIO_BROWSER_REDIRECT").is_none_or(|text| is_on(&text) == Some(true));
         let console_url = console_url(&mut minio);
@@ -143,6 +148,7 @@ impl Settings {
             Some(_) | None => (Arc::new(EmbeddedBus::new()), random_cluster_key()?),
         };
         let encryption_keys = minio.encryption_keys(encryption_key::of_server(&args.encryption_key)?)?;
+        // Data servers know the cluster key, so it must not also be an encryption key.
         encryption_key::assert_separate(encryption_keys.as_deref(), Some(&credentials))?;
         let targets = Target::from_variables(minio.environment.iter());
         let minio_report = minio.finish(&providers, encryption_keys.as_deref());
@@ -240,6 +246,7 @@ pub(super) fn data_config(args: &ServerArgs) -> impl Fn(Space) -> DataConfig + u
 
 fn api_config(args: &ServerArgs) -> Result<ApiConfig, Failure> {
     let mut upkeep = upkeep_config(&args.upkeep);
+    // A claim keeps other API servers away from a blob while one of them repairs it.
     // After a crash, repairs must wait until the claims of the previous run have expired. Short claims do no harm, because a
     // running server renews its own.
     upkeep.claim_lasts = upkeep.claim_lasts.min(Duration::from_secs(20));

@@ -75,6 +75,7 @@ pub(super) enum StorePresence {
     Unknown,
     /// There is a store without the marker [`ALL_VARIABLES`].
     Unmarked {
+        /// Whether the directory holds a root key that the server has generated.
         has_root_key: bool,
     },
     /// There is a store with that marker.
@@ -243,6 +244,7 @@ impl SurveyedDir {
         Self { problem: Some(error), ..self }
     }
 
+    /// Despite the call of `failing`, the directory counts as empty and not as a failed disk: `failing` only records the message.
     fn unwritable(mut self, existence: Existence, error: String) -> Self {
         let exists = existence == Existence::Exists;
         self.folder.content = Content::Empty { exists, is_writable: false };

@@ -14,6 +14,7 @@ pub(in crate::server::all_in_one) struct MinioReport {
     /// Whether this run encrypts all new objects.
     pub(in crate::server::all_in_one) encrypts_all: bool,
     /// The errors that do not stop this start, although they may have cost it a setting.
+    /// Examples are a missing `MINIO_CONFIG_ENV_FILE`, or an invalid variable in a store of an earlier release.
     pub(super) tolerated_errors: Vec<String>,
 }
 

@@ -45,11 +45,13 @@ pub(in crate::server::all_in_one) fn move_catalog_off_drained_disk(store: &mut S
     let target_id = target.id;
     let from = source.dir.clone();
     let to = target.dir.clone();
+    // From here until `finish_catalog`, a marker file says that the catalog on this disk is unfinished.
     to.prepare_catalog().map_err(write_failed(&to))?;
     SqliteCatalog::backup(&from.catalog(), &to.catalog()).map_err(open_failed)?;
     // The copy is opened once. Otherwise the next start would take it for a restored backup, and read all disks.
     drop(SqliteCatalog::open(&to.catalog()).map_err(open_failed)?);
     to.finish_catalog().map_err(write_failed(&to))?;
+    // Nothing was rebuilt, but this is also how the set records that the catalog is on another disk.
     store.set.rebuilt(target_id, own.id, &store.working());
     tracing::info!("the catalog was moved from the drained {from} to {to}");
     store.save()

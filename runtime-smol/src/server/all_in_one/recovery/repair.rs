@@ -145,14 +145,17 @@ async fn recover_from_disks(
     let source = newest_readable_settings(store, client, &recovery.later_settings()).await;
     let mut choices = Choices::default();
     // There is no operator to ask, so in case of doubt an object comes back.
+    // An earlier bucket is a deleted one whose name was used again.
     choices.keeps_earlier_buckets = true;
     let id = new_id();
+    // `survey` reads the change log. `mend` brings the catalog up to date, and gives it an ID that no catalog has had.
     recovery.survey(source).await?.mend(choices, id).await?;
 
     let report = reporter.take();
     // Only now is it known whether a setting gave objects fewer copies.
     let fewest_copies = redundancy::read_settings(catalog).await?.fewest_copies(options.copies);
     // While the catalog may lack objects, it keeps all parts of uploads, because a missing object may need them.
+    // Dropped disks are forgotten ones that this start has removed. Their copies may not have been made again yet.
     let is_in_doubt = store.has_dropped_disks || report.damage().is_some();
     if !is_in_doubt && store.set.has_all_writes(fewest_copies, &store.attendance(MissingDisks::Wait)) {
         catalog
@@ -191,6 +194,7 @@ async fn count_copies_on(client: &HttpClient, server: &ServerAddress) -> Option<
 fn recovery_options(store: &Store) -> Options {
     let mut options = Options::new(store.servers().into_iter().collect());
     options.lacks_servers = !store.missing().is_empty();
+    // Only one API server has run at a time, so the order of uploads is known even without labels.
     options.is_of_one_server = true;
     // Nothing brings back a batch of the change log that is damaged on all disks, and the objects should still be served.
     options.skips_damaged_log = true;
