@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::admin::windows::Windows;
 use super::api_servers::ApiServers;
 use super::bucket_sizes::Sizes;
-use super::cluster::small_body;
+use super::cluster::{list_body, small_body};
 use super::table::{Cell, Table};
 use crate::startup::args::{BucketAction, BucketArgs, ClusterArgs, OneBucketArgs, Public, Quota, WebsiteArgs};
 use crate::startup::failure::Failure;
@@ -133,7 +133,7 @@ async fn delete(OneBucketArgs { name, cluster, .. }: &OneBucketArgs, output: Out
 
 async fn list(cluster: &ClusterArgs, output: Output) -> Result<(), Failure> {
     let response = ApiServers::new(cluster).read(&Request::new(Method::Get, "/buckets")).await?;
-    let body = small_body(response).await.map_err(explain_missing_catalog)?;
+    let body = list_body(response).await.map_err(explain_missing_catalog)?;
     let invalid_response = |error: serde_json::Error| Failure::InvalidResponse(error.to_string());
     let buckets: Buckets = serde_json::from_slice(&body).map_err(invalid_response)?;
     let sizes = Sizes::read(&ApiServers::new(cluster)).await?;

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::api_servers::ApiServers;
-use super::cluster::small_body;
+use super::cluster::list_body;
 use crate::startup::failure::Failure;
 
 /// The response to `GET /buckets?sizes`. An API server of an earlier release ignores the query and sends no sizes.
@@ -36,8 +36,7 @@ impl Sizes {
     /// If no server responds, or if the response cannot be read.
     pub(super) async fn read(servers: &ApiServers) -> Result<Self, Failure> {
         let response = servers.read(&Request::new(Method::Get, "/buckets?sizes")).await?;
-        serde_json::from_slice(&small_body(response).await?)
-            .map_err(|error| Failure::InvalidResponse(error.to_string()))
+        serde_json::from_slice(&list_body(response).await?).map_err(|error| Failure::InvalidResponse(error.to_string()))
     }
 
     /// The number of objects and bytes in this bucket, and its quota, as cells of a table.

@@ -11,7 +11,8 @@ use lode_smol::http::cluster_key::Credentials;
 use lode_smol::tls::{Trust, TrustError};
 
 pub(super) use self::response::{
-    SMALL_BODY_BYTES, asks_for_cluster_key, header, is_from_s3_api, parse_json, read_json, refusal, small_body,
+    SMALL_BODY_BYTES, asks_for_cluster_key, header, is_from_s3_api, list_body, parse_json, read_json, refusal,
+    small_body,
 };
 use super::local_server::AddressSource;
 use crate::startup::args::{ClusterArgs, CommandTlsArgs};

@@ -47,11 +47,14 @@ impl Report<'_> {
     /// # Errors
     /// If the standard output or the chart cannot be written.
     pub(super) fn print(&self, output: Output) -> Result<(), Failure> {
-        if let Some(path) = &self.args.plot {
-            let written = std::fs::write(path, plot::draw(self));
-            written.map_err(|error| Failure::Local { action: "write", path: path.clone(), error })?;
-        }
-        output.answer(&self.render(colours(&std::io::stdout())), &to_json(&ReportJson::new(self)))
+        // The results come first, so that a chart that cannot be written does not cost them.
+        output.answer(&self.render(colours(&std::io::stdout())), &to_json(&ReportJson::new(self)))?;
+        let Some(path) = &self.args.plot else { return Ok(()) };
+        std::fs::write(path, plot::draw(self)).map_err(|error| Failure::Local {
+            action: "write",
+            path: path.clone(),
+            error,
+        })
     }
 
     /// Checks that all requests have succeeded.

@@ -12,13 +12,28 @@ use crate::startup::failure::Failure;
 /// The maximum size of the body of an error or a short response, in bytes.
 pub(in crate::cli) const SMALL_BODY_BYTES: usize = 64 * 1024;
 
+/// The maximum size of a list of all buckets, in bytes.
+const LIST_BODY_BYTES: usize = 256 << 20;
+
 /// Reads the body of a successful response.
 ///
 /// # Errors
 /// If the server has refused the request, or the body breaks off.
 pub(in crate::cli) async fn small_body(response: Response) -> Result<Vec<u8>, Failure> {
+    body_of_success(response, SMALL_BODY_BYTES).await
+}
+
+/// Like [`small_body`], for a list that has an entry for each bucket.
+///
+/// # Errors
+/// If the server has refused the request, or the body breaks off.
+pub(in crate::cli) async fn list_body(response: Response) -> Result<Vec<u8>, Failure> {
+    body_of_success(response, LIST_BODY_BYTES).await
+}
+
+async fn body_of_success(response: Response, most_bytes: usize) -> Result<Vec<u8>, Failure> {
     match response.status() {
-        200..=299 => response.read_whole(SMALL_BODY_BYTES).await.map_err(Failure::Broken),
+        200..=299 => response.read_whole(most_bytes).await.map_err(Failure::Broken),
         _ => Err(refusal(response).await),
     }
 }
