@@ -2,6 +2,7 @@
 //!
 //! A quota is the [setting](super::BucketSettings) [`QUOTA`] of its bucket. API servers check it before they accept a new
 //! object, but the catalog does not check it again at the commit. So concurrent writes can exceed it together.
+//! Old versions and the parts of open uploads count as used space.
 
 use crate::base::decimal;
 use crate::http::refusal::Refusal;

@@ -1,7 +1,7 @@
 //! Advances the undo windows, so that the catalog drops the kept versions that have expired.
 //!
 //! Each server regularly tells the catalog for how long the store has been running. Less often, it asks the catalog to expire the
-//! history of each bucket.
+//! history of each bucket, which is its kept versions and recorded changes. A deleted bucket has one until its window has passed.
 
 use alloc::vec::Vec;
 use core::time::Duration;

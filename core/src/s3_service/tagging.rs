@@ -54,6 +54,7 @@ impl Service {
         path: &ObjectPath,
         version: Option<&VersionId>,
     ) -> Result<(VersionHead, Option<VersionId>), S3Error> {
+        // An id is usually the version's number, and trying that first saves a lookup.
         let head = if let Some(head) = self.look_at_guessed_version(path, version, head_only()).await? {
             head
         } else {

@@ -88,8 +88,9 @@ impl Subject {
         }
     }
 
-    /// Whether this is about a bucket, an access key or an admin record. There are few of these, so they are marked when a
-    /// catalog adopts them. A recovery ignores their entries if those come from another catalog.
+    /// Whether this is about a bucket, an access key or an admin record. There are few of these, so `ChangeLogRequest::Adopt`, with
+    /// which a recovery restores revisions, also marks them. A recovery ignores their entries if another catalog has written those,
+    /// such as an empty one that was used in place of the lost one.
     #[must_use]
     pub const fn is_setting(&self) -> bool {
         matches!(self, Self::Bucket(_) | Self::BucketField { .. } | Self::Key(_) | Self::Identity(_))

@@ -1,4 +1,4 @@
-//! How long a write waits for a member that is slower than the others.
+//! How long a write waits for a *member*, a current copy of the catalog, that is slower than the others.
 
 use core::time::Duration;
 
@@ -12,7 +12,8 @@ const ALLOWED_STANDSTILL: Duration = Duration::from_secs(4);
 const MAY_SLEEP_AFTER: Duration = Duration::from_secs(60);
 const WAKING_TAKES: Duration = Duration::from_secs(30);
 
-/// A member that has not finished a write, although another one has. All times but the last count from the start of the wait.
+/// A member that has not finished a write, although another one has. `fastest` and `last_progress` count from the start
+/// of the wait.
 #[derive(Debug, Clone, Copy)]
 pub struct Lag {
     /// When the first member had finished.

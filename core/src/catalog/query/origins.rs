@@ -1,6 +1,7 @@
 //! The queries that return versions together with their [origins](crate::catalog::origins).
 //!
-//! A catalog that another program implements knows no origins. So each query also accepts the ordinary answer without them.
+//! A catalog gives the ordinary answer if no version in it has an origin, so each query accepts both forms. A catalog that another
+//! program implements answers `Done`, and the API server's state machine then repeats the request without origins.
 
 use alloc::vec::Vec;
 
@@ -25,7 +26,7 @@ pub fn list(query: VersionQuery) -> Query<Option<OriginPage>> {
     )
 }
 
-/// A page of objects; `None` if there is no such bucket.
+/// A page of objects, and whether each has an origin. That list may be empty if none has. `None` if there is no such bucket.
 pub fn list_objects(query: ListQuery) -> Query<Option<ObjectPage>> {
     query!(
         OriginRequest::Objects(query),
