@@ -23,7 +23,7 @@ use lode_smol::catalog::{Catalog, CatalogUrl};
 use serde::Serialize;
 
 use super::{keys_in_use, settings_file};
-use crate::server::all_in_one::path_for_command;
+use crate::server::all_in_one::{belongs_to_mirror, is_mirrored, path_for_command};
 use crate::startup::args::{CatalogAction, CatalogArgs, SaveArgs};
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog;
@@ -72,8 +72,12 @@ fn backup(args: &SaveArgs, output: Output) -> Result<(), Failure> {
     )
 }
 
-/// Refuses to overwrite the file of a backup or export without `--replace`.
+/// Refuses to overwrite the file of a backup or export without `--replace`, and a file of the catalog's mirror in any case.
 pub(super) fn check_target_file(args: &SaveArgs) -> Result<(), Failure> {
+    let is_of_mirror = matches!(&args.place.catalog, CatalogUrl::Sqlite(path) if is_mirrored(path));
+    if is_of_mirror && belongs_to_mirror(&args.file) {
+        return Err(Failure::Usage(format!("{} belongs to the catalog: choose another name", args.file.display())));
+    }
     if args.file.exists() && !args.replace {
         let file = args.file.display();
         return Err(Failure::Usage(format!("{file} already exists: choose another name, or use --replace")));

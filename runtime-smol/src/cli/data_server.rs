@@ -21,7 +21,10 @@ use crate::startup::failure::Failure;
 
 /// How a command reaches data servers.
 pub(super) enum Route<'a> {
-    Direct { args: &'a RouteArgs, cluster_key: Option<Credentials> },
+    Direct {
+        args: &'a RouteArgs,
+        cluster_key: Option<Credentials>,
+    },
     /// An API server passes the requests on, so the command needs no cluster key.
     Via(ApiServers),
 }

@@ -42,7 +42,7 @@ use smol::future::or;
 use self::announcement::Announcement;
 use self::background::BackgroundTasks;
 use self::mirroring::DiskFollower;
-pub(crate) use self::mirroring::{is_mirrored, path_for_command, single_file_for_move};
+pub(crate) use self::mirroring::{belongs_to_mirror, is_mirrored, path_for_command, single_file_for_move};
 use self::ports::Ports;
 use self::replacer::Replacer;
 use self::settings::{Settings, data_config};

@@ -88,6 +88,12 @@ impl MirrorSite {
     }
 }
 
+/// Whether this directory takes part in a mirror.
+#[must_use]
+pub fn is_site(directory: &Path) -> bool {
+    directory.join(records::BALLOT).is_file()
+}
+
 /// Controls a running mirror. It runs for as long as this, a clone of its [file](Self::file) or a catalog on that file exists.
 #[derive(Clone)]
 pub struct Mirror {

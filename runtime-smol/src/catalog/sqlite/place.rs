@@ -123,7 +123,6 @@ pub(super) fn unsafe_name(path: &Path) -> Option<&'static str> {
 /// Whether `other` is the catalog at `path` or one of the files that belong to it.
 pub(super) fn is_part_of(path: &Path, other: &Path) -> bool {
     let other_id = FileId::at(other);
-    let path = &shown(path);
     let mut parts =
         [path.to_owned(), behind_links(path)].into_iter().flat_map(|file| PARTS.map(|part| with_suffix(&file, part)));
     parts.any(|part| (other_id.is_some() && FileId::at(&part) == other_id) || resolved(&part) == resolved(other))

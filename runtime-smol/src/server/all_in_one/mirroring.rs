@@ -33,7 +33,7 @@ use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::catalog::sqlite::mirror::{self, Mirror, MirrorSite, MirrorSurvey, Purpose, Series};
 
-pub(crate) use self::commands::{is_mirrored, path_for_command, single_file_for_move};
+pub(crate) use self::commands::{belongs_to_mirror, is_mirrored, path_for_command, single_file_for_move};
 pub(super) use self::following::DiskFollower;
 pub(super) use self::options::MirrorOptions;
 pub(super) use self::sites::probe_directories;

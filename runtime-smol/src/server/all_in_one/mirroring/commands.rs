@@ -6,7 +6,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use lode_core::catalog::mirror::StartDecision;
-use lode_smol::catalog::sqlite::mirror::{Mirror, MirroredFile, Purpose};
+use lode_smol::catalog::sqlite::mirror::{self, Mirror, MirroredFile, Purpose};
+use lode_smol::disk::resolved;
 
 use super::{cannot_open, leaving, read_sites, sites};
 use crate::server::all_in_one::disk_file::DiskFile;
@@ -19,6 +20,11 @@ use crate::startup::output::remark;
 /// Whether this path stands for a mirrored catalog. There need not be a file.
 pub(crate) fn is_mirrored(path: &Path) -> bool {
     MirroredDisks::find(path).is_some()
+}
+
+/// Whether a file at this path would replace a mirrored catalog at the next start, or would lie among its copies.
+pub(crate) fn belongs_to_mirror(file: &Path) -> bool {
+    is_mirrored(file) || resolved(file).parent().is_some_and(mirror::is_site)
 }
 
 /// Returns the path to open in place of the one that the operator has given. It differs only for a mirrored catalog, which stays
