@@ -76,10 +76,10 @@ pub(super) fn write_journal_back(path: &Path) {
     match done {
         Ok(0) => {}
         Ok(_) => {
-            tracing::info!(catalog = %path.display(), "another process still uses the catalog, so its journal is kept")
+            tracing::info!(catalog = %place::shown(path).display(), "another process still uses the catalog, so its journal is kept")
         }
         Err(error) => {
-            tracing::warn!(catalog = %path.display(), reason = reason(&error), "the journal of the catalog could not \
+            tracing::warn!(catalog = %place::shown(path).display(), reason = reason(&error), "the journal of the catalog could not \
                                                                                 be written back and is kept");
         }
     }

@@ -48,7 +48,7 @@ use lode_core::catalog::mirror::{MirrorInput, MirrorStatus, Site, SiteId, SiteRo
 pub use self::name::MirroredFile;
 pub(super) use self::name::at;
 pub use self::records::Series;
-use self::shared::Shared;
+use self::shared::{Shared, State};
 use self::storage::{Directory, DiskDirectory};
 pub use self::survey::{MirrorSurvey, Purpose, create};
 pub(super) use self::vfs::vfs;
@@ -160,10 +160,11 @@ impl Mirror {
     pub fn await_copies(&self, timeout: Duration) {
         let deadline = Instant::now() + timeout;
         let mut state = self.shared.state();
-        while !state.has_all_copies(self.shared.purpose.wanted_copies())
-            && state.end.is_none()
-            && Instant::now() < deadline
-        {
+        // A new copy counts only once a majority has heard of it.
+        let is_complete = |state: &State| {
+            state.has_all_copies(self.shared.purpose.wanted_copies()) && self.shared.status_in(state).filling.is_none()
+        };
+        while !is_complete(&state) && state.end.is_none() && Instant::now() < deadline {
             state = self.shared.wait(state);
         }
     }

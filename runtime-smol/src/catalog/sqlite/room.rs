@@ -38,6 +38,9 @@ const LEAST_BYTES: u64 = 2 << 20;
 const MOST_BYTES: u64 = 16 << 20;
 const TIMES_LITTLE: u64 = 4;
 
+/// The reserve is written in pieces of this size.
+const CHUNK_BYTES: usize = 64 << 10;
+
 /// About what one commit adds to the journal.
 const COMMIT_BYTES: u64 = 64 << 10;
 
@@ -147,7 +150,7 @@ impl ReserveFile {
 
 /// Writes random data. Some file systems would not allocate space for data that can be compressed or stored as a hole.
 fn fill(mut file: File, bytes: u64) -> io::Result<()> {
-    let mut chunk = vec![0; 64 << 10];
+    let mut chunk = vec![0; CHUNK_BYTES];
     for _ in 0..bytes / chunk.len() as u64 {
         fastrand::fill(&mut chunk);
         file.write_all(&chunk)?;
@@ -182,7 +185,9 @@ fn reserve_bytes(path: &Path) -> u64 {
 
 /// The size of the reserve on a disk of this size.
 pub(super) fn reserve_bytes_for(disk_bytes: u64) -> u64 {
-    (disk_bytes / PART_OF_DISK * TIMES_LITTLE).clamp(LEAST_BYTES, MOST_BYTES)
+    let bytes = (disk_bytes / PART_OF_DISK * TIMES_LITTLE).clamp(LEAST_BYTES, MOST_BYTES);
+    // The file is written in whole chunks. If it were shorter than this, it would never count as kept, and never be freed.
+    bytes - bytes % CHUNK_BYTES as u64
 }
 
 /// Whether next to nothing can be written beside the catalog at `path`, for lack of space.
@@ -222,4 +227,18 @@ pub(super) fn space_in(directory: &Path) -> Option<Space> {
 
 fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reserve_on_a_disk_of_an_odd_size_is_there_and_can_be_freed() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut reserve = ReserveFile::new(&directory.path().join("catalog.db"));
+        reserve.size_bytes = reserve_bytes_for(40_000_001);
+        assert!(reserve.is_kept() && reserve.is_there());
+        assert!(reserve.give_up() && !reserve.is_there());
+    }
 }

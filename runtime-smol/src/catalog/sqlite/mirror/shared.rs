@@ -257,7 +257,10 @@ impl Shared {
     }
 
     pub(super) fn status(&self) -> MirrorStatus {
-        let state = self.state();
+        self.status_in(&self.state())
+    }
+
+    pub(super) fn status_in(&self, state: &State) -> MirrorStatus {
         let mut status = match &state.membership {
             Some(membership) => {
                 let label = |id| state.sites.get(&id).map(|worker| worker.config.label.clone()).unwrap_or_default();

@@ -60,6 +60,8 @@ fn a_mirror_on_full_disks_refuses_uploads_but_deletes_and_restarts() {
     await_members(&store, 3);
     store.folders.iter().for_each(|disk| fill_up(disk));
     await_upload_status(&store, 507);
+    // Until the heartbeats have told that all disks are full, a DELETE tries to store a tombstone.
+    wait::until_true(LIMIT, "the server knows that it is full", || store.log().contains("writes_refused"));
     let _ = store.send("DELETE", "/photos/0", "").expect(204);
 
     store.stop();
