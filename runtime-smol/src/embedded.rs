@@ -45,7 +45,7 @@ const STACK_BYTES: usize = 8 << 20;
 /// An S3 store that runs in this process: one API server, one data server and an SQLite catalog.
 ///
 /// The store has its own threads, so your program may use any async runtime, or none. Dropping the store stops it. That
-/// blocks until the current requests are complete and the files are closed.
+/// blocks until the current requests are complete and the files are closed. A stalled client delays it by up to a minute.
 ///
 /// ```
 /// use lode_smol::embedded::EmbeddedStore;

@@ -94,11 +94,6 @@ impl Opening {
             (machine.owned_by(saved.map_or(self.owner, DiskOwner::Store)), saved.is_some().into());
         let background_jobs =
             BackgroundJobs::start().map_err(|error| StoreError::from_io(Doing::Opening, &self.root, &error))?;
-        Ok(Engine::new(
-            machine,
-            Node { store, background_jobs, batches, has_owner, auth: self.auth },
-            Arc::clone(executor),
-            bus,
-        ))
+        Ok(Engine::new(machine, Node { store, background_jobs, batches, has_owner, auth: self.auth }, executor, bus))
     }
 }

@@ -48,20 +48,23 @@ pub(crate) struct Engine<K: Kind> {
     pub(crate) served: Served,
     /// The state that only this kind of server needs.
     pub(crate) own: K,
-    executor: Arc<Executor<'static>>,
+    /// Weak, because the executor owns its tasks, and these own the engine. The server owns the executor. Dropping it
+    /// drops the tasks that are left, and with them the engine.
+    executor: Weak<Executor<'static>>,
     link: BusLink,
     itself: Weak<Self>,
 }
 
 impl<K: Kind> Engine<K> {
     /// Creates the engine. Also returns the future that runs its link to the bus, which the caller must pass to
-    /// [`Engine::run`].
+    /// [`Engine::run`]. The caller must keep the executor until then.
     pub(crate) fn new(
         machine: K::Machine,
         own: K,
-        executor: Arc<Executor<'static>>,
+        executor: &Arc<Executor<'static>>,
         bus: &dyn Bus,
     ) -> (Arc<Self>, BoxFuture<'static, ()>) {
+        let executor = Arc::downgrade(executor);
         let mut bus_work = None;
         let engine = Arc::new_cyclic(|itself: &Weak<Self>| {
             let hears = Weak::clone(itself);
@@ -120,9 +123,11 @@ impl<K: Kind> Engine<K> {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        if let Some(engine) = self.shared() {
+        if let Some(engine) = self.shared()
+            && let Some(executor) = self.executor_here()
+        {
             // Boxed, because each future around it would copy it.
-            self.executor_here().spawn(self.liveness().task(Box::pin(task(engine))).map(drop)).detach();
+            executor.spawn(self.liveness().task(Box::pin(task(engine))).map(drop)).detach();
         }
     }
 
@@ -132,29 +137,30 @@ impl<K: Kind> Engine<K> {
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
+        let executor = self.executor_here()?;
         let task = self.liveness().task(task(self.shared()?));
-        Some(self.executor_here().spawn(task.map(|ended| ended.unwrap_or_else(|panic| resume_unwind(panic)))))
+        Some(executor.spawn(task.map(|ended| ended.unwrap_or_else(|panic| resume_unwind(panic)))))
     }
 
-    fn executor_here(&self) -> Arc<Executor<'static>> {
-        workers::executor_here().unwrap_or_else(|| Arc::clone(&self.executor))
+    /// Returns `None` only after the server has stopped.
+    fn executor_here(&self) -> Option<Arc<Executor<'static>>> {
+        workers::executor_here().or_else(|| self.executor.upgrade())
     }
 
     /// Runs the link to the bus and the machine's timers while `serving` runs. When `serving` ends, leaves the bus.
     pub(crate) async fn run(self: Arc<Self>, bus_work: BoxFuture<'static, ()>, serving: impl Future<Output = ()>) {
-        let executor = Arc::clone(&self.executor);
+        let Some(executor) = self.executor.upgrade() else { unreachable!("a server keeps its executor until it runs") };
         let work = async {
-            let bus = self.executor.spawn(self.liveness().task(bus_work).map(drop));
+            let bus = executor.spawn(self.liveness().task(bus_work).map(drop));
             let timekeeper = Arc::clone(&self);
-            let timer = self.executor.spawn(async move { timekeeper.keep_time().await });
+            let timer = executor.spawn(async move { timekeeper.keep_time().await });
             let teller = Arc::clone(&self);
-            let log = self.executor.spawn(async move { teller.liveness().while_alive(teller.log_repeated()).await });
+            let log = executor.spawn(async move { teller.liveness().while_alive(teller.log_repeated()).await });
             self.liveness().task(serving).map(drop).await;
             self.link.shutdown();
             bus.await;
             // Wait for the cancelled tasks to end. A task that is only dropped keeps the engine alive as long as the
-            // executor lives, and the engine in turn holds the executor. A data server's folder would then stay in use
-            // too.
+            // executor lives, which others may share. A data server's folder would then stay in use too.
             timer.cancel().await;
             log.cancel().await;
         };

@@ -63,3 +63,32 @@ fn a_directory_and_an_address_serve_one_store_at_a_time() {
     let _ = client(&store).put("/photos/a", b"a").expect(200);
     drop(EmbeddedStore::builder(scratch.join("other")).start().unwrap());
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_dropped_store_closes_its_files() {
+    use lode_tests::base::wait;
+
+    let scratch = Scratch::new();
+    let directory = scratch.path().canonicalize().unwrap().join("store");
+    let open_files = || {
+        let descriptors = std::fs::read_dir("/proc/self/fd").unwrap();
+        let files = descriptors.filter_map(|entry| std::fs::read_link(entry.ok()?.path()).ok());
+        files.filter(|file| file.starts_with(&directory)).collect::<Vec<_>>()
+    };
+    // The latest `-shm` file stays open until another catalog is opened, to protect SQLite's locks.
+    let are_closed = || match open_files().as_slice() {
+        [] => true,
+        [file] => file.to_string_lossy().contains("catalog.db-shm"),
+        _ => false,
+    };
+
+    drop(builder(&scratch).start().unwrap());
+    wait::until_true(wait::LIMIT, "the files of an unused store are closed", are_closed);
+
+    let store = builder(&scratch).start().unwrap();
+    let _ = client(&store).put("/photos/a", b"a").expect(200);
+    assert!(!are_closed());
+    drop(store);
+    wait::until_true(wait::LIMIT, "the files of a used store are closed", are_closed);
+}

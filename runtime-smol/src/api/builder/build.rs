@@ -98,7 +98,7 @@ impl ApiServerBuilder {
             default_undo: self.default_undo,
             admin_turn: Arc::default(),
         };
-        let (engine, bus_work) = Engine::new(machine, node, Arc::clone(&self.executor), &*self.bus);
+        let (engine, bus_work) = Engine::new(machine, node, &self.executor, &*self.bus);
 
         // The console's address always requires an access key.
         let is_key_required = self.is_key_required || listeners.is_shared_with_console();

@@ -7,12 +7,12 @@
 
 use std::fs::File;
 use std::io;
-use std::mem::ManuallyDrop;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
+use std::sync::Arc;
 
 use super::mirror;
-use super::place::with_suffix;
+use super::place::{kept_open, with_suffix};
 
 /// Length of the header. The file contains two copies of it, which differ while SQLite is writing them.
 const HEADER_BYTES: usize = 48;
@@ -26,10 +26,9 @@ const IS_INITIALIZED: usize = 12;
 /// Access to the header.
 #[derive(Debug)]
 pub(super) struct Changes {
-    /// Never closed: closing it would release the locks that SQLite holds on the file for all connections of this
-    /// process (<https://sqlite.org/howtocorrupt.html>, 2.2), and another process could then write what a connection
-    /// here is reading.
-    shared: ManuallyDrop<File>,
+    /// The `-shm` file is [kept open](kept_open) until it is removed. Otherwise SQLite would lose its locks, and another
+    /// process could write what a connection here is reading. The index of a mirror has no such locks.
+    shared: Arc<File>,
 }
 
 /// The state of the catalog between two transactions. As long as it is equal, all reads return the same.
@@ -40,10 +39,10 @@ impl Changes {
     /// Watches the catalog at `path`, which must be open already and must stay open.
     pub(super) fn watch(path: &Path) -> io::Result<Self> {
         let shared = match mirror::at(path) {
-            Some(mirror) => mirror.index_file()?,
-            None => File::open(with_suffix(path, "-shm"))?,
+            Some(mirror) => Arc::new(mirror.index_file()?),
+            None => kept_open(&with_suffix(path, "-shm"))?,
         };
-        Ok(Self { shared: ManuallyDrop::new(shared) })
+        Ok(Self { shared })
     }
 
     /// The current state. `None` while a transaction is being completed, or if the header has an unknown format.

@@ -7,10 +7,9 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::num::NonZero;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
@@ -18,7 +17,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
 use super::journal::{FRAME_HEAD_BYTES, HEAD_BYTES};
 use super::mirror;
 use super::open::TIMEOUT;
-use super::place::{FileId, behind_links, with_suffix};
+use super::place::{behind_links, kept_open, with_suffix};
 use super::seal::{self, PAGE_BYTES};
 use super::vfs::{self, Seals};
 use crate::base::system;
@@ -123,18 +122,4 @@ fn is_whole(file: &File, offset: u64, number: Option<u32>) -> io::Result<bool> {
         }
     }
     Ok(false)
-}
-
-/// The file at `path`, which stays open until it is removed. Closing it would release the locks that SQLite holds on it for all
-/// connections of this process (<https://sqlite.org/howtocorrupt.html>, 2.2).
-fn kept_open(path: &Path) -> io::Result<Arc<File>> {
-    static FILES: Mutex<Vec<(Option<FileId>, Arc<File>)>> = Mutex::new(Vec::new());
-    let (mut files, id) = (FILES.lock().unwrap_or_else(PoisonError::into_inner), FileId::at(path));
-    files.retain(|(_, file)| !file.metadata().is_ok_and(|found| found.nlink() == 0));
-    if let Some((_, file)) = files.iter().find(|(known, _)| *known == id) {
-        return Ok(Arc::clone(file));
-    }
-    let file = Arc::new(File::open(path)?);
-    files.push((id, Arc::clone(&file)));
-    Ok(file)
 }

@@ -3,9 +3,11 @@
 //!
 //! SQLite follows symbolic links, and keeps its other files beside the file that they lead to. So must we.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use super::mirror;
 use crate::base::system;
@@ -32,6 +34,21 @@ impl FileId {
     pub(super) fn from_metadata(found: &fs::Metadata) -> Self {
         Self { device: found.dev(), inode: found.ino() }
     }
+}
+
+/// Opens the file at `path` for reading, and keeps it open. Closing it would release the locks that SQLite holds on it for all
+/// connections of this process (<https://sqlite.org/howtocorrupt.html>, 2.2). Once the file has been removed, the next call
+/// lets go of it.
+pub(super) fn kept_open(path: &Path) -> io::Result<Arc<File>> {
+    static FILES: Mutex<Vec<(Option<FileId>, Arc<File>)>> = Mutex::new(Vec::new());
+    let (mut files, id) = (FILES.lock().unwrap_or_else(PoisonError::into_inner), FileId::at(path));
+    files.retain(|(_, file)| !file.metadata().is_ok_and(|found| found.nlink() == 0));
+    if let Some((_, file)) = files.iter().find(|(known, _)| *known == id) {
+        return Ok(Arc::clone(file));
+    }
+    let file = Arc::new(File::open(path)?);
+    files.push((id, Arc::clone(&file)));
+    Ok(file)
 }
 
 /// The path by which the operator knows the catalog. It differs from `path` only for a mirror.
