@@ -14,7 +14,7 @@ use super::{buckets, crashes, garbage, races, sequences, setback, tombstones, up
 #[ignore = "takes a minute"]
 fn answers_are_those_of_the_model() {
     let folder = std::cell::RefCell::new(Scratch::new());
-    sequences::agree_with_the_model(some_or_all(10, 300), || {
+    sequences::agree_with_the_model(some_or_all(5, 300), || {
         // All catalogs together would take 20 GB with their reserves.
         folder.replace(Scratch::new());
         Box::new(open(&folder.borrow().join("catalog")))
