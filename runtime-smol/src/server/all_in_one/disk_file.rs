@@ -51,6 +51,8 @@ pub(super) struct Mirroring {
     pub(super) series: Option<Series>,
     /// The catalog directories that may hold a copy.
     pub(super) directories: Vec<PathBuf>,
+    /// Where the file system of each was mounted. A directory that has lost its mount is not used.
+    pub(super) mount_points: BTreeMap<PathBuf, PathBuf>,
 }
 
 /// Why the file cannot be used.
@@ -85,25 +87,37 @@ struct MirrorJson {
     choice: String,
     copies: usize,
     series: Option<String>,
-    directories: Vec<String>,
+    directories: Vec<DirectoryJson>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct DirectoryJson {
+    folder: String,
+    mount_point: Option<String>,
 }
 
 impl MirrorJson {
     fn new(mirroring: &Mirroring) -> Option<Self> {
+        let describe = |directory: &PathBuf| DirectoryJson {
+            folder: directory.display().to_string(),
+            mount_point: mirroring.mount_points.get(directory).map(|point| point.display().to_string()),
+        };
         Some(Self {
             choice: mirroring.choice?.to_string(),
             copies: mirroring.copies,
             series: mirroring.series.map(|series| series.to_string()),
-            directories: mirroring.directories.iter().map(|directory| directory.display().to_string()).collect(),
+            directories: mirroring.directories.iter().map(describe).collect(),
         })
     }
 
     fn parse(self) -> Option<Mirroring> {
+        let mounted = |directory: DirectoryJson| Some((directory.folder.into(), directory.mount_point?.into()));
         Some(Mirroring {
             choice: Some(self.choice.parse().ok()?),
             copies: self.copies,
             series: self.series.map(|series| series.parse()).transpose().ok()?,
-            directories: self.directories.into_iter().map(PathBuf::from).collect(),
+            directories: self.directories.iter().map(|directory| PathBuf::from(&directory.folder)).collect(),
+            mount_points: self.directories.into_iter().filter_map(mounted).collect(),
         })
     }
 }
@@ -234,11 +248,12 @@ mod tests {
         let mut file = DiskFile::parse(FORMAT_1.as_bytes()).unwrap();
         for (series, format) in [(None, 1), (Some(Series(0xab)), 2)] {
             let directories = vec!["/mnt/ssd".into()];
-            file.mirroring = Mirroring { choice: Some(CatalogCopies::Auto), copies: 3, series, directories };
+            let mount_points = [("/mnt/ssd".into(), "/mnt".into())].into();
+            file.mirroring =
+                Mirroring { choice: Some(CatalogCopies::Auto), copies: 3, series, directories, mount_points };
             let json: serde_json::Value = file.to_text().parse().unwrap();
             let series = series.map(|_| "00000000000000ab");
-            let mirror =
-                serde_json::json!({ "choice": "auto", "copies": 3, "series": series, "directories": ["/mnt/ssd"] });
+            let mirror = serde_json::json!({ "choice": "auto", "copies": 3, "series": series, "directories": [{ "folder": "/mnt/ssd", "mount_point": "/mnt" }] });
             assert_eq!((&json["format"], &json["mirror"]), (&format.into(), &mirror));
             assert_eq!(DiskFile::parse(file.to_text().as_bytes()).as_ref(), Ok(&file));
         }

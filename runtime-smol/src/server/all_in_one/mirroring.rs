@@ -68,6 +68,8 @@ pub(super) fn open(store: &mut Store, wanted: &MirrorOptions, options: StartOpti
     let holds_copy = |directory: &PathBuf| holding.contains(&sites::path_in(directory, store.set.store));
     let empty_directories: Vec<_> =
         store.mirroring.directories.iter().filter(|dir| !holds_copy(dir)).cloned().collect();
+    // One that is no longer given has most likely been emptied on purpose.
+    let missing_directory = empty_directories.iter().min_by_key(|directory| !wanted.directories.contains(directory));
     let is_confirmed = options.missing_disks == MissingDisks::GiveUp;
 
     let loss = match survey.decide() {
@@ -84,7 +86,7 @@ pub(super) fn open(store: &mut Store, wanted: &MirrorOptions, options: StartOpti
             return Ok(());
         }
         StartDecision::Outdated(_, Doubt::NoMember | Doubt::DamagedJournal) | StartDecision::Lost
-            if !is_confirmed && let Some(directory) = empty_directories.first() =>
+            if !is_confirmed && let Some(directory) = missing_directory =>
         {
             return Err(Failure::Start(format!(
                 "the catalog was in {}, which is missing or empty: mount its disk. If that disk is lost, add \
@@ -114,7 +116,9 @@ pub(super) fn stop(mirror: &Mirror, draining: impl Iterator<Item = DiskId>) -> B
 
 /// Opens the newest copy for reading, whether or not it is current.
 pub(super) fn peek(store: &Store) -> Option<SqliteCatalog> {
-    let survey = MirrorSurvey::read(store.mirroring.series?, &sites::all(store, &[])).ok()?;
+    let mut sites = sites::all(store, &[]);
+    sites.retain(|site| store.disks.iter().all(|disk| !disk.is_new || site.disk() != Some(disk.id)));
+    let survey = MirrorSurvey::read(store.mirroring.series?, &sites).ok()?;
     let copy = match survey.decide() {
         StartDecision::Open(opening) => opening.newest,
         StartDecision::ReadOnly(copy) | StartDecision::Outdated(copy, _) => copy,

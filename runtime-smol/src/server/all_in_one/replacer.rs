@@ -136,6 +136,8 @@ impl Replacer {
         if let Err(error) = store.finish_start(&self.client) {
             tracing::warn!(%error, "the new disk will be recorded on the other disks at the next start");
         }
+        // The old disk may have had the note.
+        store.place_mirror_note();
         _ = self.unfilled_sender.try_send(UnfilledDisk { id: new, dir });
         Ok(new)
     }

@@ -66,6 +66,7 @@ pub(super) struct Disk {
 /// A directory that `--catalog-dirs` names, or has named.
 pub(super) struct CatalogDirectory {
     pub(super) path: PathBuf,
+    pub(super) mount_point: PathBuf,
     pub(super) device: HardwareName,
 }
 

@@ -133,6 +133,8 @@ impl SiteThread {
         };
         if let Err(error) = &stored
             && !self.is_failing
+            // A command creates no ballot in a site that has none yet.
+            && (is_server || error.kind() != io::ErrorKind::NotFound)
         {
             tracing::warn!(%error, "{} cannot record which copies of the catalog are current", self.config.label);
         }

@@ -106,8 +106,8 @@ impl MirroredDisks {
     fn open(&self, shown_path: &Path) -> Result<(Store, Mirror), Failure> {
         if self.given.lock().is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
             return Err(Failure::Start(format!(
-                "a server or another command uses {}, and does not offer its mirrored catalog there: try again later, or name \
-                 another disk of the store. A server that has too few disks must be stopped first",
+                "a server or another command uses {}, and does not offer its mirrored catalog there: try again later. If the \
+                 server lacks a majority of its disks, stop it first. If only this disk has failed, name another one",
                 self.given
             )));
         }

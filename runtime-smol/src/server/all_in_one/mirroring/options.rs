@@ -6,6 +6,7 @@ use lode_core::redundancy::erasure::Redundancy;
 use lode_smol::disk::{missing_mount, resolved};
 
 use crate::server::all_in_one::disk_file::Mirroring;
+use crate::server::all_in_one::pattern;
 use crate::server::all_in_one::store::Store;
 use crate::startup::args::{CatalogCopies, ServerArgs};
 use crate::startup::failure::Failure;
@@ -23,7 +24,8 @@ impl MirrorOptions {
     pub(in crate::server::all_in_one) fn read(args: &ServerArgs) -> Result<Self, Failure> {
         let choice = args.disks.catalog_copies;
         let given = args.disks.catalog_dirs.iter().filter(|directory| !directory.is_empty());
-        let directories: Vec<PathBuf> = given.map(|directory| resolved(directory.as_ref())).collect();
+        let given = pattern::expand(&given.map(PathBuf::from).collect::<Vec<_>>())?;
+        let directories: Vec<PathBuf> = given.iter().map(|directory| resolved(directory)).collect();
         if args.machines.catalog.is_some() && (choice.is_some() || !directories.is_empty()) {
             return Err(Failure::Usage(
                 "--catalog-copies and --catalog-dirs are for the catalog of one machine: leave them out with --catalog"
@@ -82,7 +84,11 @@ impl MirrorOptions {
             // A failure must not lower the number.
             Some(CatalogCopies::Auto) => store.mirroring.copies.max(by_redundancy),
         };
+        let working = store.catalog_directories.iter();
+        let mount_points: Vec<_> =
+            working.map(|directory| (directory.path.clone(), directory.mount_point.clone())).collect();
         store.change_mirroring(|mirroring| {
+            mirroring.mount_points.extend(mount_points);
             mirroring.choice = choice;
             mirroring.copies = copies;
             for directory in &self.directories {

@@ -37,7 +37,8 @@ pub(in crate::server::all_in_one) fn probe_directories(store: &mut Store, wanted
     for directory in wanted_directories.iter().chain(former) {
         let (sender, answer) = mpsc::channel();
         let probed = directory.clone();
-        thread::spawn(move || _ = sender.send(probe(&probed)));
+        let last_mount_point = store.mirroring.mount_points.get(directory).cloned();
+        thread::spawn(move || _ = sender.send(probe(&probed, last_mount_point)));
         answers.push((directory.clone(), answer));
     }
     let deadline = Instant::now() + survey::TIMEOUT;
@@ -49,7 +50,8 @@ pub(in crate::server::all_in_one) fn probe_directories(store: &mut Store, wanted
             Ok(probed) if seen.contains(&probed.identity) => {}
             Ok(probed) => {
                 seen.push(probed.identity);
-                store.catalog_directories.push(CatalogDirectory { path: directory, device: probed.device });
+                let Probed { mount_point, device, .. } = probed;
+                store.catalog_directories.push(CatalogDirectory { path: directory, mount_point, device });
             }
             Err(error) => tracing::warn!("skipping the catalog directory {}: {error}", directory.display()),
         }
@@ -59,12 +61,16 @@ pub(in crate::server::all_in_one) fn probe_directories(store: &mut Store, wanted
 struct Probed {
     /// The numbers of its device and its inode.
     identity: [u64; 2],
+    mount_point: PathBuf,
     device: HardwareName,
 }
 
-fn probe(directory: &Path) -> io::Result<Probed> {
+fn probe(directory: &Path, last_mount_point: Option<PathBuf>) -> io::Result<Probed> {
+    let dir = Dir::unresolved(directory);
+    let mount_point = dir.mount_point().to_owned();
+    let lost_mount = last_mount_point.filter(|last| !mount_point.starts_with(last));
     // A copy below an empty mount point would fill the wrong disk, and be hidden once the right one is back.
-    if let Some(point) = missing_mount(directory) {
+    if let Some(point) = lost_mount.or_else(|| missing_mount(directory)) {
         return Err(io::Error::other(format!("nothing is mounted on {}", point.display())));
     }
     let found = directory.metadata()?;
@@ -76,9 +82,7 @@ fn probe(directory: &Path) -> io::Result<Probed> {
         |kind| matches!(kind, ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::PermissionDenied);
     match written {
         Err(error) if !is_no_failure(error.kind()) => Err(error),
-        Ok(()) | Err(_) => {
-            Ok(Probed { identity: [found.dev(), found.ino()], device: Dir::unresolved(directory).hardware() })
-        }
+        Ok(()) | Err(_) => Ok(Probed { identity: [found.dev(), found.ino()], mount_point, device: dir.hardware() }),
     }
 }
 

@@ -14,6 +14,8 @@ impl Store {
     pub(in crate::server::all_in_one) fn change_mirroring(&mut self, change: impl FnOnce(&mut Mirroring)) {
         let before = self.mirroring.clone();
         change(&mut self.mirroring);
+        let Mirroring { directories, mount_points, .. } = &mut self.mirroring;
+        mount_points.retain(|directory, _| directories.contains(directory));
         if self.mirroring != before {
             self.set.revision += 1;
         }
