@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import unittest
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -41,7 +42,7 @@ image = cache(Image)
 
 @dataclass
 class Container:
-    """An image with a volume and an environment. Its root folder cannot be written."""
+    """An image with a volume and an environment. Its root folder cannot be written, and it cannot gain privileges."""
 
     image: Image
     environment: dict[str, str] = field(default_factory=dict)
@@ -103,3 +104,39 @@ class Container:
         if self.process.child.poll() is None:
             os.kill(self.process.descendants()[0], signal.SIGTERM)
         return self.process.child.wait(LIMIT_SECONDS)
+
+
+@dataclass
+class DockerContainer(Container):
+    """A container with Docker's default privileges, which bubblewrap cannot give: set-user-ID programs work in it."""
+
+    # The settings `user`, `cap_drop: [ALL]` and `no-new-privileges` of a Compose file.
+    user: str | None = None
+    drops_capabilities: bool = False
+    no_new_privileges: bool = False
+
+    def enter(self, arguments: Sequence[Word], user: str | None, mounts: dict[str, Path]) -> list[Word]:
+        settings = {
+            "root": str(self.image.root),
+            "mounts": {place: str(source) for place, source in mounts.items()},
+            "user": user or self.user or self.image.config["User"],
+            "drops_capabilities": self.drops_capabilities,
+            "no_new_privileges": self.no_new_privileges,
+            "variables": self.variables(),
+        }
+        return [sys.executable, "-I", Path(__file__).with_name("enter.py"), json.dumps(settings), *arguments]
+
+    def command(self, arguments: Sequence[Word]) -> list[Word]:
+        mounts = {"/data": self.volume} | self.mounts
+        for place, source in mounts.items():
+            if source.is_dir() and not place.startswith("/data/"):
+                (self.image.root / place[1:]).mkdir(parents=True, exist_ok=True)
+        return ["unshare", "--mount", "--pid", "--kill-child", *self.enter(arguments, None, mounts)]
+
+    def execute(self, *arguments: Word, user: str | None = None) -> subprocess.CompletedProcess[str]:
+        return attempt("nsenter", f"--target={self.process.descendants()[0]}", "--mount", "--pid", *self.enter(arguments, user, {}))
+
+    def server_status(self) -> dict[str, str]:
+        """The fields in /proc/PID/status of the server, which must be the first process."""
+        lines = Path(f"/proc/{self.process.descendants()[0]}/status").read_text().splitlines()
+        return {name: " ".join(value.split()) for name, _, value in (line.partition(":") for line in lines)}
