@@ -16,6 +16,7 @@
 //! A [`Mirror`] stores no progress, so it can be stopped at any moment. [`Mirror::pass`] lists both buckets, and visits each key.
 //! [`Mirror::key`] visits one key after events. A visit (`key.rs`) reads both histories, decides what to do (`plan.rs`), and copies
 //! the missing versions (`transfer.rs`). [`import`] runs the passes of an import, and also copies [`settings`] and [`users`].
+//! Its source can also be the [`volume`] of a stopped MinIO, which a server imports at its start for an [`adoption`].
 //!
 //! A mirror keeps these rules:
 //!
@@ -31,6 +32,7 @@
 
 mod absence;
 mod admin;
+pub mod adoption;
 mod attributes;
 mod content;
 mod cross_check;
@@ -47,6 +49,7 @@ mod report;
 pub mod settings;
 mod transfer;
 pub mod users;
+pub mod volume;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -98,11 +101,14 @@ pub struct ImportRules {
     pub allows_unencrypted: bool,
     /// Whether an object with too much metadata is copied without its largest entries.
     pub trims_metadata: bool,
+    /// Whether what the source lacks stays at the target, and is no difference.
+    pub keeps_surplus: bool,
 }
 
 impl ImportRules {
     /// Leaves nothing behind.
-    pub const COMPLETE: Self = Self { is_current_only: false, allows_unencrypted: false, trims_metadata: false };
+    pub const COMPLETE: Self =
+        Self { is_current_only: false, allows_unencrypted: false, trims_metadata: false, keeps_surplus: false };
 }
 
 /// What the source's events say has happened to one object key. A pass over a whole bucket uses the default, which says nothing.

@@ -145,7 +145,7 @@ pub mod upload_listing;
 pub mod view;
 #[doc(hidden)]
 pub mod website;
-mod xml;
+pub(crate) mod xml;
 
 #[doc(hidden)]
 pub use crate::compat::old_paths::s3::*;

@@ -476,7 +476,7 @@ impl Service {
         match call {
             Call::Object { path, version, call: ObjectOperation::Get { head_only, part, overrides } } => {
                 match Wanted::by(request) {
-                    Some(wanted) => Box::pin(self.locate(path, wanted)).await,
+                    Some(wanted) => Box::pin(self.locate(path, version, wanted)).await,
                     None => {
                         Box::pin(self.get(cx, path, GetOptions { version, is_head: head_only, part, overrides })).await
                     }

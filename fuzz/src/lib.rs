@@ -72,6 +72,7 @@ pub use s3::s3_lifecycle::s3_lifecycle;
 pub use s3::s3_policy::s3_policy;
 pub use s3::tokens::tokens;
 pub use stored::blob_texts::blob_texts;
+pub use stored::minio_volume::minio_volume;
 pub use stored::s3_manifest::s3_manifest;
 pub use stored::segments::segments;
 
@@ -85,7 +86,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 27] = [
+pub const TARGETS: [Target; 28] = [
     Target { name: "admin_body", run: admin_body },
     Target { name: "api_server_inputs", run: api_server_inputs },
     Target { name: "blob_texts", run: blob_texts },
@@ -99,6 +100,7 @@ pub const TARGETS: [Target; 27] = [
     Target { name: "imported_settings", run: imported_settings },
     Target { name: "locate_answer", run: locate_answer },
     Target { name: "locate_query", run: locate_query },
+    Target { name: "minio_volume", run: minio_volume },
     Target { name: "name", run: name },
     Target { name: "s3_answers", run: s3_answers },
     Target { name: "s3_chunked_body", run: s3_chunked_body },

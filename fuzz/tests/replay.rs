@@ -43,6 +43,11 @@ fn imported_settings() {
 }
 
 #[test]
+fn minio_volume() {
+    replay("minio_volume", 20_000);
+}
+
+#[test]
 fn tokens() {
     replay("tokens", 20_000);
 }

@@ -1,7 +1,7 @@
 //! Runs the command that the command line names, and implements all commands that do not start a server.
 //!
 //! The arguments are declared in `startup::args`. Most commands have a submodule of their own, whose `run` function takes the
-//! arguments and an [`Output`] to print the result with. This layer uses `startup` and `server`.
+//! arguments and an [`Output`] to print the result with. This layer uses `startup`, `volume` and `server`.
 
 mod admin;
 mod api_servers;
@@ -20,6 +20,7 @@ mod event;
 mod folder;
 mod foreign_key;
 mod forget;
+mod free_minio;
 mod get;
 mod health;
 mod import;
@@ -96,6 +97,7 @@ fn dispatch(command: Command, output: Output) -> Result<(), Failure> {
         Command::History(args) => smol::block_on(admin::history::run(&args, output)),
         Command::Undo(args) => smol::block_on(admin::undo::run(&args, output)),
         Command::Import(args) => smol::block_on(import::run(&args, output)),
+        Command::FreeMinio(args) => smol::block_on(free_minio::run(&args, output)),
         Command::Replicate(action) => smol::block_on(admin::replicas::run(&action, output)),
         Command::Key(args) => smol::block_on(key::run(&args, output)),
         Command::Target(action) => smol::block_on(admin::targets::run(&action, output)),
@@ -136,6 +138,7 @@ fn output_args(command: &Command) -> OutputArgs {
         Command::History(args) => args.common.output,
         Command::Undo(args) => args.common.output,
         Command::Import(args) => args.common.output,
+        Command::FreeMinio(args) => args.common.output,
         Command::Replicate(action) => action.common().output,
         Command::Key(args) => args.output(),
         Command::Target(action) => action.common().output,

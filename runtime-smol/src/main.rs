@@ -5,6 +5,7 @@
 //! | floor | what it has |
 //! |---|---|
 //! | [`startup`] | arguments, secrets, log, output, failures |
+//! | [`volume`] | reads and frees the disks of a stopped MinIO |
 //! | [`server`] | the commands that run servers |
 //! | [`cli`] | the other commands |
 
@@ -13,6 +14,7 @@ use std::process::ExitCode;
 mod cli;
 mod server;
 mod startup;
+mod volume;
 
 fn main() -> ExitCode {
     cli::run()

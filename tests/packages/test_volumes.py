@@ -249,7 +249,7 @@ class Volumes(unittest.TestCase):
         prepare(on_volume(variables={"MINIO_CONFIG_ENV_FILE": "/settings/env"}, mounts={"/settings": settings}), "server", "/data")
 
     def test_root_can_use_the_commands_beside_the_server(self) -> None:
-        container = on_volume()
+        container = on_volume(variables={"LODE_CONSOLE_ADDRESS": ":9101"})
         container.start(self)
         container.process.await_output("API:")
         ended = container.execute("lode", "status", user="0:0")

@@ -13,14 +13,15 @@ CONDA = TARGET / "conda/bin"
 class Mc:
     """Has a folder of its own, in which the alias `s` is this server."""
 
-    def __init__(self, url, key=ROOT):
+    def __init__(self, url, key=ROOT, insecure=False):
         self.folder = scratch()
+        self.options = ["--insecure"] if insecure else []
         assert self.run("alias", "set", "s", url, *key).returncode == 0
 
     def start(self, *words):
         variables = {"HOME": str(self.folder), "MC_CONFIG_DIR": str(self.folder / "config"), "PATH": os.environ["PATH"]}
         pipes = dict.fromkeys(["stdin", "stdout", "stderr"], subprocess.PIPE)
-        return subprocess.Popen([CONDA / "mc", *words], cwd=self.folder, env=variables, text=True, **pipes)
+        return subprocess.Popen([CONDA / "mc", *self.options, *words], cwd=self.folder, env=variables, text=True, **pipes)
 
     def run(self, *words, stdin=""):
         with self.start(*words) as child:

@@ -18,6 +18,12 @@ pub(super) const ORIGIN_METADATA: &str = "x-amz-meta-lode-origin";
 /// tell otherwise.
 pub(super) const PLAIN_METADATA: &str = "x-amz-meta-lode-plain";
 
+/// A [volume](super::volume) sends this if it verifies each block of the content. No real header can have this name.
+pub(super) const VERIFIED_BY_SOURCE: &str = ":verified";
+
+/// A volume sends this if the ETag may not be computed from the content.
+pub(super) const OPAQUE_ETAG: &str = ":opaque-etag";
+
 /// Whether the copy of an object with these headers must be encrypted.
 pub(super) fn needs_encryption(head: &Headers) -> bool {
     match head.get(ENCRYPTION) {

@@ -6,6 +6,7 @@
 
 mod bucket;
 mod checks;
+mod freeing;
 mod report;
 
 use alloc::boxed::Box;
@@ -15,6 +16,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+pub use self::freeing::{IfAbsent, KeptBecause, OldFiles};
 use self::report::note;
 pub use self::report::{Outcome, Report};
 use super::settings::{Note, State};
@@ -67,6 +69,8 @@ pub struct Options {
     pub overwrites_local_changes: bool,
     /// What the import may leave behind: old versions, encryption, or metadata that is too large.
     pub rules: ImportRules,
+    /// What is known to be wrong with the source as a whole. Each report repeats it.
+    pub source_notes: Vec<Note>,
 }
 
 /// Receives the progress of an import, and makes decisions for the operator. Buckets are given by their names in this store.
@@ -102,11 +106,15 @@ enum Step {
         is_thorough: bool,
     },
     Compare,
+    /// The users and the settings are copied, but no objects.
+    Settings {
+        finishes: bool,
+    },
 }
 
 impl Step {
     const fn copies(self) -> bool {
-        matches!(self, Self::Copy { .. })
+        matches!(self, Self::Copy { .. } | Self::Settings { .. })
     }
 }
 
@@ -145,6 +153,11 @@ impl Import {
         Ok(report.with_earlier_work(copied))
     }
 
+    /// Does to the settings of each bucket what [`Options::finishes`] does, without comparing the objects again.
+    pub async fn finish(&self) -> Result<Report, Error> {
+        self.run_step(Step::Settings { finishes: true }, &mut ()).await
+    }
+
     /// Repeats rounds, even after failures, until removals wait for the operator or the watcher stops it. Returns the last round.
     pub async fn follow(&self, pause: Duration, watcher: &mut dyn Watcher) -> Result<Report, Error> {
         loop {
@@ -168,8 +181,8 @@ impl Import {
         if let Some((key, unzip)) = &self.users {
             let scope = match step {
                 Step::Plan | Step::Compare => Scope::CompareOnly,
-                Step::Copy { .. } if self.options.overwrites_local_changes => Scope::OverwriteLocalChanges,
-                Step::Copy { .. } => Scope::KeepLocalChanges,
+                _ if self.options.overwrites_local_changes => Scope::OverwriteLocalChanges,
+                Step::Copy { .. } | Step::Settings { .. } => Scope::KeepLocalChanges,
             };
             let has_earlier_import = Box::pin(self.has_earlier_import(&names));
             let imported =
@@ -177,6 +190,7 @@ impl Import {
                     .await;
             report.notes = imported.unwrap_or_else(|error| vec![note("the users", State::Differs, &error.to_string())]);
         }
+        report.notes.extend_from_slice(&self.options.source_notes);
         for (source, target) in names {
             let mut outcome = Outcome { source, target, ..Outcome::default() };
             outcome.error = Box::pin(self.run_on_bucket(step, &mut outcome, watcher)).await.err();
@@ -220,6 +234,7 @@ impl Default for Options {
             can_encrypt: true,
             overwrites_local_changes: false,
             rules: ImportRules::COMPLETE,
+            source_notes: Vec::new(),
         }
     }
 }

@@ -117,6 +117,46 @@ impl Planner<'_> {
     }
 
     pub(super) fn plan<'a>(&self, source: &'a [Listed], target: &'a [Listed]) -> Plan<'a> {
+        let keeps_surplus = self.rules.import.keeps_surplus;
+        if keeps_surplus && source.is_empty() {
+            return Plan::default();
+        }
+        let mut plan = if source.iter().any(|version| version.unreadable.is_some()) {
+            self.plan_around_unreadable(source, target)
+        } else {
+            self.plan_readable(source, target)
+        };
+        if keeps_surplus {
+            plan.removals.clear();
+        }
+        plan
+    }
+
+    /// Plans for the versions before the first unreadable one, or with `--current-only` for those after the last. Nothing is
+    /// removed, because an unreadable version may be the original of any copy.
+    fn plan_around_unreadable<'a>(&self, source: &'a [Listed], target: &'a [Listed]) -> Plan<'a> {
+        let mut runs = source.split(|version| version.unreadable.is_some());
+        let is_current_only = self.rules.import.is_current_only;
+        let readable = if is_current_only { runs.next_back() } else { runs.next() }.unwrap_or_default();
+        let mut plan = if readable.is_empty() { Plan::default() } else { self.plan_readable(readable, target) };
+        plan.removals.clear();
+        let others = match readable {
+            [] if is_current_only => &source[source.len() - 1..],
+            _ if is_current_only => &[],
+            _ => &source[readable.len()..],
+        };
+        let copied_ids = matching::version_ids(target);
+        for version in others {
+            if let Some(cause) = &version.unreadable {
+                plan.differences.push(Kind::Unreadable(cause.clone()).for_version(version));
+            } else if !copied_ids.contains(version.id.as_str()) {
+                plan.differences.push(Kind::BLOCKED.for_version(version));
+            }
+        }
+        plan
+    }
+
+    fn plan_readable<'a>(&self, source: &'a [Listed], target: &'a [Listed]) -> Plan<'a> {
         let mut plan = Plan::default();
         // Without `rules.deletes`, deletions at the source are not passed on to the target.
         let to_copy = SourceHistory {
@@ -165,7 +205,7 @@ impl Planner<'_> {
             } else if version.is_archived {
                 Kind::ARCHIVED
             } else if has_stopped {
-                Kind::Impossible("an older version of this object cannot be copied; skip it with --current-only")
+                Kind::BLOCKED
             } else if id.is_none() && self.is_import() && self.copies_history() {
                 Kind::Impossible("its id has more than 200 characters, or some that Lode cannot keep")
             } else {

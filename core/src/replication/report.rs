@@ -115,6 +115,8 @@ pub enum Kind {
     Unequal,
     /// Another attempt would not help, for the given reason.
     Impossible(&'static str),
+    /// The source's disks do not hold enough of the version, for the given reason.
+    Unreadable(String),
     /// A request has failed.
     Failed(Error),
 }
@@ -161,6 +163,8 @@ impl Kind {
     pub(super) const FOLDER_VERSION: Self = Self::Impossible(
         "the target lacks this old version: only Lode is sure to keep those of an object key that ends with a slash",
     );
+    pub(super) const BLOCKED: Self =
+        Self::Impossible("an older version of this object cannot be copied; skip it with --current-only");
     pub(super) const ARCHIVED: Self =
         Self::Impossible("it is archived; restore it at the source first, or skip old versions with --current-only");
 
@@ -185,6 +189,7 @@ impl Kind {
             Self::Gap => "gap",
             Self::Unequal => "unequal",
             Self::Impossible(_) => "impossible",
+            Self::Unreadable(_) => "unreadable",
             Self::Failed(_) | Self::Refused(_) => "failed",
         }
     }
@@ -222,6 +227,7 @@ impl fmt::Display for Kind {
             Self::ChangedHere => return f.write_str(CHANGED_HERE),
             Self::MaybeChangedHere => return f.write_str(MAYBE_CHANGED_HERE),
             Self::Impossible(why) | Self::Altered(why) => return f.write_str(why),
+            Self::Unreadable(why) => return f.write_str(why),
             Self::Failed(error) | Self::Refused(error) => return error.fmt(f),
             Self::Content => "its content differs at the target",
             Self::WrittenAtTarget => "a client wrote it directly to the target, or added a delete marker there",

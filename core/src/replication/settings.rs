@@ -130,14 +130,9 @@ pub(super) async fn import_settings(
     let mut job =
         Job { source, here, target: None, name, make, run, local, is_changed_here: false, notes: Notes::default() };
     job.open_or_create_bucket().await?;
-    job.import_versioning().await?;
-    job.import_object_lock().await?;
-    if source.folder().is_empty() {
-        job.import_other_settings().await?;
-    } else {
-        // Policies and rules name whole object keys. Without the source's prefix, they would apply to other objects here.
-        job.notes.subject = format!("the settings of {bucket}");
-        job.notes.add(State::Remark, "with --source-prefix, only versioning and Object Lock are imported");
+    // That a plain folder has no settings is no reason to remove those in this store.
+    if !source.is_plain_folder() {
+        job.import_all().await?;
     }
     if run.changes {
         job.local.save().await?;
@@ -168,6 +163,18 @@ impl Job<'_, '_> {
         if self.run.changes && self.local.tracking == Tracking::New {
             self.local.start_tracking().await?;
         }
+        Ok(())
+    }
+
+    async fn import_all(&mut self) -> Result<(), Error> {
+        self.import_versioning().await?;
+        self.import_object_lock().await?;
+        if self.source.folder().is_empty() {
+            return self.import_other_settings().await;
+        }
+        // Policies and rules name whole object keys. Without the source's prefix, they would apply to other objects here.
+        self.notes.subject = format!("the settings of {}", self.name);
+        self.notes.add(State::Remark, "with --source-prefix, only versioning and Object Lock are imported");
         Ok(())
     }
 

@@ -16,7 +16,7 @@ use base64::engine::general_purpose::STANDARD;
 use md5::{Digest as _, Md5};
 
 pub(super) use self::parts::ExtraPartSlots;
-use super::headers::{ENCRYPTION, is_kms, is_metadata_too_large};
+use super::headers::{ENCRYPTION, OPAQUE_ETAG, VERIFIED_BY_SOURCE, is_kms, is_metadata_too_large};
 use super::{Kind, Mirror, version_address};
 use crate::object::Version;
 use crate::object::etag::s3::S3ETag;
@@ -149,7 +149,8 @@ impl<'a> Transfer<'a> {
             None
         };
         let checksum = self.checksum(&original.headers).filter(|checksum| !checksum.is_composite());
-        let is_verified = md5.is_some() || checksum.is_some() || length_bytes == 0;
+        let is_verified =
+            md5.is_some() || checksum.is_some() || length_bytes == 0 || is_verified_by_source(&original.headers);
         headers.0.extend(self.write_condition().0);
         if let Some(checksum) = checksum {
             headers.push(&checksum.header, checksum.value);
@@ -233,7 +234,7 @@ impl<'a> Transfer<'a> {
 
     /// The original's ETag, if it is made of MD5 hashes and so can verify the copy.
     fn verifiable_etag(&self, head: &Headers) -> Option<S3ETag> {
-        if !self.mirror.rules.checks_etags || self.has_false_etag || is_kms(head) {
+        if !self.mirror.rules.checks_etags || self.has_false_etag || is_kms(head) || head.get(OPAQUE_ETAG).is_some() {
             return None;
         }
         let etag = self.version.etag.parse().ok()?;
@@ -279,6 +280,10 @@ impl<'a> Transfer<'a> {
 pub(super) fn needs_parts(version: &Listed, is_target_lode: bool) -> bool {
     let has_parts = version.size_bytes > 0 && matches!(version.etag.parse(), Ok(S3ETag::Parts { .. }));
     has_parts || (version.size_bytes > MAX_BODY_BYTES && !is_target_lode)
+}
+
+fn is_verified_by_source(head: &Headers) -> bool {
+    head.get(VERIFIED_BY_SOURCE).is_some()
 }
 
 /// Reads the whole body, and returns the value for `Content-MD5`.

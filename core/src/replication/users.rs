@@ -18,8 +18,9 @@ use alloc::vec::Vec;
 
 use self::existing::{ActiveKey, Existing};
 use self::export::{Contents, Export};
+use self::item::Item;
+pub(super) use self::item::ItemKind;
 pub use self::item::declared_state;
-use self::item::{Item, ItemKind};
 use self::plan::Plan;
 use self::record::Record;
 use super::admin::{is_minio, unusable_document};
@@ -123,6 +124,7 @@ async fn import_users(
     let mut record = Record::read(here).await?;
     let subjects: Vec<_> = items.iter().map(Item::subject).collect();
     let mut plan = Plan { items, refused: BTreeSet::new() };
+    plan.drop_items(&|_, item| export.why_unreadable(item), notes);
     plan.items.retain(|item| !existing.has_equal_policy(item));
     // This makes only dry runs. `changes` is what applying the remaining items would change.
     let mut changes = plan.drop_unacceptable(here, &existing, notes).await?;

@@ -15,9 +15,9 @@ pub const PREFIX: &str = "/s3/";
 /// The name and value of a header of each answer. It tells these answers from those of the address for S3 clients.
 pub const MARK: (&str, &str) = ("lode-interface", "plain");
 
-/// With this parameter, the GET of an object tells its holders instead of its content: `first`, `all` or `parts`. S3
-/// itself ignores parameters that begin with `x-`.
-pub const LOCATE: &str = "x-lode-locate";
+/// With this parameter, the GET of an object tells its holders instead of its content: `first`, `all`, `parts` or
+/// `redundancy`. S3 itself ignores parameters that begin with `x-`.
+pub const LOCATE: &str = crate::s3::origin::LOCATE;
 
 /// The target of the S3 request in this target of the plain interface; `None` if it is another resource.
 #[must_use]
@@ -47,6 +47,12 @@ pub fn wanted_holders(target: &[u8]) -> Option<Collect> {
 pub fn wants_holders_of_parts(target: &[u8]) -> bool {
     let mut parameters = path_and_query(target).1.split(|&byte| byte == b'&');
     parameters.any(|parameter| parameter.strip_prefix(LOCATE.as_bytes()) == Some(b"=parts"))
+}
+
+/// Whether this target asks how many copies or shards a version has.
+pub(crate) fn wants_redundancy(target: &[u8]) -> bool {
+    let mut parameters = path_and_query(target).1.split(|&byte| byte == b'&');
+    parameters.any(|parameter| parameter.strip_prefix(LOCATE.as_bytes()) == Some(b"=redundancy"))
 }
 
 #[cfg(test)]

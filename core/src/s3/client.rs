@@ -20,6 +20,7 @@ pub use self::attributes::Attributes;
 pub use self::endpoint::{Addressing, Endpoint};
 pub use self::error::Error;
 pub use self::listing::{Cursor, Listed, Page};
+pub(crate) use self::remote::VOLUME_HEADER;
 pub use self::remote::{At, Remote};
 pub use self::store::{Credentials, Store};
 pub use self::transport::{Body, Content, Headers, Request, Response, Transport, content_of};

@@ -26,6 +26,22 @@ pub const ORIGINS: &str = "x-lode-origins";
 pub const SITE: &str = "x-lode-site";
 /// With this header, HeadBucket succeeds only when a recovery would restore the versions that the bucket shows.
 pub(crate) const FLUSH: &str = "x-lode-flush";
+
+/// With this parameter, the GET of an object at the HTTP API's address tells where it is stored, instead of sending it.
+pub(crate) const LOCATE: &str = "x-lode-locate";
+
+/// The value of [`LOCATE`] that asks for a [`VersionRedundancy`].
+pub(crate) const REDUNDANCY: &str = "redundancy";
+
+/// How well one version is protected. Shards count as the number of copies that would survive as many disk failures.
+#[derive(Debug, serde::Serialize, serde::Deserialize)]
+pub(crate) struct VersionRedundancy {
+    /// What the catalog has recorded for the weakest of the version's blobs.
+    pub(crate) copies: usize,
+    /// What the bucket's setting asks for.
+    pub(crate) wanted_copies: usize,
+    pub(crate) are_all_disks_online: bool,
+}
 /// The sites that a bucket is replicated to, separated by commas.
 pub const REPLICATES_TO: &str = "x-lode-replicates-to";
 /// The sites that lead to a bucket, separated by commas. With it, [`REPLICATES_TO`] also names the targets of the targets.

@@ -12,13 +12,13 @@ use super::call::Owner;
 pub(super) const NAMESPACE: &str = "http://s3.amazonaws.com/doc/2006-03-01/";
 
 /// The content of an element that is being written.
-pub(super) struct Element<'a> {
+pub(crate) struct Element<'a> {
     into: &'a mut String,
 }
 
 impl Element<'_> {
     /// A complete document with this root element.
-    pub(super) fn document(root: &str, namespace: Option<&str>, fill: impl FnOnce(&mut Element<'_>)) -> String {
+    pub(crate) fn document(root: &str, namespace: Option<&str>, fill: impl FnOnce(&mut Element<'_>)) -> String {
         let mut into = String::with_capacity(512);
         into.push_str("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<");
         into.push_str(root);
@@ -41,7 +41,7 @@ impl Element<'_> {
     }
 
     /// Writes an element with child elements.
-    pub(super) fn nested(&mut self, name: &str, fill: impl FnOnce(&mut Element<'_>)) {
+    pub(crate) fn nested(&mut self, name: &str, fill: impl FnOnce(&mut Element<'_>)) {
         self.open(name);
         fill(&mut Element { into: self.into });
         self.close(name);
@@ -75,21 +75,21 @@ impl Element<'_> {
     }
 
     /// Writes an element with text.
-    pub(super) fn text(&mut self, name: &str, text: &str) {
+    pub(crate) fn text(&mut self, name: &str, text: &str) {
         self.open(name);
         escape_into(self.into, text);
         self.close(name);
     }
 
     /// Writes an element with text, if there is any.
-    pub(super) fn optional(&mut self, name: &str, text: Option<&str>) {
+    pub(crate) fn optional(&mut self, name: &str, text: Option<&str>) {
         if let Some(text) = text {
             self.text(name, text);
         }
     }
 
     /// Writes an element with a number, a time, a tag or a similar value.
-    pub(super) fn shown(&mut self, name: &str, value: impl fmt::Display) {
+    pub(crate) fn shown(&mut self, name: &str, value: impl fmt::Display) {
         self.open(name);
         // Writing to a string does not fail.
         let _ = write!(Escaped(self.into), "{value}");

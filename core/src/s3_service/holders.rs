@@ -11,12 +11,17 @@ use super::{Head, Reply, Request, Response, Service, answer};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::VersionOperation;
 use crate::base::json;
+use crate::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request as CatalogAsk};
+use crate::catalog::{Found, query};
 use crate::cluster::locate::Collect;
 use crate::http::refusal::Refusal;
-use crate::object::ObjectPath;
+use crate::object::{ObjectPath, Properties};
 use crate::redundancy::erasure::{Code, Holder};
-use crate::routes::s3_passage::{wanted_holders, wants_holders_of_parts};
-use crate::s3::error::S3Error;
+use crate::routes::s3_passage::{wanted_holders, wants_holders_of_parts, wants_redundancy};
+use crate::s3::call::VersionId;
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::manifest::Manifest;
+use crate::s3::origin::VersionRedundancy;
 
 /// Each part takes a locate query to the whole cluster. So at most this many parts are searched, evenly spaced over the object.
 const MAX_SEARCHED: usize = 400;
@@ -52,6 +57,8 @@ pub(super) enum Wanted {
     Blob(Collect),
     /// The holders of the parts that contain the object's data.
     Parts,
+    /// Whether a version has all its copies or shards.
+    Redundancy,
 }
 
 impl Wanted {
@@ -60,17 +67,56 @@ impl Wanted {
             return None;
         }
         let target = request.head.target;
+        if wants_redundancy(target) {
+            return Some(Self::Redundancy);
+        }
         wanted_holders(target).map(Self::Blob).or_else(|| wants_holders_of_parts(target).then_some(Self::Parts))
     }
 }
 
 impl Service {
-    pub(super) async fn locate(&self, path: ObjectPath, wanted: Wanted) -> Result<Response, S3Error> {
+    pub(super) async fn locate(
+        &self,
+        path: ObjectPath,
+        version: Option<VersionId>,
+        wanted: Wanted,
+    ) -> Result<Response, S3Error> {
         self.require_bucket(&path.bucket).await?;
         match wanted {
             Wanted::Blob(collect) => Ok(Response::Located(self.search(path, collect).await)),
             Wanted::Parts => self.holders_of_parts(path).await.map(Response::Reply),
+            Wanted::Redundancy => self.redundancy_of(path, version).await.map(Response::Reply),
         }
+    }
+
+    /// The catalog records a holder only after that has synced its copy, and knows the holders of every part and old version.
+    async fn redundancy_of(&self, path: ObjectPath, id: Option<VersionId>) -> Result<Reply, S3Error> {
+        let number = self.number_of(&path, id.as_ref()).await?;
+        let found = self.query(query::version(path.clone(), number)).await?;
+        let found = found.ok_or_else(|| S3Error::new(ErrorCode::NoSuchKey))?;
+        let recorded_copies =
+            |found: &Found| equivalent_copies(&Vec::from_iter(found.holders.iter().map(Holder::from_entry)));
+        let mut copies = recorded_copies(&found);
+        if found.record.stored().is_some() {
+            let (head, _) = self.look_at_version(&path, id.as_ref()).await?;
+            for part in self.manifest(&path, &head).await?.as_deref().map(paths_of_parts).unwrap_or_default() {
+                let found = self.query(query::version(part, None)).await?;
+                copies = copies.min(found.as_ref().map_or(0, recorded_copies));
+            }
+        }
+        let Answer::Bucket(BucketAnswer::Redundancy(settings)) =
+            self.ask_machine(CatalogAsk::Bucket(BucketRequest::Redundancy)).await?
+        else {
+            return Err(answer::unexpected());
+        };
+        let facts = self.host.store_facts();
+        let setting = settings.for_blob(&path, &Properties::default(), facts.copies);
+        let wanted_copies = setting.map_or(facts.copies, |setting| facts.copies.with_number(setting.copies()));
+        Ok(json_reply(&VersionRedundancy {
+            copies,
+            wanted_copies: wanted_copies.among(facts.disks.len()),
+            are_all_disks_online: facts.disks.iter().all(|disk| disk.is_online),
+        }))
     }
 
     async fn search(&self, path: ObjectPath, collect: Collect) -> ApiResponse {
@@ -80,13 +126,7 @@ impl Service {
     /// An object without a manifest is its only part.
     async fn holders_of_parts(&self, path: ObjectPath) -> Result<Reply, S3Error> {
         let (head, _) = self.look_at_version(&path, None).await?;
-        let parts: BTreeSet<ObjectPath> = match self.manifest(&path, &head).await? {
-            Some(manifest) => {
-                let extents = manifest.parts().iter().flat_map(|part| &part.pieces);
-                extents.filter_map(|extent| extent.name.path(&manifest.uploads().get(extent.upload)?.id)).collect()
-            }
-            None => [path].into(),
-        };
+        let parts = self.manifest(&path, &head).await?.as_deref().map_or_else(|| [path].into(), paths_of_parts);
         let count = parts.len();
         let searched = parts.into_iter().step_by(count.div_ceil(MAX_SEARCHED).max(1));
         let searches: Vec<_> = searched.map(|part| self.search(part, Collect::All)).collect();
@@ -116,17 +156,25 @@ impl Service {
             }
             silent.extend(unanswered.iter().map(ToString::to_string));
         }
-        let report = json::to_value(&PartsReport {
+        Ok(json_reply(&PartsReport {
             parts: count,
             searched: copies.len(),
             fewest_copies: copies.iter().min().copied(),
             holders: parts_by_server.into_iter().map(|(address, parts)| HolderReport { address, parts }).collect(),
             unanswered: silent,
             codes,
-        });
-        let head = Head::new(200).header("content-type", "application/json").header("cache-control", "no-store");
-        Ok(Reply { head, body: report.to_string().into_bytes() })
+        }))
     }
+}
+
+fn paths_of_parts(manifest: &Manifest) -> BTreeSet<ObjectPath> {
+    let extents = manifest.parts().iter().flat_map(|part| &part.pieces);
+    extents.filter_map(|extent| extent.name.path(&manifest.uploads().get(extent.upload)?.id)).collect()
+}
+
+fn json_reply(report: &impl Serialize) -> Reply {
+    let head = Head::new(200).header("content-type", "application/json").header("cache-control", "no-store");
+    Reply { head, body: json::to_bytes(report) }
 }
 
 /// The number of full copies that would survive as many disk failures as these holders do. If they have the blob in several forms,

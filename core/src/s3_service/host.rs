@@ -231,6 +231,8 @@ pub struct StoreFacts {
     /// How many disks may fail.
     pub parity: usize,
     pub disks: Vec<DiskFacts>,
+    /// The copies of an object if the catalog has no setting.
+    pub copies: crate::redundancy::copies::Copies,
 }
 
 /// One disk, as `mc admin info` shows it.

@@ -343,6 +343,7 @@ pub(super) fn store_facts(machine: &Machine, now: Instant) -> StoreFacts {
     StoreFacts {
         parity: machine.survival(now).map_or(0, |survival| survival.disks),
         disks: heard.chain(gone).chain(absent).collect(),
+        copies: machine.config().copies,
     }
 }
 

@@ -13,7 +13,7 @@
 use std::num::NonZeroU32;
 
 use argon2::{Argon2, Params};
-use ring::aead::{AES_256_GCM, Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
+use ring::aead::{AES_256_GCM, Aad, Algorithm, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use ring::pbkdf2;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
@@ -26,13 +26,19 @@ const ROUNDS: NonZeroU32 = NonZeroU32::new(8192).expect("it is not zero");
 #[must_use]
 pub fn open(secret: &str, body: &[u8]) -> Option<Vec<u8>> {
     let (head, fragments) = body.split_first_chunk().filter(|(_, rest)| rest.len() >= TAG_BYTES)?;
-    let (cipher, mut content) = (Cipher::new(secret, head)?, Vec::with_capacity(fragments.len()));
-    let count = fragments.len().div_ceil(FRAGMENT_BYTES + TAG_BYTES);
-    for (index, fragment) in fragments.chunks(FRAGMENT_BYTES + TAG_BYTES).enumerate() {
-        let (nonce, data) = cipher.of_fragment(index, count)?;
-        content.extend_from_slice(cipher.key.open_in_place(nonce, data, &mut fragment.to_vec()).ok()?);
-    }
-    Some(content)
+    Cipher::new(secret, head)?.open(fragments)
+}
+
+/// Decrypts fragments whose key is known. MinIO stores its users in this form if it has a KMS key.
+#[doc(hidden)]
+#[must_use]
+pub fn open_with_key(
+    algorithm: &'static Algorithm,
+    key: &[u8; 32],
+    nonce: [u8; 8],
+    fragments: &[u8],
+) -> Option<Vec<u8>> {
+    Cipher::with_key(algorithm, key, &nonce).filter(|_| fragments.len() >= TAG_BYTES)?.open(fragments)
 }
 
 /// Encrypts a body with method 0, which all clients know. `None` if the system gives no random bytes. It costs what [`open`] does.
@@ -66,7 +72,9 @@ struct Cipher {
 
 impl Cipher {
     fn new(secret: &str, head: &[u8; HEAD_BYTES]) -> Option<Self> {
-        let (salt, method, mut key, mut nonce) = (&head[..32], head[32], [0; 32], [0; 12]);
+        let salt = &head[..32];
+        let method = head[32];
+        let mut key = [0; 32];
         match method {
             0 | 1 => {
                 let params = Params::new(64 * 1024, 1, 4, Some(key.len())).ok()?;
@@ -76,12 +84,26 @@ impl Cipher {
             2 => pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, ROUNDS, salt, secret.as_bytes(), &mut key),
             _ => return None,
         }
-        let key =
-            LessSafeKey::new(UnboundKey::new(if method == 1 { &CHACHA20_POLY1305 } else { &AES_256_GCM }, &key).ok()?);
-        nonce[..8].copy_from_slice(&head[33..]);
+        Self::with_key(if method == 1 { &CHACHA20_POLY1305 } else { &AES_256_GCM }, &key, head.last_chunk()?)
+    }
+
+    fn with_key(algorithm: &'static Algorithm, key: &[u8; 32], nonce_start: &[u8; 8]) -> Option<Self> {
+        let key = LessSafeKey::new(UnboundKey::new(algorithm, key).ok()?);
+        let mut nonce = [0; 12];
+        nonce[..8].copy_from_slice(nonce_start);
         let mut first_tag = Vec::new();
         key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut first_tag).ok()?;
         Some(Self { key, nonce, first_tag })
+    }
+
+    fn open(&self, fragments: &[u8]) -> Option<Vec<u8>> {
+        let mut content = Vec::with_capacity(fragments.len());
+        let count = fragments.len().div_ceil(FRAGMENT_BYTES + TAG_BYTES);
+        for (index, fragment) in fragments.chunks(FRAGMENT_BYTES + TAG_BYTES).enumerate() {
+            let (nonce, data) = self.of_fragment(index, count)?;
+            content.extend_from_slice(self.key.open_in_place(nonce, data, &mut fragment.to_vec()).ok()?);
+        }
+        Some(content)
     }
 
     fn of_fragment(&self, index: usize, count: usize) -> Option<(Nonce, Aad<Vec<u8>>)> {

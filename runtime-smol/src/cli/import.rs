@@ -1,107 +1,144 @@
-//! `lode import`: copies buckets and users from another S3 store into Lode.
+//! `lode import`: copies buckets and users from another S3 store, or from local directories, into Lode.
 //!
 //! [The core](lode_core::replication::import) does the work, here in the client's process. This file connects it to both stores,
 //! shows the plan, asks for confirmation, and turns the report into an exit status.
 
+pub(super) mod destination;
 mod json;
+pub(super) mod local;
 mod report;
 mod watch;
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use http_types::Method;
 use lode_core::replication::ImportRules;
 use lode_core::replication::import::{Import, Options, Report};
-use lode_core::routes::s3_passage::PREFIX;
-use lode_core::s3::client::{Addressing, Credentials, Endpoint, Error, Store};
-use lode_smol::http::client::Request;
+use lode_core::s3::client::{Endpoint, Error, Store};
 use lode_smol::outbound::S3Transport;
-use lode_smol::tls::Trust;
-use serde::Deserialize;
 use serde_json::Value;
 
+use self::destination::Destination;
 use self::report::{Listing, Space};
 use self::watch::{Importance, Watch};
-use super::api_servers::ApiServers;
-use super::cluster::refusal;
 use super::confirm::confirm;
-use super::lenient_json::{self, nested, or_default};
-use super::status::VIEW_BYTES;
-use super::{client_key, foreign_key, unzip};
-use crate::startup::args::{ClusterArgs, ImportStoreArgs};
+use super::{foreign_key, unzip};
+use crate::startup::args::ImportStoreArgs;
 use crate::startup::failure::Failure;
-use crate::startup::open_files;
 use crate::startup::output::Output;
-
-/// The Lode store that is imported into.
-struct Destination {
-    store: Store,
-    status: ClusterStatus,
-}
-
-/// The parts of the response to `GET /cluster` that an import needs. All are unknown if the access key may not read the status.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct ClusterStatus {
-    #[serde(deserialize_with = "nested")]
-    api: Capabilities,
-    #[serde(deserialize_with = "nested")]
-    space: Option<Space>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Capabilities {
-    #[serde(deserialize_with = "or_default")]
-    can_encrypt: Option<bool>,
-    /// Whether the server can store the original version IDs and timestamps. If it cannot, the import does not start.
-    #[serde(deserialize_with = "or_default")]
-    keeps_origins: bool,
-}
+use crate::startup::{directory_pattern, open_files};
+use crate::volume::{VolumeOptions, activity};
 
 /// Runs the command.
 pub(super) async fn run(args: &ImportStoreArgs, output: Output) -> Result<(), Failure> {
     open_files::raise_limit();
-    let (mut endpoint, bucket_in_url) = Endpoint::read(&args.url).map_err(Failure::Usage)?;
+    match &args.sources[..] {
+        [url] if local::is_url(url) => Box::pin(import_store(&url.to_string_lossy(), args, output)).await,
+        sources if sources.iter().any(|source| source.to_string_lossy().contains("://")) => {
+            Err(Failure::Usage("give either one URL, or the directories of one stopped MinIO".to_owned()))
+        }
+        _ => Box::pin(import_directories(args, output)).await,
+    }
+}
+
+async fn import_store(url: &str, args: &ImportStoreArgs, output: Output) -> Result<(), Failure> {
+    if args.as_bucket.is_some() {
+        return Err(Failure::Usage(
+            "--as-bucket is for a plain folder. To rename a bucket, use --bucket NAME=NEW".to_owned(),
+        ));
+    }
+    let (mut endpoint, bucket_in_url) = Endpoint::read(url).map_err(Failure::Usage)?;
     endpoint.region = args.source_region.clone().or(endpoint.region);
     endpoint.addressing = args.source_addressing;
     let buckets = select_buckets(bucket_in_url, &args.buckets).map_err(Failure::Usage)?;
     let source_key = foreign_key::find(args.source_key_file.as_deref(), args.source_profile.as_deref())?;
-    let source_transport = Arc::new(source_transport(&endpoint, args)?);
-    let Destination { store: target, status } = connect_destination(&args.common.cluster).await?;
-    // By default, users are imported only with the whole store.
-    let imports_users = args.users || (buckets.is_empty() && !args.no_users);
+    let transport = destination::transport(&endpoint, args.source_ca.clone(), *args.common.cluster.timeout, args.rate)?;
+    let transport = Arc::new(transport.through_proxies());
+    let destination = destination::connect(&args.common.cluster, None).await?;
     let import = Import {
-        source: Store::new(source_transport.clone(), endpoint, source_key.clone()),
-        target,
+        source: Store::new(transport.clone(), endpoint, source_key.clone()),
+        target: destination.store.clone(),
         // The import reads the users from MinIO's admin API with the source's key, and needs a way to unpack that zip file.
-        users: if imports_users { Some((source_key, unzip::files)) } else { None },
+        users: if imports_users(args, &buckets) { Some((source_key, unzip::files)) } else { None },
         buckets,
-        options: Options {
-            source_prefix: args.source_prefix.clone().unwrap_or_default(),
-            checks_etags: !args.no_etag_check,
-            at_a_time: args.concurrency.into(),
-            part_bytes: None,
-            // Only the last run enables lifecycle rules, and the other settings that would disturb the copy.
-            finishes: args.finish,
-            // This lets the import remove more than a tenth of a bucket, and weaken locks, without asking.
-            removes_any: args.allow_removals,
-            can_encrypt: status.api.can_encrypt.unwrap_or(true),
-            overwrites_local_changes: args.overwrite_local_changes,
-            rules: ImportRules {
-                is_current_only: args.current_only,
-                allows_unencrypted: args.allow_unencrypted,
-                trims_metadata: args.trim_metadata,
-            },
-        },
+        options: options(args, &destination),
     };
-    if !output.is_json() {
-        let heading = format!("Plan for importing {} into {}:\n", import.source.endpoint(), import.target.endpoint());
-        output.done(&heading, &Value::Null)?;
+    let source = import.source.endpoint().to_string();
+    show_and_run(&import, &source, args, &destination, transport, output).await
+}
+
+async fn import_directories(args: &ImportStoreArgs, output: Output) -> Result<(), Failure> {
+    let directories = directory_pattern::expand(&args.sources)?;
+    let buckets = select_buckets(None, &args.buckets).map_err(Failure::Usage)?;
+    let source_key = foreign_key::find(args.source_key_file.as_deref(), args.source_profile.as_deref())?;
+    let destination = destination::connect(&args.common.cluster, args.rate).await?;
+    // Most people give Lode the root credentials that MinIO had.
+    let root = source_key.or_else(|| Some(destination.key.clone()));
+    let single_bucket = args.as_bucket.as_ref().map(ToString::to_string);
+    let local = local::open_volume(&directories, VolumeOptions { root, single_bucket, ..VolumeOptions::default() })?;
+    if args.follow && local.volume.is_minio() {
+        return Err(Failure::Usage(
+            "--follow needs the URL of a running MinIO. Its directories can be read only while it is stopped"
+                .to_owned(),
+        ));
     }
-    let watch = Watch::new(args, output, source_transport);
-    let work = Box::pin(plan_and_copy(&import, args, status.space.as_ref(), &watch));
+    let may_run = local.volume.is_minio() && !local.volume.is_disabled();
+    let activity =
+        if may_run { Some(local::await_quiet(&local, activity::QUIET_BEFORE_READING, output)?) } else { None };
+
+    let mut import = local.import(destination.store.clone(), options(args, &destination));
+    if buckets.is_empty() {
+        import.options.source_notes.extend_from_slice(local.volume.notes_about_stray_files());
+    }
+    import.users.take_if(|_| !imports_users(args, &buckets));
+    import.buckets = buckets;
+    let transport = Arc::clone(&destination.transport);
+    let imported = show_and_run(&import, &import.source.endpoint().host, args, &destination, transport, output).await;
+    // If MinIO has started meanwhile, that explains any difference, and makes an equal result doubtful.
+    activity.map_or(Ok(()), |activity| activity::require_unchanged(&local.directories(), &activity))?;
+    imported
+}
+
+/// By default, users are imported only with the whole store.
+const fn imports_users(args: &ImportStoreArgs, buckets: &[(String, String)]) -> bool {
+    args.users || (buckets.is_empty() && !args.no_users)
+}
+
+fn options(args: &ImportStoreArgs, destination: &Destination) -> Options {
+    Options {
+        source_prefix: args.source_prefix.clone().unwrap_or_default(),
+        checks_etags: !args.no_etag_check,
+        at_a_time: args.concurrency.into(),
+        part_bytes: None,
+        // Only the last run enables lifecycle rules, and the other settings that would disturb the copy.
+        finishes: args.finish,
+        // This lets the import remove more than a tenth of a bucket, and weaken locks, without asking.
+        removes_any: args.allow_removals,
+        can_encrypt: destination.status.api.can_encrypt.unwrap_or(true),
+        overwrites_local_changes: args.overwrite_local_changes,
+        rules: ImportRules {
+            is_current_only: args.current_only,
+            allows_unencrypted: args.allow_unencrypted,
+            trims_metadata: args.trim_metadata,
+            keeps_surplus: false,
+        },
+        source_notes: Vec::new(),
+    }
+}
+
+/// `meter` is the transport through which the content of the objects passes.
+async fn show_and_run(
+    import: &Import,
+    source: &str,
+    args: &ImportStoreArgs,
+    destination: &Destination,
+    meter: Arc<S3Transport>,
+    output: Output,
+) -> Result<(), Failure> {
+    if !output.is_json() {
+        output.done(&format!("Plan for importing {source} into {}:\n", import.target.endpoint()), &Value::Null)?;
+    }
+    let watch = Watch::new(args, output, meter);
+    let work = Box::pin(plan_and_copy(import, args, destination.status.space.as_ref(), &watch));
     smol::future::or(work, watch.show_progress()).await
 }
 
@@ -182,46 +219,6 @@ fn select_buckets(in_url: Option<String>, options: &[String]) -> Result<Vec<(Str
         names.push((source.to_owned(), destination.to_owned()));
     }
     Ok(names)
-}
-
-/// Connects to the first of Lode's API servers that responds, and checks that it supports imports.
-async fn connect_destination(args: &ClusterArgs) -> Result<Destination, Failure> {
-    let servers = ApiServers::new(args);
-    let (server, response) = servers.read_at(&Request::new(Method::Get, "/cluster")).await?;
-    let json = match response.status() {
-        200 => serde_json::from_slice(&response.read_whole(VIEW_BYTES).await.map_err(Failure::Broken)?)
-            .map_err(|error| Failure::InvalidResponse(error.to_string()))?,
-        // An access key can be allowed to import without being allowed to read the status.
-        403 => Value::Null,
-        _ => return Err(refusal(response).await),
-    };
-    let status: ClusterStatus = lenient_json::read(&json);
-    // `trust` has the certificates to trust, and is `None` if the server is reached without TLS.
-    let (host, trust) = server.place();
-    if !json.is_null() && !status.api.keeps_origins {
-        return Err(Failure::Usage(format!(
-            "{host} cannot preserve version IDs and timestamps: it runs an earlier release and must be upgraded, \
-             or it has no catalog"
-        )));
-    }
-    let key = client_key::find(args)?.ok_or_else(|| Failure::Usage(client_key::missing()))?;
-    let key = Credentials { id: key.access_key().to_owned(), secret: key.secret().clone(), token: None };
-    let endpoint = Endpoint { is_https: trust.is_some(), host, region: None, addressing: Addressing::Path };
-    let store = Store::new(Arc::new(transport(&endpoint, trust, *args.timeout)?), endpoint, Some(key));
-    // The address of the HTTP API also serves the S3 API, below the path `PREFIX`.
-    Ok(Destination { store: store.under(PREFIX.trim_end_matches('/')), status })
-}
-
-fn source_transport(endpoint: &Endpoint, args: &ImportStoreArgs) -> Result<S3Transport, Failure> {
-    let unlimited = transport(endpoint, args.source_ca.clone(), *args.common.cluster.timeout)?.through_proxies();
-    Ok(match args.rate.map(|rate| rate.as_u64()) {
-        None | Some(0) => unlimited,
-        Some(bytes_per_second) => unlimited.with_rate(bytes_per_second),
-    })
-}
-
-fn transport(endpoint: &Endpoint, trust: Option<Trust>, timeout: Duration) -> Result<S3Transport, Failure> {
-    S3Transport::with_timeout(endpoint.is_https, trust, timeout).map_err(|error| Failure::Usage(error.to_string()))
 }
 
 fn to_failure(error: &Error, args: &ImportStoreArgs) -> Failure {

@@ -1,9 +1,10 @@
 //! `lode server` runs an API server, and a data server for each directory, in one process.
 //!
 //! A start has three phases. First the server reads its [`settings`], reserves its [`ports`] and [surveys](survey) its
-//! directories, which changes nothing. Then it [starts](mod@start) the disks and brings the catalog in line with them. Only then does
-//! the API server answer, while the [`background`] tasks run beside it.
+//! directories, which changes nothing. Then it [starts](mod@start) the disks and brings the catalog in line with them, and
+//! completes any [`adoption`] of MinIO's data. Only then does the API server answer, while the [`background`] tasks run beside it.
 
+mod adoption;
 mod announcement;
 mod api_server;
 mod background;
@@ -18,7 +19,6 @@ mod kept_key;
 mod minio;
 mod mirroring;
 mod new_disks;
-mod pattern;
 mod peers;
 mod ports;
 mod recovery;
@@ -28,7 +28,6 @@ mod settings;
 mod start;
 mod store;
 mod survey;
-mod system_files;
 mod systemd;
 mod watchdog;
 
@@ -39,11 +38,12 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use smol::future::or;
 
+use self::adoption::{Context, Stop};
 use self::announcement::Announcement;
 use self::background::BackgroundTasks;
 use self::mirroring::DiskFollower;
 pub(crate) use self::mirroring::{belongs_to_mirror, is_mirrored, path_for_command, single_file_for_move};
-use self::ports::Ports;
+use self::ports::{Ports, StartStatus};
 use self::replacer::Replacer;
 use self::settings::{Settings, data_config};
 use self::start::{Started, start};
@@ -69,10 +69,12 @@ pub(crate) fn run(args: &ServerArgs) -> Result<(), Failure> {
     // variables in MinIO's files apply to it.
     let _published = running.publish();
     let disks = disks::bind(args, &settings, &process)?;
-    match ports.while_starting(&settings, || start(args, &settings, disks, &process))? {
-        Some(started) => serve(args, &settings, ports, started, &process),
-        // A signal has interrupted the start.
-        None => Ok(()),
+    let starting =
+        |status: &StartStatus| start(Context { args, settings: &settings, process: &process, status }, disks);
+    match ports.while_starting(&settings, starting) {
+        Ok(started) => serve(args, &settings, ports, started, &process),
+        Err(Stop::Signal) => Ok(()),
+        Err(Stop::Failed(failure)) => Err(failure),
     }
 }
 

@@ -1,6 +1,7 @@
 //! The command line: the commands and their arguments.
 
 mod activity;
+mod adoption;
 mod all_in_one;
 mod api_address;
 mod bench;
@@ -39,6 +40,7 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 
 pub(crate) use self::activity::{DuArgs, TopArgs, TraceArgs};
+pub(crate) use self::adoption::FreeMinioArgs;
 pub(crate) use self::all_in_one::{CatalogCopies, DiskArgs, PortAddress, ServerArgs};
 pub(crate) use self::api_address::ApiAddress;
 pub(crate) use self::bench::{BenchArgs, Choose, Workload};
@@ -140,6 +142,7 @@ pub(crate) enum Command {
     History(HistoryArgs),
     Undo(UndoArgs),
     Import(ImportStoreArgs),
+    FreeMinio(FreeMinioArgs),
     #[command(subcommand)]
     Replicate(ReplicateAction),
     Key(KeyArgs),

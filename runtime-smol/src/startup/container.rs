@@ -1,7 +1,7 @@
 //! Tells the commands in a container where its server listens. A health check does not get the server's arguments.
 //!
 //! A container may have no folder to write to. So the server keeps an empty file in memory open, and has its addresses in the
-//! name of that file. `/proc` shows it to the same user.
+//! name of that file. `/proc` shows it to the same user, and to root.
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -46,9 +46,31 @@ impl RunningServer {
         let user = rustix::process::geteuid().as_raw();
         let processes = fs::read_dir("/proc").ok()?.flatten().filter(is_process);
         Self::only_one(processes.map(|process| {
-            let is_own = process.metadata().is_ok_and(|process| process.uid() == user);
-            if is_own { Self::of_process(&process.path()) } else { None }
+            let owner = process.metadata().ok()?;
+            match owner.uid() {
+                uid if uid == user => Self::of_process(&process.path()),
+                _ if user == 0 => Self::of_other_users_process(&process.path(), &owner),
+                _ => None,
+            }
         }))
+    }
+
+    /// In a container, root may not look at the files of another user's process. But one of its threads may become that user.
+    #[cfg(target_os = "linux")]
+    fn of_other_users_process(process: &Path, owner: &fs::Metadata) -> Option<Self> {
+        use rustix::thread::{Gid, Uid, set_thread_res_gid, set_thread_res_uid};
+
+        let look = || {
+            set_thread_res_gid(None, Gid::from_raw(owner.gid()), None).ok()?;
+            set_thread_res_uid(None, Uid::from_raw(owner.uid()), None).ok()?;
+            Self::of_process(process)
+        };
+        std::thread::scope(|scope| scope.spawn(look).join().ok().flatten())
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    const fn of_other_users_process(_: &Path, _: &fs::Metadata) -> Option<Self> {
+        None
     }
 
     /// The server among the first processes, unless any other process is a server too.

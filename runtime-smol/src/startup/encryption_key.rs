@@ -21,6 +21,12 @@ const VARIABLE: &str = "LODE_ENCRYPTION_KEY";
 /// Also with `_FILE`.
 pub(crate) const OF_MINIO: &str = "MINIO_KMS_SECRET_KEY";
 
+/// A value of [`OF_MINIO`]. It has no `Debug`, because it is secret.
+pub(crate) struct NamedKey {
+    name: String,
+    pub(crate) secret: [u8; 32],
+}
+
 /// `lode encryption-key`: prints a new key.
 pub(crate) fn print_new() -> Result<(), Failure> {
     let failed = |error| Failure::Start(format!("the system provides no random bytes: {error}"));
@@ -60,6 +66,17 @@ pub(crate) fn with_key_of_minio(
     mut keys: Option<Arc<OperatorKeys>>,
     environment: &Environment,
 ) -> Result<Option<Arc<OperatorKeys>>, Failure> {
+    for NamedKey { name, secret } in keys_of_minio(environment)? {
+        keys = Some(Arc::new(OperatorKeys::with_named(keys.map(Arc::unwrap_or_clone), &name, secret)));
+    }
+    Ok(keys)
+}
+
+/// The key in MinIO's variable, and the one in its file.
+///
+/// # Errors
+/// If one of these cannot be read or is invalid.
+pub(crate) fn keys_of_minio(environment: &Environment) -> Result<Vec<NamedKey>, Failure> {
     let mut texts = Vec::from_iter(environment.get(OF_MINIO).map(|text| (text.to_owned(), OF_MINIO.to_owned())));
     if let Some(name) = environment.get(&format!("{OF_MINIO}_FILE")) {
         let file = secret_path(SECRETS.as_ref(), name);
@@ -70,12 +87,13 @@ pub(crate) fn with_key_of_minio(
             Err(error) => return Err(Failure::Usage(format!("cannot read the encryption key in {place}: {error}"))),
         }
     }
+    let mut keys = Vec::new();
     for (text, place) in texts {
         let secret = secret_of_minio(&text).ok_or_else(|| {
             Failure::Usage(format!("the encryption key in {place} is invalid: write NAME:KEY, with 32 bytes in Base64"))
         })?;
         let name = text.trim().split(':').next().unwrap_or_default();
-        keys = Some(Arc::new(OperatorKeys::with_named(keys.map(Arc::unwrap_or_clone), name, secret)));
+        keys.push(NamedKey { name: name.to_owned(), secret });
     }
     Ok(keys)
 }

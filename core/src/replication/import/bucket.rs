@@ -45,7 +45,7 @@ impl Import {
         let run = Run {
             changes: step.copies(),
             // A plan only shows what `--finish` would do. The settings are really finished after the comparison, below.
-            finishes: step == Step::Plan && self.options.finishes,
+            finishes: (step == Step::Plan && self.options.finishes) || step == Step::Settings { finishes: true },
             can_encrypt: self.options.can_encrypt,
             rules: self.options.rules,
         };
@@ -84,6 +84,7 @@ impl Import {
                 outcome.run_pass(&mirror, Pass { is_thorough, ..Pass::new(Mode::Copy) }, watcher).await?
             }
             Step::Compare => Box::pin(outcome.compare(&mirror, watcher)).await?,
+            Step::Settings { .. } => return Ok(()),
         };
         if mirror.is_untracked && outcome.differences() > 0 {
             is_complete = false;
@@ -109,7 +110,7 @@ impl Import {
                 let remedy = "it is not finished: repeat --finish when the differences are fixed";
                 outcome.notes.push(note(&format!("the import of {name}"), State::Remark, remedy));
             }
-            Step::Compare => {}
+            Step::Compare | Step::Settings { .. } => {}
         }
         Ok(())
     }
@@ -158,7 +159,7 @@ impl Import {
         tally.removes_too_much() && !self.options.removes_any
     }
 
-    fn rules_for(&self, source: &Remote) -> Rules {
+    pub(super) fn rules_for(&self, source: &Remote) -> Rules {
         let defaults = Rules::import(source);
         Rules {
             checks_etags: self.options.checks_etags,
@@ -166,6 +167,7 @@ impl Import {
             weakens_locks: self.options.removes_any,
             part_bytes: self.options.part_bytes.unwrap_or(defaults.part_bytes),
             import: self.options.rules,
+            removes_versions: !self.options.rules.keeps_surplus,
             ..defaults
         }
     }

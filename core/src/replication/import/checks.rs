@@ -34,7 +34,7 @@ impl Import {
     pub(super) async fn inspect_sample(&self, source: &Remote, outcome: &mut Outcome) -> Result<(), Error> {
         let mut sample = source.list("", None, SAMPLE_SIZE, true).await?.versions;
         // If the listing has the attributes of a version, it also shows the encryption, and the pass counts that.
-        sample.retain(|version| !version.is_marker && version.attributes.is_none());
+        sample.retain(|version| !version.is_marker && version.attributes.is_none() && version.unreadable.is_none());
         let requests: Vec<_> = sample
             .iter()
             .take(SAMPLE_SIZE)
@@ -125,6 +125,10 @@ impl Outcome {
     /// Returns whether the copy is complete: no key has failed, and nothing is left that another pass would fix.
     pub(super) async fn compare(&mut self, mirror: &Mirror, watcher: &mut dyn Watcher) -> Result<bool, Error> {
         let pass = Pass { is_thorough: true, ..Pass::new(Mode::Compare) };
+        // A volume has no second way to list, and its only way hides nothing.
+        if mirror.source.is_volume() {
+            return self.run_pass(mirror, pass, watcher).await;
+        }
         let (compared, counted) = join(self.run_pass(mirror, pass, watcher), count_current(&mirror.source)).await;
         let mut is_complete = compared?;
         match counted {

@@ -25,6 +25,7 @@ fn version(number: usize, id: &str, is_marker: bool) -> Listed {
         is_encrypted: false,
         is_archived: false,
         head: None,
+        unreadable: None,
     }
 }
 

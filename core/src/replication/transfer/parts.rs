@@ -14,7 +14,7 @@ use core::time::Duration;
 use futures_util::future::try_join_all;
 use futures_util::stream::{FuturesUnordered, TryStreamExt as _};
 
-use super::{CHECKSUM_PREFIX, MAX_BODY_BYTES, Sent, Transfer, content_md5};
+use super::{CHECKSUM_PREFIX, MAX_BODY_BYTES, Sent, Transfer, content_md5, is_verified_by_source};
 use crate::base::hex;
 use crate::object::etag::s3::S3ETag;
 use crate::replication::headers::ENCRYPTION;
@@ -135,7 +135,8 @@ impl Transfer<'_> {
                 return Err(self.mismatch_error());
             }
             // With `must_hash_first`, each part was sent with `Content-MD5`, which the target has checked.
-            let is_verified = is_etag_equal || checksum.is_some() || self.must_hash_first();
+            let is_verified =
+                is_etag_equal || checksum.is_some() || self.must_hash_first() || is_verified_by_source(head);
             let mut headers = self.write_condition();
             if let Some(checksum) = &checksum {
                 headers.push(&checksum.header, &checksum.value);

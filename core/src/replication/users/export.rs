@@ -18,7 +18,7 @@ use crate::replication::settings::{Notes, State};
 
 const REQUIRED_FILES: [&str; 6] = ["policies", "groups", "users", "svcaccts", "group_mappings", "user_mappings"];
 
-const OPTIONAL_FILE: &str = "stsuser_mappings";
+const OPTIONAL_FILES: [&str; 2] = ["stsuser_mappings", "unreadable"];
 
 /// The claims that show that a service account's owner signs in through LDAP or OpenID.
 const EXTERNAL_CLAIMS: [&str; 3] = ["ldapUser", "sub", "roleArn"];
@@ -45,6 +45,9 @@ pub(super) struct Contents {
     /// The policies of users with temporary access keys. They are read only to report names from LDAP or OpenID.
     #[serde(rename = "stsuser_mappings", deserialize_with = "lenient::named_objects")]
     sts_user_mappings: BTreeMap<String, PolicyMapping>,
+    /// Only the export of a [volume](crate::replication::volume) has this: the cause for each subject whose files cannot be read.
+    #[serde(deserialize_with = "json::or_default")]
+    unreadable: Option<BTreeMap<String, String>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -112,7 +115,9 @@ impl Export {
             let file = read_object(name).ok_or_else(|| format!("{name}.json is missing or damaged"))?;
             export.insert(name.into(), file);
         }
-        export.insert(OPTIONAL_FILE.into(), read_object(OPTIONAL_FILE).unwrap_or_default());
+        for name in OPTIONAL_FILES {
+            export.insert(name.into(), read_object(name).unwrap_or_default());
+        }
         Ok(Self(export.into()))
     }
 
@@ -140,6 +145,10 @@ impl Contents {
     /// Whether a user or a service account has this ID.
     pub(super) fn has_access_key(&self, id: &str) -> bool {
         self.users.contains_key(id) || self.service_accounts.contains_key(id)
+    }
+
+    pub(super) fn why_unreadable(&self, item: &Item) -> Option<String> {
+        self.unreadable.as_ref()?.get(&item.subject()).cloned()
     }
 
     /// See [`Export::items`].
@@ -205,9 +214,13 @@ impl Contents {
         }
         let is_owned_by_user = self.users.contains_key(owner);
         // A service account without a user gets the permissions of the root key, so its owner must be known to be the root key.
-        if !is_owned_by_user && root != Some(owner) {
+        // One that cannot be read has no known owner, and is reported with its own cause later.
+        let is_unreadable =
+            self.unreadable.as_ref().is_some_and(|all| all.contains_key(&ItemKind::ServiceAccount.subject(id)));
+        if !is_owned_by_user && root != Some(owner) && !is_unreadable {
             let cause = format!("it is left out, because its owner {owner} is not a user");
-            match root {
+            // A volume cannot confirm that the given root key was MinIO's.
+            match root.filter(|_| self.unreadable.is_none()) {
                 Some(_) => notes.add(State::Remark, format!("{cause}. It has no permissions at the source")),
                 None => notes.add(State::Differs, format!("{cause}. If that is the root key, import with it")),
             }

@@ -14,7 +14,7 @@ use crate::base::json;
 pub(super) const FIRST_ITEM_LINE: usize = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ItemKind {
+pub(in crate::replication) enum ItemKind {
     Policy,
     Group,
     User,
@@ -69,7 +69,7 @@ impl ItemKind {
     const ALL: [Self; 4] = [Self::Policy, Self::Group, Self::User, Self::ServiceAccount];
 
     /// Names an item, as in `the user ada`. Notes, the import's record and the server's list of changes all use this form.
-    pub(super) fn subject(self, name: &str) -> String {
+    pub(in crate::replication) fn subject(self, name: &str) -> String {
         let noun = match self {
             Self::Policy => "policy",
             Self::Group => "group",

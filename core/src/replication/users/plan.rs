@@ -118,7 +118,7 @@ impl Plan {
     ///
     /// It also takes out the items that need one that was taken out. These could otherwise lose a Deny, or get the permissions of
     /// something else that has the same name in this store.
-    fn drop_items(&mut self, find_cause: &dyn Fn(usize, &Item) -> Option<String>, notes: &mut Notes) {
+    pub(super) fn drop_items(&mut self, find_cause: &dyn Fn(usize, &Item) -> Option<String>, notes: &mut Notes) {
         for (index, item) in core::mem::take(&mut self.items).into_iter().enumerate() {
             let cause = match item.needs.iter().find(|need| self.refused.contains(*need)) {
                 Some(need) => Some(format!("it needs {need}")),

@@ -35,6 +35,8 @@ pub struct Listed {
     pub is_archived: bool,
     /// The response to a HEAD, if the caller has needed one.
     pub head: Option<Headers>,
+    /// Why the version cannot be read. Only the volume of a stopped MinIO lists such versions.
+    pub unreadable: Option<String>,
 }
 
 /// Where a listing goes on.
@@ -174,6 +176,7 @@ impl Listed {
             is_encrypted: headers.get("x-amz-server-side-encryption").is_some(),
             is_archived: is_cold && !is_restored,
             head: None,
+            unreadable: text(node, "LodeUnreadable"),
         })
     }
 }

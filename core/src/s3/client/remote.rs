@@ -28,6 +28,9 @@ use crate::s3::xml::{Element, NAMESPACE};
 /// Listings are asked to escape their keys, because XML cannot hold every character.
 const URL_ENCODING: Option<&str> = Some("url");
 
+/// A volume marks its responses with this. The value is `minio` or `folder`. No real header can have this name.
+pub(crate) const VOLUME_HEADER: &str = ":volume";
+
 const MAX_PARTS: usize = 10_000;
 /// A page of 1,000 parts is shorter than this, and an object with two parts is longer.
 const MAX_PART_LIST_BYTES: usize = 2 << 20;
@@ -67,6 +70,9 @@ enum Make {
     Amazon,
     Seaweed,
     Google,
+    /// The disks of a stopped MinIO.
+    MinioVolume,
+    PlainFolder,
     Other,
 }
 
@@ -155,6 +161,8 @@ impl Remote {
         let site = Site::read(site);
         let make = match server {
             _ if site.is_some() => Make::Lode,
+            _ if head.get(VOLUME_HEADER) == Some("folder") => Make::PlainFolder,
+            _ if head.get(VOLUME_HEADER).is_some() => Make::MinioVolume,
             "AmazonS3" => Make::Amazon,
             "UploadServer" => Make::Google,
             _ if server.starts_with("SeaweedFS") => Make::Seaweed,
@@ -219,7 +227,7 @@ impl Remote {
             .query(key, after.and_then(|after| after.key.as_deref()))
             .query(mark, after.and_then(|after| after.mark.as_deref()))
             .header("x-amz-optional-object-attributes", (self.make == Make::Amazon).then_some("RestoreStatus"));
-        let is_own_kind = matches!(self.make, Make::Lode | Make::Minio);
+        let is_own_kind = matches!(self.make, Make::Lode | Make::Minio) || self.is_volume();
         let mut metadata = (with_attributes && is_own_kind && !self.is_limited()).then_some("true");
         let mut limit = limit.clamp(1, 1000);
         let mut encoding = URL_ENCODING;
@@ -257,7 +265,7 @@ impl Remote {
         };
         for listed in &mut page.versions {
             listed.attributes.take_if(|_| !is_told_all);
-            // For these two, a storage class is only a name.
+            // For these, a storage class is only a name.
             listed.is_archived &= !is_own_kind;
         }
         Ok(page)

@@ -30,7 +30,7 @@ pub(super) struct Watch<'a> {
     args: &'a ImportStoreArgs,
     output: Output,
     /// The transport counts the bytes, so progress advances even within one large object.
-    source: Arc<S3Transport>,
+    meter: Arc<S3Transport>,
     state: Mutex<State>,
 }
 
@@ -82,8 +82,8 @@ struct Work {
 }
 
 impl<'a> Watch<'a> {
-    pub(super) fn new(args: &'a ImportStoreArgs, output: Output, source: Arc<S3Transport>) -> Self {
-        Self { args, output, source, state: Mutex::default() }
+    pub(super) fn new(args: &'a ImportStoreArgs, output: Output, meter: Arc<S3Transport>) -> Self {
+        Self { args, output, meter, state: Mutex::default() }
     }
 
     /// Prints the plan, and keeps its totals for the progress line.
@@ -128,7 +128,7 @@ impl<'a> Watch<'a> {
         };
         let done = Work {
             versions: state.copied_before + state.tally.copied,
-            bytes: self.source.moved_bytes() - start.moved_bytes,
+            bytes: self.meter.moved_bytes() - start.moved_bytes,
         };
         // The source may have grown since the plan was made.
         let total = Work {
@@ -202,7 +202,7 @@ impl Watcher for &Watch<'_> {
         let finished_pass = std::mem::take(&mut state.tally);
         state.copied_before += finished_pass.copied;
         state.pass = Some(Pass { bucket: bucket.to_owned(), mode });
-        state.start.get_or_insert_with(|| Start { time: Instant::now(), moved_bytes: self.source.moved_bytes() });
+        state.start.get_or_insert_with(|| Start { time: Instant::now(), moved_bytes: self.meter.moved_bytes() });
     }
 
     fn advances(&mut self, tally: &Tally) {

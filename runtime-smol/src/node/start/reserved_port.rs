@@ -14,6 +14,10 @@ use crate::tls::ServerTls;
 /// The health checks that ask only whether the process lives. A supervisor kills a server that fails them.
 const LIVE: [&str; 2] = ["/healthz", "/minio/health/live"];
 
+const PAGE_START: &str = "<!doctype html><html lang=\"en\"><title>Lode is starting</title>\
+    <meta name=\"viewport\" content=\"width=device-width\"><meta name=\"color-scheme\" content=\"light dark\">\
+    <main style=\"font-family: system-ui; max-width: 40em; margin: 4em auto; padding: 1em\"><h1>Lode is starting</h1>";
+
 /// A port for an API server that [takes it over](crate::api::ApiServerBuilder::reserved_port) later. So a port in use is
 /// noticed before anything is changed, and early clients wait.
 #[derive(Debug)]
@@ -40,18 +44,14 @@ impl ReservedPort {
     /// Answers requests with 503 and this reason, and checks for life with 200. Ends only if the process has no more file
     /// descriptors. Dropping the future closes the connections.
     pub async fn serve_unavailable(&self, reason: &'static str, tls: Option<ServerTls>) {
+        self.serve_status(move || reason.to_owned(), tls).await;
+    }
+
+    /// Like [`serve_unavailable`](Self::serve_unavailable), for a reason that changes. A browser gets a page that reloads itself.
+    #[doc(hidden)]
+    pub async fn serve_status(&self, reason: impl Fn() -> String + Send + Sync + 'static, tls: Option<ServerTls>) {
         let Ok(listener) = self.listener.get_ref().try_clone().and_then(Async::new) else { return };
-        let handler = move |exchange: Exchange| async move {
-            let is_live = LIVE.iter().any(|path| exchange.target().path() == path.as_bytes());
-            let error = format!("<Error><Code>ServiceUnavailable</Code><Message>{reason}</Message></Error>\n");
-            let (head, body) = if is_live {
-                (ResponseHead::new(StatusCode::Ok), "")
-            } else {
-                let head = ResponseHead::new(StatusCode::ServiceUnavailable).header("retry-after", "5");
-                (head.header("content-type", "application/xml"), error.as_str())
-            };
-            let _client_may_be_gone = exchange.respond(head.close(), body.as_bytes()).await;
-        };
+        let handler = move |exchange: Exchange| respond(exchange, reason());
         let (executor, (_trigger, never)) = (Arc::new(Executor::new()), Shutdown::new());
         let threads = (Arc::clone(&executor), None);
         executor.run(serve_tls(listener, Arc::new(handler), Limits::default(), threads, never, tls)).await;
@@ -67,4 +67,21 @@ impl ReservedPort {
             None => listen(address),
         }
     }
+}
+
+async fn respond(exchange: Exchange, reason: String) {
+    let reason = reason.replace('&', "&amp;").replace('<', "&lt;");
+    let unavailable = ResponseHead::new(StatusCode::ServiceUnavailable).header("retry-after", "5");
+    let is_browser =
+        exchange.headers().get("accept").is_some_and(|accepted| accepted.as_str().starts_with("text/html"));
+    let (head, body) = if LIVE.iter().any(|path| exchange.target().path() == path.as_bytes()) {
+        (ResponseHead::new(StatusCode::Ok), String::new())
+    } else if is_browser {
+        let head = unavailable.header("content-type", "text/html; charset=utf-8").header("refresh", "2");
+        (head, format!("{PAGE_START}<p role=\"status\">{reason}</p></main>\n"))
+    } else {
+        let error = format!("<Error><Code>ServiceUnavailable</Code><Message>{reason}</Message></Error>\n");
+        (unavailable.header("content-type", "application/xml"), error)
+    };
+    let _client_may_be_gone = exchange.respond(head.close(), body.as_bytes()).await;
 }

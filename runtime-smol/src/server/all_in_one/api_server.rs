@@ -20,19 +20,63 @@ use crate::startup::targets;
 /// requests succeed.
 const CLIENTS_WAIT: Duration = Duration::from_secs(10);
 
+/// The server that faces the clients.
 pub(super) fn builder(
+    args: &ServerArgs,
+    settings: &Settings,
+    mut ports: Ports,
+    started: &Started,
+    process: &Process,
+) -> ApiServerBuilder {
+    let console_address = ports.console.address();
+    let website = ports.website.take();
+    let mut s3 = s3_endpoint(settings, &ports, &started.root.key);
+    if let Some(tls) = &settings.tls {
+        s3 = s3.speaking(tls.clone());
+    }
+    let mut server = shared_builder(args, settings, ports, started, process).s3(s3).limits(args.bounds.limits());
+    if let Some(port) = website {
+        server = server.website(website_endpoint(port.address(), settings.tls.clone())).reserved_port(port);
+    }
+    if settings.has_console {
+        server = server.console(console_endpoint(console_address, settings.s3_url.clone()));
+    }
+    if settings.cluster.is_some() {
+        server = server.check_in();
+    }
+    if let Some(tls) = &settings.console_tls {
+        server = server.tls(tls.clone());
+    }
+    if let Some(audit) = &started.audit {
+        server = server.audit_log(Arc::clone(audit));
+    }
+    server
+}
+
+/// The server through which an adoption imports. It speaks plain HTTP on private ports, and other machines do not learn of it.
+pub(super) fn builder_for_adoption(
     args: &ServerArgs,
     settings: &Settings,
     ports: Ports,
     started: &Started,
     process: &Process,
 ) -> ApiServerBuilder {
-    let Started { store, disks, catalog, watchdog, root, audit, .. } = started;
+    let s3 = s3_endpoint(settings, &ports, &started.root.key);
+    shared_builder(args, settings, ports, started, process).s3(s3)
+}
+
+fn shared_builder(
+    args: &ServerArgs,
+    settings: &Settings,
+    ports: Ports,
+    started: &Started,
+    process: &Process,
+) -> ApiServerBuilder {
+    let Started { store, disks, catalog, watchdog, .. } = started;
     // The HTTP API has no address of its own, and is served at the console's.
     let console_address = ports.console.address();
     let mut server = ApiServer::builder(console_address, Arc::clone(&settings.bus))
         .config(ApiConfig { copies: settings.copies(store), ..settings.config.clone() })
-        .limits(args.bounds.limits())
         .workers(Arc::clone(&process.workers))
         .trusted_proxies(args.proxies.trusted())
         .cluster_key(settings.credentials.clone())
@@ -46,7 +90,6 @@ pub(super) fn builder(
         .default_undo(settings.default_undo)
         .require_key()
         .let_clients_wait(CLIENTS_WAIT)
-        .s3(s3_endpoint(settings, &ports, &root.key))
         .reserved_port(ports.s3)
         .reserved_port(ports.console);
     if store.mirror.is_some() {
@@ -59,18 +102,10 @@ pub(super) fn builder(
     for (disk, place) in store.set.disks.iter().filter(|(disk, _)| !store.set.replaced.contains(disk)) {
         server = server.expect_disk(*disk, place.folder.as_ref());
     }
-    if let Some(port) = ports.website {
-        server = server.website(website_endpoint(port.address(), settings.tls.clone())).reserved_port(port);
-    }
-    if settings.has_console {
-        server = server.console(console_endpoint(console_address, settings.s3_url.clone()));
-    }
     if settings.cluster.is_none() {
         // The key opens the settings copy. `alone` says that no other API server uses the catalog, so this one need not wait
         // until the leases of its earlier runs expire.
         server = server.settings_key(store.settings_key.clone()).alone();
-    } else {
-        server = server.check_in();
     }
     if let Some(catalog) = &catalog.catalog {
         server = server.catalog(Arc::clone(catalog));
@@ -79,17 +114,11 @@ pub(super) fn builder(
         // Each scrub also checks the catalog. `begins` is true to start that check, and false to ask for its progress.
         server = server.catalog_scrub(move |begins| watchdog.scrub(begins));
     }
-    if let Some(tls) = &settings.console_tls {
-        server = server.tls(tls.clone());
-    }
     if let Some(trust) = &args.tls.ca {
         server = server.data_servers_with_tls(trust.clone());
     }
     if let Some(keys) = &settings.encryption_keys {
         server = server.encryption_keys(Arc::clone(keys));
-    }
-    if let Some(audit) = audit {
-        server = server.audit_log(Arc::clone(audit));
     }
     server
 }
@@ -100,9 +129,6 @@ fn s3_endpoint(settings: &Settings, ports: &Ports, root: &RootKey) -> S3Endpoint
         .public_metrics(settings.public_metrics)
         .lead_browsers_to(ports.console_place(settings))
         .hide_unused_objects_bucket();
-    if let Some(tls) = &settings.tls {
-        endpoint = endpoint.speaking(tls.clone());
-    }
     if let Some(region) = &settings.region {
         endpoint = endpoint.region(region.clone());
     }

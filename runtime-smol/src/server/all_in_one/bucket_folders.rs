@@ -19,7 +19,7 @@ use super::buckets::{self, BucketSpec};
 use super::folder::{BUCKET_FOLDERS, Dir, SYSTEM};
 use super::store::{Disk, Store};
 use super::survey::names_in;
-use super::system_files::{is_empty_tree, is_system_file};
+use crate::startup::system_files::{is_empty_tree, is_system_file};
 
 /// Network file systems report no changes, so a directory is also read this often.
 const SCAN_PERIOD: Duration = Duration::from_secs(2);
@@ -53,7 +53,9 @@ impl BucketFolders {
     pub(super) fn load(store: &Store, default_undo: Duration) -> Arc<Self> {
         let mut disks = Vec::new();
         for disk in &store.disks {
-            let used = if store.is_new || disk.is_new { BTreeSet::new() } else { read_list(disk) };
+            // MinIO's directories count as used. An adoption creates their buckets, unless MinIO has deleted those.
+            let is_unused = (store.is_new || disk.is_new) && !disk.dir.has_minio_data();
+            let used = if is_unused { BTreeSet::new() } else { read_list(disk) };
             // If this fails, `watch` saves the list later.
             _ = save_list(&disk.dir, &used);
             disks.push(DiskFolders { dir: disk.dir.clone(), used: Mutex::new(used) });
@@ -134,6 +136,10 @@ impl BucketFolders {
             } else if is_empty {
                 scan.new.insert(bucket);
             }
+        }
+        // It is normal that MinIO's directories have files and odd names.
+        if disk.dir.has_minio_data() {
+            scan.warnings.clear();
         }
         Ok(scan)
     }

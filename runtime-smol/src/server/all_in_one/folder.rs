@@ -15,6 +15,8 @@
 //! DIR/lode.sys/bucket-folders            the directories in DIR that have created their buckets, one per line
 //! DIR/lode.sys/all-variables             exists once no variable of MinIO is withheld; see `minio.rs`
 //! DIR/lode.sys/encrypts-all              exists if the last run has encrypted all new objects
+//! DIR/lode.sys/adoption.json             how far the import of MinIO's data in DIR has come; see `adoption.rs`
+//! DIR/lode.sys/left-behind.txt           what that import could not copy, for people
 //! DIR/lode.sys/peers.json                with several machines: the last known address of each disk
 //! ```
 //!
@@ -28,6 +30,7 @@ use std::path::{Path, PathBuf};
 
 use lode_core::redundancy::placement::hardware::HardwareName;
 use lode_core::redundancy::space::Space;
+use lode_core::replication::volume::SYSTEM_DIRECTORY as MINIO_SYSTEM;
 use lode_smol::data::disk_of;
 
 use crate::startup::failure::Failure;
@@ -38,6 +41,7 @@ pub(super) const ROOT_KEY: &str = "root.key";
 pub(super) const BUCKET_FOLDERS: &str = "bucket-folders";
 pub(super) const ALL_VARIABLES: &str = "all-variables";
 pub(super) const ENCRYPTS_ALL: &str = "encrypts-all";
+pub(super) const LEFT_BEHIND: &str = "left-behind.txt";
 pub(super) const PEERS: &str = "peers.json";
 pub(super) const UNFILLED: &str = "unfilled";
 
@@ -70,6 +74,11 @@ impl Dir {
 
     pub(super) fn data(&self) -> PathBuf {
         self.file("data")
+    }
+
+    /// Whether it also has the files of a MinIO, from an adoption.
+    pub(super) fn has_minio_data(&self) -> bool {
+        self.0.join(MINIO_SYSTEM).exists()
     }
 
     /// Whether its data server is being drained, or has been.

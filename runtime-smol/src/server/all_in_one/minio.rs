@@ -21,13 +21,12 @@ use lode_core::s3::encryption::OperatorKeys;
 
 pub(super) use self::report::MinioReport;
 use super::folder::{ALL_VARIABLES, Dir};
-use super::pattern;
 use super::survey::{StorePresence, detect_store};
 use crate::startup::args::minio::{NO_CONFIG, NO_INTERFACE, is_on};
 use crate::startup::args::{PortAddress, ServerArgs};
 use crate::startup::environment::{ENV_FILE, Environment};
 use crate::startup::failure::Failure;
-use crate::startup::{encryption_key, root_key};
+use crate::startup::{directory_pattern, encryption_key, root_key};
 
 /// [`root_key::of_server`] reads these, each also with the suffix `_FILE`. Each pair is an ID and its secret.
 const ROOT_KEY_VARIABLES: [&str; 4] =
@@ -111,7 +110,7 @@ impl Variables {
             environment,
             unread: BTreeMap::new(),
             is_any_read: false,
-            argument_dirs: pattern::expand(&args.folders)?,
+            argument_dirs: directory_pattern::expand(&args.folders)?,
             store_in_arguments: OnceCell::new(),
             warnings: args.ignored.clone(),
             withheld: Vec::new(),
@@ -165,7 +164,7 @@ impl Variables {
     /// If there are none, or they are invalid.
     pub(super) fn folders(&mut self) -> Result<Vec<PathBuf>, Failure> {
         if let Some((name, list)) = DIRECTORY_VARIABLES.iter().find_map(|name| self.unread.remove_entry(*name)) {
-            let listed = pattern::expand(&list.split_whitespace().map(PathBuf::from).collect::<Vec<_>>());
+            let listed = directory_pattern::expand(&list.split_whitespace().map(PathBuf::from).collect::<Vec<_>>());
             let listed = listed.map_err(|failure| Failure::Usage(format!("{name} is invalid: {failure}")));
             if self.argument_dirs.is_empty() || listed.as_ref().is_ok_and(|listed| *listed == self.argument_dirs) {
                 return listed;

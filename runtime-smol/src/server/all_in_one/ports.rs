@@ -1,6 +1,8 @@
 //! Reserves the ports of `lode server`. That comes first, so that a start which cannot have its ports changes nothing.
 
 use std::io::ErrorKind;
+use std::net::Ipv4Addr;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -30,7 +32,31 @@ pub(super) struct Ports {
     pub(super) website: Option<ReservedPort>,
 }
 
+/// What clients are told while the server starts. They have not signed in.
+#[derive(Clone)]
+pub(super) struct StartStatus(Arc<Mutex<String>>);
+
+impl StartStatus {
+    pub(super) fn set(&self, text: String) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = text;
+    }
+
+    fn reader(&self) -> impl Fn() -> String + use<> {
+        let text = Arc::clone(&self.0);
+        move || text.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
 impl Ports {
+    /// Reserves ports that are announced to nobody, and that only this machine can reach.
+    ///
+    /// # Errors
+    /// If the machine has no loopback interface.
+    pub(super) fn reserve_private() -> Result<Self, Failure> {
+        let reserve = || ReservedPort::bind((Ipv4Addr::LOCALHOST, 0).into()).map_err(start_failed);
+        Ok(Self { s3: reserve()?, console: reserve()?, website: None })
+    }
+
     /// # Errors
     /// If a port cannot be bound, or two options have the same address.
     pub(super) fn reserve(settings: &Settings) -> Result<Self, Failure> {
@@ -76,17 +102,18 @@ impl Ports {
     }
 
     /// Does the work, and tells clients to come back later if it takes long. Otherwise a supervisor would kill a server that is
-    /// recovering its catalog.
-    pub(super) fn while_starting<T>(&self, settings: &Settings, work: impl FnOnce() -> T) -> T {
+    /// recovering its catalog, or adopting MinIO's data.
+    pub(super) fn while_starting<T>(&self, settings: &Settings, work: impl FnOnce(&StartStatus) -> T) -> T {
+        let status = StartStatus(Arc::new(Mutex::new(STARTING.to_owned())));
         let (finish, finished) = Shutdown::new();
         let serve_unavailable = async {
             Timer::after(EARLY_CLIENTS_WAIT).await;
-            let s3 = self.s3.serve_unavailable(STARTING, settings.tls.clone());
-            join(s3, self.console.serve_unavailable(STARTING, settings.console_tls.clone())).await;
+            let s3 = self.s3.serve_status(status.reader(), settings.tls.clone());
+            join(s3, self.console.serve_status(status.reader(), settings.console_tls.clone())).await;
         };
         thread::scope(|scope| {
             scope.spawn(|| smol::block_on(or(finished.requested(), serve_unavailable)));
-            let done = work();
+            let done = work(&status);
             finish.request();
             done
         })

@@ -80,6 +80,8 @@ pub(super) struct Settings {
     pub(super) tls: Option<ServerTls>,
     pub(super) console_tls: Option<ServerTls>,
     pub(super) encryption_keys: Option<Arc<OperatorKeys>>,
+    /// The keys with which MinIO has encrypted the data that is adopted.
+    pub(super) minio_master_keys: Vec<[u8; 32]>,
     pub(super) config: ApiConfig,
     pub(super) redundancy: RequestedRedundancy,
     /// The options for the copies of the catalog.
@@ -156,6 +158,8 @@ impl Settings {
         let encryption_keys = minio.encryption_keys(encryption_key::of_server(&args.encryption_key)?)?;
         // Data servers know the cluster key, so it must not also be an encryption key.
         encryption_key::assert_separate(encryption_keys.as_deref(), Some(&credentials))?;
+        // An invalid key has been reported above.
+        let minio_keys = encryption_key::keys_of_minio(&minio.environment).unwrap_or_default();
         let targets = Target::from_variables(minio.environment.iter());
         let minio_report = minio.finish(&providers, encryption_keys.as_deref());
         Ok(Self {
@@ -178,6 +182,7 @@ impl Settings {
             tls: tls(),
             console_tls: if args.tls.interfaces == Interfaces::All { tls() } else { None },
             encryption_keys,
+            minio_master_keys: minio_keys.into_iter().map(|key| key.secret).collect(),
             config: api_config(args)?,
             redundancy,
             mirror: MirrorOptions::read(args)?,

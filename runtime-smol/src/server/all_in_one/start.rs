@@ -13,12 +13,14 @@ use lode_smol::node::audit::AuditLog;
 use lode_smol::recovery::owner_of_new_disks;
 use smol::future::or;
 
+use super::adoption::{self, Context, Stop};
 use super::bucket_folders::BucketFolders;
 use super::disks::RunningDisks;
 use super::kept_key::{self, ChosenRootKey};
 use super::recovery::{self, StartOptions};
 use super::settings::{Settings, data_config};
 use super::store::{MissingDisks, Store};
+use super::survey::SurveyedDir;
 use super::watchdog::{Watchdog, Watched};
 use super::{mirroring, new_disks, redundancy, survey};
 use crate::server::shared::open_audit_log;
@@ -41,15 +43,31 @@ pub(super) struct Started {
     pub(super) audit: Option<Arc<AuditLog>>,
 }
 
-/// Starts the store. Returns `None` if a signal has interrupted the recovery of the catalog.
-pub(super) fn start(
+/// Starts the store, and imports MinIO's data if the operator has asked for that.
+pub(super) fn start(context: Context<'_>, disks: Disks) -> Result<Started, Stop> {
+    let surveyed = survey::survey_all(&context.settings.folders)?;
+    let prepared = adoption::prepare(context, &surveyed)?;
+    let started = start_store(context.args, context.settings, surveyed, disks, context.process)?.ok_or(Stop::Signal)?;
+    if let Err(stop) = prepared.run(context, &started) {
+        started.disks.stop();
+        if let Some(catalog) = &started.catalog.catalog {
+            catalog.close();
+        }
+        return Err(stop);
+    }
+    Ok(started)
+}
+
+/// Returns `None` if a signal has interrupted the recovery of the catalog.
+fn start_store(
     args: &ServerArgs,
     settings: &Settings,
+    surveyed: Vec<SurveyedDir>,
     mut disks: Disks,
     process: &Process,
 ) -> Result<Option<Started>, Failure> {
     // These checks come before any directory becomes a disk, so that a refused start creates nothing.
-    let mut store = Store::plan(survey::survey_all(&settings.folders)?, settings.catalog_kind())?;
+    let mut store = Store::plan(surveyed, settings.catalog_kind())?;
     settings.redundancy.check_disk_count(&store)?;
     settings.minio_report.check_encryption_continues(&store.dirs())?;
     settings.mirror.check_new_directories(&store)?;

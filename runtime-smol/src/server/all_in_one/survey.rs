@@ -10,19 +10,19 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use lode_core::data_server::disk_set::{Content, Folder, Place};
+use lode_core::replication::volume::SYSTEM_DIRECTORY as MINIO_SYSTEM;
 use lode_smol::disk::missing_mount;
 use rustix::fs::Access;
 
 use super::disk_file::{DiskFile, DiskFileError};
 use super::folder::{ALL_VARIABLES, DISK_FILE, Dir, ROOT_KEY, SYSTEM, cannot_write};
-use super::system_files::{is_empty_tree, is_system_file};
 use crate::startup::failure::Failure;
+use crate::startup::system_files::{is_empty_tree, is_system_file};
 
 /// How long to wait for a directory. A disk that has spun down answers within this time.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(40);
 
-const IMPORT_ADVICE: &str = "start Lode on an empty directory, and copy the objects there with `lode import` (see \"Move from \
-     MinIO\" in the manual), or plain files with `mc mirror --preserve`";
+const IMPORT_ADVICE: &str = "start Lode on an empty directory, and copy the files there with `lode import`";
 
 /// A directory, and what is in it.
 pub(super) struct SurveyedDir {
@@ -37,6 +37,8 @@ pub(super) struct SurveyedDir {
     pub(super) problem: Option<String>,
     /// Whether this user may not look into it. That is a mistake of the operator, and not a disk failure.
     pub(super) is_forbidden: bool,
+    /// Whether it is, or has been, a disk of MinIO. Only an adoption may make such a directory a disk.
+    pub(super) has_minio_data: bool,
 }
 
 /// Examines all directories at once. One that does not answer in time counts as failing.
@@ -156,11 +158,7 @@ fn examine(mut found: SurveyedDir) -> Result<SurveyedDir, Failure> {
         }
         Err(error) => return Ok(found.failing(cannot_write(dir.path(), &error))),
     };
-    if names.iter().any(|name| name == ".minio.sys") {
-        return Err(Failure::Usage(format!(
-            "{dir} contains MinIO data, which Lode cannot read in place: {IMPORT_ADVICE}"
-        )));
-    }
+    found.has_minio_data = names.iter().any(|name| name == MINIO_SYSTEM);
     if names.iter().any(|name| name == SYSTEM) {
         match read_disk(&mut found) {
             Ok(None) => {}
@@ -175,6 +173,9 @@ fn examine(mut found: SurveyedDir) -> Result<SurveyedDir, Failure> {
             }
             Err(error) => return Ok(found.failing(cannot_write(dir.path(), &error))),
         }
+    }
+    if found.has_minio_data {
+        return Ok(found.empty(Existence::Exists));
     }
     // Empty subdirectories are allowed, because they become buckets.
     let mut others = names.iter().filter(|name| *name != SYSTEM && !is_system_file(name));
@@ -219,7 +220,7 @@ pub(super) fn names_in(folder: &Path) -> io::Result<Vec<std::ffi::OsString>> {
     // One name too many is enough to refuse a directory, and it may have millions.
     let first_entries = fs::read_dir(folder)?.take(10_000);
     let mut names = first_entries.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
-    for marker in [SYSTEM, ".minio.sys"] {
+    for marker in [SYSTEM, MINIO_SYSTEM] {
         if !names.iter().any(|name| name == marker) && folder.join(marker).exists() {
             names.push(marker.into());
         }
@@ -237,7 +238,7 @@ impl SurveyedDir {
     /// The directory counts as failing until one of the methods below records what is in it.
     fn new(dir: Dir, mount_point: String) -> Self {
         let folder = Folder { place: Place { folder: dir.to_string(), mount_point }, content: Content::Failing };
-        Self { dir, folder, file: None, lock: None, problem: None, is_forbidden: false }
+        Self { dir, folder, file: None, lock: None, problem: None, is_forbidden: false, has_minio_data: false }
     }
 
     fn failing(self, error: String) -> Self {

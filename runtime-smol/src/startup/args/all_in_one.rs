@@ -18,6 +18,7 @@ use lode_smol::api::s3::Region;
 use lode_smol::catalog::CatalogUrl;
 use lode_smol::tls::Trust;
 
+use super::adoption::AdoptionArgs;
 use super::cluster_key::ClusterKeyArgs;
 use super::cors::CorsArgs;
 use super::encryption_key::EncryptionKeyArgs;
@@ -44,7 +45,8 @@ use crate::startup::exit::EXIT_STATUS_HELP;
 pub(crate) struct ServerArgs {
     /// Data directories, one per disk; /mnt/d{1...6} expands to six
     ///
-    /// A new directory must be empty, and is created if it is missing. `mkdir DIR/NAME` creates a bucket.
+    /// A new directory must be empty, except with --adopt-minio, and is created if it is missing.
+    /// `mkdir DIR/NAME` creates a bucket.
     #[arg(value_name = "DIR")]
     pub(crate) folders: Vec<PathBuf>,
 
@@ -111,6 +113,9 @@ pub(crate) struct ServerArgs {
 
     #[command(flatten)]
     pub(crate) disks: DiskArgs,
+
+    #[command(flatten)]
+    pub(crate) adoption: AdoptionArgs,
 
     #[command(flatten)]
     pub(crate) machines: MachinesArgs,

@@ -22,7 +22,7 @@ const OTHER_GROUPS: [Group; 8] = [
     Group { heading: "Configuration", commands: &["apply", "target", "event", "encryption-key"] },
     Group {
         heading: "Backup and migration",
-        commands: &["import", "replicate", "catalog", "rebuild-catalog", "unpack"],
+        commands: &["import", "free-minio", "replicate", "catalog", "rebuild-catalog", "unpack"],
     },
     Group {
         heading: "Disks",

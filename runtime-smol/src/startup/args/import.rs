@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use bytesize::ByteSize;
 use clap::Args;
+use lode_core::object::Bucket;
 use lode_core::replication::import::DEFAULT_CONCURRENCY;
 use lode_core::s3::client::Addressing;
 use lode_smol::tls::Trust;
@@ -12,7 +13,7 @@ use super::team::Common;
 use super::values::bytes;
 use crate::startup::declared_file::text_of;
 
-/// Import buckets, versions, settings and users from MinIO or another S3 store
+/// Import buckets, versions, settings and users from MinIO, another S3 store or a folder
 ///
 /// The command shows its plan and asks for confirmation. It only reads the source, which can stay in use. You can interrupt it:
 /// each run copies what has changed, including deletions. It never overwrites an object that a client wrote to Lode, and
@@ -23,8 +24,16 @@ use crate::startup::declared_file::text_of;
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct ImportStoreArgs {
-    /// The source: http(s)://HOST:PORT for all its buckets, or with /BUCKET for one. Use the same HOST:PORT in each run
-    pub(crate) url: String,
+    /// http(s)://HOST:PORT for all buckets of a store, or with /BUCKET for one; or the directories of a stopped MinIO
+    ///
+    /// Use the same HOST:PORT in each run. Directories are only read, and /mnt/d{1...6} expands to six. To decrypt MinIO's
+    /// objects and users, set MINIO_KMS_SECRET_KEY. A plain folder works too: each of its subdirectories is a bucket.
+    #[arg(value_name = "SOURCE", required = true)]
+    pub(crate) sources: Vec<PathBuf>,
+
+    /// Import a plain folder as one bucket with this name
+    #[arg(long, value_name = "NAME", conflicts_with = "buckets")]
+    pub(crate) as_bucket: Option<Bucket>,
 
     /// File with the source's access key; without one, requests are not signed
     ///
@@ -140,6 +149,10 @@ Examples:
 
   One bucket from Amazon, under another name:
     lode import https://s3.amazonaws.com --bucket acme-photos=photos --source-key-file aws.key
+
+  The disks of a stopped MinIO, and a folder of files:
+    lode import /mnt/old{1...6} --finish
+    lode import /srv/pictures --as-bucket photos
 ";
 
 fn trust(file: &str) -> Result<Trust, String> {

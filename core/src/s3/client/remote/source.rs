@@ -10,10 +10,14 @@ use super::{At, Make, Remote, Role, URL_ENCODING};
 use crate::base::time::WallTime;
 use crate::s3::client::document::{self, all, value};
 use crate::s3::client::listing::has_ambiguous_marker;
-use crate::s3::client::{Error, Store};
+use crate::s3::client::store::Call;
+use crate::s3::client::{Error, Headers, Store};
+use crate::s3::origin::{LOCATE, REDUNDANCY, VersionRedundancy};
 
 /// It differs from the page size of [`Remote::list`], so that the pages of the two listings end at different keys.
 const SECOND_PAGE: &str = "997";
+
+const MAX_REDUNDANCY_BYTES: usize = 4096;
 
 /// 2023-06-22. Until the day before, R2 computed multipart ETags in another way.
 const R2_MD5_SINCE: WallTime = WallTime::from_millis(1_687_392_000_000);
@@ -80,6 +84,27 @@ impl Remote {
 
     pub(crate) fn is_minio(&self) -> bool {
         self.make == Make::Minio
+    }
+
+    /// Whether it is read from local directories.
+    pub(crate) const fn is_volume(&self) -> bool {
+        matches!(self.make, Make::MinioVolume | Make::PlainFolder)
+    }
+
+    pub(crate) fn is_plain_folder(&self) -> bool {
+        self.make == Make::PlainFolder
+    }
+
+    /// Asks a Lode how well a version or a delete marker is protected.
+    pub(crate) async fn redundancy_of(&self, at: At<'_>) -> Result<VersionRedundancy, Error> {
+        let call = self.object("GET", at, Headers::default()).query(LOCATE, Some(REDUNDANCY));
+        let mut response = self.ask(Call { is_download: true, ..call }).await?.response;
+        // An earlier release ignores the parameter, and sends the object.
+        if response.headers.get("etag").is_some() {
+            return Err(Error::broken("this server runs an earlier release: upgrade it first"));
+        }
+        let body = response.whole(MAX_REDUNDANCY_BYTES).await?;
+        serde_json::from_slice(&body).map_err(|_| document::invalid("redundancy"))
     }
 
     /// Whether its listings leave out `a/b` if there is an object `a`.

@@ -100,7 +100,7 @@ struct ErasureSet {
 impl Admin<'_> {
     pub(in crate::s3_service::admin) async fn describe_store(&self) -> Result<Value, Failure> {
         let sizes = self.service.bucket_usage().await?;
-        let StoreFacts { parity, disks } = self.service.host.store_facts();
+        let StoreFacts { parity, disks, .. } = self.service.host.store_facts();
         let endpoint = self.request.authority().unwrap_or_default();
         let deployment_id = self.service.query(query::catalog_status()).await?.id.to_string();
 

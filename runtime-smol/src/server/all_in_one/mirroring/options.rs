@@ -6,9 +6,9 @@ use lode_core::redundancy::erasure::Redundancy;
 use lode_smol::disk::{missing_mount, resolved};
 
 use crate::server::all_in_one::disk_file::Mirroring;
-use crate::server::all_in_one::pattern;
 use crate::server::all_in_one::store::Store;
 use crate::startup::args::{CatalogCopies, ServerArgs};
+use crate::startup::directory_pattern;
 use crate::startup::failure::Failure;
 
 pub(in crate::server::all_in_one) struct MirrorOptions {
@@ -24,7 +24,7 @@ impl MirrorOptions {
     pub(in crate::server::all_in_one) fn read(args: &ServerArgs) -> Result<Self, Failure> {
         let choice = args.disks.catalog_copies;
         let given = args.disks.catalog_dirs.iter().filter(|directory| !directory.is_empty());
-        let given = pattern::expand(&given.map(PathBuf::from).collect::<Vec<_>>())?;
+        let given = directory_pattern::expand(&given.map(PathBuf::from).collect::<Vec<_>>())?;
         let directories: Vec<PathBuf> = given.iter().map(|directory| resolved(directory)).collect();
         if args.machines.catalog.is_some() && (choice.is_some() || !directories.is_empty()) {
             return Err(Failure::Usage(

@@ -62,7 +62,10 @@ impl Store {
         old: DiskId,
         surveyed: SurveyedDir,
     ) -> Result<DiskId, Failure> {
-        let SurveyedDir { dir, folder, lock, problem, .. } = surveyed;
+        let SurveyedDir { dir, folder, lock, problem, has_minio_data, file, .. } = surveyed;
+        if has_minio_data && file.is_none() {
+            return Err(Failure::Start(format!("{dir} contains MinIO data: mount an empty disk")));
+        }
         let previous_set = self.set.clone();
         let secret = random_secret().map_err(no_random_bytes)?;
         let id = match self.set.replace(old, &folder, id_generator(&secret)) {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::startup::failure::Failure;
+use super::failure::Failure;
 
 /// No machine has more disks, so a longer list is a mistake.
 const MAX_DIRECTORIES: usize = 256;
@@ -14,7 +14,7 @@ const NO_URLS: &str = "a URL was given instead of a directory: give each machine
 ///
 /// # Errors
 /// If a range is invalid, if there are too many directories, or if an argument is a URL.
-pub(super) fn expand(arguments: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
+pub(crate) fn expand(arguments: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
     let mut folders = Vec::new();
     for argument in arguments {
         let refused = |reason| Failure::Usage(format!("the directory {} cannot be used: {reason}", argument.display()));

@@ -25,7 +25,7 @@ const AT_THE_TOP: [&[&str]; 5] = [
 const MAX_ENTRIES: usize = 10_000;
 
 /// Whether this entry at the top of a data directory can be ignored.
-pub(super) fn is_system_file(name: &OsStr) -> bool {
+pub(crate) fn is_system_file(name: &OsStr) -> bool {
     matches_any(&ANYWHERE, name) || matches_any(&AT_THE_TOP, name)
 }
 
@@ -40,7 +40,7 @@ fn matches_any(pattern_groups: &[&[&str]], name: &OsStr) -> bool {
 
 /// Whether this is a directory with nothing below it but directories and system files. Anything unreadable may hold data, and
 /// makes the result false.
-pub(super) fn is_empty_tree(root: &Path) -> bool {
+pub(crate) fn is_empty_tree(root: &Path) -> bool {
     let mut unread = vec![root.to_owned()];
     let mut entry_count = 0;
     while let Some(directory) = unread.pop() {

@@ -1,0 +1,238 @@
+//! Decides what a server does at its start if its directories are, or have been, MinIO's [volume](super::volume).
+//!
+//! To *adopt* a volume is to import it into a store on the same disks, before any client is served. A [`Record`] on each disk says
+//! how far that has come.
+
+mod left_behind;
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+
+use serde::{Deserialize, Serialize};
+
+pub use self::left_behind::{Collector, Item, LeftBehind, MAX_ITEMS};
+
+const RECORD_FORMAT: u32 = 1;
+
+/// What the operator asks for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Request {
+    None,
+    /// Import once, and leave MinIO's files as they are.
+    Keep,
+    /// Import once, and delete MinIO's files along the way.
+    Free,
+    /// Like `Keep`, and import again whenever MinIO has written since.
+    Again,
+}
+
+/// What each disk stores about an adoption.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Record {
+    format: u32,
+    /// It rises with each change. A disk that was away has an older record.
+    sequence: u64,
+    pub is_complete: bool,
+    /// The [fingerprint](super::volume::Survey::fingerprint) of the volume that is or was imported.
+    pub fingerprint: String,
+    /// For each disk, when MinIO last touched it, in nanoseconds since 1970. As long as these stay, MinIO has not run.
+    pub activity: BTreeSet<u64>,
+    /// Whether MinIO has written something that the operator did not want to be imported.
+    pub has_ignored_changes: bool,
+    /// Whether MinIO has written between two attempts at the import.
+    pub was_written_meanwhile: bool,
+    /// What the operator has agreed to go without.
+    pub accepted: LeftBehind,
+    /// What waits for the operator's consent. It includes `accepted`, or is empty.
+    pub pending: LeftBehind,
+}
+
+/// What a start finds in its directories.
+#[derive(Debug, Clone, Default)]
+pub struct Found {
+    /// For each directory with MinIO's files, when MinIO last touched it.
+    pub activity: BTreeSet<u64>,
+    /// Whether one of these directories is not a disk of the store yet.
+    pub has_new_disk: bool,
+    /// Whether MinIO has been kept from starting on one of them, because its files are being freed.
+    pub is_disabled: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Start {
+    Serve,
+    /// Begin or resume the import.
+    Import,
+    /// MinIO has run since the adoption. Its fingerprint tells whether it has written.
+    CheckForWrites,
+    Refuse(Refusal),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Refusal {
+    /// There is MinIO's data, and the operator has not asked to adopt it.
+    NotAsked,
+    /// The import is incomplete, and the operator has not asked to resume it.
+    Interrupted,
+    /// The import is incomplete, and MinIO's files are gone.
+    VolumeGone,
+    /// MinIO's files were freed for a store that is not in these directories.
+    StoreGone,
+}
+
+/// Why a record cannot be used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RecordError {
+    Damaged,
+    /// A later release has written it.
+    Newer,
+}
+
+impl Record {
+    /// # Errors
+    /// If the text is not a record of this release or an earlier one.
+    pub fn parse(bytes: &[u8]) -> Result<Self, RecordError> {
+        let value: serde_json::Value = serde_json::from_slice(bytes).map_err(|_| RecordError::Damaged)?;
+        if value["format"].as_u64().is_some_and(|format| format > RECORD_FORMAT.into()) {
+            return Err(RecordError::Newer);
+        }
+        Self::deserialize(value).map_err(|_| RecordError::Damaged)
+    }
+
+    /// The latest of the records on several disks.
+    pub fn latest(records: impl IntoIterator<Item = Self>) -> Option<Self> {
+        records.into_iter().max_by_key(|record| record.sequence)
+    }
+
+    /// Call this once for each change, before the record is stored.
+    pub const fn advance(&mut self) {
+        self.format = RECORD_FORMAT;
+        self.sequence = self.sequence.saturating_add(1);
+    }
+
+    #[must_use]
+    pub fn to_text(&self) -> String {
+        alloc::format!("{:#}\n", crate::base::json::to_value(self))
+    }
+
+    /// Notes that an import of the volume with this fingerprint begins or is resumed.
+    pub fn begin_import(&mut self, fingerprint: String, activity: BTreeSet<u64>) {
+        let is_resumed = !self.fingerprint.is_empty() && !self.is_complete;
+        if fingerprint != self.fingerprint {
+            // The operator has accepted a list about other content.
+            *self = Self { sequence: self.sequence, fingerprint, was_written_meanwhile: is_resumed, ..Self::default() };
+        }
+        self.is_complete = false;
+        self.activity = activity;
+    }
+
+    /// Accepts the pending list if this is its code. Returns whether that has changed anything.
+    pub fn accept(&mut self, code: Option<&str>) -> bool {
+        let is_accepted =
+            !self.pending.is_empty() && code.is_some_and(|code| code.eq_ignore_ascii_case(&self.pending.code()));
+        if is_accepted {
+            self.accepted = core::mem::take(&mut self.pending);
+        }
+        is_accepted
+    }
+
+    /// Makes the list wait for the operator, unless all of it was accepted before. Returns whether it has to wait.
+    pub fn propose(&mut self, mut list: LeftBehind) -> bool {
+        let is_new = !self.accepted.covers(&list);
+        list.extend(&self.accepted);
+        self.pending = if is_new { list } else { LeftBehind::default() };
+        is_new
+    }
+}
+
+/// Decides how a start goes on. `record` is the latest one on its disks.
+#[must_use]
+pub fn decide(record: Option<&Record>, request: Request, found: &Found) -> Start {
+    let has_volume = !found.activity.is_empty();
+    let is_asked = request != Request::None;
+    match record {
+        None if !has_volume => Start::Serve,
+        None if found.is_disabled => Start::Refuse(Refusal::StoreGone),
+        None if is_asked => Start::Import,
+        None => Start::Refuse(Refusal::NotAsked),
+        Some(record) if !record.is_complete && !has_volume => Start::Refuse(Refusal::VolumeGone),
+        Some(record) if !record.is_complete && is_asked => Start::Import,
+        Some(record) if !record.is_complete => Start::Refuse(Refusal::Interrupted),
+        Some(_) if found.has_new_disk && !is_asked => Start::Refuse(Refusal::NotAsked),
+        // The freed files make the fingerprint useless, and MinIO cannot start anyway.
+        Some(_) if found.is_disabled && !found.has_new_disk => Start::Serve,
+        Some(record) if found.activity.is_subset(&record.activity) => Start::Serve,
+        Some(_) => Start::CheckForWrites,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn requests() -> impl Strategy<Value = Request> {
+        prop::sample::select(&[Request::None, Request::Keep, Request::Free, Request::Again][..])
+    }
+
+    proptest! {
+        #[test]
+        fn nothing_is_served_before_the_import_and_nothing_is_imported_unasked(
+            is_complete: Option<bool>,
+            request in requests(),
+            activity in prop::collection::btree_set(0..3_u64, 0..3),
+            has_new_disk: bool,
+            is_disabled: bool,
+        ) {
+            let record = is_complete.map(|is_complete| Record { is_complete, activity: [0, 1].into(), ..Record::default() });
+            let has_volume = !activity.is_empty();
+            let has_run_since = activity.contains(&2);
+            let start = decide(record.as_ref(), request, &Found { activity, has_new_disk, is_disabled });
+            if start == Start::Import {
+                prop_assert!(request != Request::None && is_complete != Some(true));
+            }
+            if start == Start::Serve {
+                prop_assert!(is_complete == Some(true) || (is_complete.is_none() && !has_volume));
+                prop_assert!(!has_run_since || is_disabled);
+            }
+        }
+    }
+
+    fn list(subjects: &[&str]) -> LeftBehind {
+        let mut list = LeftBehind::default();
+        subjects.iter().for_each(|subject| list.add(Item::about(subject, "it cannot come")));
+        list
+    }
+
+    #[test]
+    fn a_code_accepts_only_its_own_list() {
+        let mut record = Record::default();
+        record.begin_import("first".into(), BTreeSet::new());
+        assert!(record.propose(list(&["a"])));
+        let code = record.pending.code();
+        assert!(!record.accept(None) && !record.accept(Some("other")) && record.accept(Some(&code)));
+        assert!(!record.propose(list(&["a"])));
+        assert!(record.propose(list(&["b"])) && !record.accept(Some(&code)));
+        assert_eq!(record.pending, list(&["a", "b"]));
+
+        record.begin_import("second".into(), BTreeSet::new());
+        assert!(record.accepted.is_empty() && record.was_written_meanwhile);
+    }
+
+    #[test]
+    fn a_record_of_format_1_is_read() {
+        let text = br#"{"format":1,"sequence":3,"is_complete":true,"fingerprint":"ab","activity":[7],"has_ignored_changes":false,
+            "was_written_meanwhile":false,"pending":[],
+            "accepted":[{"subject":"b/k","version":{"bucket":"b","key":"k","id":"null"},"cause":"SSE-C"}]}"#;
+        let record = Record::parse(text).unwrap();
+        assert!(record.is_complete && record.accepted.has_key("b", "k") && !record.accepted.has_key("b", "k2"));
+        assert_eq!(Record::parse(record.to_text().as_bytes()), Ok(record));
+        assert_eq!(Record::parse(br#"{"format":2}"#), Err(RecordError::Newer));
+        assert_eq!(Record::parse(br#"{"format":1}"#), Err(RecordError::Damaged));
+    }
+}

@@ -1,0 +1,202 @@
+//! `lode free-minio`: deletes MinIO's files after an adoption. [The core](lode_core::replication::import::OldFiles) checks each key.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use lode_core::replication::Tally;
+use lode_core::replication::adoption::{LeftBehind, Record};
+use lode_core::replication::import::{IfAbsent, KeptBecause, OldFiles, Options};
+use lode_core::s3::client::{BoxFuture, Error};
+use serde::Serialize;
+
+use super::confirm::confirm;
+use super::import::destination;
+use super::import::local::{await_quiet, open_volume};
+use crate::startup::args::FreeMinioArgs;
+use crate::startup::failure::Failure;
+use crate::startup::name::for_people;
+use crate::startup::output::{Output, to_json};
+use crate::startup::progress::{Counting, counted, size};
+use crate::startup::{directory_pattern, open_files};
+use crate::volume::freeing::{self, Freeing};
+use crate::volume::{LocalVolume, VolumeOptions, activity, record};
+
+/// Nothing is copied, so a batch needs no room. A smaller one only frees space sooner.
+const MAX_BATCH_BYTES: u64 = 4 << 30;
+
+/// Without `--json` or `--dry-run`, this many keys of each kind are named.
+const MAX_EXAMPLES: u64 = 20;
+
+const QUESTION: &str = "Delete MinIO's files? MinIO cannot be started afterwards: there is no way back.";
+
+/// The lines that `--json` prints.
+#[derive(Serialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+enum Line<'a> {
+    /// Something that the adoption has not imported.
+    LeftBehind {
+        message: String,
+    },
+    Kept {
+        bucket: &'a str,
+        key: &'a str,
+        reason: &'static str,
+        message: &'a str,
+    },
+    Report(&'a Counts),
+}
+
+/// Numbers of object keys, except for the bytes.
+#[derive(Default, Serialize)]
+struct Counts {
+    dry_run: bool,
+    freed: u64,
+    /// The size of the freed objects as clients see them.
+    freed_bytes: u64,
+    left_behind: u64,
+    changed: u64,
+    unverified: u64,
+}
+
+struct Run<'a> {
+    /// It is `None` in a dry run.
+    freeing: Option<Freeing>,
+    accepted: &'a LeftBehind,
+    counts: Counts,
+    bar: Counting,
+    output: Output,
+}
+
+/// Runs the command.
+pub(super) async fn run(args: &FreeMinioArgs, output: Output) -> Result<(), Failure> {
+    open_files::raise_limit();
+    let directories = directory_pattern::expand(&args.directories)?;
+    let record = read_complete_record(&directories)?;
+    if args.also_changed && record.has_ignored_changes {
+        let message = "--also-changed would delete what MinIO has written since the adoption, which was never imported: leave it out";
+        return Err(Failure::Usage(message.to_owned()));
+    }
+    let destination = destination::connect(&args.common.cluster, None).await?;
+    let local = open_volume(&directories, VolumeOptions::default())?;
+    freeing::require_all_disks(&local)?;
+    let activity = require_unchanged(&local, &record, output)?;
+    for item in record.accepted.items() {
+        let line = format!("Was not imported, and stays: {}\n", for_people(&item.to_string()));
+        output.answer(&line, &to_json(&Line::LeftBehind { message: item.to_string() }))?;
+    }
+    if !args.yes && !args.dry_run {
+        confirm(QUESTION)?;
+    }
+
+    let mut run = Run {
+        freeing: if args.dry_run { None } else { Some(Freeing::begin(&local, &activity)?) },
+        accepted: &record.accepted,
+        counts: Counts { dry_run: args.dry_run, ..Counts::default() },
+        bar: Counting::without_end(output, "verifying", "objects"),
+        output,
+    };
+    let if_absent = if args.also_changed { IfAbsent::Free } else { IfAbsent::Keep };
+    let freed = Box::pin(local.import(destination.store, Options::default()).free(if_absent, &mut run)).await;
+    let Run { counts, bar, .. } = run;
+    drop(bar);
+    let skipped =
+        freed.map_err(|error| Failure::Incomplete(format!("{error}. Nothing is lost: run the command again")))?;
+    output.answer(&counts.describe(), &to_json(&Line::Report(&counts)))?;
+    let mut failed = skipped.iter().filter(|bucket| !record.accepted.has_key(&bucket.source, ""));
+    if let Some((bucket, error)) = failed.find_map(|bucket| Some((&bucket.source, bucket.error.as_ref()?))) {
+        return Err(Failure::Incomplete(format!("the files of the bucket {bucket} stay: {error}")));
+    }
+    if counts.changed + counts.unverified > 0 {
+        return Err(Failure::Incomplete("some of MinIO's files stay, as listed above".to_owned()));
+    }
+    Ok(())
+}
+
+fn read_complete_record(directories: &[PathBuf]) -> Result<Record, Failure> {
+    let record = record::read(directories.iter().map(PathBuf::as_path))?.filter(|record| record.is_complete);
+    let message =
+        "Lode has not adopted these directories: give those on which `lode server --adopt-minio` has completed";
+    record.ok_or_else(|| Failure::Usage(message.to_owned()))
+}
+
+/// Returns MinIO's activity, once it is certain that MinIO has not written since the adoption.
+fn require_unchanged(local: &LocalVolume, record: &Record, output: Output) -> Result<BTreeSet<u64>, Failure> {
+    if local.volume.is_disabled() {
+        return Ok(BTreeSet::new());
+    }
+    let activity = await_quiet(local, activity::QUIET_BEFORE_FREEING, output)?;
+    if activity.is_subset(&record.activity) {
+        return Ok(activity);
+    }
+    let bar = Counting::without_end(output, "checking that MinIO has not written", "versions");
+    let surveyed = local.volume.survey(&mut |versions| {
+        bar.done(versions);
+        true
+    });
+    if surveyed.is_some_and(|surveyed| surveyed.fingerprint == record.fingerprint) {
+        return Ok(activity);
+    }
+    let message =
+        "MinIO has written since the adoption, so nothing was deleted: restart the server with --adopt-minio=again";
+    Err(Failure::Refused { status: 409, code: "minio_has_written".to_owned(), message: message.to_owned() })
+}
+
+impl Counts {
+    fn describe(&self) -> String {
+        let objects = |count| counted(count, "object", "objects");
+        let verb = if self.dry_run { "Would delete" } else { "Deleted" };
+        let mut text = format!("{verb} MinIO's files of {} ({}).\n", objects(self.freed), size(self.freed_bytes));
+        for (count, reason) in [
+            (self.left_behind, "that the adoption has not imported in full"),
+            (self.changed, "that Lode no longer has. If clients have deleted or overwritten them, add --also-changed"),
+            (self.unverified, "that could not be verified"),
+        ] {
+            if count > 0 {
+                text += &format!("Kept those of {} {reason}.\n", objects(count));
+            }
+        }
+        text
+    }
+}
+
+impl OldFiles for Run<'_> {
+    fn is_left_behind(&self, bucket: &str, key: &str) -> bool {
+        self.accepted.has_key(bucket, key)
+    }
+
+    fn max_batch_bytes(&self) -> u64 {
+        MAX_BATCH_BYTES
+    }
+
+    fn free<'a>(&'a mut self, bucket: &'a str, keys: Vec<String>) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let Some(freeing) = &mut self.freeing else { return Ok(()) };
+            freeing.free(bucket, &keys).map_err(|failure| freeing::to_error(&failure))
+        })
+    }
+
+    fn checked(&mut self, bucket: &str, key: &str, versions: &Tally, kept: Option<&KeptBecause>) {
+        let counts = &mut self.counts;
+        self.bar.done(counts.freed + counts.left_behind + counts.changed + counts.unverified + 1);
+        let (count, reason, message) = match kept {
+            None => {
+                counts.freed += 1;
+                counts.freed_bytes += versions.bytes;
+                return;
+            }
+            Some(KeptBecause::Absent) => (&mut counts.changed, "changed", "Lode lacks one of its versions"),
+            Some(KeptBecause::Unverified(cause)) => (&mut counts.unverified, "unverified", cause.as_str()),
+            Some(KeptBecause::LeftBehind | _) => {
+                counts.left_behind += 1;
+                return;
+            }
+        };
+        *count += 1;
+        if *count <= MAX_EXAMPLES || counts.dry_run || self.output.is_json() {
+            let line = for_people(&format!("{bucket}/{key} stays: {message}")) + "\n";
+            // This callback cannot fail. If the output is closed, printing the report will fail as well.
+            let _printed =
+                self.bar.above(|| self.output.answer(&line, &to_json(&Line::Kept { bucket, key, reason, message })));
+        }
+    }
+}

@@ -1,0 +1,323 @@
+//! Runs the import of an adoption, from the plan to the record of its completion.
+//!
+//! Every step can be repeated, so the next start resumes an import that was interrupted at any point.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use async_io::Timer;
+use futures::FutureExt as _;
+use lode_core::redundancy::erasure::Redundancy;
+use lode_core::replication::adoption::{Item, LeftBehind, Record};
+use lode_core::replication::import::{IfAbsent, Import, KeptBecause, OldFiles, Options, Report};
+use lode_core::replication::settings::State;
+use lode_core::replication::{ImportRules, Tally};
+use lode_core::routes::s3_passage::PREFIX;
+use lode_core::s3::client::{Addressing, BoxFuture, Endpoint, Error, Store};
+use lode_smol::api::Readiness;
+use lode_smol::base::shutdown::Shutdown;
+use lode_smol::outbound::S3Transport;
+use smol::future::or;
+
+use super::progress::ImportProgress;
+use super::{Context, Stop, credentials, save_record, survey};
+use crate::server::all_in_one::folder::{Dir, LEFT_BEHIND};
+use crate::server::all_in_one::ports::Ports;
+use crate::server::all_in_one::start::Started;
+use crate::server::all_in_one::{api_server, systemd};
+use crate::startup::failure::Failure;
+use crate::startup::name::for_people;
+use crate::startup::progress::{counted, size};
+use crate::startup::serve::start_failed;
+use crate::volume::freeing::{self, Freeing};
+use crate::volume::{LocalVolume, activity};
+
+/// The log names this many of the things that are left behind. The file names all.
+const MAX_LOGGED_ITEMS: usize = 20;
+
+/// Writes that begin before all disks have joined would lack copies. A disk that never joins is not waited for longer than this.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
+const JOIN_POLL_PERIOD: Duration = Duration::from_millis(10);
+
+/// While the server waits for the operator, it tells systemd this often that it is still starting.
+const WAITING_PERIOD: Duration = Duration::from_secs(30);
+
+const MAX_BATCH_BYTES: u64 = 1 << 30;
+
+const WRITTEN_MEANWHILE: &str = "MinIO has run since this adoption began. Objects that were deleted there may still be in Lode. To \
+     delete them later, run `lode import` with MinIO's directories";
+
+pub(super) struct Adoption {
+    pub(super) local: LocalVolume,
+    pub(super) record: Record,
+    /// When MinIO last touched each disk.
+    pub(super) activity: BTreeSet<u64>,
+    /// Whether MinIO's files are deleted along the way.
+    pub(super) frees: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Complete,
+    /// The record has a list that the operator has yet to accept.
+    AwaitsConsent,
+}
+
+/// The store that is imported into.
+struct Target<'a> {
+    dirs: Vec<Dir>,
+    form: Redundancy,
+    store: Store,
+    can_encrypt: bool,
+    progress: &'a ImportProgress,
+}
+
+/// MinIO's files, as the core's loop for freeing sees them.
+struct FreedFiles<'a> {
+    freeing: &'a mut Freeing,
+    accepted: &'a LeftBehind,
+    target: &'a Target<'a>,
+}
+
+impl Adoption {
+    pub(super) fn run(mut self, context: Context<'_>, started: &Started) -> Result<(), Stop> {
+        let ports = Ports::reserve_private()?;
+        let host = ports.console.address().to_string();
+        let builder = api_server::builder_for_adoption(context.args, context.settings, ports, started, context.process);
+        let server = builder.build().map_err(start_failed)?;
+        let readiness = server.readiness();
+
+        let transport = Arc::new(S3Transport::new(false, None).map_err(|error| Failure::Start(error.to_string()))?);
+        let endpoint = Endpoint { is_https: false, host, region: None, addressing: Addressing::Path };
+        let store = Store::new(transport.clone(), endpoint, Some(credentials(&started.root.key)));
+        let progress = ImportProgress::default();
+        let target = Target {
+            dirs: started.store.dirs(),
+            form: started.redundancy.unwrap_or(Redundancy::Copies(context.settings.copies(&started.store).most())),
+            store: store.under(PREFIX.trim_end_matches('/')),
+            can_encrypt: context.settings.encryption_keys.is_some(),
+            progress: &progress,
+        };
+        let (stop_server, server_stop) = Shutdown::new();
+        // The import has this thread to itself, because it blocks while it surveys the volume and deletes files.
+        let outcome = thread::scope(|scope| {
+            scope.spawn(|| smol::block_on(server.run(server_stop)));
+            let interrupted = context.process.shutdown.requested().map(|()| Err(Stop::Signal));
+            let importing = async {
+                await_disks(&readiness, target.dirs.len()).await;
+                or(Box::pin(self.import(context, &target)), progress.show(context.status, &transport)).await
+            };
+            let outcome = smol::block_on(or(interrupted, importing));
+            stop_server.request();
+            outcome
+        })?;
+        if outcome == Outcome::AwaitsConsent {
+            return Err(self.wait_for_operator(context, &target.dirs));
+        }
+        Ok(())
+    }
+
+    async fn import(&mut self, context: Context<'_>, target: &Target<'_>) -> Result<Outcome, Stop> {
+        let is_disabled = self.local.volume.is_disabled();
+        // An interrupted deletion must be completed even if nothing more is freed, because its keys cannot be read.
+        let mut freeing =
+            if self.frees || is_disabled { Some(Freeing::begin(&self.local, &self.activity)?) } else { None };
+        let surveyed = survey(&self.local, context.status, &context.process.shutdown)?;
+        if !is_disabled {
+            self.record.begin_import(surveyed.fingerprint, self.activity.clone());
+        }
+        self.record.accept(context.args.adoption.accepted_code.as_deref());
+        self.save(target)?;
+        self.local.volume.skip(self.record.accepted.versions());
+
+        let mut watcher = target.progress;
+        // Only a plan with `finishes` shows what will be wrong with the settings that are imported last.
+        let planning = self.import_into(target, Options { finishes: true, ..Options::default() });
+        let plan = planning.plan(&mut watcher).await.map_err(|error| stopped(&error))?;
+        target.progress.state().planned = plan.total();
+        target.progress.state().collector.add_report(&plan);
+        self.check_space(target, &plan, surveyed.stored_bytes)?;
+
+        let import = self.import_into(target, Options::default());
+        if let Some(freeing) = freeing.as_mut().filter(|_| self.frees) {
+            if self.needs_consent(target)? {
+                return Ok(Outcome::AwaitsConsent);
+            }
+            tracing::warn!("MinIO's files are deleted as they are imported. There is no way back to MinIO");
+            target.progress.state().mode = None;
+            let mut files = FreedFiles { freeing, accepted: &self.record.accepted, target };
+            // The import below reports the keys that stay, and the buckets that are skipped.
+            import.free(IfAbsent::Copy, &mut files).await.map_err(|error| stopped(&error))?;
+        }
+        let report = import.run(&mut watcher).await.map_err(|error| stopped(&error))?;
+        target.progress.state().collector.add_final_report(&report);
+        if !self.local.directories().iter().all(|directory| freeing::is_disabled(directory)) {
+            activity::require_unchanged(&self.local.directories(), &self.activity)?;
+        }
+        if self.needs_consent(target)? {
+            return Ok(Outcome::AwaitsConsent);
+        }
+        let finished = import.finish().await.map_err(|error| stopped(&error))?;
+        target.progress.state().collector.add_final_report(&finished);
+        if self.needs_consent(target)? {
+            return Ok(Outcome::AwaitsConsent);
+        }
+        self.record.is_complete = true;
+        self.save(target)?;
+        self.log_completion(&plan, &finished);
+        Ok(Outcome::Complete)
+    }
+
+    fn import_into(&self, target: &Target<'_>, options: Options) -> Import {
+        let options = Options {
+            can_encrypt: target.can_encrypt,
+            // After an interruption, the keys that were freed would look as if they had been deleted in MinIO.
+            rules: ImportRules { keeps_surplus: true, ..ImportRules::COMPLETE },
+            source_notes: self.local.volume.notes_about_stray_files().to_vec(),
+            ..options
+        };
+        self.local.import(target.store.clone(), options)
+    }
+
+    fn save(&mut self, target: &Target<'_>) -> Result<(), Failure> {
+        self.record.advance();
+        save_record(&target.dirs, &self.record)?;
+        let list = if self.record.pending.is_empty() { &self.record.accepted } else { &self.record.pending };
+        let text: String = list.items().map(|item| for_people(&item.to_string()) + "\n").collect();
+        for dir in &target.dirs {
+            // The record has the list, too. This file is only for people.
+            _ = if list.is_empty() { dir.remove(LEFT_BEHIND) } else { dir.write(LEFT_BEHIND, &text) };
+        }
+        Ok(())
+    }
+
+    /// Whether the import has found something that the operator has not agreed to go without.
+    fn needs_consent(&mut self, target: &Target<'_>) -> Result<bool, Failure> {
+        let mut list = target.progress.state().collector.list().map_err(|cause| stopped(&cause))?;
+        if self.record.was_written_meanwhile {
+            list.add(Item::about("deletions in MinIO", WRITTEN_MEANWHILE));
+        }
+        let is_needed = self.record.propose(list);
+        self.save(target)?;
+        Ok(is_needed)
+    }
+
+    fn check_space(&self, target: &Target<'_>, plan: &Report, minio_bytes: u64) -> Result<(), Failure> {
+        let needed = target.on_disks(plan.total().missing_bytes);
+        let free = target.free_bytes();
+        if needed <= free || (self.frees && needed <= free.saturating_add(minio_bytes)) {
+            return Ok(());
+        }
+        let remedy = if self.frees {
+            format!("Freeing MinIO's files adds only {}. Add disks", size(minio_bytes))
+        } else {
+            "Add disks, or start with --adopt-minio=free, which deletes MinIO's files as it goes. There is then no way back to MinIO"
+                .to_owned()
+        };
+        Err(Failure::Usage(format!(
+            "there is not enough space to adopt MinIO's data: with {:#} it needs {}, and {} are free. {remedy}",
+            target.form,
+            size(needed),
+            size(free)
+        )))
+    }
+
+    /// Keeps the process alive, so that a supervisor does not repeat the import again and again.
+    fn wait_for_operator(&self, context: Context<'_>, dirs: &[Dir]) -> Stop {
+        let list = &self.record.pending;
+        for item in list.items().take(MAX_LOGGED_ITEMS) {
+            tracing::warn!("left behind: {}", for_people(&item.to_string()));
+        }
+        let things = counted(list.items().len() as u64, "thing", "things");
+        let file = dirs.first().map(|dir| dir.file(LEFT_BEHIND)).unwrap_or_default();
+        let code = list.code();
+        let no_way_back =
+            if self.frees { " MinIO's files are then deleted, and there is no way back to MinIO." } else { "" };
+        tracing::error!(
+            "the server does not serve yet, because {things} of MinIO cannot be imported: see {}. Fix the causes, and restart it. Or \
+             restart it with --accept-left-behind {code} (LODE_ACCEPT_LEFT_BEHIND={code}) to go on without them. An object whose \
+             newest version is left behind then shows an older one.{no_way_back}",
+            file.display()
+        );
+        let status = format!(
+            "The server waits for its operator, because {things} of MinIO cannot be imported. Its log says what to do."
+        );
+        context.status.set(status.clone());
+        smol::block_on(or(context.process.shutdown.requested(), async {
+            loop {
+                systemd::still_starting(&status);
+                Timer::after(WAITING_PERIOD).await;
+            }
+        }));
+        Stop::Signal
+    }
+
+    fn log_completion(&self, plan: &Report, finished: &Report) {
+        let notes = finished.buckets.iter().flat_map(|bucket| &bucket.notes).chain(&finished.notes);
+        for note in notes.filter(|note| note.state == State::Remark) {
+            tracing::info!("{note}");
+        }
+        let buckets = counted(plan.buckets.len() as u64, "bucket", "buckets");
+        let left_behind = match self.record.accepted.items().len() {
+            0 => String::new(),
+            count => format!(", without the {count} in lode.sys/{LEFT_BEHIND}"),
+        };
+        let old_files = if self.frees {
+            "The files of the imported objects have been deleted"
+        } else {
+            "MinIO's files are untouched. When you no longer want to go back, delete them with `lode free-minio`"
+        };
+        tracing::info!("the adoption is complete: {buckets} and the users are imported{left_behind}. {old_files}");
+    }
+}
+
+impl Target<'_> {
+    /// The space that objects of this size take on all disks together.
+    fn on_disks(&self, object_bytes: u64) -> u64 {
+        object_bytes.div_ceil(self.form.needed() as u64).saturating_mul(self.form.servers() as u64)
+    }
+
+    /// Directories on the same file system share its space.
+    fn free_bytes(&self) -> u64 {
+        let by_device: BTreeMap<_, _> = self.dirs.iter().map(|dir| (dir.device(), dir.space().free_bytes)).collect();
+        by_device.values().sum()
+    }
+}
+
+impl OldFiles for FreedFiles<'_> {
+    fn is_left_behind(&self, bucket: &str, key: &str) -> bool {
+        self.accepted.has_key(bucket, key)
+    }
+
+    /// A batch may exceed this by one key, and small objects take more room as copies. So it uses only a small part of the space.
+    fn max_batch_bytes(&self) -> u64 {
+        let room = self.target.free_bytes() / self.target.form.servers() as u64;
+        (room / 4).min(MAX_BATCH_BYTES)
+    }
+
+    fn free<'a>(&'a mut self, bucket: &'a str, keys: Vec<String>) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.freeing.free(bucket, &keys).map_err(|failure| freeing::to_error(&failure)) })
+    }
+
+    fn checked(&mut self, bucket: &str, key: &str, versions: &Tally, kept: Option<&KeptBecause>) {
+        self.target.progress.state().freed_versions += versions.versions;
+        if let Some(KeptBecause::Unverified(cause)) = kept {
+            tracing::warn!("{}", for_people(&format!("MinIO's files of {bucket}/{key} stay: {cause}")));
+        }
+    }
+}
+
+async fn await_disks(readiness: &Readiness, disks: usize) {
+    let joined = async {
+        while !readiness.is_ready() || readiness.data_servers() < disks {
+            Timer::after(JOIN_POLL_PERIOD).await;
+        }
+    };
+    or(joined, Timer::after(JOIN_TIMEOUT).map(drop)).await;
+}
+
+fn stopped(cause: &impl std::fmt::Display) -> Failure {
+    Failure::Start(for_people(&format!("the adoption has stopped: {cause}. The next start resumes it")))
+}
