@@ -139,6 +139,10 @@ def write_objects(s3: BaseClient, has_kms: bool) -> None:
     put_parts(s3, "plain", "parts", {1: repetitive(5 * MIB + 1, 1), 3: repetitive(5 * MIB, 2), 7: b"end"})
     put_parts(s3, "plain", "parts.txt", {1: repetitive(5 * MIB + 7, 3), 2: repetitive(9999, 4)})
     put_parts(s3, "plain", "one-part", {1: b"only"}, ChecksumAlgorithm="CRC32")
+    # A copy onto itself makes MinIO record other shard numbers than the disks have. That goes unnoticed for one key in a few.
+    for key in ["self-copied-1", "self-copied-2"]:
+        put_parts(s3, "plain", key, {1: repetitive(500_000)})
+        s3.copy_object(Bucket="plain", Key=key, CopySource=f"plain/{key}", MetadataDirective="REPLACE", Metadata={"copied": "yes"})
     s3.create_multipart_upload(Bucket="plain", Key="unfinished")
     s3.put_bucket_tagging(Bucket="plain", Tagging={"TagSet": [{"Key": "team", "Value": "storage"}]})
     public = policy(("Allow", "s3:GetObject", "plain/dir/*"))

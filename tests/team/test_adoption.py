@@ -7,7 +7,7 @@ import threading
 from unittest import TestCase
 
 from adopting import Adopter, Fixture, assert_serves, corrupt, minio_files, object_files
-from harness import HTTP, code_of, until
+from harness import HTTP, Store, code_of, until
 from importing import listing
 
 ADOPT = "--adopt-minio"
@@ -251,6 +251,39 @@ class Afterwards(AdoptionCase):
         self.assertEqual(overwritten[0], "a")
         self.assertEqual([entry[0] for entry in listing(store.s3, "plain")][:3], ["a", "a.b", "a/b"])
         self.assertEqual(len(listing(store.s3, "history")), len(self.volume.answers["buckets"]["history"]["versions"]))
+
+    def test_another_store_is_no_reason_to_free(self) -> None:
+        store = self.begin("2025-one-disk")
+        store.start(ADOPT)
+        other = Store()
+        self.addCleanup(other.kill)
+        before = minio_files(self.disks)
+        self.assertIn("does not use these directories", other.lode("free-minio", *self.disks, "--yes", "--also-changed", status=2))
+        self.assertEqual(minio_files(self.disks), before)
+
+    def test_freed_objects_do_not_look_deleted_after_minio_is_enabled_again(self) -> None:
+        store = self.begin("2025-one-disk")
+        store.start(FREE)
+        system = self.disks[0] / ".minio.sys"
+        (system / "format.json.before-lode").rename(system / "format.json")
+        store.lode("import", *self.disks, "--yes", "--allow-removals")
+        store.stop()
+        self.run_minio()
+        self.assertIn("cannot tell whether it has written", store.refusal())
+        store.start("--adopt-minio=again")
+        assert_serves(self, store, self.volume.answers)
+
+    def test_a_pool_that_is_added_later_is_noticed_even_if_its_times_are_equal(self) -> None:
+        store = self.begin("2025-two-pools")
+        for disk in self.disks:
+            for path in [*(disk / ".minio.sys/tmp").iterdir(), disk / ".minio.sys/tmp"]:
+                os.utime(path, (1_700_000_000, 1_700_000_000))
+        store.disks = self.disks[:4]
+        code = store.await_consent(ADOPT)
+        store.stop()
+        store.start(ADOPT, ACCEPT, code)
+        refused = store.lode("free-minio", *self.disks, "--yes", "--also-changed", status=1)
+        self.assertIn("nothing was deleted", refused)
 
     def test_nothing_is_freed_while_a_disk_of_lode_is_missing(self) -> None:
         store = self.begin("2025-one-disk")

@@ -127,6 +127,7 @@ class FromFiles(DirectoriesCase):
             ".minio.sys/buckets/old/described/fs.json": json.dumps({"version": "1.0.2", "meta": described}),
             ".minio.sys/buckets/old/parts/fs.json": json.dumps(in_parts),
             ".minio.sys/buckets/old/made-up/fs.json": json.dumps({"meta": {"etag": "0123456789abcdef" * 2 + "-1"}}),
+            ".minio.sys/buckets/old/copied-in/fs.json": "",
             ".minio.sys/buckets/old/altered/fs.json": json.dumps({"meta": described}),
             ".minio.sys/config/iam/users/ada/identity.json": json.dumps({"credentials": {"secretKey": "secret-of-ada", "status": "on"}}),
             ".minio.sys/config/iam/policydb/users/ada.json": json.dumps({"policy": "readonly"}),

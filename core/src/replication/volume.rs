@@ -47,7 +47,6 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use spin::mutex::SpinMutex;
 
@@ -58,7 +57,7 @@ pub use self::chunks::Chunks;
 pub use self::decrypt::Secrets;
 pub use self::driver::{Cipher, Ciphers, EntryKind, FileError, FileFacts, Files, Job, OpenFile};
 pub use self::key_files::KeyFiles;
-pub use self::layout::{DISABLED_FORMAT, FORMAT_FILE, SAVED_FORMAT_FILE, SYSTEM_DIRECTORY};
+pub use self::layout::{DISABLED_FORMAT, FORMAT_FILE, FREED_MARKER, SAVED_FORMAT_FILE, SYSTEM_DIRECTORY};
 use self::layout::{ErasureSet, Format, Layout};
 use self::listing::History;
 pub use self::memory::MemoryFiles;
@@ -102,7 +101,20 @@ pub struct VersionName {
 /// MinIO's `pool.bin`, behind its four bytes of format.
 #[derive(Deserialize)]
 struct Pools {
-    pls: Vec<IgnoredAny>,
+    #[serde(rename = "pls")]
+    pools: Vec<Pool>,
+}
+
+#[derive(Deserialize)]
+struct Pool {
+    #[serde(rename = "dec")]
+    decommissioning: Option<Decommissioning>,
+}
+
+#[derive(Deserialize)]
+struct Decommissioning {
+    #[serde(rename = "cmp", default)]
+    is_complete: bool,
 }
 
 impl Volume {
@@ -183,8 +195,15 @@ impl Volume {
 
     /// Whether a key that the volume lacks was certainly deleted in MinIO. It may instead have been freed, or be on a missing disk.
     #[must_use]
-    pub const fn shows_removals(&self) -> bool {
-        self.is_complete && self.reader.layout.disabled_disks == 0
+    pub fn shows_removals(&self) -> bool {
+        self.is_complete && !self.was_freed()
+    }
+
+    /// Whether Lode may have deleted some of its files, even if MinIO has been enabled again since.
+    #[must_use]
+    pub fn was_freed(&self) -> bool {
+        let may_have_marker = |disk| self.reader.files.open(disk, FREED_MARKER).err() != Some(FileError::Missing);
+        self.is_minio() && self.disks().any(may_have_marker)
     }
 
     /// What the operator should know about the disks.
@@ -235,12 +254,17 @@ impl Volume {
             history = Arc::new([Arc::new(Chosen { version, holders: Vec::new() })]);
         }
         let skipped = Arc::clone(&self.skipped.lock());
-        if skipped.is_empty() {
+        let name = |id: &str| VersionName { bucket: bucket.into(), key: key.into(), id: id.into() };
+        let of_this_key = skipped.range(name("")..).take_while(|name| name.bucket == bucket && name.key == key);
+        let ids: BTreeSet<_> = of_this_key.map(|name| name.id.as_str()).collect();
+        if ids.is_empty() {
             return Ok(history);
         }
-        let is_skipped =
-            |id: &str| skipped.contains(&VersionName { bucket: bucket.into(), key: key.into(), id: id.into() });
-        Ok(history.iter().filter(|chosen| !is_skipped("") && !is_skipped(&chosen.version.id)).cloned().collect())
+        Ok(history
+            .iter()
+            .filter(|chosen| !ids.contains("") && !ids.contains(chosen.version.id.as_str()))
+            .cloned()
+            .collect())
     }
 
     fn remember_history(&self, bucket: &str, key: &str, history: &History) {
@@ -271,15 +295,19 @@ fn note_missing_disks(reader: &Reader, notes: &mut Notes) -> bool {
         notes.add(settings::State::Remark, text);
     }
     let stored = reader.system_object("pool.bin").ok().flatten().unwrap_or_default();
-    let pools = stored.get(4..).and_then(xl_meta::parse::<Pools>).map_or(0, |pools| pools.pls.len());
-    if pools > layout.pools {
-        let text = format!(
-            "MinIO had {pools} pools, and only {} of them are given. The others' objects are missing",
-            layout.pools
+    let pools = stored.get(4..).and_then(xl_meta::parse::<Pools>).map(|stored| stored.pools).unwrap_or_default();
+    let is_in_use = |pool: &&Pool| pool.decommissioning.as_ref().is_none_or(|state| !state.is_complete);
+    let pools_in_use = pools.iter().filter(is_in_use).count();
+    let counts = format!("MinIO had {} pools, and only {} of them are given", pools.len(), layout.pools);
+    if pools_in_use > layout.pools {
+        notes.add(settings::State::Differs, format!("{counts}. The others' objects are missing"));
+    } else if pools.len() > layout.pools {
+        notes.add(
+            settings::State::Unchecked,
+            format!("{counts}. Nothing is missing if the others are the decommissioned ones"),
         );
-        notes.add(settings::State::Differs, text);
     }
-    lost_sets == 0 && pools <= layout.pools
+    lost_sets == 0 && pools_in_use <= layout.pools
 }
 
 fn note_strays(names: &[String]) -> Vec<Note> {

@@ -11,7 +11,9 @@ use futures::executor::block_on;
 use lode_core::base::time::WallTime;
 use lode_core::replication::users::export::Export;
 use lode_core::replication::volume::{Cipher, Ciphers, MemoryFiles, Secrets, Volume, unpack_users, unreadable};
-use lode_core::s3::client::{At, BoxFuture, Error, Headers, Listed, Remote, Request, Response, Store, Transport, content_of};
+use lode_core::s3::client::{
+    At, BoxFuture, Error, Headers, Listed, Remote, Request, Response, Store, Transport, content_of,
+};
 use twox_hash::XxHash64;
 
 const SEPARATOR: &[u8] = b"\n@@@\n";
@@ -27,7 +29,8 @@ struct Direct(Arc<Volume>);
 
 /// Nothing panics, every listing can be parsed, and a version either fails or has exactly the size that was listed.
 pub fn minio_volume(data: &[u8]) {
-    let secrets = Secrets { ciphers: Arc::new(NoCiphers), master_keys: vec![[0; 32]], root_password: Some(String::new()) };
+    let secrets =
+        Secrets { ciphers: Arc::new(NoCiphers), master_keys: vec![[0; 32]], root_password: Some(String::new()) };
     let files = split_files(data);
     let names: Vec<_> = (0..files.0.len()).map(|disk| disk.to_string()).collect();
     let Ok(volume) = Volume::open(Arc::new(files), &names, secrets, None) else { return };
@@ -54,7 +57,9 @@ async fn read_bucket(volume: &Volume, bucket: &Remote) {
         for version in &page.versions {
             read_version(bucket, version).await;
             let files = volume.files_of(&bucket.name, std::slice::from_ref(&version.key));
-            assert!(files.files().chain(files.directories()).all(|path| path.starts_with(&format!("{}/", bucket.name))));
+            assert!(
+                files.files().chain(files.directories()).all(|path| path.starts_with(&format!("{}/", bucket.name)))
+            );
         }
         after = page.next;
         if after.is_none() {

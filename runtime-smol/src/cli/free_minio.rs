@@ -1,17 +1,17 @@
 //! `lode free-minio`: deletes MinIO's files after an adoption. [The core](lode_core::replication::import::OldFiles) checks each key.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use lode_core::replication::Tally;
-use lode_core::replication::adoption::{LeftBehind, Record};
+use lode_core::replication::adoption::{Activity, LeftBehind, Record};
 use lode_core::replication::import::{IfAbsent, KeptBecause, OldFiles, Options};
 use lode_core::s3::client::{BoxFuture, Error};
 use serde::Serialize;
 
 use super::confirm::confirm;
-use super::import::destination;
+use super::import::destination::{self, Destination};
 use super::import::local::{await_quiet, open_volume};
+use crate::server::all_in_one::disk_in;
 use crate::startup::args::FreeMinioArgs;
 use crate::startup::failure::Failure;
 use crate::startup::name::for_people;
@@ -77,6 +77,7 @@ pub(super) async fn run(args: &FreeMinioArgs, output: Output) -> Result<(), Fail
         return Err(Failure::Usage(message.to_owned()));
     }
     let destination = destination::connect(&args.common.cluster, None).await?;
+    require_own_server(&directories, &destination)?;
     let local = open_volume(&directories, VolumeOptions::default())?;
     freeing::require_all_disks(&local)?;
     let activity = require_unchanged(&local, &record, output)?;
@@ -119,13 +120,26 @@ fn read_complete_record(directories: &[PathBuf]) -> Result<Record, Failure> {
     record.ok_or_else(|| Failure::Usage(message.to_owned()))
 }
 
+/// To another store, every object would look as if a client had deleted it.
+fn require_own_server(directories: &[PathBuf], destination: &Destination) -> Result<(), Failure> {
+    let mut disks = directories.iter().filter_map(|directory| disk_in(directory));
+    if disks.any(|disk| destination.has_disk(disk)) {
+        return Ok(());
+    }
+    Err(Failure::Usage(format!(
+        "the server at {} does not use these directories, or the access key may not read its status: check --server, and use the \
+         root key",
+        destination.store.endpoint().host
+    )))
+}
+
 /// Returns MinIO's activity, once it is certain that MinIO has not written since the adoption.
-fn require_unchanged(local: &LocalVolume, record: &Record, output: Output) -> Result<BTreeSet<u64>, Failure> {
+fn require_unchanged(local: &LocalVolume, record: &Record, output: Output) -> Result<Activity, Failure> {
     if local.volume.is_disabled() {
-        return Ok(BTreeSet::new());
+        return Ok(Activity::default());
     }
     let activity = await_quiet(local, activity::QUIET_BEFORE_FREEING, output)?;
-    if activity.is_subset(&record.activity) {
+    if activity.is_unchanged_since(&record.activity) {
         return Ok(activity);
     }
     let bar = Counting::without_end(output, "checking that MinIO has not written", "versions");
@@ -136,8 +150,7 @@ fn require_unchanged(local: &LocalVolume, record: &Record, output: Output) -> Re
     if surveyed.is_some_and(|surveyed| surveyed.fingerprint == record.fingerprint) {
         return Ok(activity);
     }
-    let message =
-        "MinIO has written since the adoption, so nothing was deleted: restart the server with --adopt-minio=again";
+    let message = "MinIO has written since the adoption, or has disks that were missing then, so nothing was deleted: restart the server with --adopt-minio=again";
     Err(Failure::Refused { status: 409, code: "minio_has_written".to_owned(), message: message.to_owned() })
 }
 

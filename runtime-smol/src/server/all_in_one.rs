@@ -41,6 +41,7 @@ use smol::future::or;
 use self::adoption::{Context, Stop};
 use self::announcement::Announcement;
 use self::background::BackgroundTasks;
+pub(crate) use self::disk_file::disk_in;
 use self::mirroring::DiskFollower;
 pub(crate) use self::mirroring::{belongs_to_mirror, is_mirrored, path_for_command, single_file_for_move};
 use self::ports::{Ports, StartStatus};

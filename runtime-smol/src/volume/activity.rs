@@ -3,13 +3,13 @@
 //! MinIO holds no lock on its disks, and its process may be in another container. But it replaces `.minio.sys/tmp` when it starts,
 //! and every write passes through there. While it is idle, it tests each disk there every 15 s, and its scanner writes once a minute.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
-use lode_core::replication::volume::{FORMAT_FILE, SYSTEM_DIRECTORY};
+use lode_core::replication::adoption::Activity;
+use lode_core::replication::volume::{FORMAT_FILE, SAVED_FORMAT_FILE, SYSTEM_DIRECTORY};
 
 use super::files::modified_nanos;
 use crate::startup::failure::Failure;
@@ -25,9 +25,16 @@ const POLL_PERIOD: Duration = Duration::from_millis(200);
 /// The directory may hold many unfinished writes. Its own time changes with each of them.
 const MAX_ENTRIES: usize = 1000;
 
-/// For each directory, when MinIO last touched it, in nanoseconds since 1970.
-pub(crate) fn read(directories: &[PathBuf]) -> BTreeSet<u64> {
-    directories.iter().map(|directory| last_touched(directory)).collect()
+/// When MinIO last touched each directory.
+pub(crate) fn read(directories: &[PathBuf]) -> Activity {
+    Activity(directories.iter().map(|directory| (identify(directory), last_touched(directory))).collect())
+}
+
+/// Each disk has another format file, and keeps it wherever it is mounted.
+fn identify(directory: &Path) -> String {
+    let format = fs::read(directory.join(SAVED_FORMAT_FILE)).or_else(|_| fs::read(directory.join(FORMAT_FILE)));
+    let identity = format.unwrap_or_else(|_| directory.as_os_str().as_encoded_bytes().to_vec());
+    blake3::hash(&identity).to_hex()[..16].to_owned()
 }
 
 fn last_touched(directory: &Path) -> u64 {
@@ -47,14 +54,14 @@ pub(crate) fn await_quiet(
     directories: &[PathBuf],
     period: Duration,
     goes_on: &mut dyn FnMut(Duration) -> bool,
-) -> Result<Option<BTreeSet<u64>>, Failure> {
+) -> Result<Option<Activity>, Failure> {
     // In its old file-system mode, MinIO does hold a lock.
     let is_locked = |file: File| matches!(file.try_lock(), Err(TryLockError::WouldBlock));
     if directories.iter().any(|directory| File::open(directory.join(FORMAT_FILE)).is_ok_and(is_locked)) {
         return Err(running(directories));
     }
     let activity = read(directories);
-    let latest = SystemTime::UNIX_EPOCH + Duration::from_nanos(activity.last().copied().unwrap_or(0));
+    let latest = SystemTime::UNIX_EPOCH + Duration::from_nanos(activity.0.values().max().copied().unwrap_or(0));
     let end = Instant::now() + period.saturating_sub(latest.elapsed().unwrap_or_default());
     while let Some(left) = end.checked_duration_since(Instant::now()) {
         if !goes_on(left) {
@@ -68,7 +75,7 @@ pub(crate) fn await_quiet(
 
 /// # Errors
 /// If MinIO has run since this activity was read.
-pub(crate) fn require_unchanged(directories: &[PathBuf], activity: &BTreeSet<u64>) -> Result<(), Failure> {
+pub(crate) fn require_unchanged(directories: &[PathBuf], activity: &Activity) -> Result<(), Failure> {
     if read(directories) == *activity { Ok(()) } else { Err(running(directories)) }
 }
 

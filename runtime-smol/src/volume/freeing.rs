@@ -10,8 +10,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread;
 
+use lode_core::replication::adoption::Activity;
 use lode_core::replication::volume::{
-    DISABLED_FORMAT, FORMAT_FILE, KeyFiles, SAVED_FORMAT_FILE, SYSTEM_DIRECTORY, Volume,
+    DISABLED_FORMAT, FORMAT_FILE, FREED_MARKER, KeyFiles, SAVED_FORMAT_FILE, SYSTEM_DIRECTORY, Volume,
 };
 use lode_core::s3::client::Error;
 
@@ -22,13 +23,16 @@ use crate::startup::failure::Failure;
 /// The batch that is being deleted, as [`KeyFiles`].
 const BATCH_FILE: &str = ".minio.sys/lode-freeing.json";
 
+const FREED_NOTE: &str = "Lode has deleted objects on this disk after importing them. Keep this file: without it, \
+    `lode import` would take them for objects that clients have deleted.\n";
+
 /// The right to delete the files of one volume.
 pub(crate) struct Freeing {
     volume: Arc<Volume>,
     files: Arc<DiskFiles>,
     directories: Vec<PathBuf>,
     /// While MinIO is not disabled, this is its activity when the volume was last found to be unchanged.
-    activity: Option<BTreeSet<u64>>,
+    activity: Option<Activity>,
     _locks: Vec<File>,
 }
 
@@ -53,7 +57,7 @@ impl Freeing {
     ///
     /// # Errors
     /// If another process is freeing the volume, or if files cannot be deleted.
-    pub(crate) fn begin(local: &LocalVolume, activity: &BTreeSet<u64>) -> Result<Self, Failure> {
+    pub(crate) fn begin(local: &LocalVolume, activity: &Activity) -> Result<Self, Failure> {
         let directories = local.directories();
         let freeing = Self {
             volume: Arc::clone(&local.volume),
@@ -147,6 +151,7 @@ fn lock(directory: &Path) -> Result<File, Failure> {
 
 fn disable_minio(directory: &Path) -> Result<(), Failure> {
     forget_batch(directory)?;
+    write_durably(&directory.join(FREED_MARKER), FREED_NOTE.as_bytes())?;
     if is_disabled(directory) {
         return Ok(());
     }

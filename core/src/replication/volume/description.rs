@@ -59,7 +59,10 @@ impl Description {
     /// Why the content cannot be read, if the metadata shows that already.
     pub(super) fn new(bucket: &str, key: &str, object: &Object, secrets: &Secrets) -> Result<Self, String> {
         let metadata = &object.metadata;
-        if metadata.internal("transition-status") == Some(b"complete") {
+        // A version that was restored from its tier has its content on the disks again.
+        let is_restored =
+            metadata.text("x-amz-restore").is_some_and(|state| state.contains("ongoing-request=\"false\""));
+        if metadata.internal("transition-status") == Some(b"complete") && !is_restored {
             return Err(TIERED.into());
         }
         let compression = metadata.internal("compression");
@@ -112,10 +115,10 @@ impl Description {
         if object.erasure.is_some() || self.key.is_some() {
             headers.push(VERIFIED_BY_SOURCE, "1");
         }
-        // With `--no-compat`, which was the default until 2020, MinIO makes up ETags that end with `-1`. And an object that
-        // MinIO has received by replication may have the ETag of other parts.
+        // With `--no-compat`, which was the default until 2020, MinIO makes up ETags that end with `-1`. Unlike for a real multipart
+        // upload, it then records no size. And an object that MinIO has received by replication may have the ETag of other parts.
         if let Ok(S3ETag::Parts { count, .. }) = self.etag.parse()
-            && (count == 1 || usize::from(count) != object.parts.len())
+            && ((count == 1 && recorded_size(&object.metadata).is_none()) || usize::from(count) != object.parts.len())
         {
             headers.push(OPAQUE_ETAG, "1");
         }

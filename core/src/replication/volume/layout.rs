@@ -20,6 +20,9 @@ pub const FORMAT_FILE: &str = ".minio.sys/format.json";
 /// Lode moves [`FORMAT_FILE`] here before it deletes any of MinIO's files.
 pub const SAVED_FORMAT_FILE: &str = ".minio.sys/format.json.before-lode";
 
+/// Lode creates this before it deletes any of MinIO's files. It stays even if the operator enables MinIO again.
+pub const FREED_MARKER: &str = ".minio.sys/freed-by-lode";
+
 /// What Lode writes into [`FORMAT_FILE`] instead. Without any such file, MinIO would format the disk and start.
 pub const DISABLED_FORMAT: &str = concat!(
     r#"{"version":"freed by Lode","format":"freed by Lode","note":"Lode has imported this volume and deleted MinIO's "#,
@@ -57,6 +60,8 @@ pub(super) struct ErasureSet {
 pub(super) struct Disk {
     /// The index of its directory.
     pub(super) index: usize,
+    /// Its place in its erasure set, counted from 0.
+    pub(super) position: usize,
     /// Whether MinIO was still filling it. That it lacks an object then means nothing.
     pub(super) is_healing: bool,
 }
@@ -183,8 +188,10 @@ impl Layout {
         pools.dedup();
         self.pools = pools.len();
         for ids in pools.into_iter().flatten() {
-            let indexes = ids.iter().filter_map(|id| present.remove(id));
-            let disks = indexes.map(|index| Disk { index, is_healing: files.open(index, HEALING_FILE).is_ok() });
+            let disks = ids.iter().enumerate().filter_map(|(position, id)| {
+                let index = present.remove(id)?;
+                Some(Disk { index, position, is_healing: files.open(index, HEALING_FILE).is_ok() })
+            });
             self.sets.push(ErasureSet { size: ids.len(), disks: disks.collect() });
         }
         if self.sets.iter().all(ErasureSet::is_lost) {
@@ -227,7 +234,7 @@ impl FormatFile {
 }
 
 fn single_disk(index: usize) -> ErasureSet {
-    ErasureSet { size: 1, disks: vec![Disk { index, is_healing: false }] }
+    ErasureSet { size: 1, disks: vec![Disk { index, position: 0, is_healing: false }] }
 }
 
 /// Returns `None` if MinIO has never used the directory.

@@ -11,7 +11,7 @@ use super::driver::{FileError, FileFacts, Files, read_file};
 use super::layout::{Format, SYSTEM_DIRECTORY};
 use super::version::{Metadata, NULL_ID, Object, Part, State, Version};
 use super::vote::Sighting;
-use super::xl_meta::{self, DiskVersion};
+use super::xl_meta::{self, DiskVersion, Placement};
 
 /// MinIO writes this instead of the slash at the end of a key.
 pub(super) const FOLDER_SUFFIX: &str = "__XLDIR__";
@@ -105,7 +105,7 @@ impl BucketPlace {
         };
         let version =
             Version { id: NULL_ID.into(), modified_nanos: facts.modified_nanos, state: State::Object(object) };
-        Ok(Some(vec![DiskVersion { version, shard: 0, inline: None }]))
+        Ok(Some(vec![DiskVersion { version, placement: Placement::default(), inline: None }]))
     }
 
     fn object_in_file(&self, files: &dyn Files, disk: usize, path: &str, facts: FileFacts) -> Result<Object, String> {
@@ -120,9 +120,12 @@ impl BucketPlace {
             }
             return Ok(object);
         }
-        // A file that somebody has copied into the directory has no metadata.
+        // A file that somebody has copied into the directory has no metadata, and a power cut can leave the metadata empty.
         let json_path = format!("{SYSTEM_DIRECTORY}/buckets/{path}/fs.json");
-        let Some(bytes) = read_file(files, disk, &json_path, MAX_FS_JSON_BYTES)? else { return Ok(object) };
+        let bytes = read_file(files, disk, &json_path, MAX_FS_JSON_BYTES)?.unwrap_or_default();
+        if bytes.is_empty() {
+            return Ok(object);
+        }
         let json: FsJson = serde_json::from_slice(&bytes).map_err(|_| "its fs.json is damaged")?;
         for (name, value) in json.meta.iter().flatten() {
             object.metadata.add(name.as_bytes(), value.as_bytes());

@@ -65,9 +65,9 @@ impl ShardedPart {
                 None => part_path(key_directory, erasure, part),
             };
             let start = holder.inline.as_ref().map_or(0, |inline| inline.start);
-            ShardFile { disk: holder.disk, index: holder.shard, path, start, file: None }
+            Some(ShardFile { disk: holder.disk, index: holder.shard?, path, start, file: None })
         };
-        let mut shards: Vec<_> = holders.iter().map(shard_file).collect();
+        let mut shards: Vec<_> = holders.iter().filter_map(shard_file).collect();
         shards.sort_by_key(|shard| shard.index);
         Self {
             files,
@@ -99,7 +99,7 @@ impl ShardedPart {
             }
         }
         if good.len() < needed {
-            let cause = first_cause.unwrap_or_else(|| "two disks have the same shard".into());
+            let cause = first_cause.unwrap_or_else(|| "it is unclear which shards the other disks have".into());
             return Err(format!("it needs {needed} intact shards, and has {}: {cause}", good.len()));
         }
         self.shards.sort_by_key(|shard| failed_disks.contains(&shard.disk));

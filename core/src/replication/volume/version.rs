@@ -86,7 +86,7 @@ impl Metadata {
         let name = String::from_utf8_lossy(name).to_ascii_lowercase();
         let is_needed = match name.strip_prefix(INTERNAL_PREFIX) {
             Some(entry) => INTERNAL_ENTRIES.iter().any(|known| entry.starts_with(known)),
-            None => is_header(&name) || matches!(name.as_str(), "etag" | "x-amz-tagging"),
+            None => is_header(&name) || matches!(name.as_str(), "etag" | "x-amz-tagging" | "x-amz-restore"),
         };
         if is_needed {
             self.0.insert(name, value.into());

@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::ops::Range;
 
-use super::layout::ErasureSet;
+use super::layout::{Disk, ErasureSet};
 use super::version::{State, UNKNOWN_ID, Version};
 use super::xl_meta::DiskVersion;
 
@@ -39,8 +39,8 @@ pub(super) struct Chosen {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Holder {
     pub(super) disk: usize,
-    /// Which shard it has, counted from 0.
-    pub(super) shard: u8,
+    /// Which shard it has, counted from 0, if that is certain.
+    pub(super) shard: Option<u8>,
     /// Where its `xl.meta` holds that shard.
     pub(super) inline: Option<Range<u64>>,
 }
@@ -79,7 +79,8 @@ impl Quorum {
     pub(super) const fn judge(self, having: usize, lacking: usize) -> Verdict {
         if having >= self.read {
             Verdict::Exists
-        } else if lacking + self.write > self.set_size {
+        } else if lacking + self.write > self.set_size && having * 2 < self.set_size {
+            // A deletion needs more than half the disks. What half of them still have was lost, and not deleted.
             Verdict::Gone
         } else {
             Verdict::Doubtful
@@ -117,7 +118,7 @@ fn choose_in_set(set: &ErasureSet, sightings: &mut [Sighting]) -> Vec<Chosen> {
         match core::mem::take(&mut sightings[disk.index]) {
             Sighting::Absent if disk.is_healing => continue,
             Sighting::Absent => {}
-            Sighting::Versions(versions) => versions.into_iter().for_each(|version| ballot.add(disk.index, version)),
+            Sighting::Versions(versions) => versions.into_iter().for_each(|version| ballot.add(disk, version)),
             Sighting::Foreign(cause) => ballot.foreign = Some(cause),
             Sighting::Unreadable(cause) => {
                 ballot.error = Some(cause);
@@ -138,8 +139,8 @@ fn choose_in_set(set: &ErasureSet, sightings: &mut [Sighting]) -> Vec<Chosen> {
 }
 
 impl Ballot {
-    fn add(&mut self, disk: usize, DiskVersion { version, shard, inline }: DiskVersion) {
-        let holder = Holder { disk, shard, inline };
+    fn add(&mut self, disk: &Disk, DiskVersion { version, placement, inline }: DiskVersion) {
+        let holder = Holder { disk: disk.index, shard: placement.shard_at(disk.position), inline };
         let position = match self.positions.get(&version.id) {
             Some(position) => *position,
             None => {
@@ -150,7 +151,7 @@ impl Ballot {
         };
         let forms = &mut self.candidates[position];
         // A damaged file must not vote twice.
-        if forms.iter().flat_map(|form| &form.holders).any(|other| other.disk == disk) {
+        if forms.iter().flat_map(|form| &form.holders).any(|other| other.disk == disk.index) {
             return;
         }
         match forms.iter_mut().find(|form| form.version == version) {
@@ -197,8 +198,8 @@ mod tests {
 
     use proptest::prelude::*;
 
-    use super::super::layout::Disk;
     use super::super::version::{Erasure, Metadata, NULL_ID, Object};
+    use super::super::xl_meta::Placement;
     use super::*;
 
     fn object(modified_nanos: u64, data_shards: u8, parity_shards: u8) -> Version {
@@ -208,12 +209,14 @@ mod tests {
     }
 
     fn having(version: Option<&Version>) -> Sighting {
-        let on_disk = |version: &Version| vec![DiskVersion { version: version.clone(), shard: 0, inline: None }];
+        let on_disk = |version: &Version| {
+            vec![DiskVersion { version: version.clone(), placement: Placement::default(), inline: None }]
+        };
         version.map(on_disk).map_or(Sighting::Absent, Sighting::Versions)
     }
 
     fn set(size: usize, present: impl Iterator<Item = usize>) -> ErasureSet {
-        ErasureSet { size, disks: present.map(|index| Disk { index, is_healing: false }).collect() }
+        ErasureSet { size, disks: present.map(|index| Disk { index, position: index, is_healing: false }).collect() }
     }
 
     proptest! {
@@ -249,6 +252,13 @@ mod tests {
         assert_eq!(choose(&[set.clone()], sightings()), []);
         set.disks[1].is_healing = true;
         assert!(matches!(choose(&[set], sightings())[0].version.state, State::Unreadable(_)));
+    }
+
+    #[test]
+    fn an_object_that_has_lost_more_shards_than_its_parity_is_reported() {
+        let version = object(1, 4, 2);
+        let sightings = (0..6).map(|disk| having(Some(&version).filter(|_| disk < 3))).collect();
+        assert!(matches!(choose(&[set(6, 0..6)], sightings)[0].version.state, State::Unreadable(_)));
     }
 
     #[test]

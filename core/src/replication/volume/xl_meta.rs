@@ -54,10 +54,30 @@ const LEGACY_FORMAT: &str = "it has MinIO's format from before mid-2020. Import 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct DiskVersion {
     pub(super) version: Version,
-    /// Which shard this disk has, counted from 0.
-    pub(super) shard: u8,
-    /// Where `xl.meta` holds that shard. With `None`, each part has a file.
+    pub(super) placement: Placement,
+    /// Where `xl.meta` holds this disk's shard. With `None`, each part has a file.
     pub(super) inline: Option<Range<u64>>,
+}
+
+/// Which disk has which shard of a version. Shards are counted from 1 here.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Placement {
+    /// The shard of each disk in the erasure set.
+    distribution: Vec<u8>,
+    /// The shard that this disk claims to have.
+    index: u8,
+}
+
+impl Placement {
+    /// The shard of the disk with this position in its set, counted from 0. Returns `None` if that is uncertain.
+    ///
+    /// The disk's own claim cannot be relied on: when an object is copied onto itself, MinIO overwrites it with the position. A
+    /// wrong shard number would give wrong bytes that pass every hash.
+    pub(super) fn shard_at(&self, position: usize) -> Option<u8> {
+        let shard = *self.distribution.get(position)?;
+        let is_plausible = self.index == shard || usize::from(self.index) == position + 1;
+        shard.checked_sub(1).filter(|_| is_plausible)
+    }
 }
 
 #[derive(Deserialize)]
@@ -90,6 +110,7 @@ struct ObjectEntry<'a> {
     ec_n: u8,
     ec_b_size: u32,
     ec_index: u8,
+    ec_dist: Vec<u8>,
     c_sum_algo: u8,
     part_nums: Option<Vec<u32>>,
     part_sizes: Option<Vec<u64>>,
@@ -229,13 +250,17 @@ impl Cursor<'_> {
 
 impl Entry<'_> {
     fn into_version(self, inline: &BTreeMap<String, Range<u64>>) -> DiskVersion {
-        let without_content = |version| DiskVersion { version, shard: 0, inline: None };
+        let without_content = |version| DiskVersion { version, placement: Placement::default(), inline: None };
         match self {
             Self { kind: 1, object: Some(entry), .. } => {
                 let version = entry.to_version();
                 let directory = uuid_text(entry.d_dir).unwrap_or_default();
                 let inline = inline.get(&version.id).or_else(|| inline.get(&directory)).cloned();
-                DiskVersion { version, shard: entry.ec_index.saturating_sub(1), inline }
+                DiskVersion {
+                    version,
+                    placement: Placement { distribution: entry.ec_dist, index: entry.ec_index },
+                    inline,
+                }
             }
             Self { kind: 2, marker: Some(entry), .. } => {
                 let state = if is_removed(entry.meta_sys.as_ref()) { State::Removed } else { State::Marker };
@@ -261,7 +286,7 @@ impl ObjectEntry<'_> {
         // 1 stands for Reed-Solomon, and for HighwayHash.
         let has_known_algorithms = self.ec_algo == 1 && self.c_sum_algo == 1;
         let shards = usize::from(self.ec_m) + usize::from(self.ec_n);
-        let has_valid_code = self.ec_m > 0 && shards <= MAX_SET_SIZE && (1..=shards).contains(&self.ec_index.into());
+        let has_valid_code = self.ec_m > 0 && shards <= MAX_SET_SIZE && self.ec_dist.len() == shards;
         if !has_known_algorithms || !has_valid_code || !(1..=MAX_BLOCK_BYTES).contains(&self.ec_b_size) {
             return None;
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytesize::ByteSize;
 use http_types::Method;
+use lode_core::base::address::{DiskId, ServerAddress};
 use lode_core::routes::s3_passage::PREFIX;
 use lode_core::s3::client::{Addressing, Credentials, Endpoint, Store};
 use lode_smol::http::client::Request;
@@ -38,6 +39,14 @@ pub(super) struct ClusterStatus {
     pub(super) api: Capabilities,
     #[serde(deserialize_with = "nested")]
     pub(super) space: Option<Space>,
+    #[serde(deserialize_with = "or_default")]
+    data_servers: Vec<DataServer>,
+}
+
+#[derive(Deserialize)]
+struct DataServer {
+    /// For a disk of `lode server`, this is the disk's ID.
+    address: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -48,6 +57,13 @@ pub(super) struct Capabilities {
     /// Whether the server can store the original version IDs and timestamps. If it cannot, the import does not start.
     #[serde(deserialize_with = "or_default")]
     keeps_origins: bool,
+}
+
+impl Destination {
+    pub(in crate::cli) fn has_disk(&self, disk: DiskId) -> bool {
+        let address = ServerAddress::from(disk).to_string();
+        self.status.data_servers.iter().any(|server| server.address == address)
+    }
 }
 
 /// Connects to the first of Lode's API servers that responds, and checks that it supports imports. `rate` limits the

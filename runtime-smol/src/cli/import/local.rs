@@ -1,8 +1,9 @@
 //! Opens local directories as the source of a command.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+use lode_core::replication::adoption::Activity;
 
 use crate::startup::encryption_key;
 use crate::startup::environment::Environment;
@@ -27,11 +28,7 @@ pub(in crate::cli) fn open_volume(directories: &[PathBuf], options: VolumeOption
 }
 
 /// Waits until MinIO has been quiet for this long, and returns its activity.
-pub(in crate::cli) fn await_quiet(
-    local: &LocalVolume,
-    period: Duration,
-    output: Output,
-) -> Result<BTreeSet<u64>, Failure> {
+pub(in crate::cli) fn await_quiet(local: &LocalVolume, period: Duration, output: Output) -> Result<Activity, Failure> {
     let mut is_announced = output.is_json() || output.is_quiet();
     let quiet = activity::await_quiet(&local.directories(), period, &mut |left| {
         if !is_announced {

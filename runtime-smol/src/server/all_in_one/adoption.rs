@@ -6,11 +6,10 @@
 mod import;
 mod progress;
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lode_core::replication::adoption::{Found, Record, Refusal, Request, Start, decide};
+use lode_core::replication::adoption::{Activity, Found, Record, Refusal, Request, Start, decide};
 use lode_core::replication::volume::Survey;
 use lode_core::s3::client::Credentials;
 use lode_smol::base::shutdown::Shutdown;
@@ -72,12 +71,12 @@ pub(super) fn prepare(context: Context<'_>, surveyed: &[SurveyedDir]) -> Result<
     let found = Found {
         activity: activity::read(&directories),
         has_new_disk: new_disk.is_some(),
-        is_disabled: directories.iter().any(|directory| freeing::is_disabled(directory)),
+        disabled_disks: directories.iter().filter(|directory| freeing::is_disabled(directory)).count(),
     };
     let request = context.args.adoption.request;
     match decide(record.as_ref(), request, &found) {
         Start::Serve => {
-            if request == Request::Free && record.is_some() && !directories.is_empty() && !found.is_disabled {
+            if request == Request::Free && record.is_some() && !directories.is_empty() && found.disabled_disks == 0 {
                 tracing::warn!("the adoption is complete, so --adopt-minio=free has no effect: run `lode free-minio`");
             }
             Ok(Prepared(Work::Serve(record)))
@@ -113,7 +112,7 @@ fn prepare_import(context: Context<'_>, directories: &[PathBuf], record: Record)
     Ok(Prepared(Work::Import(Box::new(Adoption { local, record, activity, frees }))))
 }
 
-fn await_quiet(context: Context<'_>, local: &LocalVolume, period: Duration) -> Result<BTreeSet<u64>, Stop> {
+fn await_quiet(context: Context<'_>, local: &LocalVolume, period: Duration) -> Result<Activity, Stop> {
     let mut reporter = Reporter::new(context.status);
     let quiet = activity::await_quiet(&local.directories(), period, &mut |left| {
         reporter.report(|| format!("making sure that MinIO has stopped, for {} more seconds", left.as_secs() + 1));
@@ -149,10 +148,17 @@ fn check_for_writes(
             return prepare_import(context, directories, record);
         }
         if options.accepted_code.as_deref() != Some(code) {
+            let first = directories.first().map(|first| first.display().to_string()).unwrap_or_default();
+            let finding = if local.volume.was_freed() {
+                format!(
+                    "MinIO has run on {first} since its files were freed, so Lode cannot tell whether it has written"
+                )
+            } else {
+                format!("MinIO has written to {first} since the adoption, or a disk with other objects has been added")
+            };
             return Err(Stop::Failed(Failure::Usage(format!(
-                "MinIO has written to {} since the adoption, and Lode lacks those changes. To import them, start with \
-                 --adopt-minio=again. To serve without them, start with --accept-left-behind {code}",
-                directories.first().map(|first| first.display().to_string()).unwrap_or_default()
+                "{finding}. To import the changes, start with --adopt-minio=again. To serve without them, start with \
+                 --accept-left-behind {code}"
             ))));
         }
         record.fingerprint = fingerprint;

@@ -14,7 +14,7 @@
 //! Unknown members are ignored. [`lode_core::data_server::disk_set`] says what they mean.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -24,6 +24,7 @@ use lode_smol::catalog::settings::SettingsKey;
 use lode_smol::catalog::sqlite::mirror::Series;
 use serde::{Deserialize, Serialize};
 
+use super::folder::{DISK_FILE, Dir};
 use crate::startup::args::CatalogCopies;
 
 const SINGLE_FORMAT: u64 = 1;
@@ -61,6 +62,12 @@ pub(super) enum DiskFileError {
     /// A later release has written it, in a format that this one does not know.
     Newer,
     Damaged,
+}
+
+/// The ID of the disk in this data directory, if it has one that can be read.
+pub(crate) fn disk_in(directory: &Path) -> Option<DiskId> {
+    let bytes = std::fs::read(Dir::unresolved(directory).file(DISK_FILE)).ok()?;
+    DiskFile::parse(&bytes).ok().map(|file| file.disk)
 }
 
 /// This is read first, because a later format may have changed all other fields.

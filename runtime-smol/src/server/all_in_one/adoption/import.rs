@@ -2,7 +2,7 @@
 //!
 //! Every step can be repeated, so the next start resumes an import that was interrupted at any point.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use async_io::Timer;
 use futures::FutureExt as _;
 use lode_core::redundancy::erasure::Redundancy;
-use lode_core::replication::adoption::{Item, LeftBehind, Record};
+use lode_core::replication::adoption::{Activity, Item, LeftBehind, Record};
 use lode_core::replication::import::{IfAbsent, Import, KeptBecause, OldFiles, Options, Report};
 use lode_core::replication::settings::State;
 use lode_core::replication::{ImportRules, Tally};
@@ -52,8 +52,8 @@ const WRITTEN_MEANWHILE: &str = "MinIO has run since this adoption began. Object
 pub(super) struct Adoption {
     pub(super) local: LocalVolume,
     pub(super) record: Record,
-    /// When MinIO last touched each disk.
-    pub(super) activity: BTreeSet<u64>,
+    /// MinIO must not touch its disks after this.
+    pub(super) activity: Activity,
     /// Whether MinIO's files are deleted along the way.
     pub(super) frees: bool,
 }
