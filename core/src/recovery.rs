@@ -313,9 +313,8 @@ impl<'a> Recovery<'a> {
                 if held.path.bucket.is_hidden() && held.path == settings_copy::path() {
                     self.catalog_settings = Some(held.record.clone());
                 }
-                if !kept.contains(&held.record.blob) {
-                    self.io.put_clue(held.record.blob, "held", &Clue::Held(held.clone()))?;
-                }
+                let clue = if kept.contains(&held.record.blob) { Clue::Kept } else { Clue::Held };
+                self.io.put_clue(held.record.blob, "held", &clue(held.clone()))?;
             }
             self.io.report(Event::Progress { pass: Pass::ReadingCatalog, blobs: page.len() });
         }

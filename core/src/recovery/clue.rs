@@ -29,6 +29,8 @@ pub(super) enum Clue {
     Copy(FoundCopy),
     /// The catalog has it as this version.
     Held(HeldBlob),
+    /// The catalog has it as a kept version. This only tells where the catalog expects its copies.
+    Kept(HeldBlob),
     /// It was [shared](super::sharing), and is now this part of an upload.
     Part(HeldBlob),
     /// It is the manifest that took the place of a shared blob in this version, at this revision.
@@ -63,6 +65,7 @@ impl Clue {
                 format!("copy {} {}", copy.on, page.to_text_with_properties())
             }
             Self::Held(held) => format!("held {}", HeldLine::encode(held)),
+            Self::Kept(kept) => format!("held-as-kept {}", HeldLine::encode(kept)),
             Self::Part(part) => format!("part {}", HeldLine::encode(part)),
             Self::Logged(entry) => format!("logged {entry}"),
             Self::Manifest { label, revision } => {
@@ -86,6 +89,7 @@ impl Clue {
                 Self::Copy(FoundCopy { on, blob, size_bytes, checksum, description, label, stored })
             }
             "held" => Self::Held(HeldLine::decode(rest)?),
+            "held-as-kept" => Self::Kept(HeldLine::decode(rest)?),
             "part" => Self::Part(HeldLine::decode(rest)?),
             "logged" => Self::Logged(rest.parse().ok()?),
             "manifest" => {

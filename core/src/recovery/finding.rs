@@ -41,6 +41,8 @@ pub(super) struct Finding {
     pub(super) copies: Vec<FoundCopy>,
     /// Its version in the catalog that is being recovered.
     pub(super) held: Option<HeldBlob>,
+    /// The same if that catalog has it as a kept version.
+    pub(super) held_as_kept: Option<HeldBlob>,
     /// Its version by the latest entry.
     logged: Option<LoggedVersion>,
     /// The latest revision of each field that has entries; under `None`, that of the whole version.
@@ -76,6 +78,7 @@ impl Finding {
             match Clue::from_line(line)? {
                 Clue::Copy(copy) => finding.copies.push(copy),
                 Clue::Held(held) => finding.held = Some(held),
+                Clue::Kept(kept) => finding.held_as_kept = Some(kept),
                 Clue::Part(part) => finding.part = Some(part),
                 Clue::Manifest { label, revision } => {
                     finding.manifest_of = Some(label);

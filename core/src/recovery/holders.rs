@@ -41,7 +41,7 @@ impl Moved {
     /// `None` unless the catalog has the blob, and it has moved.
     /// `read` are the data servers that the recovery has read completely.
     pub(super) fn detect(finding: &Finding, read: &BTreeSet<ServerAddress>) -> Option<Self> {
-        let HeldBlob { record, holders, retired, .. } = finding.held.as_ref()?;
+        let HeldBlob { record, holders, retired, .. } = finding.held.as_ref().or(finding.held_as_kept.as_ref())?;
         let has_right_content = |copy: &&FoundCopy| match &record.state {
             State::Object(stored) => (copy.size_bytes, copy.checksum) == (stored.blob_bytes(), stored.blob_checksum()),
             State::Tombstone => true,

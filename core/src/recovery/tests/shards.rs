@@ -1,6 +1,7 @@
 //! Recoveries of coded blobs.
 
 use super::*;
+use crate::catalog::history::HistoryRequest;
 use crate::catalog::interface::{
     Answer, BlobAnswer, BlobRequest, BucketAnswer, BucketRequest, Request, VersionRequest,
 };
@@ -37,7 +38,11 @@ impl Store {
 
     /// Gives the object these holders, on the data servers and in the catalog.
     fn convert(&self, holders: &str) {
-        let Found { record: VersionRecord { blob, .. }, holders: gone } = self.found(path());
+        let Found { record, holders: former } = self.found(path());
+        self.move_blob(record.blob, former, holders);
+    }
+
+    fn move_blob(&self, blob: BlobId, gone: Vec<ServerAddress>, holders: &str) {
         let (whole, held) = (self.blobs.lock().unwrap()[&blob].0.clone(), entries(holders));
         self.converted.lock().unwrap().insert(blob, held.iter().map(|entry| stored_by(entry, whole.clone())).collect());
         self.answer(Request::Blob(BlobRequest::NoteHolders { blob, held: Vec::new(), gone }));
@@ -67,6 +72,28 @@ fn a_catalog_gets_the_holders_of_any_form_after_any_other() {
             }
             assert_eq!(store.found(path()), Found { record, holders: entries(to) }, "{way}: {from} to {to}");
             assert_eq!(*store.without_copy.lock().unwrap(), []);
+        }
+    }
+}
+
+#[test]
+fn a_catalog_gets_the_holders_of_a_kept_version() {
+    for to in ["2 3", CODED] {
+        for way in ["restored", "accepted"] {
+            let store = Store::with_bucket();
+            let length = Duration::from_secs(86_400);
+            store.logged(HistoryRequest::SetWindow { bucket: bucket(), length, at_once: false }.into());
+            store.put(path(), "kept".into());
+            store.convert("1 2");
+            let blob = store.found(path()).record.blob;
+            store.put(path(), "live".into());
+            store.set_back(|| store.move_blob(blob, entries("1 2"), to));
+            match way {
+                "accepted" => at_once(store.survey(false).unwrap().accept(CatalogId::new(98))).unwrap(),
+                _ => store.recover(),
+            }
+            let kept = store.fetch(query::history::find_kept(vec![blob])).unwrap();
+            assert_eq!(kept[0].row.held.holders, entries(to), "{way}");
         }
     }
 }
