@@ -5,7 +5,7 @@
 //!
 //! Hidden buckets hold Lode's own data, such as the parts of uploads, and have no settings to recover.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
@@ -35,8 +35,20 @@ pub(super) struct BucketPlan {
     versioning_since: Option<WallTime>,
     /// The undo windows of the buckets that have or had this name, by their creation times.
     pub(super) windows: BTreeMap<WallTime, UndoSettings>,
+    /// What the log alone says about the bucket, if the settings come from there.
+    logged: Option<LoggedSettings>,
     /// Whether the log has the deletion of the present bucket. An undo may have brought an older one back.
     was_deleted: bool,
+}
+
+/// The settings of a bucket as the change log has them, before a recovery corrects any.
+#[derive(Debug, Clone)]
+struct LoggedSettings {
+    settings: BucketSettings,
+    /// The revision of the entry about the whole bucket.
+    base_revision: u64,
+    /// Those of the entries about single fields.
+    field_revisions: BTreeMap<BucketField, u64>,
 }
 
 /// The settings that decide what the undo history of a bucket contains.
@@ -67,6 +79,27 @@ impl BucketPlan {
         let record = &self.wanted.as_ref()?.record;
         let since = self.versioning_since?.max(record.versioning?.since);
         Some(BucketVersioning { mode: record.rules().mark()?, since })
+    }
+
+    /// The fields in which the recovery deviates from the log, each with a revision just above the one that it overrides.
+    ///
+    /// The old entries stay on the data servers for a while. Without a higher revision, the next recovery could believe them, and
+    /// combine them with later changes to settings that the bucket has never had.
+    pub(super) fn corrections(&self) -> Vec<Change> {
+        let (Some(logged), Some(wanted)) = (&self.logged, &self.wanted) else { return Vec::new() };
+        let names: BTreeSet<_> = logged.settings.values.keys().chain(wanted.values.keys()).cloned().collect();
+        let settings = names.into_iter().map(BucketField::Setting);
+        let mut corrections = Vec::new();
+        for field in [BucketField::Retention, BucketField::Versioning].into_iter().chain(settings) {
+            if field.copy(&logged.settings, wanted.clone()) == field.copy(wanted, wanted.clone()) {
+                continue;
+            }
+            let field_revision = logged.field_revisions.get(&field).copied().unwrap_or_default();
+            let revision = field_revision.max(logged.base_revision) + 1;
+            let subject = Subject::BucketField { bucket: wanted.record.bucket.clone(), field };
+            corrections.push(Change { subject, revision });
+        }
+        corrections
     }
 
     /// Whether the catalog has a bucket that was deleted since. Another one may have its name. The recovery then deletes the
@@ -165,7 +198,7 @@ impl Survey<'_> {
     }
 
     fn plan_logged(&self, plan: &mut BucketPlan, logged: &BucketSettings, change: &Change, evidence: &Evidence) {
-        let LatestSettings { settings: mut wanted, revision, versioning_revision } =
+        let LatestSettings { settings: mut wanted, revision, versioning_revision, as_logged } =
             self.log.latest_settings(logged, change);
         wanted.record.created = wanted.record.created.max(evidence.created());
         evidence.restore_versioning(&mut wanted.record);
@@ -178,6 +211,7 @@ impl Survey<'_> {
         }
         plan.wanted = Some(wanted);
         plan.certainty = Certainty::Logged;
+        plan.logged = Some(as_logged);
         plan.settings_since = Some(WallTime::from_millis(revision));
         plan.versioning_since = Some(WallTime::from_millis(versioning_revision));
     }
@@ -209,6 +243,7 @@ struct LatestSettings {
     revision: u64,
     /// That of the last change to the versioning, the retention or Object Lock.
     versioning_revision: u64,
+    as_logged: LoggedSettings,
 }
 
 impl Log {
@@ -228,12 +263,14 @@ impl Log {
         let mut settings = logged.clone();
         let mut revision = base.revision;
         let mut versioning_revision = base.revision;
+        let mut field_revisions = BTreeMap::new();
         // An operator who makes a bucket private in a stale catalog cannot see all the settings that have made it public.
         let mut was_made_private = false;
         for (field, update) in fields {
             let Some(updated) = update.bucket_settings() else { continue };
             settings = field.copy(updated, settings);
             revision = revision.max(update.revision());
+            field_revisions.insert(field.clone(), update.revision());
             if !matches!(field, BucketField::Setting(name) if !BucketLock::is_setting(name)) {
                 versioning_revision = versioning_revision.max(update.revision());
             }
@@ -242,6 +279,7 @@ impl Log {
             was_made_private =
                 update.source == EntrySource::Unlogged && (was_made_private || is_policy) && !is_public(updated);
         }
+        let as_logged = LoggedSettings { settings: settings.clone(), base_revision: base.revision, field_revisions };
         // A catalog that lacked the Object Lock configuration may have allowed changes of the versioning that it forbids.
         if settings.record.lock.is_some() && !lock::keeps_versions(settings.record.rules()) {
             let rules = settings.record.rules().with_mode(Versioning::Enabled, WallTime::EPOCH);
@@ -251,7 +289,7 @@ impl Log {
         if was_made_private && is_public(&settings) {
             make_private(&mut settings);
         }
-        LatestSettings { settings, revision, versioning_revision }
+        LatestSettings { settings, revision, versioning_revision, as_logged }
     }
 
     /// The undo windows of the deleted buckets of this name, and of the `live` one.

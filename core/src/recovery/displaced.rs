@@ -77,12 +77,37 @@ pub(super) struct Vanished {
     pub(super) marked: WallTime,
 }
 
+/// The revision with which a recovery logs that a delete marker of this time has an ID. It is later than that of the commit.
+pub(super) const fn revision_of_marker_id(written: WallTime) -> u64 {
+    written.as_millis().saturating_add(ONE_TRANSACTION_MILLIS)
+}
+
+/// Finds the delete markers that an earlier recovery has restored with an ID, because no entry said that they were `null`. Such
+/// an entry may have reached the disks since. But clients know the ID by now, and rely on the versions below the marker.
+///
+/// The entry about an ordinary marker looks like one about a version that has vanished. Only its revision tells them apart.
+pub(super) fn confirm_marker_ids(blobs: &mut [Finding], vanished: &BTreeSet<Vanished>) {
+    if vanished.is_empty() {
+        return;
+    }
+    for finding in blobs.iter_mut().filter(|finding| finding.properties().is_none()) {
+        let Some(label) = finding.label() else { continue };
+        let marked = WallTime::from_millis(revision_of_marker_id(label.written));
+        if vanished.contains(&Vanished { version: label.version, marked }) {
+            finding.is_null_marker = false;
+            finding.has_id_from_recovery = true;
+        }
+    }
+}
+
 /// Sets `is_null_marker` on the `null` delete markers that a write has replaced. On disk they look like markers with an ID.
 /// But the log has an entry that says they are gone, and the commit of an ordinary marker leaves no entry at all.
 pub(super) fn flag_replaced_markers(blobs: &mut [Finding], vanished: &BTreeSet<Vanished>) {
     let is_bare_tombstone =
         |one: &Finding| one.properties().is_none() && one.held.is_none() && one.revisions.is_empty();
-    for finding in vanished_before_null(blobs, vanished).filter(|one| is_bare_tombstone(one)) {
+    for finding in
+        vanished_before_null(blobs, vanished).filter(|one| is_bare_tombstone(one) && !one.has_id_from_recovery)
+    {
         finding.is_null_marker = true;
     }
 }

@@ -53,6 +53,8 @@ pub(super) struct Finding {
     pub(super) is_gone: bool,
     /// Whether it is a delete marker with the version ID `null`.
     pub(super) is_null_marker: bool,
+    /// Whether it is a delete marker to which an earlier recovery has [given an ID](super::displaced::confirm_marker_ids).
+    pub(super) has_id_from_recovery: bool,
     /// Where it comes from, if it is a delete marker that was copied from another store.
     pub(super) marker_origin: Option<Origin>,
     logged_label: Option<VersionLabel>,

@@ -274,6 +274,10 @@ impl Survey<'_> {
                 revisions.insert(subject, deletion.deleted.as_millis());
             }
         }
+        for Change { subject, revision } in buckets.values().flat_map(BucketPlan::corrections) {
+            let latest = revisions.entry(subject).or_default();
+            *latest = revision.max(*latest);
+        }
         self.io.adopt(to_changes(revisions), Revision::AsLogged).await?;
         self.adopt_unlogged_retention(buckets).await
     }

@@ -12,7 +12,7 @@ use crate::catalog::changes::Fact;
 use crate::object::{BlobId, ObjectPath, Version};
 use crate::recovery::buckets::BucketPlan;
 use crate::recovery::clue::SEPARATOR;
-use crate::recovery::displaced::{Vanished, Writes, flag_replaced_markers, mark_replaced_objects};
+use crate::recovery::displaced::{Vanished, Writes, confirm_marker_ids, flag_replaced_markers, mark_replaced_objects};
 use crate::recovery::finding::{Finding, WriteOrder};
 use crate::recovery::history::{Move, Moves};
 use crate::recovery::log::LoggedRemoval;
@@ -76,6 +76,7 @@ impl KeyFindings {
                 finding.follow_versioning(versioning);
             }
         }
+        confirm_marker_ids(&mut blobs, &vanished);
         flag_replaced_markers(&mut blobs, &vanished);
         // The entries of an undo window have the true marks, and an undo may have brought such an object back.
         if moves.is_empty() {

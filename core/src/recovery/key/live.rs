@@ -15,11 +15,14 @@ use crate::catalog::history::BucketId;
 use crate::catalog::rebuild::LATE;
 use crate::catalog::settings_copy::{self, Series};
 use crate::catalog::{
-    BucketRecord, Found, HeldBlob, Lock, State, VersionRecord, VersionRules, lock, origins, tombstones, uploads,
+    BucketRecord, Found, HeldBlob, Lock, State, VersionRecord, VersionRules, Versioning, lock, origins, tombstones,
+    uploads,
 };
 use crate::object::{BlobId, Described, Retention, Version, is_log};
 use crate::recovery::buckets::{BucketPlan, Certainty};
-use crate::recovery::displaced::{beyond_retention, duplicate_imports, repeated_completions, replaced_nulls};
+use crate::recovery::displaced::{
+    beyond_retention, duplicate_imports, repeated_completions, replaced_nulls, revision_of_marker_id,
+};
 use crate::recovery::finding::{Finding, WriteOrder};
 use crate::recovery::history::FoundVersion;
 use crate::recovery::{Choices, Survey};
@@ -50,6 +53,7 @@ impl Survey<'_> {
         if let Some(wanted) = &bucket.wanted {
             let highest_removed = planner.plan.removed.iter().map(|removal| removal.version).max();
             planner.plan_candidates(&wanted.record);
+            planner.log_marker_ids();
             let highest_live = planner.live.last().map(|found| found.record.version);
             planner.reserve_number(&wanted.record, highest_removed.max(highest_live));
         }
@@ -382,6 +386,23 @@ impl<'f> Planner<'_, 'f> {
             plan.upload_related.push(HeldBlob { holders, ..held.clone() });
         }
         held
+    }
+
+    /// A delete marker that was written while the versioning was suspended gets an ID if the log lacks that it is `null`. The
+    /// next recovery must come to the same result, even if it finds the missing entry.
+    fn log_marker_ids(&mut self) {
+        let suspended = self.bucket.logged_versioning().filter(|logged| logged.mode == Versioning::Suspended);
+        for FoundVersion { finding, record } in &self.live {
+            let lacks_entry = suspended.is_some_and(|suspended| record.written > suspended.since)
+                && self.rules.makes_null_marker(&record.state)
+                && finding.revisions.is_empty();
+            if !finding.is_null_marker && (lacks_entry || finding.has_id_from_recovery) {
+                let subject = Subject::Version { path: self.findings.path.clone(), version: record.version };
+                // The catalog requires that no subject occurs twice in a request to adopt them.
+                self.plan.logged.retain(|change| change.subject != subject);
+                self.plan.logged.push(Change { subject, revision: revision_of_marker_id(record.written) });
+            }
+        }
     }
 
     /// Keeps later writes from reusing a version ID. `highest` is the highest number that the catalog will know of anyway.

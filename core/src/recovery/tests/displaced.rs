@@ -24,6 +24,15 @@ impl Store {
         self.logged(Request::Bucket(BucketRequest::List));
     }
 
+    /// Stores the entries of all subjects as one more batch.
+    fn add_checkpoint(&self) {
+        let io = Io::new(self);
+        let mut page = self.fetch(query::all_changes(None, PAGE));
+        page.changes.retain(|change| change.subject != Subject::All);
+        let entries = at_once(changes::entries_of(&page, &io)).unwrap();
+        self.put(changes::path(), Batch { series: None, entries }.to_string());
+    }
+
     /// The numbers of the versions, latest first, and whether each is `null`.
     fn ids(&self) -> Vec<(u64, bool)> {
         let id = |record: VersionRecord| {
@@ -144,5 +153,56 @@ fn an_object_that_arrived_during_a_suspension_and_was_replaced_before_it_was_log
         store.lose_catalog();
         store.recover();
         assert_eq!(store.ids(), [(2, true)], "{mark_on_disk:?}");
+    }
+}
+
+/// The old batches of the log stay on the data servers until a checkpoint has replaced them.
+#[test]
+fn a_second_recovery_keeps_the_versioning_that_the_first_has_inferred() {
+    let store = Store::with_bucket();
+    store.answer(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }));
+    store.put(path(), "first".into());
+    store.lose_catalog();
+    store.recover();
+    // The client repeats its request. The bucket keeps all versions by now, so only its versioning changes.
+    store.set_versioning(Versioning::Enabled);
+    store.put(path(), "second".into());
+    store.lose_catalog();
+    store.recover();
+    store.put(path(), "third".into());
+    assert_eq!(store.ids(), [(3, false), (2, false), (1, false)]);
+}
+
+#[test]
+fn a_second_recovery_keeps_the_retention_that_the_operator_has_chosen() {
+    let store = Store::with_bucket();
+    store.lose_catalog();
+    let choices = Choices { least_retention: Some(Retention::Old(3)), ..Choices::default() };
+    at_once(store.survey(false).unwrap().mend(choices, CatalogId::new(98))).unwrap();
+    store.logged(Request::Bucket(BucketRequest::List));
+    store.put(path(), "first".into());
+    store.put(path(), "second".into());
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.ids(), [(2, false), (1, false)]);
+}
+
+#[test]
+fn a_delete_marker_keeps_the_id_from_a_recovery_if_its_entry_arrives_later() {
+    let store = Store::with_null_below();
+    store.mark_deleted();
+    let late_batch = store.found(changes::path()).record.blob;
+    store.converted.lock().unwrap().insert(late_batch, Vec::new());
+    store.lose_catalog();
+    store.recover();
+    let ids = store.ids();
+    assert_eq!(ids, [(3, false), (2, false), (1, true)]);
+
+    store.converted.lock().unwrap().clear();
+    for _ in 0..2 {
+        store.add_checkpoint();
+        store.lose_catalog();
+        store.recover();
+        assert_eq!(store.ids(), ids);
     }
 }
