@@ -54,6 +54,7 @@ impl Survey<'_> {
             let highest_removed = planner.plan.removed.iter().map(|removal| removal.version).max();
             planner.plan_candidates(&wanted.record);
             planner.log_marker_ids();
+            planner.give_ids_to_earlier_nulls();
             let highest_live = planner.live.last().map(|found| found.record.version);
             planner.reserve_number(&wanted.record, highest_removed.max(highest_live));
         }
@@ -402,6 +403,29 @@ impl<'f> Planner<'_, 'f> {
                 self.plan.logged.retain(|change| change.subject != subject);
                 self.plan.logged.push(Change { subject, revision: revision_of_marker_id(record.written) });
             }
+        }
+    }
+
+    /// Unless the log has a bucket's settings, it is unknown whether the objects from before its versioning have replaced each
+    /// other, or were old versions. So they all stay. But only one version can be `null`, and clients could not reach the others.
+    fn give_ids_to_earlier_nulls(&mut self) {
+        if self.bucket.certainty == Certainty::Logged || self.rules.versioning.is_none() {
+            return;
+        }
+        let mut has_later_null = false;
+        for FoundVersion { finding, record } in self.live.iter().rev() {
+            let Some(stored) = record.stored() else {
+                has_later_null |= finding.is_null_marker;
+                continue;
+            };
+            let mark = stored.metadata.properties().versioning();
+            if !self.rules.is_null(mark, record.written) {
+                continue;
+            }
+            if has_later_null && mark.is_none() {
+                self.plan.corrected_marks.insert(record.version, Versioning::Enabled);
+            }
+            has_later_null = true;
         }
     }
 

@@ -206,3 +206,16 @@ fn a_delete_marker_keeps_the_id_from_a_recovery_if_its_entry_arrives_later() {
         assert_eq!(store.ids(), ids);
     }
 }
+
+#[test]
+fn without_a_log_a_key_gets_only_one_version_null() {
+    let store = Store::default();
+    store.answer(Request::Bucket(BucketRequest::Create { bucket: bucket() }));
+    store.put(path(), "replaced".into());
+    store.put(path(), "null".into());
+    store.answer(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }));
+    store.put(path(), "third".into());
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.ids(), [(3, false), (2, true), (1, false)]);
+}
