@@ -27,6 +27,9 @@ use crate::s3::view::{ViewName, view_name};
 /// How many views are remembered.
 const MAX_CACHED_VIEWS: usize = 64;
 
+/// How often one request looks up a view whose bucket is being deleted and brought back.
+const MAX_LOOKUPS: usize = 3;
+
 /// The views that were found a moment ago, by their names.
 pub(super) type RememberedViews = BTreeMap<Bucket, CachedView>;
 
@@ -67,6 +70,12 @@ const fn bucket_read_by(call: &mut Call) -> Option<&mut Bucket> {
     }
 }
 
+fn set_bucket_read_by(call: &mut Call, name: &Bucket) {
+    if let Some(bucket) = bucket_read_by(call) {
+        bucket.clone_from(name);
+    }
+}
+
 /// The times at which a bucket can be viewed.
 fn viewable_times(history: &History, now: WallTime) -> Option<RangeInclusive<WallTime>> {
     let window = history.window.as_ref()?;
@@ -98,23 +107,45 @@ impl Service {
         client: Client<'_>,
         call: &mut Call,
     ) -> Result<Permit, S3Error> {
-        let mut view = None;
-        if let Some(name) = bucket_read_by(call).filter(|name| ViewName::read(name).is_some()) {
-            view = Box::pin(self.find_view(request, client, name)).await?;
-            if let Some(view) = &mut view {
-                self.check_history_right(request, client, &view.base)?;
-                // Nobody can change the policy of a deleted bucket, so it could lock out the administrators permanently.
-                if client.as_grants().is_some_and(|grants| grants.is_unlimited()) {
-                    view.former = view.former.as_deref().map(without_policy);
-                }
-                name.clone_from(&view.base);
+        match bucket_read_by(call).filter(|name| ViewName::read(name).is_some()).cloned() {
+            Some(name) => Box::pin(self.authorize_view(request, client, call, &name)).await,
+            None => self.check_call(request, client, call, Details::Head, None).await,
+        }
+    }
+
+    /// Decides about a call that reads from `name`, which has the form of a view's name.
+    async fn authorize_view(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        call: &mut Call,
+        name: &Bucket,
+    ) -> Result<Permit, S3Error> {
+        let mut lookups = 0;
+        loop {
+            let Some(mut view) = self.find_view(request, client, name).await? else {
+                set_bucket_read_by(call, name);
+                return self.check_call(request, client, call, Details::Head, None).await;
+            };
+            lookups += 1;
+            self.check_history_right(request, client, &view.base)?;
+            // Nobody can change the policy of a deleted bucket, so it could lock out the administrators permanently.
+            if client.as_grants().is_some_and(|grants| grants.is_unlimited()) {
+                view.former = view.former.as_deref().map(without_policy);
             }
+            set_bucket_read_by(call, &view.base);
+            let outcome = self.check_call(request, client, call, Details::Head, Some(&view)).await;
+            // The bucket has been deleted since the view was found. The view still exists, and now has the bucket's last settings.
+            let is_outdated =
+                view.former.is_none() && outcome.as_ref().is_err_and(|error| error.code() == ErrorCode::NoSuchBucket);
+            if is_outdated && lookups < MAX_LOOKUPS {
+                self.forget_settings(&view.base);
+                continue;
+            }
+            let permit = outcome?;
+            set_bucket_read_by(call, &view.at);
+            return Ok(permit);
         }
-        let permit = self.check_call(request, client, call, Details::Head, view.as_ref()).await?;
-        if let Some((view, bucket)) = view.zip(bucket_read_by(call)) {
-            *bucket = view.at;
-        }
-        Ok(permit)
     }
 
     /// Checks the right to read what a bucket has held before. Neither the bucket's policy nor an ACL gives it.
