@@ -301,6 +301,13 @@ impl Pending {
         Some(now - self.waiting.get(&id)?.since()?)
     }
 
+    /// Whether an operation has used up this time, or would exceed it before the next check for slow work. A client then waits no
+    /// longer than `timeout`. A short timeout loses at most a tenth.
+    pub(super) fn is_overdue(&self, now: Instant, id: OperationId, timeout: Duration) -> bool {
+        let margin = LOOK_AGAIN_AFTER.min(timeout / 10);
+        self.lasts(now, id).is_some_and(|lasts| lasts >= timeout || lasts + margin > timeout)
+    }
+
     /// Measures a running operation from now on, unless that is done already. This does not affect the health of its server.
     pub(super) fn watch(&mut self, now: Instant, id: OperationId) {
         if let Some(entry) =

@@ -122,6 +122,21 @@ fn a_copy_that_replaces_a_late_one_is_replaced_as_well() {
 }
 
 #[test]
+fn a_quorum_waits_no_longer_than_its_timeout_for_the_last_copy() {
+    let mut cluster = Cluster::of(3);
+    // This timeout ends between two checks for slow work.
+    cluster.bench.server.config.short_patience = Duration::from_millis(5125);
+    let timeout = cluster.bench.server.config.timeout_with_others();
+    cluster.uploads.extend([Fault::None, Fault::None, Fault::Late]);
+    cluster.put("a", &[]);
+    cluster.bench.feed(ApiInput::BodyHeld { request: RequestId(1) });
+    cluster.pass(timeout - Duration::from_millis(100));
+    assert!(cluster.responses.is_empty(), "the last copy may still be stored");
+    cluster.pass(Duration::from_millis(100));
+    assert!(matches!(cluster.last_version_response(), VersionResponse::Written { .. }));
+}
+
+#[test]
 fn a_write_that_needs_a_hung_server_is_refused_once_its_heartbeats_stop() {
     let mut cluster = Cluster::of(3);
     cluster.bench.server.config.copies = Copies::Exactly(4);

@@ -60,7 +60,7 @@ impl PutVersion {
             0 => context.config.short_patience,
             _ => context.config.timeout_with_others(),
         };
-        let is_overdue = context.pending.lasts(context.now, upload) >= Some(timeout);
+        let is_overdue = context.pending.is_overdue(context.now, upload, timeout);
         let has_substitute = self.may_send_again(context) && !self.targets().next(1, context).is_empty();
         if is_overdue || (has_substitute && context.may_try_beside(server)) {
             // From now on the delay counts against the server, so that the next uploads avoid it.

@@ -102,7 +102,7 @@ impl PutVersion {
         let has_quorum = self.write.can_succeed_with(0);
         let Some(server) = self.uploads.get(&upload).filter(|_| self.resendable || has_quorum) else { return };
         let timeout = if has_quorum { context.config.timeout_with_others() } else { context.config.short_patience };
-        let is_overdue = context.pending.lasts(context.now, upload) >= Some(timeout);
+        let is_overdue = context.pending.is_overdue(context.now, upload, timeout);
         if matches!(self.state, Progress::Sending) && (is_overdue || context.may_try_beside(server)) {
             if is_overdue {
                 context.membership.suspect(context.now, server);
@@ -166,11 +166,11 @@ impl PutVersion {
             return step;
         }
         let timeout = context.config.timeout_with_others();
-        let lasts = |upload: &OperationId| context.pending.lasts(context.now, *upload);
+        let is_overdue = |upload: &OperationId, timeout| context.pending.is_overdue(context.now, *upload, timeout);
         // The client has waited for the first copy already, so a substitute that stalls as well gets less time.
-        let is_any_overdue = self.uploads.keys().any(|upload| lasts(upload) >= Some(timeout));
+        let is_any_overdue = self.uploads.keys().any(|upload| is_overdue(upload, timeout));
         let patience = if is_any_overdue { timeout / 2 } else { timeout };
-        let is_due = |upload: &OperationId| lasts(upload) < Some(patience);
+        let is_due = |upload: &OperationId| !is_overdue(upload, patience);
         if may_send && self.write.missing() > 0 && (self.is_body_held || self.is_tombstone()) {
             NextWrite::Send
         } else if self.write.sending() > 0 || self.uploads.keys().any(is_due) {
