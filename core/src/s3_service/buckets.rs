@@ -139,12 +139,13 @@ impl Service {
         // This is the length of the new bucket's undo window, from a request header or from the server's default.
         let window = self.first_window(cx, &bucket)?;
         let is_new = steps.query(query::create_bucket(bucket.clone())).await?;
+        let began_in = self.catalog_generation();
         let rest = async {
             let is_first = is_new || (!window.is_zero() && steps.is_hidden(&bucket).await?);
             steps.set_up(&bucket, is_new, wanted, has_locks).await?;
             steps.open_first_window(&bucket, is_first, window).await
         };
-        self.after_steps(rest.await).await?;
+        self.after_steps(began_in, rest.await).await?;
         Ok(answer::empty(200).header("location", &format!("/{bucket}")))
     }
 

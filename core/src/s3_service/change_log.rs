@@ -7,6 +7,8 @@
 //! Only one task of a server writes at a time, and it does so for all that are waiting. So a busy server stores few batches.
 
 mod reencryption;
+#[cfg(test)]
+mod tests;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -67,6 +69,10 @@ pub enum UnknownOutcome {
     #[error("it is unknown how much of this request was carried out: the catalog has failed or is full. Send it again")]
     InPart,
 }
+
+/// Changes whenever the catalog may have lost commits, as in a failover to a standby.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct CatalogGeneration(u64);
 
 impl From<UnknownOutcome> for S3Error {
     fn from(unknown: UnknownOutcome) -> Self {
@@ -149,11 +155,21 @@ impl Service {
     /// If the log cannot be written now. Its own error would say that nothing was changed.
     #[doc(hidden)]
     pub async fn log_for_client(&self) -> Result<(), UnknownOutcome> {
+        self.log_changes_made_in(self.catalog_generation()).await
+    }
+
+    /// The generation of the catalog that has given the latest answer. Call this right after a request to the catalog: before one,
+    /// the server may not have noticed an earlier failover.
+    pub(super) fn catalog_generation(&self) -> CatalogGeneration {
+        CatalogGeneration(self.host.catalog_generation())
+    }
+
+    /// Like [`log_for_client`](Self::log_for_client), for changes of which the first was made in this generation of the catalog.
+    pub(super) async fn log_changes_made_in(&self, generation: CatalogGeneration) -> Result<(), UnknownOutcome> {
         if self.logs_later {
             return Ok(());
         }
         let earlier_round = self.host.state(|state| state.writers.begun);
-        let generation = self.host.catalog_generation();
         if !self.log_within(CLIENT_TIMEOUT).await {
             return Err(UnknownOutcome::NotLogged);
         }
@@ -162,7 +178,7 @@ impl Service {
             self.confirm_absence_of_marks().await?;
         }
         // The catalog may have been lost and recovered meanwhile. All of its marks are then in the log, but it lacks this change.
-        if self.host.catalog_generation() != generation {
+        if self.catalog_generation() != generation {
             return Err(UnknownOutcome::InPart);
         }
         Ok(())
@@ -189,10 +205,14 @@ impl Service {
         Self { logs_later: true, ..self.clone() }
     }
 
-    /// Logs a change whose first step is made. `rest` is the outcome of the others.
-    pub(super) async fn after_steps(&self, rest: Result<(), S3Error>) -> Result<(), S3Error> {
+    /// Logs a change whose first step was made in the generation `began_in`. `rest` is the outcome of the others.
+    pub(super) async fn after_steps(
+        &self,
+        began_in: CatalogGeneration,
+        rest: Result<(), S3Error>,
+    ) -> Result<(), S3Error> {
         rest.map_err(|error| if error.status() >= 500 { UnknownOutcome::InPart.into() } else { error })?;
-        Ok(self.log_for_client().await?)
+        Ok(self.log_changes_made_in(began_in).await?)
     }
 
     /// Replaces the batches of the log by a checkpoint, if one is due. A driver calls this about once a minute. Several servers

@@ -7,6 +7,7 @@ mod many;
 
 use alloc::boxed::Box;
 
+use super::change_log::CatalogGeneration;
 use super::complete::check_conditions;
 use super::{Reply, Service, UnknownOutcome, answer};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
@@ -76,14 +77,14 @@ impl Service {
         options: DeleteOptions,
     ) -> Result<Deleted, S3Error> {
         let deleted = self.delete_unlogged(path, version, options).await?;
-        self.log_deletions(deleted.logging).await?;
+        self.log_deletions(deleted.logging, self.catalog_generation()).await?;
         Ok(deleted)
     }
 
-    async fn log_deletions(&self, logging: Logging) -> Result<(), UnknownOutcome> {
+    async fn log_deletions(&self, logging: Logging, began_in: CatalogGeneration) -> Result<(), UnknownOutcome> {
         match logging {
             Logging::NotNeeded => {}
-            Logging::Needed => self.log_for_client().await?,
+            Logging::Needed => self.log_changes_made_in(began_in).await?,
         }
         Ok(())
     }

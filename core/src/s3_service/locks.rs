@@ -34,7 +34,9 @@ impl Service {
         // that a rebuilt catalog also knows that it keeps them.
         let steps = self.in_steps();
         steps.set_versioning(bucket, Versioning::Enabled).await?;
-        self.after_steps(steps.set_setting(bucket, setting, Some(&text)).await.map_err(as_invalid_bucket_state)).await
+        let began_in = self.catalog_generation();
+        let rest = steps.set_setting(bucket, setting, Some(&text)).await.map_err(as_invalid_bucket_state);
+        self.after_steps(began_in, rest).await
     }
 
     /// Checks the lock that a request gives to a new object.

@@ -189,6 +189,7 @@ impl Admin<'_> {
         if !options.is_dry_run {
             // The steps do not write the change log one by one. `after_steps` writes it for all of them.
             let steps = self.service.in_steps();
+            let began_in = self.service.catalog_generation();
             let alike = plan.steps.chunk_by(|one, next| one.step.is_like(&next.step));
             for some in alike.flat_map(|alike| alike.chunks(STEPS_AT_A_TIME)) {
                 let outcomes = join_all(some.iter().map(|planned| steps.take_step(&planned.step))).await;
@@ -202,7 +203,7 @@ impl Admin<'_> {
                     })?;
                 }
             }
-            self.service.after_steps(Ok(())).await?;
+            self.service.after_steps(began_in, Ok(())).await?;
         }
         let changes = plan.steps.into_iter().map(|planned| planned.description).collect();
         let mut response = ApplyResponse { changes, warnings: declared.warnings() };

@@ -190,7 +190,7 @@ impl Admin<'_> {
         self.service.rely_on_catalog().await?;
         let mut is_for_deleted = self.optional("deleted")?.unwrap_or(false);
         if !is_for_deleted {
-            // With `false`, a shorter window does not take effect at once. `after_steps` below writes the change log.
+            // With `false`, a shorter window does not take effect at once. The change log is written below.
             let set = self.service.in_steps().query(history::set_window(bucket.clone(), length, false)).await;
             self.service.forget_settings(&bucket);
             match set? {
@@ -201,7 +201,8 @@ impl Admin<'_> {
         if is_for_deleted {
             self.extend_deleted(&bucket, length).await?;
         }
-        self.service.after_steps(Ok(())).await?;
+        // Only the last of these requests has changed anything.
+        self.service.log_for_client().await.map_err(S3Error::from)?;
         Ok(to_value(&self.describe_windows(|listed| *listed == bucket).await?))
     }
 

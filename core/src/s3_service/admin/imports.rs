@@ -110,8 +110,10 @@ impl Admin<'_> {
         let restarts = fields.restart;
         self.service.rely_on_catalog().await?;
         let site = site_of(&self.service.current_settings(&bucket).await?);
+        let began_in = self.service.catalog_generation();
+        let steps = self.service.in_steps();
         if restarts {
-            self.service.in_steps().set_setting_named(&bucket, TRACKING, Some("on")).await?;
+            steps.set_setting_named(&bucket, TRACKING, Some("on")).await?;
         }
         let edit = |old: Option<&AdminRecord>| {
             let changed_keys = match old.and_then(AdminRecord::as_imported_bucket) {
@@ -121,7 +123,8 @@ impl Admin<'_> {
             let record = ImportedBucket { site, source, changed_keys, settings: settings.clone() };
             Ok::<_, Failure>(Some(AdminRecord::from(record)))
         };
-        self.service.change_admin_record(&RecordName::ImportedBucket(bucket), edit).await?;
+        steps.change_admin_record(&RecordName::ImportedBucket(bucket), edit).await?;
+        self.service.after_steps(began_in, Ok(())).await?;
         Ok(Value::Null)
     }
 

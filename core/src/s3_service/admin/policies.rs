@@ -148,6 +148,7 @@ impl Admin<'_> {
                 format!("The policy cannot be removed, as it is in use by the {holder}."),
             ));
         }
+        let began_in = self.service.catalog_generation();
         // Detach it from the single sign-on users first, because a user with a missing policy loses all permissions.
         for (person, _) in all.iter().filter(|(_, identity)| has_policy(identity)) {
             let without = |old: Option<&Identity>| {
@@ -159,7 +160,8 @@ impl Admin<'_> {
             };
             self.service.in_steps().change_identity(person, without).await?;
         }
-        self.service.change_identity(&record, |_| Ok::<_, S3Error>(None)).await?;
+        self.service.in_steps().change_identity(&record, |_| Ok::<_, S3Error>(None)).await?;
+        self.service.after_steps(began_in, Ok(())).await?;
         Ok(Value::Null)
     }
 }

@@ -136,6 +136,7 @@ impl Admin<'_> {
     pub(super) async fn undo(&self) -> Result<Value, Failure> {
         self.service.rely_on_catalog().await?;
         let (source, to) = self.history_at("to").await?;
+        let began_in = self.service.catalog_generation();
         let apply = if self.call.is_read() {
             None
         } else {
@@ -159,10 +160,10 @@ impl Admin<'_> {
         // `after_steps` waits for the change log, which the history queries do not do by themselves.
         let may_be_repeated = is_first_page && page.keys.is_empty();
         if self.call.is_read() && may_be_repeated {
-            self.service.after_steps(Ok(())).await?;
+            self.service.after_steps(began_in, Ok(())).await?;
         }
         if !self.call.is_read() {
-            self.service.after_steps(Ok(())).await?;
+            self.service.after_steps(began_in, Ok(())).await?;
         } else if self.is_recovered(&source, page.keys.iter().map(|undo| &undo.key).collect(), to).await? {
             notes.push(RECOVERED.into());
         }

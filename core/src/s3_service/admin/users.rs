@@ -243,11 +243,12 @@ impl Admin<'_> {
                     && Some(&account.owner) != successor.as_ref()
             })
         };
+        let began_in = service.catalog_generation();
         let steps = service.in_steps();
         for (key, _) in all.iter().filter(|(_, identity)| is_orphan(&identity)) {
             steps.change_identity(key, |old| Ok::<_, S3Error>(old.filter(|old| !is_orphan(old)).cloned())).await?;
         }
-        service.after_steps(Ok(())).await?;
+        service.after_steps(began_in, Ok(())).await?;
         old.as_ref().and_then(Identity::as_user).map(|_| Value::Null).ok_or_else(|| no_such_user(&name))
     }
 

@@ -68,6 +68,7 @@ impl Service {
         let has_policy = client.grants().is_some() || !self.settings(bucket).await?.guard().is_idle();
         let mut outcomes = Vec::with_capacity(named.objects.len());
         let mut logged_at = self.host.now();
+        let mut began_in = None;
         while let rest @ [_, ..] = &named.objects[outcomes.len()..] {
             if logged_at + LOG_EVERY <= self.host.now() && logging_of(&outcomes) != Logging::NotNeeded {
                 self.try_to_log_changes().await;
@@ -89,13 +90,15 @@ impl Service {
                 // Earlier waves are done, so the request as a whole must not fail.
                 allowed.fill_with(|| Err(error.clone()));
             }
+            began_in.get_or_insert_with(|| self.catalog_generation());
             let mut deletions = Vec::with_capacity(wave.size);
             for allowed in allowed {
                 deletions.push(self.delete_allowed(allowed));
             }
             outcomes.extend(join_all(deletions).await);
         }
-        let logged = self.log_deletions(logging_of(&outcomes)).await;
+        let began_in = began_in.unwrap_or_else(|| self.catalog_generation());
+        let logged = self.log_deletions(logging_of(&outcomes), began_in).await;
         let told = named.objects.iter().zip(outcomes).map(|(object, outcome)| match (outcome, logged) {
             (Ok(Deleted { logging: Logging::Needed, .. }), Err(unknown)) => {
                 Deletion::Failed { version: object.version.clone(), error: unknown.into() }

@@ -117,6 +117,7 @@ impl Restore<'_> {
     /// Creates the destination and enables its versioning, as far as necessary.
     pub(super) async fn prepare_destination(&self, exists: bool) -> Result<(), Failure> {
         let steps = self.admin.service.in_steps();
+        let began_in = steps.catalog_generation();
         if !exists {
             let is_new = steps.query(query::create_bucket(self.into.clone())).await?;
             if is_new {
@@ -127,7 +128,7 @@ impl Restore<'_> {
         if self.has_all_versions && !keeps_all_versions(&*steps.fresh_settings(&self.into).await?) {
             steps.set_versioning(&self.into, Versioning::Enabled).await?;
         }
-        Ok(self.admin.service.after_steps(Ok(())).await?)
+        Ok(self.admin.service.after_steps(began_in, Ok(())).await?)
     }
 
     /// Gives a new destination the source's redundancy, if the store's is weaker. An attacker may have lowered that.
