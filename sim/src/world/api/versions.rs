@@ -269,6 +269,10 @@ impl World<'_> {
             return;
         }
         let client = task.client;
+        // A request can time out in the very step in which its fetch succeeds. The real task then drops the unread body.
+        if let Some(fetched) = task.fetched {
+            self.abandon(fetched);
+        }
         self.forget_task(node, request);
         let body = match &answer {
             Answer::Object { body, .. } => *body,
