@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lode_core::base::checksum::Checksum;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::admin_record::{AdminRecord, RecordName};
 use lode_core::catalog::changes::Subject;
@@ -14,11 +15,12 @@ use lode_core::catalog::lock::BucketLock;
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::query;
 use lode_core::catalog::{
-    BucketSettings, KeyAnswer, KeyRequest, State, UploadQuery, UploadRecord, UploadRequest, VersionRecord, VersionRules,
+    BucketSettings, KeyAnswer, KeyRequest, UploadQuery, UploadRecord, UploadRequest, VersionRecord, VersionRules,
 };
 use lode_core::object::origin::Origin;
 use lode_core::object::{BlobId, Bucket, ObjectPath};
 use lode_core::s3::call::UploadId;
+use lode_core::s3::manifest::Manifest;
 
 use crate::world::s3::{SOURCE, imported, parsed};
 
@@ -181,16 +183,33 @@ impl Content {
         self.versions.get(path).map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// The parts that an object needs, and that the recovered catalog lacks.
-    pub(super) fn missing_parts(&self, recovered: &Self) -> Vec<&ObjectPath> {
-        let objects = recovered.all().filter(|(path, _)| !path.bucket.is_hidden()).map(|(_, record)| record);
-        let pieces = objects.filter_map(|record| match &record.state {
-            State::Object(stored) => stored.metadata.properties().pieces(),
-            State::Tombstone => None,
-        });
-        let uploads: BTreeSet<String> =
-            pieces.flat_map(|pieces| pieces.uploads().to_vec()).map(|upload| format!("{}/", upload.as_str())).collect();
-        let is_needed = |path: &&ObjectPath| uploads.iter().any(|upload| path.key.as_str().starts_with(upload));
-        self.versions.keys().filter(is_needed).filter(|path| !recovered.versions.contains_key(path)).collect()
+    /// The parts that an object needs, and that the recovered catalog lacks. `read` returns the content with a checksum.
+    pub(super) fn missing_parts(
+        &self,
+        recovered: &Self,
+        read: impl Fn(Checksum) -> Option<Vec<u8>>,
+    ) -> Vec<&ObjectPath> {
+        let mut missing = BTreeSet::new();
+        let objects = recovered.all().filter(|(path, _)| !path.bucket.is_hidden());
+        for stored in objects.filter_map(|(_, record)| record.stored()) {
+            let Some(pieces) = stored.metadata.properties().pieces() else { continue };
+            for upload in pieces.uploads() {
+                let prefix = format!("{}/", upload.as_str());
+                let of_upload = self.versions.keys().filter(|path| path.key.as_str().starts_with(&prefix));
+                for path in of_upload.filter(|path| !recovered.versions.contains_key(path)) {
+                    if may_name(read(stored.blob_checksum()), upload, path) {
+                        missing.insert(path);
+                    }
+                }
+            }
+        }
+        missing.into_iter().collect()
     }
+}
+
+/// Whether a manifest may name this part of an upload. For a while, the catalog also has the parts that a completion has left out.
+fn may_name(manifest: Option<Vec<u8>>, upload: &UploadId, part: &ObjectPath) -> bool {
+    let manifest = manifest.and_then(|bytes| String::from_utf8(bytes).ok()?.parse::<Manifest>().ok());
+    let Some(manifest) = manifest else { return true };
+    manifest.names_of(upload).iter().any(|name| name.path(upload).as_ref() == Some(part))
 }

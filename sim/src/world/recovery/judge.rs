@@ -74,7 +74,7 @@ impl World<'_> {
         self.check_numbers(case, &back, &truth.exempt);
         let of_log = truth.exempt.is_log_destroyed.then_some(Exemption::DestroyedLog);
         let mut faults = Vec::from_iter(truth.real.other_setting(&back).map(|fault| (fault, of_log)));
-        for path in truth.real.missing_parts(&back) {
+        for path in truth.real.missing_parts(&back, |checksum| self.s3_content(checksum)) {
             faults.push((format!("the part {path} is missing"), truth.exempt.of_key(path)));
         }
         let keys: BTreeSet<_> = self.recoveries.ledger.keys().chain(back.versions.keys()).collect();
