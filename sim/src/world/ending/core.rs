@@ -34,6 +34,13 @@ impl World<'_> {
         self.history.outside.contains(&node)
     }
 
+    /// Whether this server belongs to the healthy core. A second process at an address does so only while it runs: it never starts
+    /// again after its fault, and nobody can read its disk.
+    fn is_in_core(&self, node: Node) -> bool {
+        let is_ended_twin = self.twins.contains_key(&node) && self.run_of(node).is_none();
+        !self.is_outside(node) && !is_ended_twin
+    }
+
     /// Checks one of the last calls through the core after it has ended.
     pub(super) fn check_core_call(&mut self, call: usize) {
         let Some(call) = self.history.calls.get(call).cloned() else { return };
@@ -87,7 +94,7 @@ impl World<'_> {
         let current = versions.max_by_key(|held| held.record.version).map(|held| self.blob_id(held.record.blob));
         let blob = current.filter(|blob| self.is_readable_in_core(*blob))?;
         let in_core =
-            self.history.holdings.iter().filter(|held| held.name.whole() == blob && !self.is_outside(held.node));
+            self.history.holdings.iter().filter(|held| held.name.whole() == blob && self.is_in_core(held.node));
         let is_readable_at = |at: &Instant| {
             let is_sound = |held: &&Holding| [held.until, held.rotten].into_iter().flatten().all(|end| end > *at);
             is_readable(in_core.clone().filter(|held| held.from <= *at).filter(is_sound).map(|held| held.name))
@@ -98,7 +105,7 @@ impl World<'_> {
 
     fn is_readable_in_core(&self, blob: NameId) -> bool {
         is_readable(
-            self.sound_places(blob).into_iter().filter(|(node, _)| !self.is_outside(*node)).map(|(_, name)| name),
+            self.sound_places(blob).into_iter().filter(|(node, _)| self.is_in_core(*node)).map(|(_, name)| name),
         )
     }
 
