@@ -309,9 +309,14 @@ impl<'a> UpkeepContext<'a> {
     /// Whether this member was given up as sick, but may take copies again. One whose disk is broken will not.
     pub(super) fn may_recover(&self, server: &ServerAddress) -> bool {
         let Some(member) = self.membership.member(server) else { return false };
+        self.state.sick.has_given_up(server) && !member.is_draining() && !self.has_failed_disk(server)
+    }
+
+    /// Whether this member reports that its disk has failed. It writes nothing until it is restarted.
+    pub(super) fn has_failed_disk(&self, server: &ServerAddress) -> bool {
+        let Some(member) = self.membership.member(server) else { return false };
         let health = member.health();
-        let is_broken = health.sick_by_own_word().is_some() && !health.has_stuck_disk();
-        self.state.sick.has_given_up(server) && !member.is_draining() && !is_broken
+        health.sick_by_own_word().is_some() && !health.has_stuck_disk()
     }
 
     /// Whether this server is gone and was forgotten.

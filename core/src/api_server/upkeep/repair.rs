@@ -34,6 +34,9 @@
 //! If only one copy will remain, it may have damage that was not discovered yet. So no other copy is given up before
 //! the remaining one was read completely or has just been written: → pacing.
 //!
+//! A copy on a failed disk makes no sound copy superfluous. It may be lost soon, and it may lack its label, which that disk can no
+//! longer store. A recovery would then not restore the version.
+//!
 //! Copying or reading a blob can take longer than a claim lasts, so the claim is renewed while the repair paces, copies
 //! or verifies. Even so, the claim can be lost, the blob can become garbage, and a disk can be replaced by an empty
 //! one. So after each transfer the repair starts over if there is more to do: → claiming, and all servers are asked
@@ -581,6 +584,11 @@ impl Repair {
         keep: Vec<ServerAddress>,
         context: &mut UpkeepContext<'_>,
     ) -> Progress {
+        let is_on_failed_disk = |entry: &ServerAddress| context.has_failed_disk(&Holder::from_entry(entry).server);
+        let is_sound = self.known.held().contains(&server) && !is_on_failed_disk(&server);
+        if is_sound && keep.iter().any(is_on_failed_disk) {
+            return self.ends(AGAIN, context);
+        }
         self.has_read_settings = false;
         context.state.outbox.asked.push((self.blob(), RepairStep::Retire { server: server.clone(), keep }));
         self.step = Step::Retiring { server };

@@ -26,7 +26,7 @@ use crate::catalog::{CatalogFailure, HeldBlob, State, Stored};
 use crate::cluster::bus::BusEvent;
 use crate::cluster::config::{ApiConfig, UpkeepConfig};
 use crate::cluster::inventory::{FullEntry, FullPage, InventoryEntry, InventoryPage};
-use crate::cluster::wire::Warnings;
+use crate::cluster::wire::{DiskFault, Warnings};
 use crate::http::conditions::Conditions;
 use crate::http::transfer::{CopyOutcome, DirectAnswer, RemoveOutcome, TransferFailure, UploadOutcome};
 use crate::object::{BlobId, Bucket, Described, Description, Metadata, ObjectPath, Properties, VersionLabel};
@@ -80,6 +80,8 @@ pub(super) struct Cluster {
     pub(super) questions: usize,
     /// Servers whose disks cannot be read.
     pub(super) unreadable: BTreeSet<ServerAddress>,
+    /// Servers that report a failed disk. Their copies can still be read.
+    pub(super) broken: BTreeSet<ServerAddress>,
     /// Servers that are being drained.
     pub(super) drained: BTreeSet<ServerAddress>,
     /// The machines and disks that servers tell.
@@ -157,6 +159,7 @@ impl Cluster {
             cut_off: BTreeSet::new(),
             questions: 0,
             unreadable: BTreeSet::new(),
+            broken: BTreeSet::new(),
             drained: BTreeSet::new(),
             hardware: BTreeMap::new(),
             sizes: BTreeMap::new(),
@@ -404,6 +407,9 @@ impl Cluster {
                     }
                 }
                 let mut message = heartbeat.to_message();
+                if self.broken.contains(&server) {
+                    DiskFault::Broken.tell(&mut message);
+                }
                 let rotten_blobs = self.told_damaged.iter().filter(|(on, _)| *on == server).count() as u64;
                 Warnings { rotten_blobs, ..Warnings::default() }.tell(&mut message);
                 crate::cluster::wire::Heartbeat::tell_kept_free(&mut message, self.kept_free_bytes);

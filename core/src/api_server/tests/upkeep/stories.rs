@@ -287,6 +287,20 @@ fn a_server_that_is_drained_is_emptied_soon_and_no_copy_is_missing_meanwhile() {
 }
 
 #[test]
+fn a_drain_does_not_rely_on_a_copy_on_a_failed_disk() {
+    let mut cluster = calm(2);
+    let blob = cluster.put("a", &[1, 2]);
+    cluster.pass(MINUTE);
+    cluster.broken.insert(address(2));
+    cluster.drained.insert(address(1));
+    cluster.pass(Duration::from_secs(20));
+    assert_eq!(cluster.holders(blob), [1, 2].map(address));
+    cluster.broken.clear();
+    cluster.pass(10 * MINUTE);
+    assert_eq!(cluster.holders(blob), [address(2)]);
+}
+
+#[test]
 fn what_no_version_has_is_removed_after_the_garbage_age_and_forgotten() {
     let mut cluster = calm(4);
     let orphan = cluster.upload(&[1, 4]);
