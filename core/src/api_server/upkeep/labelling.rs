@@ -11,6 +11,8 @@
 //! | fewer                 | cannot make up for it, after the grace period | unconfirmed |
 //! | fewer                 | are silent for as long as a disk may sleep    | unconfirmed |
 //!
+//! A holder that answers 503 may only be busy. For a new write, it counts like a slow one, and not as failed.
+//!
 //! A holder may answer that it lacks the blob: a later write has replaced it, a repair has moved it, or it is corrupt. A request then
 //! asks the catalog what has become of the version. If that explains nothing, the holder of a new write has failed. That of an earlier
 //! write is left out, since no label can bring its copy back.
@@ -99,6 +101,8 @@ pub(super) struct Wait {
     is_any_missing: bool,
     /// The holders that have neither confirmed nor failed.
     expected: usize,
+    /// Whether a holder was too busy for the label of a new write. It is asked again, and gets the whole grace period.
+    is_any_busy: bool,
     /// `None` when it is over.
     grace_until: Option<Instant>,
     timeout_at: Instant,
@@ -124,9 +128,14 @@ impl Wait {
             stops_if_missing: labelling.stops_if_missing,
             is_any_missing: false,
             expected: holders.len(),
+            is_any_busy: false,
             grace_until: Some(now + grace),
             timeout_at: now + config.last_patience(),
         }
+    }
+
+    pub(super) const fn is_for_new_write(&self) -> bool {
+        matches!(self.source, Source::NewWrite { .. })
     }
 
     /// A holder has answered or failed. One that has failed may still answer later.
@@ -136,6 +145,10 @@ impl Wait {
 
     pub(super) const fn holder_confirmed(&mut self) {
         self.confirmed += 1;
+    }
+
+    pub(super) const fn holder_is_busy(&mut self) {
+        self.is_any_busy = self.is_for_new_write();
     }
 
     pub(super) const fn holder_lacks_blob(&mut self) {
@@ -158,11 +171,12 @@ impl Wait {
     /// `None` while the wait goes on.
     pub(super) const fn outcome(&self) -> Option<LabelOutcome> {
         let is_grace_over = self.grace_until.is_none();
+        let have_others_failed = self.expected == 0 && !self.is_any_busy;
         if self.is_any_missing && self.stops_if_missing {
             Some(LabelOutcome::Missing)
         } else if self.confirmed >= self.complete {
             Some(LabelOutcome::Complete)
-        } else if self.confirmed >= self.minimum && (is_grace_over || self.expected == 0) {
+        } else if self.confirmed >= self.minimum && (is_grace_over || have_others_failed) {
             Some(LabelOutcome::Reduced)
         } else if self.confirmed + self.expected < self.minimum && is_grace_over {
             Some(LabelOutcome::Unconfirmed)

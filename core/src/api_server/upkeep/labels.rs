@@ -29,6 +29,9 @@ use crate::redundancy::erasure::Holder;
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
+/// The same while a new write waits for the label. It gets 503 after two seconds, which must allow more than a few attempts.
+const RETRY_FOR_WRITE_AFTER: Duration = Duration::from_millis(100);
+
 /// If a failing server has more labels queued, the oldest are left to the copy check.
 const MAX_QUEUED: usize = 20_000;
 
@@ -222,8 +225,22 @@ impl Labels {
             queue.unsent.drain(..queue.unsent.len().saturating_sub(MAX_QUEUED));
             return self.retry_later(&server, failed);
         }
+        if matches!(failure, TransferFailure::Refused { status: 503 }) {
+            for ticket in failed.iter().filter_map(|queued| queued.ticket) {
+                self.update(ticket, Wait::holder_is_busy);
+            }
+        }
         self.retry_later(&server, failed);
+        if self.is_failed_label_awaited(&server) {
+            self.retry_at = earliest(self.retry_at, Some(context.now + RETRY_FOR_WRITE_AFTER));
+        }
         self.send_next(server, context);
+    }
+
+    /// Whether a new write still waits for the latest label that this server has failed to confirm.
+    fn is_failed_label_awaited(&self, server: &ServerAddress) -> bool {
+        let latest = self.queues.get(server).and_then(|queue| queue.failed.back());
+        latest.and_then(|queued| self.waits.get(&queued.ticket?)).is_some_and(Wait::is_for_new_write)
     }
 
     /// The waits for these labels no longer expect an answer from this server.

@@ -1,5 +1,7 @@
 //! A write is acknowledged, and what it replaced is removed, only when its label is durable.
 
+use core::time::Duration;
+
 use super::cluster::{Cluster, Fault, path};
 use super::runs::{empty_catalog, pass};
 use crate::api_server::messages::ApiInput;
@@ -114,6 +116,34 @@ fn without_labels_both_blobs_stay_and_the_labels_are_tried_again() {
     assert_eq!(cluster.stored.len(), 6);
     let current = cluster.read("a").unwrap().record.blob;
     assert!(cluster.labelled.contains(&current));
+}
+
+#[test]
+fn a_few_broken_connections_do_not_fail_a_write() {
+    let mut cluster = cluster();
+    cluster.put("b", &[]);
+    for _ in 0..5 {
+        fail_labels(&mut cluster, &TransferFailure::BrokenOff { reason: "reset".into() });
+        cluster.pass(Duration::from_millis(350));
+    }
+    cluster.late_ones_end();
+    assert!(is_written(&cluster));
+}
+
+#[test]
+fn a_busy_holder_is_asked_again_before_the_write_is_acknowledged() {
+    let mut cluster = cluster();
+    cluster.put("b", &[]);
+    let mut confirmations = cluster.take_late();
+    let Some(ApiInput::Upkeep(UpkeepInput::Held { ask, .. })) = confirmations.pop() else { panic!() };
+    feed(&mut cluster, UpkeepInput::Held { ask, outcome: Err(TransferFailure::Refused { status: 503 }) }.into());
+    for confirmation in confirmations {
+        feed(&mut cluster, confirmation);
+    }
+    assert_eq!(cluster.responses, []);
+    cluster.are_labels_late = false;
+    cluster.pass(Duration::from_millis(100));
+    assert!(is_written(&cluster));
 }
 
 #[test]
