@@ -14,7 +14,7 @@ use super::field::BucketField;
 use super::subject::{Change, ChangePage, Subject};
 use crate::auth::access_key::AccessKey;
 use crate::catalog::failure::CatalogFailure;
-use crate::catalog::history::rows::Neighbours;
+use crate::catalog::history::rows::{BucketId, Neighbours};
 use crate::catalog::interface::{Answer, Request};
 use crate::catalog::lock::configuration::BucketLock;
 use crate::catalog::query::{self, Query};
@@ -62,7 +62,32 @@ pub(crate) async fn entries_of(page: &ChangePage, source: &impl Source) -> Resul
             entries.extend(try_join_all(some.iter().map(|change| read_entry(change, page, source))).await?);
         }
     }
+    add_revived_buckets(&mut entries, source).await?;
     Ok(entries)
+}
+
+/// An undo may bring a bucket back after it was read as missing, and before it is read as a deleted bucket. Then neither entry
+/// has its settings, and a recovery could not restore the bucket for the writes that follow. So it is read again.
+async fn add_revived_buckets(entries: &mut Vec<Entry>, source: &impl Source) -> Result<(), CatalogFailure> {
+    let no_longer_deleted = entries.iter().filter_map(|entry| {
+        let Subject::DeletedBucket(id) = &entry.change.subject else { return None };
+        (entry.fact == Fact::Gone).then(|| (id.clone(), entry.change.revision))
+    });
+    for (id, revision) in Vec::from_iter(no_longer_deleted) {
+        let subject = Subject::Bucket(id.bucket.clone());
+        let listed = entries.iter().position(|entry| entry.change.subject == subject);
+        if listed.is_some_and(|index| entries[index].fact != Fact::Gone) {
+            continue;
+        }
+        let live = fetch(source, query::bucket_configuration(id.bucket.clone())).await?;
+        let Some(settings) = live.filter(|live| BucketId::from_record(&live.record) == id) else { continue };
+        match listed {
+            Some(index) => entries[index].fact = Fact::Bucket(settings),
+            // The bucket's own entry is in another page.
+            None => entries.push(Entry::new(Change { subject, revision }, Fact::Bucket(settings))),
+        }
+    }
+    Ok(())
 }
 
 /// Reads a subject's fact, and then the [labels](Entry::labels) of the writes that it may result from.

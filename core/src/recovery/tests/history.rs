@@ -357,6 +357,39 @@ fn a_write_to_a_bucket_whose_return_is_not_logged_keeps_it_and_its_history() {
     assert!(store.objects_in(&bucket().at(before_deletion)).keys().eq(["a"]));
 }
 
+/// Brings a deleted bucket back just before the log reads its entry as a deleted bucket.
+struct Reviving<'a> {
+    store: &'a Store,
+    id: BucketId,
+}
+
+impl changes::Source for Reviving<'_> {
+    fn ask(&self, request: interface::Request) -> BoxFuture<'_, Result<interface::Answer, CatalogFailure>> {
+        if request == ask::deleted_bucket(self.id.clone()).into_parts().0 {
+            self.store.answer(HistoryRequest::Revive { id: self.id.clone(), instead: Vec::new() }.into());
+        }
+        Box::pin(core::future::ready(Ok(self.store.answer(request))))
+    }
+
+    fn seal(&self, _: AccessKey) -> BoxFuture<'_, Option<String>> {
+        Box::pin(core::future::ready(None))
+    }
+}
+
+#[test]
+fn a_write_stays_if_its_bucket_has_returned_while_its_deletion_was_being_logged() {
+    let store = Store::with_window(DAY);
+    let id = BucketId::from_record(&store.settings(bucket()).record);
+    store.answer(interface::Request::Bucket(BucketRequest::Delete { bucket: bucket() }));
+    let page = store.fetch(query::unlogged_changes(None, PAGE));
+    let entries = at_once(changes::entries_of(&page, &Reviving { store: &store, id })).unwrap();
+    store.put(changes::path(), Batch { series: None, entries }.to_string());
+    store.put(key('b'), "new".into());
+    store.lose_catalog();
+    store.recover();
+    assert!(store.objects_in(&bucket()).keys().eq(["b"]));
+}
+
 #[test]
 fn a_backup_does_not_set_back_the_settings_of_a_bucket_that_was_brought_back() {
     // An earlier bucket of the same name leaves the subjects of these fields in the catalog.
