@@ -28,6 +28,8 @@ pub(in crate::recovery) struct KeyFindings {
     pub(super) moves: Moves,
     /// The change log's entries about permanently removed versions.
     pub(super) removals: Vec<LoggedRemoval>,
+    /// Its entries about versions that were gone when the entry was made.
+    pub(super) vanished: BTreeSet<Vanished>,
     /// Ordered by the number of the removed version.
     gaps: Vec<Gap>,
     /// When the removed versions of each number were written. A catalog that was restored from a backup uses numbers again.
@@ -90,6 +92,7 @@ impl KeyFindings {
             removed_times: write_times_by_number(&removals),
             blobs,
             removals,
+            vanished,
         })
     }
 

@@ -54,6 +54,7 @@ impl Survey<'_> {
             let highest_removed = planner.plan.removed.iter().map(|removal| removal.version).max();
             planner.plan_candidates(&wanted.record);
             planner.log_marker_ids();
+            planner.log_replaced_nulls();
             planner.give_ids_to_earlier_nulls();
             let highest_live = planner.live.last().map(|found| found.record.version);
             planner.reserve_number(&wanted.record, highest_removed.max(highest_live));
@@ -403,6 +404,34 @@ impl<'f> Planner<'_, 'f> {
                 self.plan.logged.retain(|change| change.subject != subject);
                 self.plan.logged.push(Change { subject, revision: revision_of_marker_id(record.written) });
             }
+        }
+    }
+
+    /// Only its entry tells that a replaced version was `null`, and its blob may stay on a disk for long. So the next checkpoint
+    /// must still say that the version has vanished, as it would in the catalog that has replaced it.
+    fn log_replaced_nulls(&mut self) {
+        let findings = self.findings;
+        let mut revisions = BTreeMap::new();
+        for vanished in &findings.vanished {
+            revisions.insert(vanished.version, vanished.marked.as_millis());
+        }
+        for (blob, finding) in findings.by_blob() {
+            // The entries of an undo window tell all about the versions that it keeps.
+            if let Some(label) = finding.label()
+                && let Some(&revision) = finding.revisions.get(&None)
+                && !finding.is_gone
+                && findings.moves.last_moved(blob).is_none()
+            {
+                revisions.entry(label.version).or_insert(revision);
+            }
+        }
+        for found in &self.live {
+            revisions.remove(&found.record.version);
+        }
+        for (version, revision) in revisions {
+            self.plan
+                .logged
+                .push(Change { subject: Subject::Version { path: findings.path.clone(), version }, revision });
         }
     }
 

@@ -219,3 +219,24 @@ fn without_a_log_a_key_gets_only_one_version_null() {
     store.recover();
     assert_eq!(store.ids(), [(3, false), (2, true), (1, false)]);
 }
+
+#[test]
+fn a_replaced_null_marker_stays_gone_after_a_recovery_and_a_checkpoint() {
+    for is_logged_in_time in [false, true] {
+        let store = Store::with_null_below();
+        store.commit(path(), State::Tombstone, String::new(), Conditions::default());
+        if is_logged_in_time {
+            store.logged(Request::Bucket(BucketRequest::List));
+        }
+        store.put(path(), "null again".into());
+        store.logged(Request::Bucket(BucketRequest::List));
+        for _ in 0..3 {
+            store.lose_catalog();
+            store.recover();
+            assert_eq!(store.ids(), [(4, true), (2, false)], "{is_logged_in_time}");
+            let old_batches = store.versions_of(changes::path());
+            store.converted.lock().unwrap().extend(old_batches.iter().map(|batch| (batch.blob, Vec::new())));
+            store.add_checkpoint();
+        }
+    }
+}
