@@ -31,6 +31,8 @@ pub(super) struct BucketPlan {
     pub(super) certainty: Certainty,
     /// The last known change of its settings. Versions that were written later got its default retention.
     pub(super) settings_since: Option<WallTime>,
+    /// A time since which the log shows that the bucket has kept the same number of old versions.
+    pub(super) retention_since: Option<WallTime>,
     /// The last logged change of those settings that decide whether a new version has an ID.
     versioning_since: Option<WallTime>,
     /// The undo windows of the buckets that have or had this name, by their creation times.
@@ -211,6 +213,7 @@ impl Survey<'_> {
         }
         plan.wanted = Some(wanted);
         plan.certainty = Certainty::Logged;
+        plan.retention_since = Some(WallTime::from_millis(retention_revision(change, &as_logged).unwrap_or(revision)));
         plan.logged = Some(as_logged);
         plan.settings_since = Some(WallTime::from_millis(revision));
         plan.versioning_since = Some(WallTime::from_millis(versioning_revision));
@@ -235,6 +238,16 @@ impl Survey<'_> {
         plan.settings_since = evidence.latest_note_time();
         plan.wanted = Some(evidence.apply_to(wanted));
     }
+}
+
+/// The revision of the last change to the retention or the versioning. `None` if the log does not reach back to that.
+/// `base` is the change with which the bucket was logged. An entry about a field may stand in for that.
+fn retention_revision(base: &Change, logged: &LoggedSettings) -> Option<u64> {
+    let of_bucket = matches!(base.subject, Subject::Bucket(_)).then_some(base.revision);
+    let of_retention = logged.field_revisions.get(&BucketField::Retention).copied();
+    let of_versioning = logged.field_revisions.get(&BucketField::Versioning).copied();
+    let latest = of_bucket.max(of_retention).filter(|revision| *revision > MIGRATED)?;
+    Some(latest.max(of_versioning.unwrap_or_default()))
 }
 
 struct LatestSettings {

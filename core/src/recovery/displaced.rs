@@ -151,26 +151,47 @@ pub(super) fn replaced_nulls(candidates: &Candidates<'_>, moves: &Moves, rules: 
     replaced.map(|(blob, _)| *blob).collect()
 }
 
-/// The old versions that a write pushed out of the bucket's retention, where that write was itself removed later. They would fit
-/// now, but they were deleted then, and a disk has missed that. The bucket has had its rules `since` this time.
+/// The old versions that writes pushed out of the bucket's retention, with the help of versions that were removed later. They would
+/// fit now, but they were deleted then, and a disk has missed that. The bucket has had its rules `since` this time.
 pub(super) fn beyond_retention(
     candidates: &Candidates<'_>,
     removals: &[LoggedRemoval],
     rules: VersionRules,
     since: WallTime,
 ) -> Vec<BlobId> {
-    let Some(last_removed) = removals.iter().filter_map(LoggedRemoval::write_order).max() else { return Vec::new() };
-    if last_removed.written <= since || rules.replaces_null() {
+    if rules.replaces_null() {
         return Vec::new();
     }
-    // Versions that were removed after that write took up room, too. They have no blob to return.
-    let removed_later = removals.iter().filter(|removal| removal.removed_at() > last_removed.written);
-    let mut present_then: BTreeMap<WriteOrder, Option<BlobId>> =
-        removed_later.filter_map(LoggedRemoval::write_order).map(|write| (write, None)).collect();
-    present_then.extend(candidates.iter().filter_map(|(blob, one)| Some((one.write_order()?, Some(*blob)))));
-    let older_blobs = present_then.range(..last_removed).rev().map(|(_, blob)| *blob);
-    let pushed_out = (1..).zip(older_blobs).filter(|(later_versions, _)| !rules.retention.keeps(*later_versions));
-    pushed_out.filter_map(|(_, blob)| blob).collect()
+    let removal_times: BTreeMap<WriteOrder, WallTime> =
+        removals.iter().filter_map(|removal| Some((removal.write_order()?, removal.removed_at()))).collect();
+    // Removed versions took up room, too. They have no blob to return.
+    let mut writes: BTreeMap<WriteOrder, Option<BlobId>> = removal_times.keys().map(|write| (*write, None)).collect();
+    writes.extend(candidates.iter().filter_map(|(blob, one)| Some((one.write_order()?, Some(*blob)))));
+
+    // This repeats the writes and the removals in their order.
+    let mut present = BTreeMap::new();
+    let mut coming_removals: BTreeSet<(WallTime, WriteOrder)> = BTreeSet::new();
+    let mut pushed_out = Vec::new();
+    for (write, blob) in writes {
+        while let Some(&(removed_at, removed)) = coming_removals.first()
+            && removed_at <= write.written
+        {
+            coming_removals.pop_first();
+            present.remove(&removed);
+        }
+        present.insert(write, blob);
+        if let Some(&removed_at) = removal_times.get(&write) {
+            coming_removals.insert((removed_at, write));
+        }
+        // What the candidates alone push out is decided later, with regard to whether they can be read.
+        if write.written <= since || coming_removals.is_empty() {
+            continue;
+        }
+        while !rules.retention.keeps(present.len() - 1) {
+            pushed_out.extend(present.pop_first().and_then(|(_, oldest)| oldest));
+        }
+    }
+    pushed_out
 }
 
 /// The surplus blobs among those that were copied from the same version in another store. An import or a replication repeats a

@@ -117,7 +117,10 @@ async fn read_entry(change: &Change, page: &ChangePage, source: &impl Source) ->
 
 /// Whether a recovery applies this field to the versions that were written after the revision of its entry.
 fn applies_from_its_revision(field: &BucketField) -> bool {
-    *field == BucketField::Versioning || matches!(field, BucketField::Setting(name) if BucketLock::is_setting(name))
+    match field {
+        BucketField::Retention | BucketField::Versioning => true,
+        BucketField::Setting(name) => BucketLock::is_setting(name),
+    }
 }
 
 /// Reads a field of a bucket together with the revision that belongs to it. The field may have changed again since it was listed,

@@ -189,7 +189,7 @@ impl<'f> Planner<'_, 'f> {
         self.drop_candidates(replaced_nulls(&self.candidates, &findings.moves, self.rules));
         // A restored catalog may have removed a version without knowing the earlier ones, and an undo returns versions. In both
         // cases, counting the versions below a removed one proves nothing.
-        if let Some(since) = self.bucket.settings_since
+        if let Some(since) = self.bucket.retention_since
             && !findings.removals.is_empty()
             && findings.moves.is_empty()
             && findings.has_ascending_numbers()

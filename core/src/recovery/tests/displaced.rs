@@ -240,3 +240,17 @@ fn a_replaced_null_marker_stays_gone_after_a_recovery_and_a_checkpoint() {
         }
     }
 }
+
+#[test]
+fn what_writes_have_pushed_out_stays_gone_when_an_earlier_one_of_them_is_removed() {
+    let store = Store::with_bucket();
+    store.logged(Request::Bucket(BucketRequest::SetRetention { bucket: bucket(), retention: Retention::Old(2) }));
+    let versions = ["first", "second", "third", "fourth"].map(|content| store.put(path(), content.into()));
+    store.logged(Request::Version(VersionRequest::Remove { path: path(), version: versions[2] }));
+    // Other settings have no effect on this.
+    let (name, value) = ("cors".parse().unwrap(), Some("rules".parse().unwrap()));
+    store.logged(Request::Bucket(BucketRequest::SetSetting { bucket: bucket(), name, value }));
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.ids(), [(4, false), (2, false)]);
+}
