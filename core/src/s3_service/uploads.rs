@@ -191,8 +191,10 @@ impl Service {
             // the object.
             Err(error) if error.code() == ErrorCode::NoSuchUpload => {
                 let found = self.query(query::parts(upload.clone(), path.clone(), String::new(), 1)).await?;
-                let completed = self.find_completed_upload(path, upload, &found).await?;
-                return completed.map(|_| answer::empty(204)).ok_or(error);
+                self.find_completed_upload(path, upload, &found).await?.ok_or(error)?;
+                // The completion may not be in the change log yet, and a recovery would then open the upload again.
+                self.log_for_client().await?;
+                return Ok(answer::empty(204));
             }
             Err(error) => return Err(error),
         };
