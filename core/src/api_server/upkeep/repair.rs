@@ -585,8 +585,11 @@ impl Repair {
         context: &mut UpkeepContext<'_>,
     ) -> Progress {
         let is_on_failed_disk = |entry: &ServerAddress| context.has_failed_disk(&Holder::from_entry(entry).server);
-        let is_sound = self.known.held().contains(&server) && !is_on_failed_disk(&server);
-        if is_sound && keep.iter().any(is_on_failed_disk) {
+        let is_held = self.known.held().contains(&server);
+        let relies_on_failed_disk = !is_on_failed_disk(&server) && keep.iter().any(is_on_failed_disk);
+        // A server that was given up since its answer looks drained, but nothing has replaced its copy.
+        let is_given_up = context.live(&Holder::from_entry(&server).server).is_none();
+        if is_held && (relies_on_failed_disk || is_given_up) {
             return self.ends(AGAIN, context);
         }
         self.has_read_settings = false;
