@@ -80,13 +80,24 @@ class Faults(AdoptionCase):
     def test_a_missing_key_for_encryption_can_still_be_given(self) -> None:
         store = self.begin("2025-six-disks")
         key = store.variables.pop("MINIO_KMS_SECRET_KEY")
-        store.await_consent(ADOPT)
+        code = store.await_consent(ADOPT)
         self.assertIn("secret/s3/small: it is encrypted. Set MINIO_KMS_SECRET_KEY as it was for MinIO", store.left_behind())
         store.stop()
         store.variables["MINIO_KMS_SECRET_KEY"] = key
-        store.start(ADOPT)
+        # Accepting the list allows the adoption to go without these things, but does not make it skip them.
+        store.start(ADOPT, ACCEPT, code)
         assert_serves(self, store, self.volume.answers)
         self.assertFalse((self.disks[0] / "lode.sys/left-behind.txt").exists())
+
+    def test_a_lost_key_for_encryption_can_be_accepted(self) -> None:
+        store = self.begin("2023-four-disks")
+        del store.variables["MINIO_KMS_SECRET_KEY"]
+        code = store.await_consent(ADOPT)
+        self.assertNotIn("127.0.0.1", "".join(store.left_behind()))
+        store.stop()
+        store.start(ADOPT, ACCEPT, code)
+        self.assertEqual(listing(store.s3, "secret"), [])
+        self.assertEqual(store.admin("GET", "list-users"), {})
 
     def test_kills_at_any_moment_of_freeing_lose_nothing(self) -> None:
         store = self.begin("2025-six-disks")
@@ -251,6 +262,17 @@ class Afterwards(AdoptionCase):
         self.assertEqual(overwritten[0], "a")
         self.assertEqual([entry[0] for entry in listing(store.s3, "plain")][:3], ["a", "a.b", "a/b"])
         self.assertEqual(len(listing(store.s3, "history")), len(self.volume.answers["buckets"]["history"]["versions"]))
+
+    def test_nothing_is_freed_while_a_shard_of_lode_is_corrupt(self) -> None:
+        store = self.begin("2023-four-disks")
+        store.start(ADOPT)
+        for segment in (self.disks[3] / "lode.sys/data/segments").glob("0*"):
+            with segment.open("r+b") as file:
+                for offset in range(50_000, segment.stat().st_size - 8, 150_000):
+                    os.pwrite(file.fileno(), b"corrupt!", offset)
+        before = minio_files(self.disks)
+        self.assertRegex(store.free(status=1), "found [1-9].* damaged")
+        self.assertEqual(minio_files(self.disks), before)
 
     def test_another_store_is_no_reason_to_free(self) -> None:
         store = self.begin("2025-one-disk")

@@ -55,9 +55,9 @@ pub struct Record {
     pub has_ignored_changes: bool,
     /// Whether MinIO has written between two attempts at the import.
     pub was_written_meanwhile: bool,
-    /// What the operator has agreed to go without.
+    /// What the operator has agreed to go without. Once the import is complete, this is what it has really left behind.
     pub accepted: LeftBehind,
-    /// What waits for the operator's consent. It includes `accepted`, or is empty.
+    /// What waits for the operator's consent.
     pub pending: LeftBehind,
 }
 
@@ -134,10 +134,13 @@ impl Record {
 
     /// Notes that an import of the volume with this fingerprint begins or is resumed.
     pub fn begin_import(&mut self, fingerprint: String, activity: Activity) {
-        let is_resumed = !self.fingerprint.is_empty() && !self.is_complete;
         if fingerprint != self.fingerprint {
+            // The fingerprint also changes if a disk is added, or if files have become readable.
+            let has_run =
+                activity.0.iter().any(|(disk, time)| self.activity.0.get(disk).is_some_and(|known| known != time));
+            let was_written_meanwhile = !self.is_complete && (has_run || self.was_written_meanwhile);
             // The operator has accepted a list about other content.
-            *self = Self { sequence: self.sequence, fingerprint, was_written_meanwhile: is_resumed, ..Self::default() };
+            *self = Self { sequence: self.sequence, fingerprint, was_written_meanwhile, ..Self::default() };
         }
         self.is_complete = false;
         self.activity = activity;
@@ -148,16 +151,15 @@ impl Record {
         let is_accepted =
             !self.pending.is_empty() && code.is_some_and(|code| code.eq_ignore_ascii_case(&self.pending.code()));
         if is_accepted {
-            self.accepted = core::mem::take(&mut self.pending);
+            self.accepted.extend(&core::mem::take(&mut self.pending));
         }
         is_accepted
     }
 
     /// Makes the list wait for the operator, unless all of it was accepted before. Returns whether it has to wait.
-    pub fn propose(&mut self, mut list: LeftBehind) -> bool {
-        let is_new = !self.accepted.covers(&list);
-        list.extend(&self.accepted);
-        self.pending = if is_new { list } else { LeftBehind::default() };
+    pub fn propose(&mut self, list: &LeftBehind) -> bool {
+        let is_new = !self.accepted.covers(list);
+        self.pending = if is_new { list.clone() } else { LeftBehind::default() };
         is_new
     }
 }
@@ -230,15 +232,40 @@ mod tests {
     fn a_code_accepts_only_its_own_list() {
         let mut record = Record::default();
         record.begin_import("first".into(), Activity::default());
-        assert!(record.propose(list(&["a"])));
+        assert!(record.propose(&list(&["a"])));
         let code = record.pending.code();
         assert!(!record.accept(None) && !record.accept(Some("other")) && record.accept(Some(&code)));
-        assert!(!record.propose(list(&["a"])));
-        assert!(record.propose(list(&["b"])) && !record.accept(Some(&code)));
-        assert_eq!(record.pending, list(&["a", "b"]));
+        assert!(!record.propose(&list(&["a"])));
+        assert!(record.propose(&list(&["b"])) && !record.accept(Some(&code)));
+        assert_eq!(record.pending, list(&["b"]));
 
         record.begin_import("second".into(), Activity::default());
-        assert!(record.accepted.is_empty() && record.was_written_meanwhile);
+        assert!(record.accepted.is_empty());
+    }
+
+    #[test]
+    fn a_cause_that_changes_at_each_start_can_be_accepted() {
+        let with_cause = |cause| {
+            let mut list = LeftBehind::default();
+            list.add(Item::about("a setting", cause));
+            list
+        };
+        let mut record = Record::default();
+        record.propose(&with_cause("first"));
+        record.accept(Some(&record.pending.code()));
+        assert!(!record.propose(&with_cause("second")));
+    }
+
+    #[test]
+    fn only_a_minio_that_has_run_counts_as_having_written_meanwhile() {
+        let activity =
+            |times: &[u64]| Activity((0..).zip(times).map(|(disk, time)| (alloc::format!("{disk}"), *time)).collect());
+        let mut record = Record::default();
+        record.begin_import("one pool".into(), activity(&[1]));
+        record.begin_import("two pools".into(), activity(&[1, 2]));
+        assert!(!record.was_written_meanwhile);
+        record.begin_import("written".into(), activity(&[3, 2]));
+        assert!(record.was_written_meanwhile);
     }
 
     #[test]

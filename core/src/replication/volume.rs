@@ -196,7 +196,7 @@ impl Volume {
     /// Whether a key that the volume lacks was certainly deleted in MinIO. It may instead have been freed, or be on a missing disk.
     #[must_use]
     pub fn shows_removals(&self) -> bool {
-        self.is_complete && !self.was_freed()
+        self.has_all_disks() && !self.was_freed()
     }
 
     /// Whether Lode may have deleted some of its files, even if MinIO has been enabled again since.

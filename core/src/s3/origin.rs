@@ -36,7 +36,7 @@ pub(crate) const REDUNDANCY: &str = "redundancy";
 /// How well one version is protected. Shards count as the number of copies that would survive as many disk failures.
 #[derive(Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct VersionRedundancy {
-    /// What the catalog has recorded for the weakest of the version's blobs.
+    /// What the disks confirm for the weakest of the version's blobs.
     pub(crate) copies: usize,
     /// What the bucket's setting asks for.
     pub(crate) wanted_copies: usize,

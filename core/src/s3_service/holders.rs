@@ -5,6 +5,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use futures_util::StreamExt as _;
+use futures_util::future::join_all;
 use serde::Serialize;
 
 use super::{Head, Reply, Request, Response, Service, answer};
@@ -13,6 +14,7 @@ use crate::api_server::messages::versions::VersionOperation;
 use crate::base::json;
 use crate::catalog::interface::{Answer, BucketAnswer, BucketRequest, Request as CatalogAsk};
 use crate::catalog::{Found, query};
+use crate::cluster::inventory::CommittedBlob;
 use crate::cluster::locate::Collect;
 use crate::http::refusal::Refusal;
 use crate::object::{ObjectPath, Properties};
@@ -89,19 +91,19 @@ impl Service {
         }
     }
 
-    /// The catalog records a holder only after that has synced its copy, and knows the holders of every part and old version.
+    /// Unlike a locate query, this works for old versions and delete markers, and covers every part.
     async fn redundancy_of(&self, path: ObjectPath, id: Option<VersionId>) -> Result<Reply, S3Error> {
         let number = self.number_of(&path, id.as_ref()).await?;
         let found = self.query(query::version(path.clone(), number)).await?;
         let found = found.ok_or_else(|| S3Error::new(ErrorCode::NoSuchKey))?;
-        let recorded_copies =
-            |found: &Found| equivalent_copies(&Vec::from_iter(found.holders.iter().map(Holder::from_entry)));
-        let mut copies = recorded_copies(&found);
+        let mut copies = self.confirmed_copies(&found).await;
         if found.record.stored().is_some() {
             let (head, _) = self.look_at_version(&path, id.as_ref()).await?;
             for part in self.manifest(&path, &head).await?.as_deref().map(paths_of_parts).unwrap_or_default() {
-                let found = self.query(query::version(part, None)).await?;
-                copies = copies.min(found.as_ref().map_or(0, recorded_copies));
+                copies = match self.query(query::version(part, None)).await? {
+                    Some(found) => copies.min(self.confirmed_copies(&found).await),
+                    None => 0,
+                };
             }
         }
         let Answer::Bucket(BucketAnswer::Redundancy(settings)) =
@@ -117,6 +119,18 @@ impl Service {
             wanted_copies: wanted_copies.among(facts.disks.len()),
             are_all_disks_online: facts.disks.iter().all(|disk| disk.is_online),
         }))
+    }
+
+    /// Counts the holders in the catalog that confirm that they have their copy or shard, and know of no damage to it.
+    async fn confirmed_copies(&self, found: &Found) -> usize {
+        let confirm = |holder: Holder| async move {
+            let stored = [CommittedBlob { blob: holder.stored_id(found.record.blob), ..found.record.label() }];
+            let held = self.host.ask_held(&holder.server, &stored).await?;
+            held.contains(&stored[0].blob).then_some(holder)
+        };
+        let questions: Vec<_> = found.holders.iter().map(Holder::from_entry).map(confirm).collect();
+        let confirmed: Vec<_> = join_all(questions).await.into_iter().flatten().collect();
+        equivalent_copies(&confirmed)
     }
 
     async fn search(&self, path: ObjectPath, collect: Collect) -> ApiResponse {

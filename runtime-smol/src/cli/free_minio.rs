@@ -8,9 +8,12 @@ use lode_core::replication::import::{IfAbsent, KeptBecause, OldFiles, Options};
 use lode_core::s3::client::{BoxFuture, Error};
 use serde::Serialize;
 
+use super::api_servers::ApiServers;
 use super::confirm::confirm;
+use super::data_server::Route;
 use super::import::destination::{self, Destination};
 use super::import::local::{await_quiet, open_volume};
+use super::scrub;
 use crate::server::all_in_one::disk_in;
 use crate::startup::args::FreeMinioArgs;
 use crate::startup::failure::Failure;
@@ -19,7 +22,7 @@ use crate::startup::output::{Output, to_json};
 use crate::startup::progress::{Counting, counted, size};
 use crate::startup::{directory_pattern, open_files};
 use crate::volume::freeing::{self, Freeing};
-use crate::volume::{LocalVolume, VolumeOptions, activity, record};
+use crate::volume::{LocalVolume, VolumeOptions, record};
 
 /// Nothing is copied, so a batch needs no room. A smaller one only frees space sooner.
 const MAX_BATCH_BYTES: u64 = 4 << 30;
@@ -82,12 +85,15 @@ pub(super) async fn run(args: &FreeMinioArgs, output: Output) -> Result<(), Fail
     freeing::require_all_disks(&local)?;
     let activity = require_unchanged(&local, &record, output)?;
     for item in record.accepted.items() {
-        let line = format!("Was not imported, and stays: {}\n", for_people(&item.to_string()));
+        let line = format!("The adoption has left behind {}\n", for_people(&item.to_string()));
         output.answer(&line, &to_json(&Line::LeftBehind { message: item.to_string() }))?;
     }
     if !args.yes && !args.dry_run {
         confirm(QUESTION)?;
     }
+    // Reading an object back does not read its parity, or its other copies.
+    let route = Route::Via(ApiServers::new(&args.common.cluster));
+    scrub::require_intact(&route, &destination.data_servers(), output).await?;
 
     let mut run = Run {
         freeing: if args.dry_run { None } else { Some(Freeing::begin(&local, &activity)?) },
@@ -123,7 +129,7 @@ fn read_complete_record(directories: &[PathBuf]) -> Result<Record, Failure> {
 /// To another store, every object would look as if a client had deleted it.
 fn require_own_server(directories: &[PathBuf], destination: &Destination) -> Result<(), Failure> {
     let mut disks = directories.iter().filter_map(|directory| disk_in(directory));
-    if disks.any(|disk| destination.has_disk(disk)) {
+    if disks.any(|disk| destination.data_servers().contains(&disk.into())) {
         return Ok(());
     }
     Err(Failure::Usage(format!(
@@ -138,7 +144,7 @@ fn require_unchanged(local: &LocalVolume, record: &Record, output: Output) -> Re
     if local.volume.is_disabled() {
         return Ok(Activity::default());
     }
-    let activity = await_quiet(local, activity::QUIET_BEFORE_FREEING, output)?;
+    let activity = await_quiet(local, output)?;
     if activity.is_unchanged_since(&record.activity) {
         return Ok(activity);
     }

@@ -82,8 +82,7 @@ async fn import_directories(args: &ImportStoreArgs, output: Output) -> Result<()
         ));
     }
     let may_run = local.volume.is_minio() && !local.volume.is_disabled();
-    let activity =
-        if may_run { Some(local::await_quiet(&local, activity::QUIET_BEFORE_READING, output)?) } else { None };
+    let activity = if may_run { Some(local::await_quiet(&local, output)?) } else { None };
 
     let mut import = local.import(destination.store.clone(), options(args, &destination));
     if buckets.is_empty() {

@@ -58,7 +58,22 @@ struct ServerJson<'a> {
 
 pub(super) async fn run(args: &ScrubArgs, output: Output) -> Result<(), Failure> {
     let route = Route::new(&args.route, &args.data_servers)?;
-    let servers: Vec<_> = args.data_servers.iter().map(|address| route.data_server(address)).collect();
+    print_results(&scrub_all(&route, &args.data_servers, output).await?, output)
+}
+
+/// Scrubs these data servers, and prints nothing unless it fails because of damage.
+pub(super) async fn require_intact(
+    route: &Route<'_>,
+    addresses: &[ServerAddress],
+    output: Output,
+) -> Result<(), Failure> {
+    let scrubs = scrub_all(route, addresses, output).await?;
+    let is_intact = scrubs.iter().all(|scrub| scrub.report.damaged == 0 && scrub.report.unreadable == 0);
+    if is_intact { Ok(()) } else { print_results(&scrubs, output) }
+}
+
+async fn scrub_all(route: &Route<'_>, addresses: &[ServerAddress], output: Output) -> Result<Vec<Scrub>, Failure> {
+    let servers: Vec<_> = addresses.iter().map(|address| route.data_server(address)).collect();
     let mut scrubs = Vec::new();
     for server in &servers {
         let report = server.request(Method::Post, Maintenance::Scrub).await?;
@@ -75,8 +90,7 @@ pub(super) async fn run(args: &ScrubArgs, output: Output) -> Result<(), Failure>
         }
         progress.done(scrubs.iter().map(|scrub| scrub.report.checked_folders()).sum());
     }
-    drop(progress);
-    print_results(&scrubs, output)
+    Ok(scrubs)
 }
 
 fn print_results(scrubs: &[Scrub], output: Output) -> Result<(), Failure> {

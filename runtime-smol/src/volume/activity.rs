@@ -14,11 +14,9 @@ use lode_core::replication::volume::{FORMAT_FILE, SAVED_FORMAT_FILE, SYSTEM_DIRE
 use super::files::modified_nanos;
 use crate::startup::failure::Failure;
 
-/// MinIO counts as stopped after this long without a sign of life. If it runs nevertheless, that is noticed at the end.
-pub(crate) const QUIET_BEFORE_READING: Duration = Duration::from_secs(20);
-
-/// Deleting cannot be taken back, so it also waits for the scanner. MinIO skips its tests while it serves reads.
-pub(crate) const QUIET_BEFORE_FREEING: Duration = Duration::from_secs(90);
+/// MinIO counts as stopped after this long without a sign of life. It must exceed the scanner's minute, because MinIO skips its
+/// tests while it serves reads.
+const QUIET_PERIOD: Duration = Duration::from_secs(90);
 
 const POLL_PERIOD: Duration = Duration::from_millis(200);
 
@@ -44,7 +42,7 @@ fn last_touched(directory: &Path) -> u64 {
     all.map(|metadata| modified_nanos(&metadata)).max().unwrap_or(0)
 }
 
-/// Waits until MinIO has been quiet for this long. Returns the [activity](read), or `None` if `goes_on` has ended the wait.
+/// Waits until MinIO has been quiet for [`QUIET_PERIOD`]. Returns the [activity](read), or `None` if `goes_on` has ended the wait.
 ///
 /// `goes_on` is called several times a second, with the time that is left.
 ///
@@ -52,7 +50,6 @@ fn last_touched(directory: &Path) -> u64 {
 /// If MinIO is running.
 pub(crate) fn await_quiet(
     directories: &[PathBuf],
-    period: Duration,
     goes_on: &mut dyn FnMut(Duration) -> bool,
 ) -> Result<Option<Activity>, Failure> {
     // In its old file-system mode, MinIO does hold a lock.
@@ -62,7 +59,7 @@ pub(crate) fn await_quiet(
     }
     let activity = read(directories);
     let latest = SystemTime::UNIX_EPOCH + Duration::from_nanos(activity.0.values().max().copied().unwrap_or(0));
-    let end = Instant::now() + period.saturating_sub(latest.elapsed().unwrap_or_default());
+    let end = Instant::now() + QUIET_PERIOD.saturating_sub(latest.elapsed().unwrap_or_default());
     while let Some(left) = end.checked_duration_since(Instant::now()) {
         if !goes_on(left) {
             return Ok(None);

@@ -48,7 +48,11 @@ pub(crate) fn require_all_disks(local: &LocalVolume) -> Result<(), Failure> {
         return Ok(());
     }
     let notes: Vec<_> = local.volume.notes().iter().map(ToString::to_string).collect();
-    Err(Failure::Usage(format!("MinIO's files can be freed only with all of its disks: {}", notes.join("; "))))
+    Err(Failure::Usage(format!(
+        "MinIO's files can be freed only with all of its disks ({}). If a disk is lost, adopt with \
+         --adopt-minio=on instead, and check the result. Then delete all in the directories except lode.sys yourself",
+        notes.join("; ")
+    )))
 }
 
 impl Freeing {

@@ -31,8 +31,10 @@ pub struct Item {
 pub struct LeftBehind(BTreeSet<Item>);
 
 /// Builds the list from what an import reports.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Collector {
+    /// The address of the store that is imported into. It is private and changes at each start, so causes do not name it.
+    target_host: String,
     list: LeftBehind,
     /// The first version that is missing although nothing is wrong with its key.
     unexplained: Option<Item>,
@@ -85,7 +87,10 @@ impl LeftBehind {
     }
 
     pub(super) fn covers(&self, other: &Self) -> bool {
-        other.items().all(|item| self.has(item))
+        // The wording of a cause may differ between two starts, and the operator must still be able to accept it.
+        let subjects: BTreeSet<_> =
+            self.items().filter(|item| item.version.is_none()).map(|item| &item.subject).collect();
+        other.items().all(|item| if item.version.is_some() { self.has(item) } else { subjects.contains(&item.subject) })
     }
 
     /// The short text with which the operator accepts this very list.
@@ -126,13 +131,23 @@ impl LeftBehind {
 }
 
 impl Collector {
+    #[must_use]
+    pub fn new(target_host: String) -> Self {
+        Self { target_host, list: LeftBehind::default(), unexplained: None, temporary_failure: None }
+    }
+
+    fn add(&mut self, item: Item) {
+        let cause = item.cause.replace(&format!("{}: ", self.target_host), "");
+        self.list.add(Item { cause, ..item });
+    }
+
     /// Takes a difference that a plan or a copy has found. What the import has yet to copy is normal at that stage.
     pub fn add_early(&mut self, bucket: &str, difference: &Difference) {
         let is_temporary = matches!(&difference.kind, Kind::Failed(error) if error.is_transient());
         // A version that waits for an older one is imported once that one is skipped.
         let is_left_behind = !difference.kind.is_pending() && difference.kind != Kind::BLOCKED;
         if is_left_behind && !is_temporary && !matches!(difference.kind, Kind::Altered(_)) {
-            self.list.add(Item::for_difference(bucket, difference));
+            self.add(Item::for_difference(bucket, difference));
         }
     }
 
@@ -148,7 +163,7 @@ impl Collector {
     pub fn add_report(&mut self, report: &Report) {
         for note in report.buckets.iter().flat_map(|bucket| &bucket.notes).chain(&report.notes) {
             if matches!(note.state, State::Differs | State::Lacking | State::Unchecked) {
-                self.list.add(Item::about(&note.subject, &note.text));
+                self.add(Item::about(&note.subject, &note.text));
             }
         }
         for bucket in &report.buckets {
@@ -158,7 +173,7 @@ impl Collector {
             } else {
                 let version = VersionName { bucket: bucket.source.clone(), key: String::new(), id: String::new() };
                 let subject = format!("the bucket {}", bucket.source);
-                self.list.add(Item { version: Some(version), subject, cause: error.to_string() });
+                self.add(Item { version: Some(version), subject, cause: error.to_string() });
             }
         }
     }
@@ -168,7 +183,7 @@ impl Collector {
         self.add_report(report);
         let notes = report.buckets.iter().flat_map(|bucket| &bucket.notes).chain(&report.notes);
         for note in notes.filter(|note| note.state == State::Pending) {
-            self.list.add(Item::about(&note.subject, "it still differs after the import"));
+            self.add(Item::about(&note.subject, "it still differs after the import"));
         }
     }
 

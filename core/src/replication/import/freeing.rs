@@ -22,9 +22,14 @@ use crate::s3::client::{BoxFuture, Error, Listed, Remote};
 /// Each batch costs a few syncs on every disk.
 const MAX_BATCH_KEYS: usize = 1000;
 
-/// The last copy of a write may arrive after the response, or may have to be repaired. These pauses add up to about three minutes.
+/// The pause doubles with each attempt.
 const FIRST_REDUNDANCY_PAUSE: Duration = Duration::from_millis(20);
-const REDUNDANCY_PAUSES: u32 = 13;
+
+/// The last copy of a write may arrive after the response, or may have to be repaired. These pauses add up to about three minutes.
+const PAUSES_AFTER_A_WRITE: u32 = 13;
+
+/// An older version that lacks a copy is reported within seconds.
+const PAUSES_OTHERWISE: u32 = 7;
 
 /// What to do about a version that this store lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,7 +57,7 @@ pub enum KeptBecause {
 
 /// The files of the source, and the driver's view of the progress.
 pub trait OldFiles: Send {
-    /// Whether the key has to stay, whatever this store has.
+    /// Whether an adoption has left out a version of the key, or its whole bucket.
     fn is_left_behind(&self, bucket: &str, key: &str) -> bool;
 
     /// A batch ends when its objects have this size. They need room on the disks until the batch is freed.
@@ -167,9 +172,19 @@ async fn check_key(
     key: &SourceKey,
     if_absent: IfAbsent,
 ) -> Result<Option<KeptBecause>, Error> {
-    if key.is_left_behind {
-        return Ok(Some(KeptBecause::LeftBehind));
+    if !key.is_left_behind {
+        return copy_and_verify(mirror, key, if_absent).await;
     }
+    // The operator may have imported the rest of the key since. But that this store lacks a version is no sign of a deletion.
+    let kept = copy_and_verify(mirror, key, IfAbsent::Keep).await?;
+    Ok(kept.map(|_| KeptBecause::LeftBehind))
+}
+
+async fn copy_and_verify(
+    mirror: Option<&Mirror>,
+    key: &SourceKey,
+    if_absent: IfAbsent,
+) -> Result<Option<KeptBecause>, Error> {
     if let Some(cause) = key.history.iter().find_map(|version| version.unreadable.clone()) {
         return Ok(Some(KeptBecause::Unverified(cause)));
     }
@@ -204,16 +219,18 @@ impl Mirror {
         }
         for original in &key.history {
             let Some(copy) = copy_of(original) else { continue };
-            self.await_full_redundancy(copy).await?;
             if !copy.is_marker && self.compare_content(original, copy).await?.is_some() {
                 return Ok(Some(KeptBecause::Unverified("its copy has other bytes".into())));
             }
+            // This comes second, because reading may have found a damaged shard.
+            let pauses = if if_absent == IfAbsent::Copy { PAUSES_AFTER_A_WRITE } else { PAUSES_OTHERWISE };
+            self.await_full_redundancy(copy, pauses).await?;
         }
         Ok(None)
     }
 
-    async fn await_full_redundancy(&self, copy: &Listed) -> Result<(), Error> {
-        for attempt in 0..REDUNDANCY_PAUSES {
+    async fn await_full_redundancy(&self, copy: &Listed, pauses: u32) -> Result<(), Error> {
+        for attempt in 0..pauses {
             let redundancy = self.target.redundancy_of(version_address(&self.target, copy)).await?;
             if !redundancy.are_all_disks_online {
                 return Err(Error::broken(

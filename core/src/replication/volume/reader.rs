@@ -10,7 +10,7 @@ use super::chunks::Chunks as _;
 use super::content::{Content, Readable};
 use super::decrypt::Secrets;
 use super::description::Description;
-use super::driver::{EntryKind, Files};
+use super::driver::{EntryKind, FileError, Files};
 use super::layout::{ErasureSet, Format, Layout, SYSTEM_DIRECTORY};
 use super::listing::{self, History, Listing};
 use super::place::BucketPlace;
@@ -110,10 +110,12 @@ impl Reader {
         Ok(())
     }
 
-    /// Whether any disk still has the bucket's directory.
+    /// Whether any disk may still have the bucket's directory.
     pub(super) fn has_directory(&self, bucket: &str) -> bool {
         let root = self.place(bucket).root;
-        self.layout.disks().any(|disk| self.files.open(disk.index, root.trim_end_matches('/')).is_ok())
+        self.layout
+            .disks()
+            .any(|disk| self.files.open(disk.index, root.trim_end_matches('/')).err() != Some(FileError::Missing))
     }
 
     pub(super) fn listing(&self, bucket: &str, folder: &str, after: &str) -> Listing {

@@ -103,13 +103,13 @@ impl Export {
         } else if let Some(name) = name_between("service-accounts/", "/identity.json") {
             self.add_identity(ItemKind::ServiceAccount, name, content);
         } else if let Some(name) = name_between("groups/", "/members.json") {
-            match content.and_then(check_group) {
-                Ok(group) => _ = self.groups.insert(name, group),
+            let content = content.and_then(check_group);
+            if content.is_err() {
                 // Its members are unknown, and it may deny them something.
-                Err(cause) => {
-                    self.doubt_about_all_users = Some(format!("it may be in the group {name}, of which {cause}"))
-                }
+                self.doubt_about_all_users = Some(format!("it may be in the group {name}, which cannot be read"));
             }
+            let group = self.or_unreadable(ItemKind::Group, &name, content);
+            self.groups.insert(name, group);
         } else if let Some(name) = name_between("policydb/users/", ".json") {
             let mapping = self.or_unreadable(ItemKind::User, &name, content.and_then(check_mapping));
             self.user_mappings.insert(name, mapping);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytesize::ByteSize;
 use http_types::Method;
-use lode_core::base::address::{DiskId, ServerAddress};
+use lode_core::base::address::ServerAddress;
 use lode_core::routes::s3_passage::PREFIX;
 use lode_core::s3::client::{Addressing, Credentials, Endpoint, Store};
 use lode_smol::http::client::Request;
@@ -60,9 +60,9 @@ pub(super) struct Capabilities {
 }
 
 impl Destination {
-    pub(in crate::cli) fn has_disk(&self, disk: DiskId) -> bool {
-        let address = ServerAddress::from(disk).to_string();
-        self.status.data_servers.iter().any(|server| server.address == address)
+    /// It is empty if the access key may not read the status.
+    pub(in crate::cli) fn data_servers(&self) -> Vec<ServerAddress> {
+        self.status.data_servers.iter().filter_map(|server| server.address.parse().ok()).collect()
     }
 }
 

@@ -1,7 +1,6 @@
 //! Opens local directories as the source of a command.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use lode_core::replication::adoption::Activity;
 
@@ -27,10 +26,10 @@ pub(in crate::cli) fn open_volume(directories: &[PathBuf], options: VolumeOption
     LocalVolume::open(directories, VolumeOptions { master_keys, ..options })
 }
 
-/// Waits until MinIO has been quiet for this long, and returns its activity.
-pub(in crate::cli) fn await_quiet(local: &LocalVolume, period: Duration, output: Output) -> Result<Activity, Failure> {
+/// Waits until it is certain that MinIO has stopped, and returns its activity.
+pub(in crate::cli) fn await_quiet(local: &LocalVolume, output: Output) -> Result<Activity, Failure> {
     let mut is_announced = output.is_json() || output.is_quiet();
-    let quiet = activity::await_quiet(&local.directories(), period, &mut |left| {
+    let quiet = activity::await_quiet(&local.directories(), &mut |left| {
         if !is_announced {
             remark(&format!(
                 "MinIO has run recently. Waiting {} s to make sure that it has stopped",

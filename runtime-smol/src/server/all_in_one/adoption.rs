@@ -7,7 +7,6 @@ mod import;
 mod progress;
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use lode_core::replication::adoption::{Activity, Found, Record, Refusal, Request, Start, decide};
 use lode_core::replication::volume::Survey;
@@ -79,6 +78,11 @@ pub(super) fn prepare(context: Context<'_>, surveyed: &[SurveyedDir]) -> Result<
             if request == Request::Free && record.is_some() && !directories.is_empty() && found.disabled_disks == 0 {
                 tracing::warn!("the adoption is complete, so --adopt-minio=free has no effect: run `lode free-minio`");
             }
+            if request != Request::None && record.is_none() {
+                tracing::warn!(
+                    "there is nothing to adopt: none of the directories has MinIO's .minio.sys. Check their paths and mounts"
+                );
+            }
             Ok(Prepared(Work::Serve(record)))
         }
         Start::Import => prepare_import(context, &directories, record.unwrap_or_default()),
@@ -103,18 +107,14 @@ fn prepare_import(context: Context<'_>, directories: &[PathBuf], record: Record)
     if frees {
         freeing::require_all_disks(&local)?;
     }
-    let activity = if local.volume.is_disabled() {
-        activity::read(&local.directories())
-    } else {
-        let period = if frees { activity::QUIET_BEFORE_FREEING } else { activity::QUIET_BEFORE_READING };
-        await_quiet(context, &local, period)?
-    };
+    let activity =
+        if local.volume.is_disabled() { activity::read(&local.directories()) } else { await_quiet(context, &local)? };
     Ok(Prepared(Work::Import(Box::new(Adoption { local, record, activity, frees }))))
 }
 
-fn await_quiet(context: Context<'_>, local: &LocalVolume, period: Duration) -> Result<Activity, Stop> {
+fn await_quiet(context: Context<'_>, local: &LocalVolume) -> Result<Activity, Stop> {
     let mut reporter = Reporter::new(context.status);
-    let quiet = activity::await_quiet(&local.directories(), period, &mut |left| {
+    let quiet = activity::await_quiet(&local.directories(), &mut |left| {
         reporter.report(|| format!("making sure that MinIO has stopped, for {} more seconds", left.as_secs() + 1));
         !context.process.shutdown.is_requested()
     });

@@ -2,7 +2,7 @@
 //!
 //! Every step can be repeated, so the next start resumes an import that was interrupted at any point.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use async_io::Timer;
 use futures::FutureExt as _;
 use lode_core::redundancy::erasure::Redundancy;
-use lode_core::replication::adoption::{Activity, Item, LeftBehind, Record};
+use lode_core::replication::adoption::{Activity, Collector, Item, LeftBehind, Record};
 use lode_core::replication::import::{IfAbsent, Import, KeptBecause, OldFiles, Options, Report};
 use lode_core::replication::settings::State;
 use lode_core::replication::{ImportRules, Tally};
@@ -46,7 +46,7 @@ const WAITING_PERIOD: Duration = Duration::from_secs(30);
 
 const MAX_BATCH_BYTES: u64 = 1 << 30;
 
-const WRITTEN_MEANWHILE: &str = "MinIO has run since this adoption began. Objects that were deleted there may still be in Lode. To \
+const WRITTEN_MEANWHILE: &str = "MinIO has written since this adoption began. Objects that were deleted there may still be in Lode. To \
      delete them later, run `lode import` with MinIO's directories";
 
 pub(super) struct Adoption {
@@ -77,7 +77,7 @@ struct Target<'a> {
 /// MinIO's files, as the core's loop for freeing sees them.
 struct FreedFiles<'a> {
     freeing: &'a mut Freeing,
-    accepted: &'a LeftBehind,
+    left_behind: &'a LeftBehind,
     target: &'a Target<'a>,
 }
 
@@ -90,9 +90,9 @@ impl Adoption {
         let readiness = server.readiness();
 
         let transport = Arc::new(S3Transport::new(false, None).map_err(|error| Failure::Start(error.to_string()))?);
+        let progress = ImportProgress::new(Collector::new(host.clone()));
         let endpoint = Endpoint { is_https: false, host, region: None, addressing: Addressing::Path };
         let store = Store::new(transport.clone(), endpoint, Some(credentials(&started.root.key)));
-        let progress = ImportProgress::default();
         let target = Target {
             dirs: started.store.dirs(),
             form: started.redundancy.unwrap_or(Redundancy::Copies(context.settings.copies(&started.store).most())),
@@ -130,7 +130,6 @@ impl Adoption {
         }
         self.record.accept(context.args.adoption.accepted_code.as_deref());
         self.save(target)?;
-        self.local.volume.skip(self.record.accepted.versions());
 
         let mut watcher = target.progress;
         // Only a plan with `finishes` shows what will be wrong with the settings that are imported last.
@@ -142,32 +141,44 @@ impl Adoption {
 
         let import = self.import_into(target, Options::default());
         if let Some(freeing) = freeing.as_mut().filter(|_| self.frees) {
-            if self.needs_consent(target)? {
-                return Ok(Outcome::AwaitsConsent);
-            }
+            let Some(left_behind) = self.accepted_list(target)? else { return Ok(Outcome::AwaitsConsent) };
             tracing::warn!("MinIO's files are deleted as they are imported. There is no way back to MinIO");
             target.progress.state().mode = None;
-            let mut files = FreedFiles { freeing, accepted: &self.record.accepted, target };
+            let mut files = FreedFiles { freeing, left_behind: &left_behind, target };
             // The import below reports the keys that stay, and the buckets that are skipped.
             import.free(IfAbsent::Copy, &mut files).await.map_err(|error| stopped(&error))?;
         }
-        let report = import.run(&mut watcher).await.map_err(|error| stopped(&error))?;
-        target.progress.state().collector.add_final_report(&report);
-        if !self.local.directories().iter().all(|directory| freeing::is_disabled(directory)) {
-            activity::require_unchanged(&self.local.directories(), &self.activity)?;
-        }
-        if self.needs_consent(target)? {
+        if self.copy_all(&import, target).await? == Outcome::AwaitsConsent {
             return Ok(Outcome::AwaitsConsent);
         }
         let finished = import.finish().await.map_err(|error| stopped(&error))?;
         target.progress.state().collector.add_final_report(&finished);
-        if self.needs_consent(target)? {
-            return Ok(Outcome::AwaitsConsent);
-        }
+        let Some(left_behind) = self.accepted_list(target)? else { return Ok(Outcome::AwaitsConsent) };
+        self.record.accepted = left_behind;
         self.record.is_complete = true;
         self.save(target)?;
         self.log_completion(&plan, &finished);
         Ok(Outcome::Complete)
+    }
+
+    /// A version that cannot be copied holds up the later versions of its key. It is skipped only after it has failed in this very
+    /// start, because the operator may have fixed the cause since accepting it.
+    async fn copy_all(&mut self, import: &Import, target: &Target<'_>) -> Result<Outcome, Failure> {
+        let mut watcher = target.progress;
+        let mut skipped = BTreeSet::new();
+        loop {
+            let report = import.run(&mut watcher).await.map_err(|error| stopped(&error))?;
+            target.progress.state().collector.add_final_report(&report);
+            if !self.local.directories().iter().all(|directory| freeing::is_disabled(directory)) {
+                activity::require_unchanged(&self.local.directories(), &self.activity)?;
+            }
+            let Some(left_behind) = self.accepted_list(target)? else { return Ok(Outcome::AwaitsConsent) };
+            if left_behind.versions() == skipped {
+                return Ok(Outcome::Complete);
+            }
+            skipped = left_behind.versions();
+            self.local.volume.skip(skipped.clone());
+        }
     }
 
     fn import_into(&self, target: &Target<'_>, options: Options) -> Import {
@@ -193,15 +204,15 @@ impl Adoption {
         Ok(())
     }
 
-    /// Whether the import has found something that the operator has not agreed to go without.
-    fn needs_consent(&mut self, target: &Target<'_>) -> Result<bool, Failure> {
+    /// Returns what the import has left behind so far, or `None` if the operator has yet to accept some of it.
+    fn accepted_list(&mut self, target: &Target<'_>) -> Result<Option<LeftBehind>, Failure> {
         let mut list = target.progress.state().collector.list().map_err(|cause| stopped(&cause))?;
         if self.record.was_written_meanwhile {
             list.add(Item::about("deletions in MinIO", WRITTEN_MEANWHILE));
         }
-        let is_needed = self.record.propose(list);
+        let needs_consent = self.record.propose(&list);
         self.save(target)?;
-        Ok(is_needed)
+        Ok(if needs_consent { None } else { Some(list) })
     }
 
     fn check_space(&self, target: &Target<'_>, plan: &Report, minio_bytes: u64) -> Result<(), Failure> {
@@ -237,8 +248,9 @@ impl Adoption {
             if self.frees { " MinIO's files are then deleted, and there is no way back to MinIO." } else { "" };
         tracing::error!(
             "the server does not serve yet, because {things} of MinIO cannot be imported: see {}. Fix the causes, and restart it. Or \
-             restart it with --accept-left-behind {code} (LODE_ACCEPT_LEFT_BEHIND={code}) to go on without them. An object whose \
-             newest version is left behind then shows an older one.{no_way_back}",
+             restart it with --accept-left-behind {code} (LODE_ACCEPT_LEFT_BEHIND={code}) to leave these things as the list says. An \
+             object whose newest version is left behind then shows an older one. Other options and commands in the list are for \
+             afterwards, with `lode import` and the running server.{no_way_back}",
             file.display()
         );
         let status = format!(
@@ -264,8 +276,8 @@ impl Adoption {
             0 => String::new(),
             count => format!(", without the {count} in lode.sys/{LEFT_BEHIND}"),
         };
-        let old_files = if self.frees {
-            "The files of the imported objects have been deleted"
+        let old_files = if self.local.volume.was_freed() {
+            "MinIO's files have been freed, so there is no way back. If any are left, `lode free-minio` checks and deletes them"
         } else {
             "MinIO's files are untouched. When you no longer want to go back, delete them with `lode free-minio`"
         };
@@ -288,7 +300,7 @@ impl Target<'_> {
 
 impl OldFiles for FreedFiles<'_> {
     fn is_left_behind(&self, bucket: &str, key: &str) -> bool {
-        self.accepted.has_key(bucket, key)
+        self.left_behind.has_key(bucket, key)
     }
 
     /// A batch may exceed this by one key, and small objects take more room as copies. So it uses only a small part of the space.

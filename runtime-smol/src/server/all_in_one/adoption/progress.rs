@@ -26,10 +26,8 @@ pub(super) struct Reporter<'a> {
 }
 
 /// Follows the passes of an import, and collects what they cannot copy.
-#[derive(Default)]
 pub(super) struct ImportProgress(Mutex<State>);
 
-#[derive(Default)]
 pub(super) struct State {
     pub(super) collector: Collector,
     /// What the plan has found.
@@ -66,6 +64,18 @@ impl<'a> Reporter<'a> {
 }
 
 impl ImportProgress {
+    pub(super) fn new(collector: Collector) -> Self {
+        let planned = Tally::default();
+        Self(Mutex::new(State {
+            collector,
+            planned,
+            freed_versions: 0,
+            mode: Some(Mode::Plan),
+            earlier_versions: 0,
+            pass_versions: 0,
+        }))
+    }
+
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
