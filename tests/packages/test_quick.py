@@ -1,10 +1,14 @@
 """A short test of each feature of the image with a shell, for CI. test_volumes.py and test_mc.py have the variations."""
 
 import unittest
+from pathlib import Path
 
 from botocore.exceptions import ClientError
-from harness import read, s3, store_and_read
+from harness import folder, read, run, s3, store_and_read
 from volumes import can, can_read_all, like_minio, on_volume, permissions, prepare
+
+FIXTURE = Path(__file__).parents[1] / "fixtures/minio-2025-one-disk.tar.xz"
+FIXTURE_KEY = ("tester", "tester-secret")
 
 SET_UP = """
 mc config host add store http://127.0.0.1:9000 "$MINIO_ROOT_USER" "$MINIO_ROOT_PASSWORD"
@@ -53,6 +57,27 @@ class Quick(unittest.TestCase):
         self.assertFalse(can("1000:1000", "rm photos/a/xl.meta", container.volume))
         prepare(container, "server", "/data", "--adopt-minio=free")
         self.assertTrue(can("1000:1000", "rm -r photos .minio.sys", container.volume))
+
+    def test_a_volume_of_root_is_adopted_and_freed(self) -> None:
+        unpacked = folder()
+        run("tar", "--extract", "--no-same-owner", "--file", FIXTURE, "--directory", unpacked)
+        volume = unpacked / "d1"
+        self.assertFalse(can("1000:1000", "mkdir lode.sys", volume))
+        variables = {"MINIO_ROOT_USER": FIXTURE_KEY[0], "MINIO_ROOT_PASSWORD": FIXTURE_KEY[1], "LODE_ADOPT_MINIO": "on"}
+        container = on_volume(volume, variables)
+        container.start(self, ["server", "/data"])
+        container.process.await_output("API:")
+        self.assertEqual(container.server_status()["Uid"], "1000 1000 1000 1000")
+        ada = s3(("ada", "secret-of-ada"))
+        self.assertEqual(ada.get_object(Bucket="plain", Key="a/b")["Body"].read(), b"a/b")
+
+        ended = container.execute("lode", "free-minio", "/data", "--yes")
+        self.assertEqual(ended.returncode, 0, ended.stdout)
+        self.assertEqual(list((volume / "plain").iterdir()), [])
+        self.assertEqual(container.stop(), 0)
+        container.start(self, ["server", "/data"])
+        container.process.await_output("API:")
+        self.assertEqual(ada.get_object(Bucket="plain", Key="a/b")["Body"].read(), b"a/b")
 
     def test_a_set_up_script_runs_twice(self) -> None:
         container = on_volume()
