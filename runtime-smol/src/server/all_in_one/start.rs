@@ -82,6 +82,7 @@ fn start_store(
     settings.log(args);
     let disks = RunningDisks::start(disks, &mut store, args, settings)?;
     smol::block_on(store.drop_forgotten_disks(disks.client()));
+    store.drop_uncreated_disks(disks.client());
 
     let mut watchdog = None;
     let opened = match shared_catalog {

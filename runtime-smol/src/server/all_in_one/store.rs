@@ -13,7 +13,7 @@ use std::path::PathBuf;
 
 use lode_core::base::address::{DiskId, ServerAddress};
 use lode_core::catalog::stale::CatalogId;
-use lode_core::data_server::disk_set::{Attendance, Devices, DiskSet};
+use lode_core::data_server::disk_set::{Attendance, CatalogHome, Devices, DiskSet};
 use lode_core::redundancy::placement::hardware::HardwareName;
 use lode_smol::catalog::settings::SettingsKey;
 use lode_smol::catalog::sqlite::mirror::{Mirror, Series};
@@ -163,6 +163,19 @@ impl Store {
     /// # Errors
     /// As for [`save`](Self::save).
     pub(super) fn finish_start(&mut self, client: &HttpClient) -> Result<(), Failure> {
+        self.drop_replaced_disks(client);
+        self.save()
+    }
+
+    /// Removes the disks from the set that an interrupted first start has listed, but not created. They hold nothing, yet once the
+    /// store has a catalog, the next start would count them as lost.
+    pub(super) fn drop_uncreated_disks(&mut self, client: &HttpClient) {
+        if self.set.catalog == CatalogHome::NotMade {
+            self.drop_replaced_disks(client);
+        }
+    }
+
+    fn drop_replaced_disks(&mut self, client: &HttpClient) {
         let replaced = self.set.replaced.clone();
         if !replaced.is_empty() {
             let former = replaced.iter().map(|disk| (*disk).into()).collect();
@@ -170,7 +183,6 @@ impl Store {
             _ = smol::block_on(tell_former(client, &self.servers(), &former));
             self.set.remove(&replaced);
         }
-        self.save()
     }
 
     /// Removes the disks from the set that were drained or forgotten during this run, so that the next start may put new ones in
