@@ -61,7 +61,7 @@ impl LocalVolume {
         options.source_notes.extend_from_slice(self.volume.notes());
         options.rules.keeps_surplus |= !self.volume.shows_removals();
         Import {
-            source: Store::new(Arc::new(VolumeTransport(Arc::clone(&self.volume))), self.volume.endpoint(), None),
+            source: Store::new(Arc::new(VolumeTransport::new(Arc::clone(&self.volume))), self.volume.endpoint(), None),
             target,
             buckets: Vec::new(),
             users: self.volume.is_minio().then(|| (self.root.clone(), unpack_users as _)),

@@ -4,17 +4,41 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use lode_core::base::time::WallTime;
-use lode_core::replication::volume::{Chunks, Volume, unreadable};
-use lode_core::s3::client::{BoxFuture, Content, Error, Request, Response, Transport};
+use lode_core::replication::volume::{Answer, Chunks, Volume, unreadable};
+use lode_core::s3::client::{BoxFuture, Content, Error, Headers, Request, Response, Transport};
 use smol::Task;
+use smol::lock::{Semaphore, SemaphoreGuardArc};
 
-pub(super) struct VolumeTransport(pub(super) Arc<Volume>);
+/// A body of more than this many bytes is large. Decoding it takes about 4 MiB of memory.
+const LARGE_BODY_BYTES: u64 = 1 << 20;
+
+/// How many large bodies are decoded at a time. Small objects need a higher concurrency, which would only waste memory here.
+const MAX_LARGE_BODIES: usize = 8;
+
+pub(super) struct VolumeTransport {
+    volume: Arc<Volume>,
+    large_bodies: Arc<Semaphore>,
+}
+
+/// The part of a body that is not decoded yet.
+struct Rest {
+    chunks: Box<dyn Chunks>,
+    /// It is released with the last chunk, because a transfer may ask for a body again before it drops the first one.
+    _permit: Option<SemaphoreGuardArc>,
+}
+
+/// What the first visit to a blocking thread has made of a body.
+enum Opened {
+    Small(Progress),
+    /// Nothing is decoded before it has a permit.
+    Large(Box<dyn Chunks>),
+}
 
 /// A chunk, and what reads the ones after it.
 struct Progress {
     chunk: Vec<u8>,
     /// `None` at the end.
-    rest: Option<Box<dyn Chunks>>,
+    rest: Option<Rest>,
 }
 
 /// The next chunk is decoded while the present one is sent.
@@ -27,16 +51,16 @@ struct Body {
 /// Small chunks are joined up to this size, because each change of thread costs about as much as decoding 20 KiB.
 const MIN_CHUNK_BYTES: usize = 256 << 10;
 
-fn read_on(mut chunks: Box<dyn Chunks>) -> Result<Progress, Error> {
+fn read_on(mut rest: Rest) -> Result<Progress, Error> {
     let mut chunk = Vec::new();
     while chunk.len() < MIN_CHUNK_BYTES {
-        match chunks.next_chunk().map_err(unreadable)? {
+        match rest.chunks.next_chunk().map_err(unreadable)? {
             Some(more) if chunk.is_empty() => chunk = more,
             Some(more) => chunk.extend(more),
             None => return Ok(Progress { chunk, rest: None }),
         }
     }
-    Ok(Progress { chunk, rest: Some(chunks) })
+    Ok(Progress { chunk, rest: Some(rest) })
 }
 
 impl Body {
@@ -61,14 +85,37 @@ impl Content for Body {
     }
 }
 
+/// Answers a request. A small body gets its first chunk at once, which saves a change of thread.
+fn open(volume: &Volume, request: &Request) -> Result<(Headers, Opened), Error> {
+    let Answer { headers, content: chunks } = volume.answer(request)?;
+    let length_bytes = headers.get("content-length").and_then(|length| length.parse::<u64>().ok());
+    if request.method == "GET" && length_bytes > Some(LARGE_BODY_BYTES) {
+        return Ok((headers, Opened::Large(chunks)));
+    }
+    let progress = read_on(Rest { chunks, _permit: None })?;
+    Ok((headers, Opened::Small(progress)))
+}
+
+impl VolumeTransport {
+    pub(super) fn new(volume: Arc<Volume>) -> Self {
+        Self { volume, large_bodies: Arc::new(Semaphore::new(MAX_LARGE_BODIES)) }
+    }
+}
+
 impl Transport for VolumeTransport {
     fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, Error>> {
-        let volume = Arc::clone(&self.0);
-        Box::pin(smol::unblock(move || {
-            let answer = volume.answer(&request)?;
-            let body = Body::new(read_on(answer.content)?);
-            Ok(Response { status: 200, headers: answer.headers, content: Box::new(body) })
-        }))
+        let volume = Arc::clone(&self.volume);
+        Box::pin(async move {
+            let (headers, opened) = smol::unblock(move || open(&volume, &request)).await?;
+            let progress = match opened {
+                Opened::Small(progress) => progress,
+                Opened::Large(chunks) => {
+                    let permit = self.large_bodies.acquire_arc().await;
+                    smol::unblock(move || read_on(Rest { chunks, _permit: Some(permit) })).await?
+                }
+            };
+            Ok(Response { status: 200, headers, content: Box::new(Body::new(progress)) })
+        })
     }
 
     fn time_of_day(&self) -> WallTime {
