@@ -65,6 +65,7 @@ use core::time::Duration;
 
 use self::catalog_check::Verdict;
 pub(super) use self::context::UpkeepContext;
+pub(super) use self::displaced::AwaitedEntry;
 use self::displaced::Named;
 use self::introductions::Introductions;
 pub(super) use self::labelling::{LabelOutcome, Labelling};
@@ -206,9 +207,9 @@ impl Upkeep {
         self.tasks.displaced.add(Named { garbage, by: self.state.last_commits.catalog() });
     }
 
-    /// The same for a removal that the change log is about to tell of.
-    pub(super) fn displace_once_logged(&mut self, now: Instant, garbage: Garbage) {
-        self.tasks.displaced.add_once_logged(now, Named { garbage, by: self.state.last_commits.catalog() });
+    /// The same once the change log has the awaited entry.
+    pub(super) fn displace_once_logged(&mut self, now: Instant, garbage: Garbage, awaited: AwaitedEntry) {
+        self.tasks.displaced.add_once_logged(now, Named { garbage, by: self.state.last_commits.catalog() }, awaited);
     }
 
     /// How many of these versions still have their copies.

@@ -4,7 +4,8 @@
 //! A recovery may make garbage live again. So garbage goes only on the word of the catalog that has named it.
 //!
 //! The copies of a removed version first wait until the change log tells of the removal. Until then only their labels show that
-//! its number was used, and after the loss of the catalog another version would get it.
+//! its number was used, and after the loss of the catalog another version would get it. So do the copies of a version `null` if
+//! only the log tells that its successor is `null`, too. Until then only they show that an even older version `null` is gone.
 //!
 //! A data server gets one request for all its copies. The catalog then hears that they are gone, so that the garbage collection
 //! does not ask again. A single copy is not worth that transaction.
@@ -38,7 +39,7 @@ use crate::catalog::interface::{Answer, GarbageRequest, RecoveryAnswer, Request}
 use crate::catalog::stale::CatalogId;
 use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
 use crate::http::transfer::RemoveOutcome;
-use crate::object::BlobId;
+use crate::object::{BlobId, ObjectPath};
 use crate::redundancy::erasure::Holder;
 
 /// The least time between two comparisons, so that a busy server makes one for many writes.
@@ -79,11 +80,27 @@ pub(super) struct Named {
     pub(super) by: Option<CatalogId>,
 }
 
-/// The garbage of removals that may not be in the log yet.
+/// The entry of the change log that must be written before the copies of a version go.
+#[derive(Debug, Clone)]
+pub(in crate::api_server) enum AwaitedEntry {
+    /// The one about its removal.
+    Removal,
+    /// The one about the version of this key that has replaced it, if that needs any.
+    Successor(ObjectPath),
+}
+
+#[derive(Debug, Clone)]
+struct Removed {
+    at: Instant,
+    named: Named,
+    awaited: AwaitedEntry,
+}
+
+/// The garbage of changes that may not be in the log yet.
 #[derive(Debug, Clone, Default)]
 struct Removals {
-    /// Each with the time of its removal, the oldest first.
-    removed: Vec<(Instant, Named)>,
+    /// The oldest comes first.
+    removed: Vec<Removed>,
     /// The running question, and how many of the removals came before it.
     asking: Option<(OperationId, usize)>,
     asked: Instant,
@@ -169,8 +186,8 @@ impl Displaced {
         self.waiting.push(garbage);
     }
 
-    pub(super) fn add_once_logged(&mut self, now: Instant, garbage: Named) {
-        self.unlogged.removed.push((now, garbage));
+    pub(super) fn add_once_logged(&mut self, now: Instant, named: Named, awaited: AwaitedEntry) {
+        self.unlogged.removed.push(Removed { at: now, named, awaited });
     }
 
     pub(super) const fn len(&self) -> usize {
@@ -184,8 +201,8 @@ impl Displaced {
 
 impl Removals {
     fn next_question(&self) -> Option<Instant> {
-        let (oldest, _) = self.removed.first().filter(|_| self.asking.is_none())?;
-        Some(self.asked.max(*oldest) + LOG_PAUSE)
+        let oldest = self.removed.first().filter(|_| self.asking.is_none())?;
+        Some(self.asked.max(oldest.at) + LOG_PAUSE)
     }
 
     fn wake(&mut self, context: &mut UpkeepContext<'_>) {
@@ -204,11 +221,13 @@ impl Removals {
         }
         let mut marks = Unlogged::default();
         marks.add(outcome);
-        let is_logged = |named: &Named| !marks.has_removal_of(named.garbage.blob);
+        let is_logged = |removed: &Removed| match &removed.awaited {
+            AwaitedEntry::Removal => !marks.has_removal_of(removed.named.garbage.blob),
+            AwaitedEntry::Successor(path) => !marks.concerns(path),
+        };
         let needs_space = unlogged::may_lack_space(context);
-        let ended = self
-            .removed
-            .extract_if(..count, |(since, garbage)| *since + LOG_TIMEOUT <= context.now || is_logged(garbage));
-        ended.map(|(_, garbage)| garbage).filter(|garbage| needs_space || is_logged(garbage)).collect()
+        let is_overdue = |removed: &Removed| removed.at + LOG_TIMEOUT <= context.now;
+        let ended = self.removed.extract_if(..count, |removed| is_overdue(removed) || is_logged(removed));
+        ended.filter(|removed| needs_space || is_logged(removed)).map(|removed| removed.named).collect()
     }
 }

@@ -20,6 +20,7 @@ use alloc::vec::Vec;
 
 use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
+use crate::api_server::upkeep::AwaitedEntry;
 use crate::base::address::ServerAddress;
 use crate::base::id::RequestId;
 use crate::catalog::interface::{
@@ -102,7 +103,7 @@ impl Clearing {
             Ok(Answer::Version(VersionAnswer::Removed(garbage))) => {
                 // The disks may still have an earlier version, whose removal has failed.
                 if let Some(tombstone) = garbage {
-                    context.remove_garbage_once_logged(tombstone);
+                    context.remove_garbage_once_logged(tombstone, AwaitedEntry::Removal);
                 }
                 return self.answer(context);
             }

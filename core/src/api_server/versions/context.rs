@@ -3,6 +3,7 @@
 use super::super::context::Context;
 use super::super::messages::ApiEffect;
 use super::super::messages::versions::VersionEffect;
+use crate::api_server::upkeep::AwaitedEntry;
 use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, RequestId};
 use crate::catalog::changes::Watched;
@@ -63,10 +64,10 @@ impl Context<'_> {
         }
     }
 
-    /// The same once the change log tells of the removal.
-    pub(super) fn remove_garbage_once_logged(&mut self, garbage: Garbage) {
+    /// The same once the change log has the awaited entry.
+    pub(super) fn remove_garbage_once_logged(&mut self, garbage: Garbage, awaited: AwaitedEntry) {
         match self.upkeep.as_mut().filter(|upkeep| upkeep.catalog_status().is_some()) {
-            Some(upkeep) => upkeep.displace_once_logged(self.now, garbage),
+            Some(upkeep) => upkeep.displace_once_logged(self.now, garbage, awaited),
             None => self.remove_garbage(garbage),
         }
     }

@@ -18,6 +18,7 @@
 use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
 use super::context::{refusal_of, refusal_of_read};
+use crate::api_server::upkeep::AwaitedEntry;
 use crate::base::id::RequestId;
 use crate::catalog::CatalogFailure;
 use crate::catalog::interface::{Answer, Request, VersionAnswer, VersionRequest};
@@ -77,7 +78,7 @@ impl RemoveVersion {
                 if self.path.bucket.is_hidden() {
                     context.remove_garbage(garbage);
                 } else {
-                    context.remove_garbage_once_logged(garbage);
+                    context.remove_garbage_once_logged(garbage, AwaitedEntry::Removal);
                 }
                 context.respond(self.request, VersionResponse::Removed);
             }

@@ -23,6 +23,7 @@ use super::{OwnCommit, Progress, PutVersion, Step};
 use crate::api_server::context::Context;
 use crate::api_server::messages::versions::VersionResponse;
 use crate::api_server::pending::Committed;
+use crate::api_server::upkeep::AwaitedEntry;
 use crate::api_server::upkeep::{LabelOutcome, Labelling};
 use crate::api_server::versions::clearing::Clearing;
 use crate::base::time::Instant;
@@ -211,7 +212,11 @@ impl PutVersion {
             return;
         }
         for replaced in garbage {
-            context.remove_garbage(replaced);
+            if self.has_id_on_disk() {
+                context.remove_garbage_once_logged(replaced, AwaitedEntry::Successor(self.description.path.clone()));
+            } else {
+                context.remove_garbage(replaced);
+            }
         }
         let response = if self.is_tombstone() {
             VersionResponse::Deleted { version }
@@ -219,6 +224,12 @@ impl PutVersion {
             VersionResponse::Written { version, size_bytes: durable.size_bytes, checksum: durable.checksum }
         };
         context.respond(self.request, response);
+    }
+
+    /// Whether a recovery would give this version an ID, unless the change log says that it is `null`. That holds for all delete
+    /// markers, and for an object even if the versioning was suspended while it arrived.
+    fn has_id_on_disk(&self) -> bool {
+        self.marks || self.description.properties().was_written_with_id()
     }
 
     fn give_up(&self, reason: String, context: &mut Context<'_>) {
