@@ -282,17 +282,27 @@ impl Survey<'_> {
         self.adopt_unlogged_retention(buckets).await
     }
 
-    /// A log that is silent about the bucket `objects` implies that it keeps no old versions. So the log must get a retention that
-    /// is known only from the operator, a backup or the blobs.
+    /// Adds the retentions to the log that are known only from the operator, a backup or the blobs. Clients get version IDs from
+    /// now on, so the next recovery must keep old versions, too. It would not do so for `objects` if the log were silent, nor for
+    /// another bucket if an entry about its creation turned up that was on its way to the disks.
     async fn adopt_unlogged_retention(&self, buckets: &Buckets) -> Result<(), RecoveryError> {
-        let bucket = Bucket::objects();
-        let Some(plan) = buckets.get(&bucket) else { return Ok(()) };
-        let keeps_old_versions = plan.wanted.as_ref().is_some_and(|wanted| wanted.record.retention.keeps(1));
-        if !keeps_old_versions || plan.certainty == Certainty::Logged || self.options.lacks_servers {
+        if self.options.lacks_servers {
             return Ok(());
         }
-        let subject = Subject::BucketField { bucket, field: BucketField::Retention };
-        self.io.adopt(alloc::vec![Change { subject, revision: changes::MIGRATED }], Revision::AsLogged).await
+        let mut retentions = Vec::new();
+        for (name, plan) in buckets.iter().filter(|(name, _)| !name.is_hidden()) {
+            let keeps_old_versions = plan.wanted.as_ref().is_some_and(|wanted| wanted.record.retention.keeps(1));
+            let is_unlogged = match plan.certainty {
+                Certainty::Unknown => true,
+                Certainty::MaybeOutdated => *name == Bucket::objects(),
+                Certainty::Logged => false,
+            };
+            if keeps_old_versions && is_unlogged {
+                let subject = Subject::BucketField { bucket: name.clone(), field: BucketField::Retention };
+                retentions.push(Change { subject, revision: changes::MIGRATED });
+            }
+        }
+        self.io.adopt(retentions, Revision::AsLogged).await
     }
 
     /// Adopts what the log says about blobs that were never committed.

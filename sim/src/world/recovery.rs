@@ -97,6 +97,12 @@ impl Disks {
     fn of_blob(&self, blob: BlobId) -> impl Iterator<Item = &FoundCopy> {
         self.copies.iter().filter(move |copy| copy.blob.split_shard().0 == blob)
     }
+
+    /// Keeps only these copies, and the batches among them.
+    fn retain(&mut self, is_kept: impl Fn(&FoundCopy) -> bool) {
+        self.copies.retain(is_kept);
+        self.batches.retain(|blob, _| self.copies.iter().any(|copy| copy.blob == *blob));
+    }
 }
 
 /// The truth with which a recovery is compared.
@@ -223,7 +229,7 @@ impl World<'_> {
         stopped.iter().for_each(|node| self.ends(*node, End::Killed));
         let mut disks = self.read_disks(None);
         // A real recovery takes time, so a removal that has begun ends before it.
-        disks.copies.retain(|copy| !self.is_being_removed(copy));
+        disks.retain(|copy| !self.is_being_removed(copy));
         let mut truth = self.truth(&disks);
         if backup.is_some() {
             truth.exempt.add_expired(self.recoveries.expired.keys().cloned().collect());
@@ -384,10 +390,10 @@ impl World<'_> {
     }
 
     pub(super) fn read_disks(&self, lost: Option<Node>) -> Disks {
-        let (mut copies, mut batches) = self.disks_for_recovery();
-        copies.retain(|copy| Some(self.owner_of(&copy.on)) != lost);
-        batches.retain(|blob, _| copies.iter().any(|copy| copy.blob == *blob));
-        Disks { copies, batches, lost }
+        let (copies, batches) = self.disks_for_recovery();
+        let mut disks = Disks { copies, batches, lost };
+        disks.retain(|copy| Some(self.owner_of(&copy.on)) != lost);
+        disks
     }
 
     pub(super) fn truth(&self, disks: &Disks) -> Truth {

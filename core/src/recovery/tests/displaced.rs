@@ -67,6 +67,27 @@ fn versions_with_ids_bring_back_a_versioning_that_the_log_lacks() {
 }
 
 #[test]
+fn a_guessed_retention_holds_when_the_creation_of_the_bucket_turns_up() {
+    let store = Store::with_bucket();
+    let creation = *store.blobs.lock().unwrap().keys().next().unwrap();
+    store.converted.lock().unwrap().insert(creation, Vec::new());
+    store.put(path(), "first".into());
+    store.put(path(), "second".into());
+    store.lose_catalog();
+    store.recover();
+    store.answer(Request::Bucket(BucketRequest::Create { bucket: changes::path().bucket }));
+    store.add_checkpoint();
+    store.put(path(), "third".into());
+    let promised = store.ids();
+    assert_eq!(promised, [(3, false), (2, false), (1, false)]);
+
+    store.converted.lock().unwrap().remove(&creation);
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.ids(), promised);
+}
+
+#[test]
 fn what_a_write_has_displaced_stays_gone_when_that_write_is_removed() {
     for is_by_limit in [false, true] {
         let store = Store::with_null_below();
