@@ -52,9 +52,15 @@ impl Tags {
     /// Reads the tags of an upload from the header `x-amz-tagging`: `a=b&c=d`, escaped. The header may be empty.
     ///
     /// # Errors
-    /// The same as [`new`](Self::new).
+    /// The same as [`new`](Self::new), and `InvalidTag` for a character that XML cannot hold, because no client could read it back.
     pub fn of_upload(head: &RequestHead<'_>) -> Result<Self, S3Error> {
-        head.field("x-amz-tagging")?.map_or_else(|| Ok(Self::default()), |text| Self::of_text(&text))
+        let Some(text) = head.field("x-amz-tagging")? else { return Ok(Self::default()) };
+        let tags = Self::of_text(&text)?;
+        if !tags.iter().all(|(name, value)| fits_into_xml(name) && fits_into_xml(value)) {
+            let message = "A tag contains a control character that XML does not allow";
+            return Err(S3Error::new(ErrorCode::InvalidTag).with_message(message));
+        }
+        Ok(tags)
     }
 
     /// Parses tags from a text: `a=b&c=d`, escaped.
@@ -135,6 +141,10 @@ fn pairs(set: Received<'_, '_>) -> Result<Vec<(String, String)>, S3Error> {
     set.all("Tag").map(pair).collect()
 }
 
+fn fits_into_xml(text: &str) -> bool {
+    text.chars().all(|character| matches!(character, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..))
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -155,6 +165,16 @@ mod tests {
         for wrong in ["=b", "a=b&a=c", "0&1&2&3&4&5&6&7&8&9&a", &long, &alloc::format!("a={long}{long}")] {
             assert_eq!(of_upload(wrong), Err(ErrorCode::InvalidTag), "{wrong}");
         }
+    }
+
+    #[test]
+    fn an_upload_gets_no_tag_that_xml_cannot_hold() {
+        for wrong in ["a=%00", "%01=b", "a=%EF%BF%BF"] {
+            assert_eq!(of_upload(wrong), Err(ErrorCode::InvalidTag), "{wrong}");
+            assert!(Tags::of_text(wrong).is_ok(), "stored tags stay readable: {wrong}");
+        }
+        let tags = of_upload("a=%09%0A%0D").unwrap();
+        assert_eq!(Tags::read(tags.to_xml().as_bytes(), MAX_OBJECT_TAGS), Ok(tags));
     }
 
     proptest! {
