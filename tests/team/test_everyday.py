@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import unittest
+from datetime import UTC, datetime, timedelta
 
 from harness import HTTP, LODE, ROOT, Store, client, code_of, policy, scratch, until
 from postgres import Cluster, database
@@ -154,6 +155,20 @@ class OnSqlite(unittest.TestCase):
             link = self.lode("share", "s3://shared/a b/é+.txt", "--expires", lifetime).strip()
             self.assertEqual(HTTP.request("GET", link).data, b"content")
         self.lode("share", "s3://shared/missing", status=3)
+
+    def test_a_shared_link_ends_with_its_access_key(self):
+        self.s3.create_bucket(Bucket="shared-briefly")
+        self.s3.put_object(Bucket="shared-briefly", Key="a")
+        key = new_key(self.store, "--bucket", "shared-briefly", "--expires", "2h")
+        for lifetime, expected_hours in (("1h", 1), ("30d", 2)):
+            report = json.loads(self.lode("share", "s3://shared-briefly/a", "--expires", lifetime, "--json", key=key))
+            left = datetime.fromisoformat(report["expires"]) - datetime.now(UTC)
+            self.assertAlmostEqual(left / timedelta(hours=1), expected_hours, delta=0.1)
+
+    def test_a_backup_key_is_not_listed_as_a_writer(self):
+        self.lode("bucket", "create", "archive", "--versioning")
+        self.lode("key", "create", "archiver", "--backup", "--bucket", "archive")
+        self.assertRegex(self.lode("access", "list", "archive"), r"archiver \(\S+\) +read and add ")
 
     def test_event_rules_are_added_once_and_removed(self):
         hook = Webhook()

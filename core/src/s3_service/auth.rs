@@ -154,7 +154,7 @@ impl<'a> Client<'a> {
 
     /// Refuses credentials that expire. Nothing would tie an access key without an owner to them, so it would outlive them.
     pub(super) fn require_permanent(self) -> Result<(), S3Error> {
-        if self.0.and_then(|login| login.member.as_ref()).is_some_and(|member| member.expires) {
+        if self.0.and_then(|login| login.member.as_ref()).is_some_and(|member| member.expires.is_some()) {
             return Err(denied(
                 "Credentials that expire cannot create an access key without an owner, or open the HTTP API to everybody. Sign in \
                  as the user.",

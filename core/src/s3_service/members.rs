@@ -38,8 +38,8 @@ pub(super) struct Member {
     pub(super) kind: Kind,
     /// Whose service accounts it may count as its own. `None` if it acts for an access key.
     pub(super) owner: Option<Owner>,
-    /// Whether its credentials expire.
-    pub(super) expires: bool,
+    /// When its credentials expire, if they do.
+    pub(super) expires: Option<WallTime>,
     /// The single sign-on that its credentials come from.
     pub(super) sign_in: Option<SignIn>,
     /// The claims of a single sign-on user's ID token, to which policies can refer.
@@ -189,7 +189,7 @@ impl Service {
         let secret = Token::secret(sealed, store_secret, &parent.key.secret);
         let key = DerivedKey { id: token.id, secret, is_enabled: true, created: token.expires };
         let mut member = parent.derive(Kind::Temporary, key);
-        member.expires = true;
+        member.expires = Some(member.expires.map_or(token.expires, |of_parent| of_parent.min(token.expires)));
         reader.limit_by_policy(&mut member, "its session policy", token.policy.as_deref());
         if token.sign_in.is_some() {
             // The provider's policies limit temporary credentials even where a bucket's policy allows more.
@@ -304,7 +304,7 @@ impl Reader<'_> {
             grants: Grants::empty(id.clone()),
             kind: if user.sign_on.is_some() { Kind::Person } else { Kind::User },
             owner: Some(user.as_owner(id)),
-            expires: false,
+            expires: None,
             sign_in: None,
             claims: None,
         };
@@ -401,7 +401,7 @@ impl Reader<'_> {
         let is_enabled = account.is_enabled && account.expires.is_none_or(|end| self.service.host.time_of_day() < end);
         let key = DerivedKey { id: id.clone(), secret: account.secret.clone(), is_enabled, created: account.created };
         let mut member = owner.derive(Kind::ServiceAccount, key);
-        member.expires = account.expires.is_some();
+        member.expires = account.expires;
         self.limit_by_policy(&mut member, "its own policy", account.policy.as_deref());
         // This marks a backup key, which may add data but never destroy any.
         member.grants.adds_only = account.adds_only;
@@ -421,7 +421,7 @@ impl Member {
     /// The root key or an access key, as the parent of another key.
     fn from_access_key(key: Arc<AccessKey>, owner: Option<Owner>) -> Self {
         let grants = Grants { access: Some(key.access.clone()), ..Grants::empty(key.id.clone()) };
-        Self { key, grants, kind: Kind::User, owner, expires: false, sign_in: None, claims: None }
+        Self { key, grants, kind: Kind::User, owner, expires: None, sign_in: None, claims: None }
     }
 
     /// A member with another key and the same permissions, which works only while this one does.

@@ -21,7 +21,7 @@ import { linkTo, listing } from "../team/parts.js";
 
 const KINDS = { user: "User", group: "Group", key: "Access key" };
 const GRANTS = { read: "Read only", write: "Read and write" };
-const ACCESS = { ...GRANTS, "write-only": "Write only", partial: "Some prefixes or actions" };
+const ACCESS = { ...GRANTS, "write-only": "Write only", backup: "Read and add", partial: "Some prefixes or actions" };
 
 /** The card, or null if the session may neither list nor grant access. @param {Page} page */
 export async function grantsCard(page) {

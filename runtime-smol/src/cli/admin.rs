@@ -108,7 +108,7 @@ fn request_target(call_name: &str, query: &[(&str, &str)]) -> String {
 }
 
 /// Reads a response whose fields are all required.
-fn read_response<T: serde::de::DeserializeOwned>(response: &Value) -> Result<T, Failure> {
+pub(super) fn read_response<T: serde::de::DeserializeOwned>(response: &Value) -> Result<T, Failure> {
     T::deserialize(response).map_err(|error| Failure::InvalidResponse(error.to_string()))
 }
 

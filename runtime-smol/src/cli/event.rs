@@ -141,7 +141,7 @@ fn table(rules: &[Rule]) -> String {
     let mut table = Table::new(&["TARGET", "EVENTS", "PREFIX", "SUFFIX"]);
     for Rule { target, filter, .. } in rules {
         let cells = [&target.to_string(), &filter.events.join(" "), &filter.prefix, &filter.suffix];
-        table.row(cells.map(|text| Cell::left(for_people(text))).into());
+        table.row(cells.map(Cell::left).into());
     }
     table.render(false)
 }

@@ -19,7 +19,7 @@ use super::lenient_json;
 use super::table::{Cell, Table};
 use crate::startup::args::{ClusterArgs, CreateKeyArgs, KeyAction, KeyArgs, OneKeyArgs, RequireKeyArgs, Switch};
 use crate::startup::failure::Failure;
-use crate::startup::name::{escape_for_query, for_people};
+use crate::startup::name::escape_for_query;
 use crate::startup::output::{Output, remark, to_json};
 use crate::startup::root_key;
 use crate::startup::root_key::AWS_LINES;
@@ -337,7 +337,7 @@ fn key_table(keys: &Keys) -> String {
 }
 
 fn printable_row<const N: usize>(texts: [&str; N]) -> Vec<Cell> {
-    texts.into_iter().map(|text| Cell::left(for_people(text))).collect()
+    texts.into_iter().map(Cell::left).collect()
 }
 
 #[cfg(test)]

@@ -1,15 +1,15 @@
 //! `lode share`: prints a presigned URL for an object.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use http_types::Method;
 use lode_core::auth::access_key::{Access, AccessKey, AnyKeyId};
 use lode_core::routes::console::{LinkError, LinkRequest, S3Url as S3Address};
 use lode_smol::api::s3::REGION;
 use lode_smol::http::client::Request;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-use super::admin::Admin;
+use super::admin::{Admin, read_response};
 use super::api_servers::ApiServers;
 use super::client_key;
 use super::cluster::refusal;
@@ -28,6 +28,15 @@ struct Report {
     expires: String,
 }
 
+/// The parts of the response to `whoami` that a link depends on.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Caller {
+    s3_url: String,
+    /// When the access key expires, and its links with it.
+    expires_ms: Option<u64>,
+}
+
 /// Runs the command.
 pub(super) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure> {
     let cluster = &args.common.cluster;
@@ -43,9 +52,15 @@ pub(super) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
     })?;
     let signer = client_key::find(cluster)?.ok_or_else(|| Failure::Usage(client_key::missing()))?;
     require_readable(&ApiServers::new(cluster), &s3_target(&path)).await?;
+    let caller: Caller = match Admin::new(cluster).get("whoami", &[]).await {
+        Ok(response) => read_response(&response)?,
+        // A server that does not serve S3 itself has no such call.
+        Err(_) if args.s3_url.is_some() => Caller::default(),
+        Err(failure) => return Err(failure),
+    };
     let address = match &args.s3_url {
         Some(address) => address.clone(),
-        None => reported_address(&Admin::new(cluster)).await?,
+        None => caller.s3_address()?,
     };
 
     let invalid = |error: &dyn std::fmt::Display| Failure::Usage(error.to_string());
@@ -53,14 +68,14 @@ pub(super) async fn run(args: &ShareArgs, output: Output) -> Result<(), Failure>
     let signer =
         AccessKey::new(id, signer.secret().clone(), String::new(), Access::FULL).map_err(|error| invalid(&error))?;
     let url = link.sign(&signer, &address, REGION, client_key::now());
-    let expires = humantime::format_rfc3339_seconds(SystemTime::now() + *args.expires).to_string();
+    let wanted_end = SystemTime::now() + *args.expires;
+    let earlier_end = caller.expiry().filter(|of_key| *of_key < wanted_end);
+    let expires = humantime::format_rfc3339_seconds(earlier_end.unwrap_or(wanted_end)).to_string();
     let report = Report { url, expires };
     output.answer(&format!("{}\n", report.url), &to_json(&report))?;
     if output.shows_progress() {
-        remark(&format!(
-            "Anybody with this link can download the object until {}, unless your access key ends earlier.",
-            report.expires
-        ));
+        let cause = if earlier_end.is_some() { ", when your access key expires" } else { "" };
+        remark(&format!("Anybody with this link can download the object until {}{cause}.", report.expires));
     }
     Ok(())
 }
@@ -75,8 +90,13 @@ async fn require_readable(servers: &ApiServers, target: &str) -> Result<(), Fail
     if response.status() == 200 { Ok(()) } else { Err(refusal(response).await) }
 }
 
-async fn reported_address(admin: &Admin) -> Result<S3Address, Failure> {
-    let caller = admin.get("whoami", &[]).await?;
-    let address = caller.get("s3_url").and_then(|url| url.as_str()?.parse().ok());
-    address.ok_or_else(|| Failure::Usage("this server reports no address for S3: give one with --s3-url".to_owned()))
+impl Caller {
+    fn s3_address(&self) -> Result<S3Address, Failure> {
+        let missing = |_| Failure::Usage("this server reports no address for S3: give one with --s3-url".to_owned());
+        self.s3_url.parse().map_err(missing)
+    }
+
+    fn expiry(&self) -> Option<SystemTime> {
+        SystemTime::UNIX_EPOCH.checked_add(Duration::from_millis(self.expires_ms?))
+    }
 }

@@ -2,6 +2,8 @@
 
 use clap::builder::styling::{AnsiColor, Color, Style};
 
+use crate::startup::name::for_people;
+
 /// Whether a text is good or bad news, which decides its colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Tone {
@@ -33,13 +35,14 @@ pub(super) struct Cell {
 }
 
 impl Cell {
+    /// Creates a left-aligned cell. Control characters are escaped, because users choose the names in a table.
     pub(super) fn left(text: impl Into<String>) -> Self {
-        Self { text: text.into(), is_right_aligned: false, tone: Tone::Plain }
+        Self { text: for_people(&text.into()), is_right_aligned: false, tone: Tone::Plain }
     }
 
     /// Creates a right-aligned cell, as for a number.
     pub(super) fn right(text: impl Into<String>) -> Self {
-        Self { text: text.into(), is_right_aligned: true, tone: Tone::Plain }
+        Self { is_right_aligned: true, ..Self::left(text) }
     }
 
     pub(super) const fn tone(mut self, tone: Tone) -> Self {
@@ -103,6 +106,13 @@ fn render_line(line: &[Cell], widths: &[usize], colours: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_name_can_neither_add_a_row_nor_command_the_terminal() {
+        let mut table = Table::new(&["NAME"]);
+        table.row(vec![Cell::left("a\nb\u{1b}[2J")]);
+        assert_eq!(table.render(false), "NAME\na\\nb\\u{1b}[2J\n");
+    }
 
     #[test]
     fn columns_line_up_with_and_without_colours() {

@@ -40,6 +40,8 @@ enum Level {
     Partial,
     Read,
     WriteOnly,
+    /// Reading and adding, but destroying nothing.
+    Backup,
     /// This includes reading.
     Write,
 }
@@ -212,12 +214,13 @@ impl<'a> Directory<'a> {
             let policy = Arc::new(IdentityPolicy::read(text.as_bytes()).ok()?);
             grants.limits.push([Attached { origin: String::new(), policy }].into());
         }
+        let level = Level::from_grants(&grants, self.bucket);
         Some(Entry {
             kind: Kind::Key,
             id: id.to_string(),
             name: account.name.clone(),
             enabled: account.is_enabled && is_owner_active && !is_expired,
-            access: Level::from_grants(&grants, self.bucket),
+            access: if account.adds_only && level == Level::Write { Level::Backup } else { level },
             granted: None,
         })
     }

@@ -104,6 +104,9 @@ struct ClientInfo<'a> {
     actions: Vec<&'static str>,
     /// Where this server serves S3, for presigned URLs. Empty if it does not.
     s3_url: &'a str,
+    /// When the credentials expire, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expires_ms: Option<u64>,
 }
 
 impl Admin<'_> {
@@ -222,6 +225,7 @@ impl Admin<'_> {
             is_of_root: self.service.is_root(self.principal().as_str()),
             s3_url: &self.service.config.own_url,
             name: key.holder.as_ref().map_or(key.id.as_str(), |holder| &holder.name),
+            expires_ms: self.login.member.as_ref().and_then(|member| Some(member.expires?.as_millis())),
             may_everything: self.has_all_permissions(),
             actions: ADMIN_ACTIONS.into_iter().filter(|action| self.may_use(action)).collect(),
         }))

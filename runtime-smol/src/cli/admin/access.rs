@@ -93,9 +93,13 @@ pub(in crate::cli) fn table(response: &Value) -> Result<String, Failure> {
             (_, None) => "policies".to_owned(),
         };
         let name = if name.is_empty() || name == id { id } else { format!("{name} ({id})") };
-        let access = if access == "write" { "read and write" } else { &access };
+        let access = match &*access {
+            "write" => "read and write",
+            "backup" => "read and add",
+            other => other,
+        };
         let cells: [&str; 5] = [&kind, &name, access, &through, if enabled { "" } else { "disabled" }];
-        table.row(cells.map(|text| Cell::left(for_people(text))).into());
+        table.row(cells.map(Cell::left).into());
     }
     Ok(table.render(false))
 }

@@ -10,7 +10,6 @@ use crate::cli::folder::Folder;
 use crate::cli::table::{Cell, Table};
 use crate::startup::args::DuArgs;
 use crate::startup::failure::Failure;
-use crate::startup::name::for_people;
 use crate::startup::output::{Output, remark, to_json};
 use crate::startup::progress::{Counting, size};
 
@@ -131,6 +130,6 @@ impl Sizes {
             self.kept_versions.to_string(),
             size(self.kept_bytes),
         ];
-        figures.into_iter().map(Cell::right).chain([Cell::left(for_people(name))]).collect()
+        figures.into_iter().map(Cell::right).chain([Cell::left(name)]).collect()
     }
 }

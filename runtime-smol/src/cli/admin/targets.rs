@@ -12,7 +12,6 @@ use crate::cli::table::{Cell, Table};
 use crate::startup::args::{NewTarget, TargetAction, TargetFailures};
 use crate::startup::declared_file::secret_in;
 use crate::startup::failure::Failure;
-use crate::startup::name::for_people;
 use crate::startup::output::{Output, to_json};
 
 #[derive(Serialize)]
@@ -154,7 +153,7 @@ async fn list_failures(admin: &Admin, wanted: &TargetFailures, output: Output) -
             Cell::left(failure.event.as_str()),
             Cell::left(failure.time.as_str()),
             Cell::right(failure.attempts.to_string()),
-            Cell::left(for_people(failure.error.as_deref().unwrap_or("waits for an earlier event"))),
+            Cell::left(failure.error.as_deref().unwrap_or("waits for an earlier event")),
         ]);
     }
     let message = if list.failures.is_empty() { "no refused events\n".to_owned() } else { table.render(false) };
@@ -168,7 +167,7 @@ pub(in crate::cli) fn table(targets: &[Value]) -> String {
         let target: Target = lenient_json::read(entry);
         table.row(vec![
             Cell::left(target.arn.as_str()),
-            Cell::left(for_people(target.address.as_deref().unwrap_or("unknown"))),
+            Cell::left(target.address.as_deref().unwrap_or("unknown")),
             Cell::right(target.backlog.to_string()),
             Cell::left(target.gap.since.as_str()),
             Cell::left(target.error.as_str()),

@@ -11,7 +11,6 @@ use super::{Admin, read_response};
 use crate::cli::table::{Cell, Table};
 use crate::startup::args::TopArgs;
 use crate::startup::failure::Failure;
-use crate::startup::name::for_people;
 use crate::startup::output::Output;
 use crate::startup::progress::{counted, size};
 
@@ -79,5 +78,5 @@ fn cells(row: &ActivityRow) -> Vec<Cell> {
         duration(row.median_ms),
         duration(row.p99_ms),
     ];
-    [Cell::left(for_people(&row.name))].into_iter().chain(figures.map(Cell::right)).collect()
+    [Cell::left(&row.name)].into_iter().chain(figures.map(Cell::right)).collect()
 }

@@ -168,7 +168,7 @@ fn bucket_table(
     for bucket in &report.buckets {
         let Outcome { source, target, tally, .. } = bucket;
         let name = if source == target { source } else { &format!("{source} as {target}") };
-        let mut row = vec![Cell::left(for_people(name)), Cell::right(count_and_size(tally.versions, tally.bytes))];
+        let mut row = vec![Cell::left(name), Cell::right(count_and_size(tally.versions, tally.bytes))];
         row.extend(last_cells(bucket).map(Cell::right));
         table.row(row);
     }

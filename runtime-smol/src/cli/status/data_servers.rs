@@ -22,8 +22,8 @@ impl View {
         let mut table = Table::new(&columns);
         let mut add_row = |mut row: Vec<Cell>, endpoint: Option<&str>, folder: Option<&str>| {
             if has_disk_ids {
-                row.push(Cell::left(for_people(endpoint.unwrap_or("-"))));
-                row.push(Cell::left(for_people(folder.unwrap_or("-"))));
+                row.push(Cell::left(endpoint.unwrap_or("-")));
+                row.push(Cell::left(folder.unwrap_or("-")));
             }
             table.row(row);
         };
