@@ -8,7 +8,7 @@ use std::process::Command;
 
 use proc_macro::TokenStream;
 
-/// Expands to a `&'static str` with the version of the package and the commit: `0.1.0 (7a507b53c0de)`.
+/// Expands to a `&'static str` with the version of the package and the commit: `0.2.0 (7a507b53c0de)`.
 ///
 /// The commit is left out if git is not installed, or if the sources are not in a repository.
 #[proc_macro]

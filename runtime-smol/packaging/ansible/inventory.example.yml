@@ -4,7 +4,7 @@ all:
   vars:
     ansible_host: "{{ lode_address }}"
     ansible_user: root
-    lode_package: "{{ inventory_dir }}/lode_0.1.0_amd64.deb"
+    lode_package: "{{ inventory_dir }}/lode_0.2.0_amd64.deb"
     lode_disks: [/mnt/d1, /mnt/d2]
   children:
     # The machines that store objects and answer clients: three or more.
