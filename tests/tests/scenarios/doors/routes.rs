@@ -8,9 +8,9 @@ use lode_core::s3::call::{BucketSetting, Call, ObjectSetting};
 use lode_core::s3::request::RequestHead;
 
 /// Texts in the source that begin like a path, but are none of a server: files, and parts of other texts.
-const NO_ROUTES: [&str; 15] = [
-    "api", "aws4", "dev", "error", "etc", "lode", "oauth", "photos", "proc", "s3", "storage", "sys", "system", "trace",
-    "usr",
+const NO_ROUTES: [&str; 18] = [
+    "api", "aws4", "dev", "error", "etc", "identity", "lode", "members", "oauth", "photos", "policy", "proc", "s3",
+    "storage", "sys", "system", "trace", "usr",
 ];
 
 fn source(path: &str) -> PathBuf {
