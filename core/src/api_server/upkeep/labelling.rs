@@ -90,6 +90,20 @@ impl Labelling {
     }
 }
 
+/// A disk that was slow only once, such as one that had to spin up, still gets time for its label. The write's two waits together
+/// then exceed their timeout by at most this much.
+const MAX_EXTRA_TIME: Duration = Duration::from_millis(500);
+
+/// Healthy disks do not answer at the same instant, so a write that has used up all its time still waits this long for them.
+const MIN_GRACE: Duration = Duration::from_millis(50);
+
+/// How long a write waits for all its labels, if it has `waited` so long for slow copies or shards.
+fn grace_period(timeout: Duration, waited: Duration) -> Duration {
+    let extra = (timeout / 4).min(MAX_EXTRA_TIME);
+    let extra_left = extra.saturating_sub(waited.saturating_sub(timeout));
+    timeout.saturating_sub(waited).max(extra_left).max(MIN_GRACE.min(extra))
+}
+
 /// Counts the answers about one label.
 #[derive(Debug, Clone)]
 pub(super) struct Wait {
@@ -117,9 +131,7 @@ impl Wait {
             Source::NewWrite { minimum } => minimum,
             Source::EarlierWrite => 1,
         };
-        // A disk that was slow only once, such as one that had to spin up, still gets time for its label.
-        let shortest_grace = config.timeout_with_others() / 4;
-        let grace = config.timeout_with_others().saturating_sub(labelling.already_waited).max(shortest_grace);
+        let grace = grace_period(config.timeout_with_others(), labelling.already_waited);
         Self {
             complete,
             minimum: minimum.min(complete),
@@ -183,5 +195,24 @@ impl Wait {
         } else {
             None
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn grace_millis(timeout_millis: u64, waited_millis: u64) -> u128 {
+        grace_period(Duration::from_millis(timeout_millis), Duration::from_millis(waited_millis)).as_millis()
+    }
+
+    #[test]
+    fn one_slow_disk_does_not_delay_a_write_twice() {
+        assert_eq!(grace_millis(2000, 0), 2000);
+        assert_eq!(grace_millis(2000, 1200), 800);
+        assert_eq!(grace_millis(2000, 1900), 500);
+        assert_eq!(grace_millis(2000, 2300), 200);
+        assert_eq!(grace_millis(2000, 3000), 50);
+        assert_eq!(grace_millis(20_000, 20_000), 500);
     }
 }
