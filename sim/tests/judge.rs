@@ -9,11 +9,19 @@ use lode_sim::base::trace::Keep;
 use lode_sim::history::Violation;
 use lode_sim::run::Run;
 use lode_sim::scenario::{self, play};
+use lode_sim::small::mirror;
 use lode_sim::swarm::Swarm;
 use lode_sim::{draw, run};
 
 /// Default number of seeds. `tests/run simulator` continues from here with the much faster release build.
 const SEEDS: u64 = 20;
+
+/// From this seed on, every run has an undo window or event targets.
+const FIRST_UNDO_SEED: u64 = 2_000_000_000_000;
+
+fn seeds() -> u64 {
+    std::env::var("LODE_JUDGE_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap())
+}
 
 #[test]
 fn every_scenario_holds() {
@@ -24,8 +32,24 @@ fn every_scenario_holds() {
 
 #[test]
 fn the_first_seeds_hold() {
-    let runs = std::env::var("LODE_JUDGE_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap());
-    assert_all_hold(runs, |seed| format!("--seed {seed}"), |seed| run::run(&draw::from_seed(seed), Keep::Nothing));
+    assert_seeds_hold(0, seeds());
+}
+
+#[test]
+fn the_first_seeds_with_undo_hold() {
+    // These runs take longer than the others.
+    assert_seeds_hold(FIRST_UNDO_SEED, seeds() / 10);
+}
+
+#[test]
+fn the_first_seeds_of_the_mirror_hold() {
+    assert_eq!(mirror::SIMULATION.run(1, seeds()).failure, None);
+}
+
+#[track_caller]
+fn assert_seeds_hold(first_seed: u64, runs: u64) {
+    let arguments = |number| format!("--seed {}", first_seed + number);
+    assert_all_hold(runs, arguments, |number| run::run(&draw::from_seed(first_seed + number), Keep::Nothing));
 }
 
 /// Calls `run` with each number below `runs`, on all cores, until a run violates a rule. `arguments` returns the

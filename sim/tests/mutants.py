@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Changes one small place of the core's state machines at a time, and checks whether a test notices.
+"""Changes one small place of the core's access rules, undo, recovery or mirror at a time, and checks whether a test notices.
 
 The changes come from `cargo mutants` (cargo install --locked cargo-mutants cargo-nextest). Their order is shuffled with
 a seed, so that the first ones are a random sample. Each change is made in copies of the sources. The core's own tests
@@ -28,13 +28,9 @@ import threading
 TOP = pathlib.Path(__file__).resolve().parents[2]
 VERDICTS = TOP / "sim/tests/mutants.tsv"
 MACHINES = [
-    "core/src/{cluster/membership,cluster/locate,cluster/heartbeat,redundancy/placement,http/select,api_server,data_server}.rs",
-    "core/src/api_server/*.rs",
-    "core/src/data_server/*.rs",
-    "core/src/api_server/{versions,upkeep,upkeep/repair}/*.rs",
-    "core/src/redundancy/placement/*.rs",
-    "core/src/redundancy/copies/*.rs",
-    "core/src/catalog/{write,listing,model}.rs",
+    "core/src/{s3/access,catalog/history,recovery,catalog/mirror}.rs",
+    "core/src/{s3/access,catalog/history,recovery,catalog/mirror}/**/*.rs",
+    "core/src/s3_service/{undo,views,history_expiry,admin/undo}.rs",
 ]
 MOST_MEMORY = 12 << 30
 # A test that runs longer than this is in an endless loop.
