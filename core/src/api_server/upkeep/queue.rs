@@ -4,6 +4,9 @@
 //! The queue has a fixed capacity. Half of it is reserved for blobs with only one copy left, so that these still fit
 //! when a copy check finds very many others. The copy check comes back for blobs that did not fit.
 //!
+//! Urgent repairs that time out come back into the queue, and could keep the others from ever getting a turn. So if no repair has
+//! succeeded while a batch failed, the least urgent blobs come first for as long as that batch took.
+//!
 //! Conversions and the moves of rebalancing each have a queue of their own. These take turns while nothing is to be repaired.
 //! Their jobs wait for bandwidth in the queue, where they delay no repair and can still be dropped.
 
@@ -11,6 +14,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::job::{Kind, RepairJob, Urgency};
+use crate::base::time::Instant;
 use crate::cluster::config::UpkeepConfig;
 use crate::cluster::inventory::bundle::MAX_BUNDLE_BYTES;
 use crate::object::BlobId;
@@ -31,6 +35,9 @@ pub(super) struct RepairQueue {
     moves: BTreeMap<BlobId, RepairJob>,
     conversions: BTreeMap<BlobId, RepairJob>,
     is_turn_of_moves: bool,
+    /// When the last batch of repairs ended that did not fail as a whole.
+    last_success: Instant,
+    least_urgent_first_until: Instant,
     /// The bytes of each running job, by its [`Kind`].
     running: [BTreeMap<BlobId, u64>; 3],
     /// How many repairs and conversions have ended.
@@ -39,9 +46,9 @@ pub(super) struct RepairQueue {
 
 impl RepairQueue {
     /// Takes the jobs of the next batch. Each counts as running until it [ends](Self::end).
-    pub(super) fn begin(&mut self, config: &UpkeepConfig) -> (Kind, Vec<RepairJob>) {
-        let (kind, jobs) = if !self.waiting.is_empty() {
-            (Kind::Repairs, take_batch(&mut self.waiting, config))
+    pub(super) fn begin(&mut self, now: Instant, config: &UpkeepConfig) -> (Kind, Vec<RepairJob>) {
+        let (kind, jobs) = if let Some(first) = self.take_next_repair(now) {
+            (Kind::Repairs, fill_batch(first, &mut self.waiting, config))
         } else if self.conversions.is_empty() || (self.is_turn_of_moves && !self.moves.is_empty()) {
             self.is_turn_of_moves = false;
             (Kind::Moves, take_batch(&mut self.moves, config))
@@ -52,6 +59,27 @@ impl RepairQueue {
         jobs.iter().for_each(|job| _ = self.turns.remove(&job.blob.blob));
         self.running[kind as usize].extend(jobs.iter().map(|job| (job.blob.blob, job.size_bytes)));
         (kind, jobs)
+    }
+
+    fn take_next_repair(&mut self, now: Instant) -> Option<RepairJob> {
+        if self.least_urgent_first_until <= now {
+            return self.waiting.pop_first().map(|(_, job)| job);
+        }
+        let (&(least_urgency, _), _) = self.waiting.last_key_value()?;
+        let (&turn, _) = self.waiting.range((least_urgency, 0)..).next()?;
+        self.waiting.remove(&turn)
+    }
+
+    /// At least one repair of a batch has not failed.
+    pub(super) const fn batch_succeeded(&mut self, now: Instant) {
+        self.last_success = now;
+    }
+
+    /// All repairs of a batch have failed.
+    pub(super) fn batch_failed(&mut self, began: Instant, now: Instant) {
+        if self.last_success <= began {
+            self.least_urgent_first_until = self.least_urgent_first_until.max(now + (now - began));
+        }
     }
 
     pub(super) fn end(&mut self, blob: BlobId) {
@@ -163,9 +191,14 @@ impl RepairQueue {
     }
 }
 
-/// Takes the first job of a queue. If its blob is small, other small ones that are as urgent come with it.
-fn take_batch<K: Ord>(queue: &mut BTreeMap<K, RepairJob>, config: &UpkeepConfig) -> Vec<RepairJob> {
+/// Takes the batch that begins with the first job of a queue.
+fn take_batch(queue: &mut BTreeMap<BlobId, RepairJob>, config: &UpkeepConfig) -> Vec<RepairJob> {
     let Some((_, first)) = queue.pop_first() else { return Vec::new() };
+    fill_batch(first, queue, config)
+}
+
+/// If the blob of the `first` job is small, other small ones that are as urgent come with it.
+fn fill_batch<K: Ord>(first: RepairJob, queue: &mut BTreeMap<K, RepairJob>, config: &UpkeepConfig) -> Vec<RepairJob> {
     // The other half of a bundle is for names and metadata.
     let most_bytes = (config.paced_bytes_per_second() / BURSTS_PER_SECOND).min(MAX_BUNDLE_BYTES as u64 / 2);
     let (urgency, mut bytes) = (first.urgency(), first.size_bytes);
@@ -215,6 +248,25 @@ mod tests {
         // A blob that has lost another copy since becomes more urgent, and never less.
         assert!(repairs.add(job(5, 1), &config) && repairs.add(job(4, 3), &config));
         assert_eq!((order(&repairs), repairs.bytes_to_copy()), ([4, 5, 3, 2, 1].into(), 50));
+    }
+
+    #[test]
+    fn urgent_repairs_that_keep_failing_leave_time_for_the_others() {
+        let config = UpkeepConfig::default();
+        let at = |seconds| Instant::START + core::time::Duration::from_secs(seconds);
+        let first_at = |repairs: &RepairQueue, seconds| {
+            let (_, jobs) = repairs.clone().begin(at(seconds), &config);
+            jobs[0].blob.blob.to_bytes()[0]
+        };
+        let mut repairs = RepairQueue::default();
+        for (number, copies) in [(1, 1), (2, 2), (3, 2)] {
+            assert!(repairs.add(job(number, copies), &config));
+        }
+        repairs.batch_succeeded(at(30));
+        repairs.batch_failed(at(0), at(60));
+        assert_eq!(first_at(&repairs, 60), 1, "other repairs have made progress meanwhile");
+        repairs.batch_failed(at(60), at(120));
+        assert_eq!([120, 179, 180].map(|seconds| first_at(&repairs, seconds)), [2, 2, 1]);
     }
 
     #[test]

@@ -76,7 +76,8 @@ impl Task for Repairs {
 
     fn step(&mut self, context: &mut UpkeepContext<'_>) {
         while self.next_step(context.state).is_some_and(|at| at <= context.now) {
-            let ((kind, jobs), pace) = (context.state.queue.begin(&context.state.config), context.state.pace);
+            let (kind, jobs) = context.state.queue.begin(context.now, &context.state.config);
+            let pace = context.state.pace;
             if kind != Kind::Repairs {
                 let time = pace.time_for(jobs.iter().map(|job| job.size_bytes).sum());
                 self.unhurried_until = self.unhurried_until.max(pace.free_at()).max(context.now) + time;
@@ -160,6 +161,11 @@ impl Repairs {
             let rested_at = own_rest_until.max(context.state.throttle.free_at());
             if batch.failed >= batch.size.max(FUTILE_SIZE) {
                 self.resting_until = now + FUTILE_PAUSE;
+            }
+            match batch.kind {
+                Kind::Repairs if batch.failed < batch.size => context.state.queue.batch_succeeded(now),
+                Kind::Repairs => context.state.queue.batch_failed(batch.began, now),
+                Kind::Conversions | Kind::Moves => {}
             }
             if batch.kind != Kind::Moves {
                 let with_rest = if self.yielding.is_deferring() { now } else { rested_at } - batch.began;
