@@ -2,6 +2,7 @@
 //! hold.
 //!
 //! `LODE_JUDGE_SEEDS` sets the number of seeds; `sim/mutants.md` explains its use.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::num::NonZeroUsize;
 
