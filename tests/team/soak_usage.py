@@ -177,7 +177,19 @@ def catalog_rows(store: Store) -> dict[str, int]:
     store.lode("catalog", "backup", backup, "--catalog", f"sqlite:{catalog}", variables=store.variables)
     with closing(sqlite3.connect(backup)) as database:
         tables = [name for (name,) in database.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
-        return {table: database.execute(f'SELECT count(*) FROM "{table}"').fetchone()[0] for table in tables}
+        rows = {table: database.execute(f'SELECT count(*) FROM "{table}"').fetchone()[0] for table in tables}
+        rows["held_ranges"] = count_unused_ranges(database)
+        return rows
+
+
+def count_unused_ranges(database: sqlite3.Connection) -> int:
+    """A row of `held_ranges` stands for 4,096 blob IDs on one disk. The batches of the change log need the rows that cover them."""
+
+    def range_of(blob: bytes) -> int:
+        return int.from_bytes(blob, "big") >> 12
+
+    used = {range_of(blob) for (blob,) in database.execute("SELECT blob FROM versions")}
+    return sum(range_of(first) not in used for (first,) in database.execute("SELECT first FROM held_ranges"))
 
 
 def most_leftover_bytes(sample: Sample, batches: int) -> int:
@@ -201,6 +213,8 @@ def leftovers(store: Store, sample: Sample, key_count: int, upload_count: int) -
         problems.append(f"the change log takes {sample.change_log} bytes, above {limit}")
     most_rows = {
         "versions": batches,
+        # Only the unused rows are counted.
+        "held_ranges": 0,
         "changes": 2 * sample.changes,
         # An upload is remembered for a day after it has ended.
         "uploads": upload_count,
