@@ -164,7 +164,7 @@ impl Service {
         CatalogGeneration(self.host.catalog_generation())
     }
 
-    /// Like [`log_for_client`](Self::log_for_client), for changes of which the first was made in this generation of the catalog.
+    /// Like [`log_for_client`](Self::log_for_client), for changes that began in this generation of the catalog.
     pub(super) async fn log_changes_made_in(&self, generation: CatalogGeneration) -> Result<(), UnknownOutcome> {
         if self.logs_later {
             return Ok(());

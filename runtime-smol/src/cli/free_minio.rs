@@ -30,7 +30,7 @@ const MAX_BATCH_BYTES: u64 = 4 << 30;
 /// Without `--json` or `--dry-run`, this many keys of each kind are named.
 const MAX_EXAMPLES: u64 = 20;
 
-const QUESTION: &str = "Delete MinIO's files? MinIO cannot be started afterwards: there is no way back.";
+const QUESTION: &str = "Delete MinIO's files? MinIO cannot be started afterwards, so there is no rollback.";
 
 /// The lines that `--json` prints.
 #[derive(Serialize)]

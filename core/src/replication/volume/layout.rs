@@ -105,7 +105,7 @@ struct Formatted {
 }
 
 impl ErasureSet {
-    /// Whether objects may exist of which none of the present disks knows.
+    /// Whether the missing disks may have objects that the present ones know nothing about.
     pub(super) const fn is_lost(&self) -> bool {
         self.disks.len() * 2 < self.size
     }

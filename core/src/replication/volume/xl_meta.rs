@@ -7,7 +7,7 @@
 //! | 1.0 | a map with the array `Versions` | no | no |
 //! | 1.1 | the same, wrapped in a binary | no | yes |
 //! | 1.2 | the same | yes | yes |
-//! | 1.3 | a binary with three numbers, of which the last is the count, and two binaries for each version | yes | yes |
+//! | 1.3 | a binary with three numbers (the last is the count), and two binaries for each version | yes | yes |
 //!
 //! The checksum is the low half of the binary's XXH64. The inline data is the byte 1 and a map from version IDs to the shards of
 //! small objects.

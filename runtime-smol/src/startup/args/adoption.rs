@@ -14,7 +14,7 @@ pub(crate) struct AdoptionArgs {
     /// Import the data of a stopped MinIO from these same directories, before serving
     ///
     /// `on` imports once, and leaves MinIO's files untouched, so it needs room for a second copy. `free` deletes them as it goes:
-    /// there is then NO WAY BACK to MinIO. `again` is like `on`, and also imports what MinIO has written since an earlier adoption.
+    /// there is then NO ROLLBACK to MinIO. `again` is like `on`, and also imports what MinIO has written since an earlier adoption.
     #[arg(
         long = "adopt-minio",
         value_name = "on|free|again",
@@ -33,7 +33,7 @@ pub(crate) struct AdoptionArgs {
     pub(crate) accepted_code: Option<String>,
 }
 
-/// Delete MinIO's files after `lode server --adopt-minio`; there is then no way back to MinIO
+/// Delete MinIO's files after `lode server --adopt-minio`; there is then no rollback to MinIO
 ///
 /// Run it on the server's machine, while the server runs. An object's files are deleted only if Lode has all its versions with
 /// full redundancy, and has read them back. You can interrupt the command and run it again.

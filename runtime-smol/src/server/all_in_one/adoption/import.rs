@@ -142,7 +142,7 @@ impl Adoption {
         let import = self.import_into(target, Options::default());
         if let Some(freeing) = freeing.as_mut().filter(|_| self.frees) {
             let Some(left_behind) = self.accepted_list(target)? else { return Ok(Outcome::AwaitsConsent) };
-            tracing::warn!("MinIO's files are deleted as they are imported. There is no way back to MinIO");
+            tracing::warn!("MinIO's files are deleted as they are imported. There is no rollback to MinIO");
             target.progress.state().mode = None;
             let mut files = FreedFiles { freeing, left_behind: &left_behind, target };
             // The import below reports the keys that stay, and the buckets that are skipped.
@@ -224,7 +224,7 @@ impl Adoption {
         let remedy = if self.frees {
             format!("Freeing MinIO's files adds only {}. Add disks", size(minio_bytes))
         } else {
-            "Add disks, or start with --adopt-minio=free, which deletes MinIO's files as it goes. There is then no way back to MinIO"
+            "Add disks, or start with --adopt-minio=free, which deletes MinIO's files as it goes. There is then no rollback to MinIO"
                 .to_owned()
         };
         Err(Failure::Usage(format!(
@@ -245,7 +245,7 @@ impl Adoption {
         let file = dirs.first().map(|dir| dir.file(LEFT_BEHIND)).unwrap_or_default();
         let code = list.code();
         let no_way_back =
-            if self.frees { " MinIO's files are then deleted, and there is no way back to MinIO." } else { "" };
+            if self.frees { " MinIO's files are then deleted, and there is no rollback to MinIO." } else { "" };
         tracing::error!(
             "the server does not serve yet, because {things} of MinIO cannot be imported: see {}. Fix the causes, and restart it. Or \
              restart it with --accept-left-behind {code} (LODE_ACCEPT_LEFT_BEHIND={code}) to leave these things as the list says. An \
@@ -277,7 +277,7 @@ impl Adoption {
             count => format!(", without the {count} in lode.sys/{LEFT_BEHIND}"),
         };
         let old_files = if self.local.volume.was_freed() {
-            "MinIO's files have been freed, so there is no way back. If any are left, `lode free-minio` checks and deletes them"
+            "MinIO's files have been freed, so there is no rollback. If any are left, `lode free-minio` checks and deletes them"
         } else {
             "MinIO's files are untouched. When you no longer want to go back, delete them with `lode free-minio`"
         };
