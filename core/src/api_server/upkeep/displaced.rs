@@ -4,8 +4,10 @@
 //! A recovery may make garbage live again. So garbage goes only on the word of the catalog that has named it.
 //!
 //! The copies of a removed version first wait until the change log tells of the removal. Until then only their labels show that
-//! its number was used, and after the loss of the catalog another version would get it. So do the copies of a version `null` if
-//! only the log tells that its successor is `null`, too. Until then only they show that an even older version `null` is gone.
+//! its number was used, and after the loss of the catalog another version would get it.
+//!
+//! A replaced version `null` also waits for the log if its successor's blob does not show that it is `null`. Without both the log's
+//! entry and the replaced blob, a recovery could bring back an even older version `null`.
 //!
 //! A data server gets one request for all its copies. The catalog then hears that they are gone, so that the garbage collection
 //! does not ask again. A single copy is not worth that transaction.

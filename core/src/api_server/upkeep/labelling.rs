@@ -90,8 +90,8 @@ impl Labelling {
     }
 }
 
-/// A disk that was slow only once, such as one that had to spin up, still gets time for its label. The write's two waits together
-/// then exceed their timeout by at most this much.
+/// A disk that was slow only once, such as one that had to spin up, still gets this much extra time for its label. If the wait for
+/// the copies has already exceeded the timeout, the excess is subtracted.
 const MAX_EXTRA_TIME: Duration = Duration::from_millis(500);
 
 /// Healthy disks do not answer at the same instant, so a write that has used up all its time still waits this long for them.
