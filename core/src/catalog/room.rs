@@ -18,6 +18,8 @@ use crate::object::is_log;
 /// Whether a catalog carries out this request even if it needs its reserve for that.
 #[must_use]
 pub fn may_use_reserve(request: &Request) -> bool {
+    // A recovery sends unmarked requests. Those stay wrapped, because a store cannot start until its recovery has ended.
+    let request = request.without_cause();
     if let Request::Version(VersionRequest::Commit(commit)) = request {
         let is_recovery_data = || is_log(&commit.path) || commit.path == settings_copy::path();
         return commit.state == State::Tombstone || (commit.path.bucket.is_hidden() && is_recovery_data());

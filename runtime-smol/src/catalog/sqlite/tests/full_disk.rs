@@ -4,6 +4,7 @@ use super::*;
 use crate::base::small_disk::{run_again_on_a_small_disk, small_disk};
 use lode_core::catalog::BlobOutcome;
 use lode_core::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, VersionAnswer, VersionRequest};
+use lode_core::object::event::{Cause, Source};
 use std::fs;
 use std::process::Command;
 
@@ -88,6 +89,9 @@ fn what_removes_something_has_room_on_a_full_disk() {
     let _no_room = fs::write(&filler, vec![0; 9 << 20]).unwrap_err();
     // Takes the room that is left in the journal.
     assert!((0..objects).any(|more| !is_written(&ask(&catalog, commit(&format!("more-{more}"), 1_000_000 + more, 1)))));
+    // Writes to a bucket with an undo window or with events say who has made them.
+    let request = Box::new(commit("attributed", 2_000_000, 1));
+    assert_no_room(&ask(&catalog, Request::Attributed { cause: Cause::from_source(Source::Lifecycle), request }));
     for number in 0..objects {
         if number == objects / 2 {
             // Restart while the reserve is in use.
