@@ -46,7 +46,8 @@ impl Judge<'_> {
         }
         let is_current = audited.as_ref().is_some_and(|audited| !audited.is_outdated);
         let tally = audited.map(|audited| audited.tally).unwrap_or_default();
-        if tally.without_copy > 0 {
+        // A stale catalog still lists versions that were deleted since, so their lack of copies means nothing.
+        if tally.without_copy > 0 && !self.has(&[Cause::CatalogStale]) {
             let summary = format!(
                 "Some data cannot be read: {} no copy or too few shards on working disks.",
                 counted(tally.without_copy, "version or part has", "versions or parts have")

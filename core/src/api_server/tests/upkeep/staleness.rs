@@ -12,6 +12,7 @@ use super::stories::{MINUTE, calm};
 use crate::api_server::messages::versions::VersionOperation;
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse};
 use crate::api_server::tests::bench::address;
+use crate::api_server::verdict::{Cause, Observed};
 use crate::base::id::RequestId;
 use crate::base::machine::{Effects, Machine as _};
 use crate::catalog::interface::{RecoveryRequest, Request, ServerRequest};
@@ -39,6 +40,26 @@ fn while_the_catalog_is_stale_nothing_is_collected_or_written() {
         let expected = somebody_knows.then_some(Refusal::StaleCatalog);
         assert_eq!(obstacles, [expected.clone(), expected]);
     }
+}
+
+#[test]
+fn what_was_deleted_after_the_backup_is_not_reported_as_unreadable() {
+    let mut cluster = calm(4);
+    let deleted = cluster.put("deleted", &[1, 2, 3]);
+    let backup = cluster.catalog.clone();
+    let later = cluster.put("later", &[1, 2, 3]);
+    cluster.disks.values_mut().for_each(|disk| _ = disk.remove(&deleted));
+    cluster.restart_with(backup);
+    let reports = |cluster: &Cluster, cause| {
+        let findings = cluster.apis[0].verdict(cluster.now, &Observed::default());
+        findings.iter().any(|finding| finding.cause == cause)
+    };
+    cluster.pass(MINUTE);
+    assert!(reports(&cluster, Cause::ObjectsUnreadable), "nothing shows yet that the catalog is stale");
+    cluster.remembers(2, later);
+    cluster.pass(10 * MINUTE);
+    assert!(reports(&cluster, Cause::CatalogStale));
+    assert!(!reports(&cluster, Cause::ObjectsUnreadable));
 }
 
 #[test]
