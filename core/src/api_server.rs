@@ -248,12 +248,14 @@ impl ApiServer {
         self.requests.len() + self.deferred.clients() + self.waiting_writes.len()
     }
 
-    /// Whether writes are acknowledged for the answer to this [`AskHeld`](messages::upkeep::UpkeepEffect::AskHeld). The driver should
-    /// then report a failure unless all held blobs have durable labels. Other such requests must succeed without them, so that
-    /// blobs can be rescued from a disk that takes no more writes.
+    /// Whether writes are acknowledged, or other copies are removed, for the answer to this
+    /// [`AskHeld`](messages::upkeep::UpkeepEffect::AskHeld). The driver should then report a failure unless all held blobs have
+    /// durable labels. Other such requests must succeed without them, so that blobs can be rescued from a disk that takes no more
+    /// writes.
     #[must_use]
     pub fn requires_labels(&self, ask: OperationId) -> bool {
-        matches!(self.pending.owner(ask), Some(Owner::Upkeep(task)) if *task == Upkeep::LABELS)
+        let Some(Owner::Upkeep(task)) = self.pending.owner(ask) else { return false };
+        self.upkeep.as_ref().is_some_and(|upkeep| upkeep.requires_labels(*task, ask))
     }
 
     /// How many locate queries are running.

@@ -64,8 +64,15 @@ pub(super) struct Batch {
 #[derive(Debug, Clone)]
 struct Sent {
     blobs: Vec<BlobId>,
-    /// Only for the question which of them it holds.
-    server: Option<ServerAddress>,
+    /// `None` for requests that are not questions.
+    question: Option<Question>,
+}
+
+/// Asks a data server which of some blobs it holds.
+#[derive(Debug, Clone)]
+struct Question {
+    server: ServerAddress,
+    requires_labels: bool,
 }
 
 impl Batch {
@@ -102,6 +109,12 @@ impl Batch {
         self.sent.contains_key(&id)
     }
 
+    /// Whether this request is a question that must fail if a label cannot be stored.
+    pub(super) fn requires_labels(&self, id: OperationId) -> bool {
+        let question = self.sent.get(&id).and_then(|sent| sent.question.as_ref());
+        question.is_some_and(|question| question.requires_labels)
+    }
+
     /// Keeps an answer for the next [`wake`](Self::wake).
     pub(super) fn answered(&mut self, now: Instant, id: OperationId, answer: Answer) {
         self.answers.extend(self.sent.remove(&id).map(|sent| (sent, answer)));
@@ -129,7 +142,7 @@ impl Batch {
 
     fn deliver(
         &mut self,
-        Sent { blobs, server }: Sent,
+        Sent { blobs, question }: Sent,
         answer: Answer,
         ended: &mut Vec<Ended>,
         context: &mut UpkeepContext<'_>,
@@ -146,11 +159,19 @@ impl Batch {
                 self.step(&blobs, ended, |repair, _| repair.catalog_answered(outcome.clone(), context))
             }
             Answer::Held(outcome) => {
-                let Some(server) = server else { unreachable!("a completion matches its effect") };
+                let Some(Question { server, requires_labels }) = question else {
+                    unreachable!("a completion matches its effect")
+                };
                 let held = outcome.ok().map(BTreeSet::from_iter);
                 let holds = |at: usize| held.as_ref().map(|held| held.contains(&blobs[at]));
                 let entry = |at: usize| Holder { server: server.clone(), shard: blobs[at].split_shard().1 }.entry();
-                self.step(&blobs, ended, |repair, at| repair.asked(&entry(at), holds(at), context));
+                if requires_labels {
+                    self.step(&blobs, ended, |repair, at| {
+                        repair.labelled(&entry(at), holds(at) == Some(true), context)
+                    });
+                } else {
+                    self.step(&blobs, ended, |repair, at| repair.asked(&entry(at), holds(at), context));
+                }
             }
             Answer::Copied(outcomes) => {
                 self.step(&blobs, ended, |repair, at| repair.copied(outcomes[at].clone(), context))
@@ -177,11 +198,21 @@ impl Batch {
     }
 
     fn send(&mut self, context: &mut UpkeepContext<'_>) {
-        let Outbox { may_transfer: _, asked, told, settings_for, questions, copies, recodes, verifications, removals } =
-            take(&mut context.state.outbox);
+        let Outbox {
+            may_transfer: _,
+            asked,
+            told,
+            settings_for,
+            questions,
+            labels,
+            copies,
+            recodes,
+            verifications,
+            removals,
+        } = take(&mut context.state.outbox);
         let (task, by) = (REPAIRS, context.ids.incarnation());
         let ids = |blobs: &[CommittedBlob]| blobs.iter().map(|blob| blob.blob).collect();
-        let mut sent = |blobs, server, id| self.sent.insert(id, Sent { blobs, server });
+        let mut sent = |blobs, question, id| self.sent.insert(id, Sent { blobs, question });
         if !told.is_empty() {
             context.tell_catalog(request_of(told, by));
         }
@@ -192,7 +223,12 @@ impl Batch {
             sent(settings_for, None, context.ask_catalog(task, Request::Bucket(BucketRequest::Redundancy)));
         }
         for (server, blobs) in questions {
-            sent(ids(&blobs), Some(server.clone()), context.ask_held(task, server, blobs));
+            let question = Question { server: server.clone(), requires_labels: false };
+            sent(ids(&blobs), Some(question), context.ask_held(task, server, blobs));
+        }
+        for (server, blobs) in labels {
+            let question = Question { server: server.clone(), requires_labels: true };
+            sent(ids(&blobs), Some(question), context.ask_held(task, server, blobs));
         }
         for ((from, to), blobs) in copies {
             sent(ids(&blobs), None, context.copy(task, blobs, from, to));

@@ -133,6 +133,8 @@ pub(super) struct Outbox {
     /// The repairs that wait for the settings of redundancy.
     pub(super) settings_for: Vec<BlobId>,
     pub(super) questions: BTreeMap<ServerAddress, Vec<CommittedBlob>>,
+    /// Like `questions`, but a server confirms only copies that have a durable label.
+    pub(super) labels: BTreeMap<ServerAddress, Vec<CommittedBlob>>,
     /// By source and target.
     pub(super) copies: BTreeMap<(ServerAddress, ServerAddress), Vec<CommittedBlob>>,
     pub(super) recodes: Vec<Recode>,

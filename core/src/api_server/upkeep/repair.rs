@@ -12,6 +12,8 @@
 //! | recoding  | the fragments were made, or it fails | noting                         |
 //! | copying   | the copy was made, or failed         | noting                         |
 //! | verifying | the copy was read, or failed         | noting                         |
+//! | labelling | a server has confirmed the label     | depends on the need            |
+//! | labelling | no server has confirmed it           | over                           |
 //! | retiring  | the catalog has retired the copy     | removing                       |
 //! | retiring  | the catalog refuses                  | over                           |
 //! | removing  | the copy was removed                 | noting                         |
@@ -34,8 +36,10 @@
 //! If only one copy will remain, it may have damage that was not discovered yet. So no other copy is given up before
 //! the remaining one was read completely or has just been written: → pacing.
 //!
-//! A copy on a failed disk makes no sound copy superfluous. It may be lost soon, and it may lack its label, which that disk can no
-//! longer store. A recovery would then not restore the version.
+//! A copy on a failed disk makes no sound copy superfluous, because it may be lost soon.
+//!
+//! A recovery restores a version only if one of its copies has a label, and a server confirms a copy even if it cannot store the
+//! label. So no copy is given up before one that remains is known to have it: → labelling. New copies are written with their label.
 //!
 //! Copying or reading a blob can take longer than a claim lasts, so the claim is renewed while the repair paces, copies
 //! or verifies. Even so, the claim can be lost, the blob can become garbage, and a disk can be replaced by an empty
@@ -111,6 +115,7 @@ enum Step {
     Copying { from: Holder, to: Holder },
     Recoding { from: Vec<Holder>, to: Vec<Holder> },
     Verifying { server: ServerAddress },
+    Labelling { asked: BTreeSet<ServerAddress>, is_confirmed: bool },
     Retiring { server: ServerAddress },
     Removing { server: ServerAddress },
 }
@@ -186,6 +191,7 @@ impl Repair {
             | Step::ReadingSettings
             | Step::Asking { .. }
             | Step::Noting
+            | Step::Labelling { .. }
             | Step::Retiring { .. }
             | Step::Removing { .. } => None,
         }
@@ -281,6 +287,7 @@ impl Repair {
                 | Step::Pacing { .. }
                 | Step::Copying { .. }
                 | Step::Verifying { .. }
+                | Step::Labelling { .. }
                 | Step::Retiring { .. }
                 | Step::Removing { .. },
                 Ok(_),
@@ -306,6 +313,28 @@ impl Repair {
             self.known.answers(server, holds);
         }
         if asked.is_empty() { self.note(context) } else { Progress::GoesOn }
+    }
+
+    /// A data server has reported whether it holds the blob with a durable label.
+    pub(super) fn labelled(
+        &mut self,
+        server: &ServerAddress,
+        has_label: bool,
+        context: &mut UpkeepContext<'_>,
+    ) -> Progress {
+        let Step::Labelling { asked, is_confirmed } = &mut self.step else { return Progress::GoesOn };
+        if asked.remove(server) && has_label {
+            *is_confirmed = true;
+            self.known.has_label(server.clone());
+        }
+        if !asked.is_empty() {
+            return Progress::GoesOn;
+        }
+        if *is_confirmed {
+            return self.go_on(context);
+        }
+        context.note_error(REPAIRS, alloc::format!("{server} has not stored a label, so a surplus copy stays"));
+        self.ends(AGAIN, context)
     }
 
     /// Copying has ended.
@@ -336,6 +365,7 @@ impl Repair {
         context.state.counters.bytes_copied += self.bytes_of(holder);
         context.state.backoff.stored(&holder.server);
         self.known.is_sound(holder.entry());
+        self.known.has_label(holder.entry());
         self.has_stored = true;
     }
 
@@ -592,9 +622,21 @@ impl Repair {
         if is_held && (relies_on_failed_disk || is_given_up) {
             return self.ends(AGAIN, context);
         }
+        if !keep.is_empty() && !self.known.is_any_labelled(&keep) {
+            return self.ask_for_labels(keep, context);
+        }
         self.has_read_settings = false;
         context.state.outbox.asked.push((self.blob(), RepairStep::Retire { server: server.clone(), keep }));
         self.step = Step::Retiring { server };
+        Progress::GoesOn
+    }
+
+    fn ask_for_labels(&mut self, keep: Vec<ServerAddress>, context: &mut UpkeepContext<'_>) -> Progress {
+        for holder in keep.iter().map(Holder::from_entry) {
+            let stored = self.stored_as(&holder);
+            context.state.outbox.labels.entry(holder.server).or_default().push(stored);
+        }
+        self.step = Step::Labelling { asked: keep.into_iter().collect(), is_confirmed: false };
         Progress::GoesOn
     }
 

@@ -132,6 +132,11 @@ impl Repairs {
         Some(usual.saturating_mul(u32::try_from(rounds).unwrap_or(u32::MAX)))
     }
 
+    /// Whether a repair gives up a copy if the answer to this request confirms another.
+    pub(super) fn requires_labels(&self, id: OperationId) -> bool {
+        self.batches.iter().any(|batch| batch.requires_labels(id))
+    }
+
     /// Hands an answer to its batch, whose deadline then says when it goes on.
     fn answer(&mut self, now: Instant, id: OperationId, answer: Answer) {
         if let Some(batch) = self.batches.iter_mut().find(|batch| batch.awaits(id)) {

@@ -8,8 +8,9 @@ use super::state::CatalogTrust;
 use super::task::Task;
 use super::{Tasks, Upkeep, UpkeepContext};
 use crate::api_server::context::Context;
+use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
-use crate::base::id::RequestId;
+use crate::base::id::{OperationId, RequestId};
 use crate::base::time::Instant;
 use crate::cluster::inventory::CommittedBlob;
 use crate::object::{BlobId, CommitProof};
@@ -72,6 +73,11 @@ impl Upkeep {
         if let Some(blob) = self.tasks.run.request_ends(request) {
             self.tasks.settling.doubt(now, blob);
         }
+    }
+
+    /// Whether this request of this task must fail if a data server cannot store a label.
+    pub(in crate::api_server) fn requires_labels(&self, task: TaskId, ask: OperationId) -> bool {
+        task == Self::LABELS || self.tasks.repairs.requires_labels(ask)
     }
 
     pub(in crate::api_server) const fn has_ended_label_waits(&self) -> bool {

@@ -82,6 +82,8 @@ pub(super) struct Cluster {
     pub(super) unreadable: BTreeSet<ServerAddress>,
     /// Servers that report a failed disk. Their copies can still be read.
     pub(super) broken: BTreeSet<ServerAddress>,
+    /// Servers whose copies lack their labels, and that cannot store them.
+    pub(super) without_labels: BTreeSet<ServerAddress>,
     /// Servers that are being drained.
     pub(super) drained: BTreeSet<ServerAddress>,
     /// The machines and disks that servers tell.
@@ -160,6 +162,7 @@ impl Cluster {
             questions: 0,
             unreadable: BTreeSet::new(),
             broken: BTreeSet::new(),
+            without_labels: BTreeSet::new(),
             drained: BTreeSet::new(),
             hardware: BTreeMap::new(),
             sizes: BTreeMap::new(),
@@ -523,7 +526,12 @@ impl Cluster {
                 let disk = &self.disks[&server];
                 let held = blobs.into_iter().map(|blob| blob.blob);
                 let held = held.filter(|blob| disk.contains_key(blob) && is_sound(blob)).collect();
-                UpkeepInput::Held { ask, outcome: answers(&server, &working).map(|()| held) }
+                let outcome = if self.without_labels.contains(&server) && self.apis[api].requires_labels(ask) {
+                    Err(TransferFailure::Refused { status: 503 })
+                } else {
+                    answers(&server, &working).map(|()| held)
+                };
+                UpkeepInput::Held { ask, outcome }
             }
             UpkeepEffect::ListBlobs { ask, server, after, limit, .. } => {
                 self.questions += 1;

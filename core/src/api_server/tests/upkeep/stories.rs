@@ -287,6 +287,20 @@ fn a_server_that_is_drained_is_emptied_soon_and_no_copy_is_missing_meanwhile() {
 }
 
 #[test]
+fn a_drain_does_not_remove_the_only_copy_that_has_a_label() {
+    let mut cluster = calm(2);
+    let blob = cluster.put("a", &[1, 2]);
+    cluster.pass(MINUTE);
+    cluster.without_labels.insert(address(2));
+    cluster.drained.insert(address(1));
+    cluster.pass(10 * MINUTE);
+    assert_eq!(cluster.holders(blob), [1, 2].map(address));
+    cluster.without_labels.clear();
+    cluster.pass(30 * MINUTE);
+    assert_eq!(cluster.holders(blob), [address(2)]);
+}
+
+#[test]
 fn a_drain_does_not_rely_on_a_copy_on_a_failed_disk() {
     let mut cluster = calm(2);
     let blob = cluster.put("a", &[1, 2]);

@@ -33,6 +33,8 @@ pub(super) struct Known {
     spoilt: BTreeSet<ServerAddress>,
     /// Servers whose copy this repair has written or read completely.
     sound: BTreeSet<ServerAddress>,
+    /// Servers that have confirmed the label of their copy, or have got it with a new copy.
+    labelled: BTreeSet<ServerAddress>,
     /// Fragments that are not what they should be, although their servers may confirm them.
     wrong: BTreeSet<ServerAddress>,
     /// The targets of a transfer that has failed. Some may have stored their fragment.
@@ -100,6 +102,7 @@ impl Known {
                     self.spoilt.insert(server.clone());
                 }
                 self.sound.remove(&server);
+                self.labelled.remove(&server);
                 self.denied.insert(server);
             }
         }
@@ -128,11 +131,20 @@ impl Known {
         self.held.insert(server);
     }
 
+    pub(super) fn has_label(&mut self, server: ServerAddress) {
+        self.labelled.insert(server);
+    }
+
+    pub(super) fn is_any_labelled(&self, servers: &[ServerAddress]) -> bool {
+        servers.iter().any(|server| self.labelled.contains(server))
+    }
+
     /// This server has no copy, or a damaged one.
     pub(super) fn has_no_sound_one(&mut self, server: ServerAddress) {
         self.retired.remove(&server);
         self.held.remove(&server);
         self.sound.remove(&server);
+        self.labelled.remove(&server);
         self.spoilt.insert(server.clone());
         self.denied.insert(server);
     }
