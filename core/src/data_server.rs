@@ -293,6 +293,13 @@ impl DataServer {
         self.lacks_inodes = are_lacking;
     }
 
+    /// Notes that compaction has dropped this many more blobs, because they were damaged. Heartbeats report them like other damage,
+    /// which makes the API servers replace them.
+    #[doc(hidden)]
+    pub const fn note_dropped_blobs(&mut self, blobs: u64) {
+        self.damaged.count_dropped(blobs);
+    }
+
     fn fire_timers(&mut self, now: Instant, effects: &mut Effects<DataEffect>) {
         if self.next_deadline().is_some_and(|deadline| deadline <= now) {
             if self.watchdog.has_begun(now) {

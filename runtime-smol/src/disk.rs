@@ -338,6 +338,11 @@ impl BlobStore {
         self.shared.packed.dead_bytes.load(Ordering::Relaxed)
     }
 
+    /// How many damaged blobs compaction has dropped since the last call.
+    pub(crate) fn take_dropped_blobs(&self) -> u64 {
+        self.shared.packed.dropped_blobs.swap(0, Ordering::Relaxed)
+    }
+
     fn log_once(&self, usable: Result<Space, StoreError>) -> Result<Space, StoreError> {
         let was_told = self.shared.is_told.swap(usable.is_err(), Ordering::Relaxed);
         if let (Err(error), false) = (&usable, was_told) {

@@ -41,6 +41,11 @@ impl Damaged {
         self.total
     }
 
+    /// Counts damaged blobs that the disk has dropped already, so that they never come on the list.
+    pub(super) const fn count_dropped(&mut self, blobs: u64) {
+        self.total += blobs;
+    }
+
     pub(super) fn count_anew(&mut self) {
         self.total = self.blobs.len() as u64;
     }

@@ -74,6 +74,7 @@ impl Kind for Node {
                 let measured =
                     engine.own.store.unblock(|store| Ok((store.writable_space()?, store.lacks_inodes()))).await;
                 engine.driver.note(|machine| machine.note_inodes(matches!(measured, Ok((_, true)))));
+                engine.driver.note(|machine| machine.note_dropped_blobs(engine.own.store.take_dropped_blobs()));
                 let outcome = measured.map(|(space, _)| space).map_err(|error| error.in_directory_check());
                 engine.feed(DataInput::DeadBytesCounted { bytes: engine.own.store.dead_bytes() });
                 engine.feed(DataInput::SpaceMeasured { measurement, outcome });

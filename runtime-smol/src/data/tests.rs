@@ -6,12 +6,16 @@ mod local;
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
+use std::time::{Duration, Instant};
 
+use async_io::Timer;
 use http_types::Method;
 use lode_core::base::address::ServerAddress;
+use lode_core::cluster::heartbeat::HEARTBEAT_TARGET;
 use lode_core::cluster::inventory::{FullPage, Notes};
 use lode_core::object::BlobId;
 use serde_json::{Value, json};
@@ -221,6 +225,37 @@ fn a_scrub_finds_what_is_rotten_in_files_and_segments() {
         let question = Request::new(Method::Post, "/blobs/held").body(held.as_bytes());
         assert_eq!(ask(&server, question).await, (200, Vec::new()), "what a scrub has found is not held");
         assert_eq!(ask(&server, Request::new(Method::Delete, "/scrub")).await.0, 405);
+    });
+}
+
+/// Without this report, the copy would be missing until the next regular copy check.
+#[test]
+fn heartbeats_report_damage_that_only_compaction_has_found() {
+    smol::block_on(async {
+        let server = Server::start();
+        let body = vec![7; 30_000];
+        let targets: Vec<String> = (1..=40).map(|number| format!("/objects/{}", blob(number))).collect();
+        for target in &targets {
+            let request = Request::new(Method::Put, target).body(&body).header(Notes::DESCRIPTION, "object objects a");
+            assert_eq!(ask(&server, request).await.0, 200);
+        }
+        let segments = std::fs::read_dir(server.root.as_ref().unwrap().path().join("segments")).unwrap();
+        let segment = segments.map(|file| file.unwrap().path()).min().unwrap();
+        // This is in the body of the first blob, which is the only one that stays.
+        std::fs::File::options().write(true).open(segment).unwrap().write_all_at(b"rot", 10_000).unwrap();
+        for target in &targets[1..] {
+            assert!(ask(&server, Request::new(Method::Delete, target)).await.0 < 300);
+        }
+        let client = HttpClient::new(ClientLimits::default());
+        let deadline = Instant::now() + Duration::from_secs(60);
+        loop {
+            let heartbeat = client.send(&server.address, &Request::new(Method::Get, HEARTBEAT_TARGET)).await.unwrap();
+            if heartbeat.headers().get("lode-rotten-blobs") == Some("1") {
+                break;
+            }
+            assert!(Instant::now() < deadline, "no heartbeat has reported the damage");
+            Timer::after(Duration::from_millis(100)).await;
+        }
     });
 }
 

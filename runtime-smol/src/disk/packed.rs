@@ -53,6 +53,8 @@ pub(super) struct Packed {
     pub(super) scrub_window: Mutex<Option<scrub::Window>>,
     /// As of a few seconds ago.
     pub(super) dead_bytes: AtomicU64,
+    /// How many damaged blobs compaction has dropped since the data server last asked.
+    pub(super) dropped_blobs: AtomicU64,
     /// The bytes that uploads leave free for the next checkpoint.
     pub(super) checkpoint_room: AtomicU64,
     /// When a write last went past the cache, in milliseconds since 1970. It may have evicted the records before it.
@@ -114,6 +116,7 @@ impl Packed {
             readers: Mutex::default(),
             scrub_window: Mutex::default(),
             dead_bytes: AtomicU64::new(0),
+            dropped_blobs: AtomicU64::new(0),
             checkpoint_room: AtomicU64::new(0),
             bypassed_at_ms: AtomicU64::new(0),
             has_unsynced_removals: AtomicBool::new(false),

@@ -321,8 +321,9 @@ impl Writer {
         let blobs = self.log.take_lost();
         if blobs > 0 {
             let root = self.shared.layout.root().display();
-            tracing::error!(blobs, %root, "compaction has found damaged blobs; the next copy check replaces those \
-                that have a good copy elsewhere");
+            tracing::error!(blobs, %root, "compaction has found damaged blobs; those that have a good copy elsewhere \
+                are replaced");
+            self.shared.packed.dropped_blobs.fetch_add(blobs, Ordering::Relaxed);
         }
     }
 }
