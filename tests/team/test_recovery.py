@@ -6,7 +6,7 @@ import unittest
 
 import urllib3
 from callers import BEHIND_PROXY, account, assume, fill, give, is_allowed, join, key_in, may, send, session, state, unsigned
-from harness import ROOT, Store, policy, until
+from harness import LIMIT, ROOT, Store, policy, until
 from mock_provider import Provider, web_identity
 
 READ_WRITE = policy(("Allow", ["s3:GetObject", "s3:PutObject"], "data/*"))
@@ -60,11 +60,6 @@ class Recovery(unittest.TestCase):
 
         return {name: of(*clients) for name, clients in self.clients.items()}
 
-    def test_a_backup_may_have_a_name_that_is_not_utf_8(self):
-        name = "backup-\udcff"
-        self.store.lode("catalog", "backup", name, "--json", "--catalog", f"sqlite:{self.catalog}/catalog.db")
-        self.assertTrue((self.store.folder / name).is_file())
-
     def back_up(self):
         self.store.lode("catalog", "backup", "backup.db", "--catalog", f"sqlite:{self.catalog}/catalog.db")
 
@@ -80,6 +75,35 @@ class Recovery(unittest.TestCase):
         self.store.spawn()
         until("a user can read", self.only_kept_rights_work)
         until("the store is ready", lambda: unsigned("GET", f"{self.store.console}/readyz").status == 200)
+
+    def test_a_backup_may_have_a_name_that_is_not_utf_8(self):
+        name = "backup-\udcff"
+        self.store.lode("catalog", "backup", name, "--json", "--catalog", f"sqlite:{self.catalog}/catalog.db")
+        self.assertTrue((self.store.folder / name).is_file())
+
+    def test_the_backup_of_another_store_is_refused(self):
+        other = Store()
+        self.addCleanup(other.kill)
+        fill(other, "other", "b")
+        stranger = other.user("stranger", READ_WRITE)
+        other.lode("catalog", "backup", self.store.folder / "backup.db", "--catalog", "sqlite:disk/lode.sys/catalog/catalog.db")
+        self.store.stop()
+
+        self.restore()
+        self.store.spawn()
+        self.assertEqual(self.store.child.wait(LIMIT), 1)
+        self.assertIn("seems to be the catalog of another store", self.store.log.read_text())
+
+        self.lose()
+        self.store.start()
+        self.assertTrue(may(self.store.url, ROOT, "GET", "data/a"))
+        self.assertFalse(may(self.store.url, stranger, "GET", "data/a"))
+        self.store.stop()
+
+        self.restore()
+        self.store.words = [*self.store.words, "--recover-without-missing-disks"]
+        self.store.start()
+        self.assertTrue(may(self.store.url, stranger, "GET", "data/a"))
 
     def test_a_revocation_survives_a_crash_and_a_restore(self):
         for name in ["disabled", "later"]:

@@ -14,10 +14,11 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 
 use super::{Attendance, CatalogHome, DiskSet, OwnCatalog};
-use crate::base::address::DiskId;
+use crate::base::address::{DiskId, ServerAddress};
 use crate::catalog::stale::{CatalogId, CatalogStatus};
 use crate::cluster::wire::DiskFault;
 use crate::redundancy::copies::Copies;
+use crate::redundancy::erasure::Holder;
 
 /// Why a catalog counts as lost. The text follows "the catalog is lost, because".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -137,6 +138,17 @@ impl DiskSet {
         let can_be_whole = own.is_partial && self.missing(working).is_empty();
         let lacks_something = status.is_stale || status.id != own.id || !unread.is_disjoint(working);
         if lacks_something || can_be_whole { CatalogStep::Reconcile } else { CatalogStep::Use }
+    }
+
+    /// Whether a catalog that lists these holders seems to be the backup of another store. A recovery would merge it with this
+    /// store, whose objects its access keys could then read. `holders` are the entries of some of its blobs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_foreign_catalog(&self, id: CatalogId, holders: &[ServerAddress]) -> bool {
+        let is_current = self.catalog.own().is_some_and(|own| own.id == id);
+        let mut disks = holders.iter().filter_map(|entry| Holder::from_entry(entry).server.disk());
+        let names_own_disk = disks.any(|disk| self.disks.contains_key(&disk));
+        !is_current && !holders.is_empty() && !names_own_disk
     }
 
     /// Records that a catalog with this id was made on `disk`, from the disks that work.

@@ -9,6 +9,7 @@ mod progress;
 mod repair;
 
 use async_io::Timer;
+use lode_core::catalog::query;
 use lode_core::catalog::stale::{CatalogId, CatalogStatus};
 use lode_core::data_server::disk_set::{CatalogFile, CatalogLoss, CatalogStart, CatalogStep, OwnCatalog};
 use lode_core::redundancy::copies::Copies;
@@ -25,6 +26,9 @@ use super::buckets::{self, BucketSpec};
 use super::redundancy::RequestedRedundancy;
 use super::store::{MissingDisks, Store};
 use crate::startup::failure::Failure;
+
+/// How many of a catalog's blobs are read to find out whether it belongs to the store.
+const BLOBS_TO_RECOGNIZE: usize = 1000;
 
 /// What the operator has asked of this start.
 #[derive(Clone, Copy)]
@@ -146,7 +150,10 @@ async fn open_or_repair(
         let repaired = match found {
             FoundCatalog::Opened { catalog, .. } if step == CatalogStep::Use => return Ok(catalog),
             FoundCatalog::Lost(loss) if step == CatalogStep::Wait => return Err(too_many_absent(store, &loss)),
-            FoundCatalog::Opened { catalog, .. } => {
+            FoundCatalog::Opened { catalog, status } => {
+                if options.missing_disks != MissingDisks::GiveUp {
+                    refuse_foreign_catalog(store, &catalog, status.id).await?;
+                }
                 tracing::warn!("the catalog may be out of date: comparing it with {disks} disks");
                 repair::reconcile(store, client, catalog, options).await?
             }
@@ -185,6 +192,22 @@ async fn open(store: &Store, own: OwnCatalog, client: &HttpClient) -> Result<Fou
         Some(loss) => FoundCatalog::Lost(loss),
         None => FoundCatalog::Opened { catalog, status },
     })
+}
+
+/// Fails if the catalog, which has this ID, seems to belong to another store.
+async fn refuse_foreign_catalog(store: &Store, catalog: &SqliteCatalog, id: CatalogId) -> Result<(), Failure> {
+    let blobs = (catalog as &dyn Catalog).query(query::blobs(None, None, BLOBS_TO_RECOGNIZE)).await;
+    let blobs = blobs.map_err(|error| Failure::Start(format!("the catalog cannot be read: {error}")))?;
+    let holders: Vec<_> = blobs.into_iter().flat_map(|blob| blob.holders).collect();
+    if !store.set.is_foreign_catalog(id, &holders) {
+        return Ok(());
+    }
+    Err(Failure::Start(format!(
+        "{} seems to be the catalog of another store, because it names none of these disks. Its access keys would work \
+         here. Restore a backup of this store, or remove the file to rebuild the catalog from the disks. If the backup is \
+         right, and its disks were replaced since, add --recover-without-missing-disks",
+        catalog.place()
+    )))
 }
 
 async fn create_first_catalog(store: &mut Store, redundancy: RequestedRedundancy) -> Result<SqliteCatalog, Failure> {
