@@ -58,6 +58,31 @@ class Unreadable(unittest.TestCase):
     def test_a_corrupt_only_copy_and_a_corrupt_part(self):
         self.check_corruption(Store())
 
+    def test_a_missing_encryption_key(self):
+        store = Store("disk", "--buckets", "photos")
+        self.addCleanup(store.kill)
+        old_key, new_key = (store.lode("encryption-key").strip() for _ in range(2))
+
+        def restart_with(*keys: str) -> None:
+            store.stop()
+            (store.folder / "keys").touch(0o600)
+            (store.folder / "keys").write_text("\n".join(keys))
+            store.words = ["disk", "--encryption-key", "keys"] if keys else ["disk"]
+            store.start()
+
+        restart_with(old_key)
+        store.s3.put_object(Bucket="photos", Key="plain", Body=b"a")
+        store.s3.put_object(Bucket="photos", Key="customer", Body=b"a", SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32)
+        store.s3.put_object(Bucket="photos", Key="old", Body=b"a", ServerSideEncryption="AES256")
+        restart_with(new_key)
+        store.s3.put_object(Bucket="photos", Key="new", Body=b"a", ServerSideEncryption="AES256")
+        self.assertEqual([(one["key"], one["lacks_encryption_key"]) for one in unreadable(store, 4)], [("old", True)])
+        self.assertIn("s3://photos/old\tits encryption key is missing\n", store.lode("unreadable", status=4))
+        restart_with()
+        self.assertEqual([one["key"] for one in unreadable(store, 4)], ["new", "old"])
+        restart_with(new_key, old_key)
+        self.assertEqual(unreadable(store, 0), [])
+
     @unittest.skipUnless(IS_ALL, "runs with tests/run --all")
     def test_the_same_with_postgresql(self):
         self.check_corruption(Cluster(database("unreadable")))

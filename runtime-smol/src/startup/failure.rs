@@ -88,6 +88,11 @@ pub(crate) enum Failure {
     ObjectsLost,
     #[error("some objects cannot be read, and these disks do not answer: {}. Bring them back, and check again", .disks.join(", "))]
     ObjectsUnavailable { disks: Vec<String> },
+    #[error(
+        "some objects are encrypted with a key that the server does not have: add it to the file of --encryption-key, restart \
+         the server, and check again"
+    )]
+    EncryptionKeyMissing,
     /// The server is not ready, or does not answer.
     #[error("{0}")]
     Unhealthy(String),
@@ -161,6 +166,7 @@ impl Failure {
             Self::DamageFound { .. } => "damage_found",
             Self::ObjectsLost => "objects_lost",
             Self::ObjectsUnavailable { .. } => "objects_unavailable",
+            Self::EncryptionKeyMissing => "encryption_key_missing",
             Self::Unhealthy(_) => "unhealthy",
             Self::NotMeasured(_) => "not_measured",
             Self::RequestsFailed { .. } => "requests_failed",
@@ -192,6 +198,7 @@ impl Failure {
             | Self::NotMeasured(_)
             | Self::ServersMissed(_)
             | Self::ObjectsUnavailable { .. }
+            | Self::EncryptionKeyMissing
             | Self::Recovery(_)
             | Self::PutBack(PutBackError::Failed(_))
             | Self::Reconcile(

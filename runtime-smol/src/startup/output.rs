@@ -61,6 +61,7 @@ impl Output {
                 | Failure::NotAllUndone
                 | Failure::ObjectsLost
                 | Failure::ObjectsUnavailable { .. }
+                | Failure::EncryptionKeyMissing
                 | Failure::ReplicaDiffers
         ) && self.json;
         if matches!(failure, Failure::ReaderGone | Failure::Denied) || is_said {

@@ -1,7 +1,7 @@
 //! Lists the object versions that cannot be read, a page at a time.
 //!
 //! The data servers are asked which copies and shards they hold. No content is read except manifests, so corruption counts only
-//! after a read or a scrub has found it.
+//! after a read or a scrub has found it. A version is also unreadable if this server lacks the encryption key that it needs.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -22,6 +22,7 @@ use crate::http::refusal::Refusal;
 use crate::object::{BlobId, Bucket, Key};
 use crate::redundancy::erasure::{Holder, is_readable};
 use crate::s3::call::VersionId;
+use crate::s3::encryption::{Encryption, Keeper};
 use crate::s3::error::S3Error;
 use crate::s3::manifest::Manifest;
 use crate::s3_service::sources::is_gone;
@@ -58,6 +59,9 @@ struct UnreadableVersion {
     /// The ID that S3 shows. It is null if the bucket has no versioning.
     version_id: Option<String>,
     size_bytes: u64,
+    /// Whether the data is intact, and only the server's encryption key for it is missing.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    lacks_encryption_key: bool,
 }
 
 impl Admin<'_> {
@@ -86,6 +90,9 @@ impl Admin<'_> {
                 let is_suspect = stored.size_bytes > 0 && (is_missing || check.lacks_parts(held, stored).await?);
                 if is_suspect && check.confirm(held).await? {
                     objects.push(check.describe(held, stored).await?);
+                } else if check.lacks_encryption_key(stored) && check.current(held).await?.is_some() {
+                    let version = check.describe(held, stored).await?;
+                    objects.push(UnreadableVersion { lacks_encryption_key: true, ..version });
                 }
             }
             next = Some(held.record.blob);
@@ -170,11 +177,26 @@ impl Check<'_> {
         Ok(false)
     }
 
-    /// Checks a version once more, because it may have been deleted, moved or converted since the page was read. This also leaves
-    /// out the versions that only an undo window keeps.
-    async fn confirm(&mut self, held: &HeldBlob) -> Result<bool, S3Error> {
+    /// Whether the version uses SSE-S3 with an encryption key that this server does not have.
+    fn lacks_encryption_key(&self, stored: &Stored) -> bool {
+        let keys = self.service.config.operator_keys.as_deref();
+        match Encryption::from_properties(stored.metadata.properties()) {
+            Ok(None | Some(Encryption { keeper: Keeper::Client, .. })) => false,
+            Ok(Some(encryption)) => keys.and_then(|keys| keys.number_of(&encryption)).is_none(),
+            // A later release has encrypted it in a way that this one does not know.
+            Err(_) => true,
+        }
+    }
+
+    /// Reads the version again. Returns `None` if it was deleted since the page was read, or if only an undo window keeps it.
+    async fn current(&self, held: &HeldBlob) -> Result<Option<Found>, S3Error> {
         let current = self.service.query(query::version(held.path.clone(), Some(held.record.version))).await?;
-        let Some(mut current) = current.filter(|found| found.record.blob == held.record.blob) else { return Ok(false) };
+        Ok(current.filter(|found| found.record.blob == held.record.blob))
+    }
+
+    /// Checks a version once more, because it may have been deleted, moved or converted since the page was read.
+    async fn confirm(&mut self, held: &HeldBlob) -> Result<bool, S3Error> {
+        let Some(mut current) = self.current(held).await? else { return Ok(false) };
         let State::Object(stored) = &held.record.state else { return Ok(false) };
         current.holders.extend_from_slice(&held.retired);
         let is_missing = !self.missing_among(&[current]).await.is_empty();
@@ -193,6 +215,7 @@ impl Check<'_> {
             version: record.version.number(),
             version_id: id.map(|id| id.as_str().into()),
             size_bytes: stored.size_bytes,
+            lacks_encryption_key: false,
         })
     }
 }

@@ -1,4 +1,4 @@
-//! `lode unreadable`: lists the object versions whose data is lost, or is on disks that are unavailable.
+//! `lode unreadable`: lists the object versions whose data is lost or is on unavailable disks, or whose encryption key is missing.
 
 use std::collections::BTreeSet;
 
@@ -31,6 +31,7 @@ struct UnreadableVersion {
     bucket: Printable,
     key: Printable,
     version_id: Value,
+    lacks_encryption_key: bool,
 }
 
 /// The totals of all pages, which `--json` prints as its last line.
@@ -38,6 +39,8 @@ struct UnreadableVersion {
 struct Summary {
     checked: u64,
     unreadable: usize,
+    /// How many of the unreadable versions need an encryption key that the server lacks.
+    without_encryption_key: usize,
     missing_blobs: u64,
     unavailable_disks: BTreeSet<String>,
 }
@@ -57,6 +60,9 @@ pub(in crate::cli) async fn run(args: &UnreadableArgs, output: Output) -> Result
     output.done(&text, &to_json(&summary))?;
     if unreadable == 0 {
         Ok(())
+    } else if summary.without_encryption_key > 0 {
+        // This comes first, because the advice for lost data is to delete or overwrite the objects.
+        Err(Failure::EncryptionKeyMissing)
     } else if summary.unavailable_disks.is_empty() {
         Err(Failure::ObjectsLost)
     } else {
@@ -74,7 +80,9 @@ async fn list_unreadable(admin: &Admin, output: Output) -> Result<Summary, Failu
         let page: Page =
             serde_json::from_value(response).map_err(|error| Failure::InvalidResponse(error.to_string()))?;
         for object in &page.objects {
-            bar.above(|| output.answer(&format_line(object), object))?;
+            let version: UnreadableVersion = lenient_json::read(object);
+            summary.without_encryption_key += usize::from(version.lacks_encryption_key);
+            bar.above(|| output.answer(&format_line(&version), object))?;
         }
         summary.checked += page.checked;
         summary.unreadable += page.objects.len();
@@ -86,11 +94,13 @@ async fn list_unreadable(admin: &Admin, output: Output) -> Result<Summary, Failu
     }
 }
 
-fn format_line(object: &Value) -> String {
-    let UnreadableVersion { bucket, key, version_id } = lenient_json::read(object);
-    if version_id.is_null() {
-        format!("s3://{bucket}/{key}\n")
-    } else {
-        format!("s3://{bucket}/{key}\tversion {}\n", Printable::new(&version_id))
+fn format_line(version: &UnreadableVersion) -> String {
+    let mut line = format!("s3://{}/{}", version.bucket, version.key);
+    if !version.version_id.is_null() {
+        line += &format!("\tversion {}", Printable::new(&version.version_id));
     }
+    if version.lacks_encryption_key {
+        line += "\tits encryption key is missing";
+    }
+    line + "\n"
 }

@@ -39,9 +39,9 @@ pub(crate) struct DrainArgs {
 
 /// List the objects that cannot be read
 ///
-/// An object version is listed if it, or one of its parts, has no good copy and too few shards on the disks that answer. The
-/// command does not read the objects: to find corruption that has not been detected yet, run `lode scrub` first. It needs an
-/// access key with full permissions.
+/// An object version is listed if it, or one of its parts, has no good copy and too few shards on the disks that answer, or if
+/// the server lacks its encryption key. The command does not read the objects: to find corruption that has not been detected
+/// yet, run `lode scrub` first. It needs an access key with full permissions.
 #[derive(Debug, Args)]
 #[command(after_help = UNREADABLE_HELP)]
 pub(crate) struct UnreadableArgs {
