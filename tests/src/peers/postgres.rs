@@ -266,6 +266,9 @@ impl Drop for Postgres {
     fn drop(&mut self) {
         if let Some(mut process) = self.lock().take() {
             process.kill();
+            // PostgreSQL only warns of a `BEGIN` inside a transaction, and of a `COMMIT` outside of one.
+            let log = process.stderr();
+            assert!(std::thread::panicking() || !log.contains("transaction in progress"), "{log}");
         }
     }
 }

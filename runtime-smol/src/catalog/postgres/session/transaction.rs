@@ -118,6 +118,8 @@ impl Session {
         if self.transaction.is_nested || has_savepoint {
             return Ok(());
         }
+        // PostgreSQL only warns of this, and the inner commit would end the outer transaction.
+        debug_assert!(!self.transaction.is_open, "a transaction begins inside another");
         self.transaction.is_open = true;
         self.transaction.access = access;
         let sql = match access {
