@@ -166,9 +166,7 @@ impl Batch {
                 let holds = |at: usize| held.as_ref().map(|held| held.contains(&blobs[at]));
                 let entry = |at: usize| Holder { server: server.clone(), shard: blobs[at].split_shard().1 }.entry();
                 if requires_labels {
-                    self.step(&blobs, ended, |repair, at| {
-                        repair.labelled(&entry(at), holds(at) == Some(true), context)
-                    });
+                    self.step(&blobs, ended, |repair, at| repair.labelled(&entry(at), holds(at), context));
                 } else {
                     self.step(&blobs, ended, |repair, at| repair.asked(&entry(at), holds(at), context));
                 }

@@ -12,7 +12,7 @@
 //! | recoding  | the fragments were made, or it fails | noting                         |
 //! | copying   | the copy was made, or failed         | noting                         |
 //! | verifying | the copy was read, or failed         | noting                         |
-//! | labelling | a server has confirmed the label     | depends on the need            |
+//! | labelling | a server has confirmed the label     | noting                         |
 //! | labelling | no server has confirmed it           | over                           |
 //! | retiring  | the catalog has retired the copy     | removing                       |
 //! | retiring  | the catalog refuses                  | over                           |
@@ -315,25 +315,30 @@ impl Repair {
         if asked.is_empty() { self.note(context) } else { Progress::GoesOn }
     }
 
-    /// A data server has reported whether it holds the blob with a durable label.
+    /// A data server has reported whether it holds the blob with a durable label. `None`: it has failed to answer, or to store that.
     pub(super) fn labelled(
         &mut self,
         server: &ServerAddress,
-        has_label: bool,
+        holds: Option<bool>,
         context: &mut UpkeepContext<'_>,
     ) -> Progress {
         let Step::Labelling { asked, is_confirmed } = &mut self.step else { return Progress::GoesOn };
-        if asked.remove(server) && has_label {
-            *is_confirmed = true;
-            self.known.has_label(server.clone());
+        match asked.take(server).zip(holds) {
+            Some((server, true)) => {
+                *is_confirmed = true;
+                self.known.has_label(server);
+            }
+            // Writing a label can show that the copy is damaged.
+            Some((server, false)) => self.known.has_no_sound_one(server),
+            None => {}
         }
         if !asked.is_empty() {
             return Progress::GoesOn;
         }
         if *is_confirmed {
-            return self.go_on(context);
+            return self.note(context);
         }
-        context.note_error(REPAIRS, alloc::format!("{server} has not stored a label, so a surplus copy stays"));
+        context.note_error(REPAIRS, alloc::format!("{server} has not confirmed a label, so a surplus copy stays"));
         self.ends(AGAIN, context)
     }
 
@@ -549,7 +554,7 @@ impl Repair {
             Need::Retire { server, keep } => self.retire(server, keep, context),
             Need::Remove { server } => match self.known.unread_last_one(self.known.held()) {
                 Some(last) => self.wait_for_turn(Transfer::Verify { server: last }, context),
-                None => self.remove(server, context),
+                None => self.remove_retired(server, context),
             },
         }
     }
@@ -622,7 +627,7 @@ impl Repair {
         if is_held && (relies_on_failed_disk || is_given_up) {
             return self.ends(AGAIN, context);
         }
-        if !keep.is_empty() && !self.known.is_any_labelled(&keep) {
+        if self.known.may_all_lack_labels(&keep) {
             return self.ask_for_labels(keep, context);
         }
         self.has_read_settings = false;
@@ -638,6 +643,15 @@ impl Repair {
         }
         self.step = Step::Labelling { asked: keep.into_iter().collect(), is_confirmed: false };
         Progress::GoesOn
+    }
+
+    /// Removes a copy that an earlier repair has retired. The labels of the other copies may have been lost since.
+    fn remove_retired(&mut self, server: ServerAddress, context: &mut UpkeepContext<'_>) -> Progress {
+        let keep: Vec<_> = self.known.held().iter().cloned().collect();
+        if self.known.may_all_lack_labels(&keep) {
+            return self.ask_for_labels(keep, context);
+        }
+        self.remove(server, context)
     }
 
     fn remove(&mut self, server: ServerAddress, context: &mut UpkeepContext<'_>) -> Progress {

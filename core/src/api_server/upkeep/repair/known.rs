@@ -135,8 +135,9 @@ impl Known {
         self.labelled.insert(server);
     }
 
-    pub(super) fn is_any_labelled(&self, servers: &[ServerAddress]) -> bool {
-        servers.iter().any(|server| self.labelled.contains(server))
+    /// Whether there are such servers, and none of them is known to have the label.
+    pub(super) fn may_all_lack_labels(&self, servers: &[ServerAddress]) -> bool {
+        !servers.is_empty() && !servers.iter().any(|server| self.labelled.contains(server))
     }
 
     /// This server has no copy, or a damaged one.

@@ -37,7 +37,7 @@ impl Repair {
             Plan::Retire { holder, keep } => {
                 self.ask_to_retire(holder.entry(), keep.iter().map(Holder::entry).collect(), context)
             }
-            Plan::Remove(holder) => self.remove(holder.entry(), context),
+            Plan::Remove(holder) => self.remove_retired(holder.entry(), context),
         }
     }
 
