@@ -139,8 +139,10 @@ impl ApiServer {
             self.own_disks.iter_mut().for_each(|disks| disks.add(disk));
         }
         let (is_draining, damaged, rotten) = self.to_be_moved(&address);
-        // Between two heartbeats, as many blobs may be replaced as are found. Then only the total tells of the new ones.
-        let has_new_damage = damaged > known_damaged || (damaged > 0 && rotten != known_rotten);
+        // Only the total tells of blobs that compaction has dropped, or of new ones if as many were replaced since the last heartbeat.
+        // A scrub may have reset the total meanwhile.
+        let has_new_damage =
+            damaged > known_damaged || rotten > known_rotten || (damaged > 0 && rotten != known_rotten);
         self.keep_up(now, effects, |upkeep, context| {
             if heard != Heard::Renewed {
                 upkeep.joined(&address, context);

@@ -58,7 +58,7 @@ pub(super) struct Cluster {
     /// Copies that are known to be damaged.
     pub(super) damaged: BTreeSet<(ServerAddress, BlobId)>,
     /// The damage that heartbeats have told of so far.
-    told_damaged: BTreeSet<(ServerAddress, BlobId)>,
+    pub(super) told_damaged: BTreeSet<(ServerAddress, BlobId)>,
     /// A client removes this blob right before a data server is next asked for it.
     pub(super) removed_when_asked: Option<BlobId>,
     /// Copies with damage that is not discovered yet.

@@ -287,6 +287,17 @@ fn a_server_that_is_drained_is_emptied_soon_and_no_copy_is_missing_meanwhile() {
 }
 
 #[test]
+fn a_copy_that_compaction_has_dropped_is_replaced_before_the_next_regular_check() {
+    let mut cluster = Cluster::of(1, 3, 3, &UpkeepConfig { audit_every: 600 * MINUTE, ..upkeep() });
+    let blob = cluster.put("a", &[1, 2, 3]);
+    cluster.pass(10 * MINUTE);
+    cluster.disks.get_mut(&address(2)).unwrap().remove(&blob);
+    cluster.told_damaged.insert((address(2), blob));
+    cluster.pass(MINUTE);
+    assert_eq!(cluster.holders(blob), [1, 2, 3].map(address));
+}
+
+#[test]
 fn a_drain_does_not_remove_the_only_copy_that_has_a_label() {
     let mut cluster = calm(2);
     let blob = cluster.put("a", &[1, 2]);
