@@ -101,9 +101,27 @@ class Recovery(unittest.TestCase):
         self.store.stop()
 
         self.restore()
-        self.store.words = [*self.store.words, "--recover-without-missing-disks"]
+        self.store.words = [*self.store.words, "--accept-foreign-backup"]
         self.store.start()
         self.assertTrue(may(self.store.url, stranger, "GET", "data/a"))
+
+    def test_a_mirror_outlasts_the_backup_of_another_store(self):
+        mirrored = Store("d1", "d2", "--catalog-copies=2", "--recover-without-missing-disks")
+        self.addCleanup(mirrored.kill)
+        fill(mirrored, "own", "a")
+        mirrored.stop()
+        self.back_up()
+        restored = mirrored.folder / "d1/lode.sys/catalog/catalog.db"
+        restored.parent.mkdir(exist_ok=True)
+        shutil.copy(self.store.folder / "backup.db", restored)
+        mirrored.spawn()
+        self.assertEqual(mirrored.child.wait(LIMIT), 1)
+        self.assertIn("seems to be the catalog of another store", mirrored.log.read_text())
+
+        restored.unlink()
+        mirrored.start()
+        self.assertTrue(may(mirrored.url, ROOT, "GET", "own/a"))
+        self.assertNotIn("the catalog is lost", mirrored.log.read_text())
 
     def test_a_revocation_survives_a_crash_and_a_restore(self):
         for name in ["disabled", "later"]:

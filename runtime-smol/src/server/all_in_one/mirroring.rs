@@ -56,7 +56,7 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 /// If the mirror cannot be opened, or its catalog directories lack the copies and the operator has not given these up.
 pub(super) fn open(store: &mut Store, wanted: &MirrorOptions, options: StartOptions) -> Result<(), Failure> {
     let Some(series) = store.mirroring.series else { return Ok(()) };
-    if leaving::adopt_restored_file(store)? {
+    if leaving::adopt_restored_file(store, options)? {
         return Ok(());
     }
     leaving::set_other_series_aside(store, series);

@@ -37,6 +37,7 @@ pub(super) struct StartOptions {
     pub(super) copies: Copies,
     pub(super) redundancy: RequestedRedundancy,
     pub(super) missing_disks: MissingDisks,
+    pub(super) accepts_foreign_backup: bool,
 }
 
 /// The outcome of looking for the store's catalog.
@@ -150,10 +151,8 @@ async fn open_or_repair(
         let repaired = match found {
             FoundCatalog::Opened { catalog, .. } if step == CatalogStep::Use => return Ok(catalog),
             FoundCatalog::Lost(loss) if step == CatalogStep::Wait => return Err(too_many_absent(store, &loss)),
-            FoundCatalog::Opened { catalog, status } => {
-                if options.missing_disks != MissingDisks::GiveUp {
-                    refuse_foreign_catalog(store, &catalog, status.id).await?;
-                }
+            FoundCatalog::Opened { catalog, .. } => {
+                refuse_foreign_backup(store, &catalog, options).await?;
                 tracing::warn!("the catalog may be out of date: comparing it with {disks} disks");
                 repair::reconcile(store, client, catalog, options).await?
             }
@@ -194,9 +193,20 @@ async fn open(store: &Store, own: OwnCatalog, client: &HttpClient) -> Result<Fou
     })
 }
 
-/// Fails if the catalog, which has this ID, seems to belong to another store.
-async fn refuse_foreign_catalog(store: &Store, catalog: &SqliteCatalog, id: CatalogId) -> Result<(), Failure> {
-    let blobs = (catalog as &dyn Catalog).query(query::blobs(None, None, BLOBS_TO_RECOGNIZE)).await;
+/// Checks that a restored catalog belongs to this store, unless the operator accepts any.
+///
+/// # Errors
+/// If it seems to belong to another store, or cannot be read.
+pub(super) async fn refuse_foreign_backup(
+    store: &Store,
+    catalog: &dyn Catalog,
+    options: StartOptions,
+) -> Result<(), Failure> {
+    if options.accepts_foreign_backup {
+        return Ok(());
+    }
+    let id = recovery::catalog_status(catalog, None, &[]).await?.id;
+    let blobs = catalog.query(query::blobs(None, None, BLOBS_TO_RECOGNIZE)).await;
     let blobs = blobs.map_err(|error| Failure::Start(format!("the catalog cannot be read: {error}")))?;
     let holders: Vec<_> = blobs.into_iter().flat_map(|blob| blob.holders).collect();
     if !store.set.is_foreign_catalog(id, &holders) {
@@ -204,8 +214,8 @@ async fn refuse_foreign_catalog(store: &Store, catalog: &SqliteCatalog, id: Cata
     }
     Err(Failure::Start(format!(
         "{} seems to be the catalog of another store, because it names none of these disks. Its access keys would work \
-         here. Restore a backup of this store, or remove the file to rebuild the catalog from the disks. If the backup is \
-         right, and its disks were replaced since, add --recover-without-missing-disks",
+         here. Remove the file, or replace it with a backup of this store. If the backup is right, and all its disks were \
+         replaced since, add --accept-foreign-backup",
         catalog.place()
     )))
 }

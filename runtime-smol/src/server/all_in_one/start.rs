@@ -164,5 +164,6 @@ fn start_options(args: &ServerArgs, settings: &Settings, store: &Store) -> Start
         copies: settings.copies(store),
         redundancy: settings.redundancy,
         missing_disks: if args.disks.recover_without_missing_disks { MissingDisks::GiveUp } else { MissingDisks::Wait },
+        accepts_foreign_backup: args.disks.accept_foreign_backup,
     }
 }

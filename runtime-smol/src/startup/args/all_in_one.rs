@@ -256,6 +256,12 @@ pub(crate) struct DiskArgs {
     /// object has its old content.
     #[arg(long)]
     pub(crate) recover_without_missing_disks: bool,
+
+    /// Restore a catalog backup even if it names none of the store's disks
+    ///
+    /// Such a backup is usually that of another store. Its users and access keys then work in this store.
+    #[arg(long)]
+    pub(crate) accept_foreign_backup: bool,
 }
 
 /// The value of `--catalog-copies`.

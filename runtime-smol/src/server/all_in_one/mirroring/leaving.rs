@@ -11,15 +11,15 @@ use lode_smol::catalog::sqlite::mirror::{Mirror, MirrorSite, Series};
 use super::sites;
 use crate::server::all_in_one::catalog_dir::set_aside;
 use crate::server::all_in_one::folder::{Dir, write_failed};
-use crate::server::all_in_one::recovery::{best_disk, open_failed};
+use crate::server::all_in_one::recovery::{StartOptions, best_disk, open_failed, refuse_foreign_backup};
 use crate::server::all_in_one::store::{Disk, Store};
 use crate::startup::failure::Failure;
 
 /// If the operator has put a catalog file on one of the disks, makes that the store's catalog. Returns whether there was one.
 ///
 /// # Errors
-/// If several disks have such a file, or it cannot be recorded.
-pub(super) fn adopt_restored_file(store: &mut Store) -> Result<bool, Failure> {
+/// If several disks have such a file, if it belongs to another store, or if it cannot be recorded.
+pub(super) fn adopt_restored_file(store: &mut Store, options: StartOptions) -> Result<bool, Failure> {
     // A file that is ignored now would replace the mirror much later, when somebody corrects its owner.
     for disk in &store.disks {
         if let Err(error) = fs::File::open(disk.dir.catalog())
@@ -45,8 +45,12 @@ pub(super) fn adopt_restored_file(store: &mut Store) -> Result<bool, Failure> {
             return Err(Failure::Start(format!("both {one} and {other} hold a restored catalog: remove one of them")));
         }
     };
-    tracing::warn!("{} takes the place of the mirrored catalog", disk.dir.catalog().display());
     disk.dir.mark_restored().map_err(write_failed(&disk.dir))?;
+    // The recovery checks this too, but by then the mirror would be given up. It also deals with a file that does not open.
+    if let Ok(catalog) = SqliteCatalog::open(&disk.dir.catalog()) {
+        smol::block_on(refuse_foreign_backup(store, &catalog, options))?;
+    }
+    tracing::warn!("{} takes the place of the mirrored catalog", disk.dir.catalog().display());
     store.end_mirror(disk.id)?;
     Ok(true)
 }
