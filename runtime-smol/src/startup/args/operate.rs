@@ -59,8 +59,8 @@ Examples:
 
 Exit status:
   0    all objects can be read
-  4    some cannot be read while disks are down, or the server is unavailable
-  5    some cannot be read although all their disks answer
+  4    disks are down, an encryption key is missing, or the server is unavailable
+  5    some are lost, although all their disks answer
   For other failures, see `lode --help`.";
 
 /// Remove a permanently lost disk from the cluster
