@@ -105,6 +105,22 @@ class Recovery(unittest.TestCase):
         self.store.start()
         self.assertTrue(may(self.store.url, stranger, "GET", "data/a"))
 
+    def test_a_backup_is_used_on_another_disk_if_that_of_the_catalog_is_lost(self):
+        for new_home in ["d1", "d2"]:
+            store = Store("d{1...3}", "--catalog-copies=1")
+            self.addCleanup(store.kill)
+            fill(store, "own", "before")
+            store.lode("catalog", "backup", "backup.db", "--catalog", "sqlite:d1/lode.sys/catalog/catalog.db")
+            store.s3.put_object(Bucket="own", Key="after", Body=b"a")
+            store.stop()
+            shutil.rmtree(store.folder / "d1")
+            restored = store.folder / new_home / "lode.sys/catalog/catalog.db"
+            restored.parent.mkdir(parents=True)
+            shutil.copy(store.folder / "backup.db", restored)
+            store.start()
+            self.assertIn("the catalog is now up to date: 1 version added", store.log.read_text())
+            self.assertEqual([one["Key"] for one in store.s3.list_objects_v2(Bucket="own")["Contents"]], ["after", "before"])
+
     def test_a_mirror_outlasts_the_backup_of_another_store(self):
         mirrored = Store("d1", "d2", "--catalog-copies=2", "--recover-without-missing-disks")
         self.addCleanup(mirrored.kill)

@@ -24,7 +24,7 @@ pub(super) use self::placement::{best_disk, move_catalog_off_drained_disk, open_
 use self::progress::{Progress, REPORT_EVERY};
 use super::buckets::{self, BucketSpec};
 use super::redundancy::RequestedRedundancy;
-use super::store::{MissingDisks, Store};
+use super::store::{Disk, MissingDisks, Store};
 use crate::startup::failure::Failure;
 
 /// How many of a catalog's blobs are read to find out whether it belongs to the store.
@@ -60,6 +60,7 @@ pub(super) async fn recover(
     options: StartOptions,
     buckets: &[BucketSpec],
 ) -> Result<SqliteCatalog, Failure> {
+    adopt_backup_on_other_disk(store)?;
     let mut start = CatalogStart::default();
     if store.catalog_disk().is_some_and(|disk| disk.dir.is_check_required()) {
         check_for_damage(store, &mut start).await;
@@ -83,6 +84,16 @@ pub(super) async fn recover(
         require_check_at_next_start(store);
         return Ok(catalog);
     }
+}
+
+/// If the catalog is lost, and the operator has restored a backup on another disk, makes that disk the catalog's home.
+fn adopt_backup_on_other_disk(store: &mut Store) -> Result<(), Failure> {
+    let Some(own) = store.set.catalog.own().filter(|_| store.is_single_catalog_lost()) else { return Ok(()) };
+    let has_backup = |disk: &&Disk| disk.dir.has_unopened_backup() && !disk.dir.lacks_catalog();
+    let Some(disk) = store.disks.iter().find(has_backup) else { return Ok(()) };
+    tracing::warn!("{} takes the place of the lost catalog", disk.dir.catalog().display());
+    store.set.rebuilt(disk.id, own.id, &store.working());
+    store.save()
 }
 
 /// Makes the next start check the catalog first, unless this run checks it or stops cleanly.

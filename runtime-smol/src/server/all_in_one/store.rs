@@ -116,7 +116,7 @@ impl Store {
     }
 
     /// Writes the set to all disks that work. The disk with the catalog comes first. On the others, it also sets aside
-    /// any outdated catalog.
+    /// any outdated catalog, unless that is a backup which is about to replace a lost one.
     ///
     /// # Errors
     /// If the catalog's disk cannot be written. Any other disk that fails is updated at a later start.
@@ -136,7 +136,8 @@ impl Store {
                 continue;
             }
             let mut saved = disk.dir.write(DISK_FILE, &self.disk_file_text(disk));
-            if self.mirroring.series.is_none() {
+            let is_needed_backup = self.is_single_catalog_lost() && disk.dir.has_unopened_backup();
+            if self.mirroring.series.is_none() && !is_needed_backup {
                 saved = saved.and_then(|()| disk.dir.set_catalog_aside());
             }
             if let Err(error) = saved {
@@ -213,6 +214,12 @@ impl Store {
     /// The disk with the catalog, if that is a single file and the disk works.
     pub(super) fn catalog_disk(&self) -> Option<&Disk> {
         self.home_disk().filter(|_| self.mirroring.series.is_none())
+    }
+
+    /// Whether the store had a catalog without a mirror, and its file or its disk is gone.
+    pub(super) fn is_single_catalog_lost(&self) -> bool {
+        let had_single_catalog = self.set.catalog.own().is_some() && self.mirroring.series.is_none();
+        had_single_catalog && self.home_disk().is_none_or(|disk| disk.dir.lacks_catalog())
     }
 
     /// The disk that has the catalog, or had it before it was mirrored, if that disk works.
