@@ -90,8 +90,9 @@ async fn drain_until_empty(data_server: &DataServer<'_>, output: Output) -> Resu
             has_warned = true;
             progress.remark(&format!(
                 "no data has moved off {server} for {} seconds. Each copy or shard needs its own disk (six with 4+2). If too \
-                 few disks would remain, add a disk, or lower the redundancy with `lode redundancy set`. \
-                 `lode status` shows the progress",
+                 few disks would remain, add a disk, or lower the redundancy with `lode redundancy set`. If only two would \
+                 remain, also restart the server with `--copies 2`, because Lode's own records otherwise need three. \
+                 Damaged data cannot move: delete what `lode unreadable` lists, and wait up to two hours for its removal",
                 STALL_WARNING_AFTER.as_secs()
             ));
         }
