@@ -51,9 +51,11 @@ class Unreadable(unittest.TestCase):
         self.assertEqual([one["key"] for one in unreadable(store, 5)], ["parts", "small"])
         self.assertIn("s3://photos/parts\n", store.lode("unreadable", status=5))
 
-        store.s3.put_object(Bucket="photos", Key="small", Body=b"from a backup")
         store.s3.delete_object(Bucket="photos", Key="parts")
+        store.admin("PUT", "set-undo-window", bucket="photos", seconds=3600)
+        store.s3.put_object(Bucket="photos", Key="small", Body=b"from a backup")
         self.assertEqual(unreadable(store, 0), [])
+        self.assertIn("kept versions that lack their data or encryption key: 1.", store.lode("unreadable"))
 
     def test_a_corrupt_only_copy_and_a_corrupt_part(self):
         self.check_corruption(Store())
@@ -74,7 +76,12 @@ class Unreadable(unittest.TestCase):
         store.s3.put_object(Bucket="photos", Key="plain", Body=b"a")
         store.s3.put_object(Bucket="photos", Key="customer", Body=b"a", SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32)
         store.s3.put_object(Bucket="photos", Key="old", Body=b"a", ServerSideEncryption="AES256")
+        store.s3.put_object(Bucket="photos", Key="empty", Body=b"", ServerSideEncryption="AES256")
+        store.lode("bucket", "set", "photos", "--undo", "1h")
+        store.s3.put_object(Bucket="photos", Key="kept", Body=b"a", ServerSideEncryption="AES256")
+        store.s3.delete_object(Bucket="photos", Key="kept")
         restart_with(new_key)
+        self.assertIn("kept versions that lack their data or encryption key: 1.", store.lode("unreadable", status=4))
         store.s3.put_object(Bucket="photos", Key="new", Body=b"a", ServerSideEncryption="AES256")
         self.assertEqual([(one["key"], one["lacks_encryption_key"]) for one in unreadable(store, 4)], [("old", True)])
         self.assertIn("s3://photos/old\tits encryption key is missing\n", store.lode("unreadable", status=4))

@@ -44,6 +44,9 @@ struct UnreadablePage {
     checked: u64,
     /// How many blobs of this page cannot be read. Unlike `objects`, this includes parts and Lode's internal objects.
     missing_blobs: u64,
+    /// How many versions that an undo window keeps lack their blob or their encryption key. They are not in `objects`, because
+    /// nobody can upload them again or delete them. Their parts are not checked.
+    unreadable_kept: usize,
     /// The addresses of the data servers that have not answered. What they hold counts as missing.
     unavailable_disks: Vec<String>,
     /// The parameter `after` for the next page.
@@ -78,6 +81,7 @@ impl Admin<'_> {
         let mut objects = Vec::new();
         let mut checked = 0_u64;
         let mut missing_blobs = 0_u64;
+        let mut maybe_kept = Vec::new();
         let mut next = None;
         for held in &page {
             let is_missing = missing.contains(&held.record.blob);
@@ -86,13 +90,16 @@ impl Admin<'_> {
                 && !held.path.bucket.is_hidden()
             {
                 checked += 1;
-                // A GET of an empty object needs no blob.
+                // A GET of an empty object needs no blob, and no encryption key.
+                let lacks_key = stored.size_bytes > 0 && check.lacks_encryption_key(stored);
                 let is_suspect = stored.size_bytes > 0 && (is_missing || check.lacks_parts(held, stored).await?);
                 if is_suspect && check.confirm(held).await? {
                     objects.push(check.describe(held, stored).await?);
-                } else if check.lacks_encryption_key(stored) && check.current(held).await?.is_some() {
+                } else if lacks_key && check.current(held).await?.is_some() {
                     let version = check.describe(held, stored).await?;
                     objects.push(UnreadableVersion { lacks_encryption_key: true, ..version });
+                } else if is_suspect || lacks_key {
+                    maybe_kept.push(held.record.blob);
                 }
             }
             next = Some(held.record.blob);
@@ -100,9 +107,10 @@ impl Admin<'_> {
                 break;
             }
         }
+        let unreadable_kept = check.count_kept(maybe_kept).await?;
         let unavailable_disks = check.silent.iter().map(ToString::to_string).collect();
         let next = next.map(|blob| blob.to_string());
-        Ok(to_value(&UnreadablePage { objects, checked, missing_blobs, unavailable_disks, next }))
+        Ok(to_value(&UnreadablePage { objects, checked, missing_blobs, unreadable_kept, unavailable_disks, next }))
     }
 }
 
@@ -192,6 +200,15 @@ impl Check<'_> {
     async fn current(&self, held: &HeldBlob) -> Result<Option<Found>, S3Error> {
         let current = self.service.query(query::version(held.path.clone(), Some(held.record.version))).await?;
         Ok(current.filter(|found| found.record.blob == held.record.blob))
+    }
+
+    /// How many of these blobs belong to kept versions.
+    async fn count_kept(&self, blobs: Vec<BlobId>) -> Result<usize, S3Error> {
+        if blobs.is_empty() {
+            return Ok(0);
+        }
+        let kept = self.service.query(query::history::find_kept(blobs)).await?;
+        Ok(kept.map_or(0, |kept| kept.len()))
     }
 
     /// Checks a version once more, because it may have been deleted, moved or converted since the page was read.

@@ -9,7 +9,7 @@ use super::Admin;
 use crate::cli::lenient_json::{self, Printable};
 use crate::startup::args::UnreadableArgs;
 use crate::startup::failure::Failure;
-use crate::startup::output::{Output, to_json};
+use crate::startup::output::{Output, remark, to_json};
 use crate::startup::progress::Counting;
 
 /// One response of the server.
@@ -20,6 +20,8 @@ struct Page {
     checked: u64,
     /// How many of the checked blobs are missing, whether or not an object needs them.
     missing_blobs: u64,
+    #[serde(default)]
+    unreadable_kept: u64,
     /// The data servers that have not answered. The data may come back with them.
     unavailable_disks: Vec<String>,
     next: Option<String>,
@@ -41,6 +43,8 @@ struct Summary {
     unreadable: usize,
     /// How many of the unreadable versions need an encryption key that the server lacks.
     without_encryption_key: usize,
+    /// How many versions that an undo window keeps cannot be read. They are neither listed nor counted as `unreadable`.
+    unreadable_kept: u64,
     missing_blobs: u64,
     unavailable_disks: BTreeSet<String>,
 }
@@ -48,22 +52,33 @@ struct Summary {
 /// Runs the command. It fails if any object version is unreadable.
 pub(in crate::cli) async fn run(args: &UnreadableArgs, output: Output) -> Result<(), Failure> {
     let summary = list_unreadable(&Admin::new(&args.cluster), output).await?;
-    let Summary { checked, unreadable, missing_blobs, .. } = summary;
+    let Summary { checked, unreadable, without_encryption_key, unreadable_kept, missing_blobs, .. } = summary;
     let mut text = format!("object versions checked: {checked}, unreadable: {unreadable}\n");
+    if unreadable_kept > 0 {
+        text += &format!(
+            "kept versions that lack their data or encryption key: {unreadable_kept}. An undo would bring them back as \
+             unreadable objects.\n"
+        );
+    }
     // `lode status` counts these, too, and would seem to contradict the empty list.
     if unreadable == 0 && missing_blobs > 0 {
         text += &format!(
-            "missing blobs that no object needs: {missing_blobs}. They belong to unfinished uploads, to empty, deleted or \
-             overwritten objects, or to Lode's own records.\n"
+            "missing blobs that no present object needs: {missing_blobs}. They belong to versions that are kept for undo, to \
+             unfinished uploads, to empty, deleted or overwritten objects, or to Lode's own records.\n"
         );
     }
     output.done(&text, &to_json(&summary))?;
     if unreadable == 0 {
-        Ok(())
-    } else if summary.without_encryption_key > 0 {
-        // This comes first, because the advice for lost data is to delete or overwrite the objects.
-        Err(Failure::EncryptionKeyMissing)
-    } else if summary.unavailable_disks.is_empty() {
+        return Ok(());
+    }
+    if without_encryption_key == unreadable {
+        return Err(Failure::EncryptionKeyMissing);
+    }
+    if without_encryption_key > 0 {
+        // Otherwise the only advice would be to delete or overwrite the objects.
+        remark(&Failure::EncryptionKeyMissing.to_string());
+    }
+    if summary.unavailable_disks.is_empty() {
         Err(Failure::ObjectsLost)
     } else {
         Err(Failure::ObjectsUnavailable { disks: summary.unavailable_disks.into_iter().collect() })
@@ -86,6 +101,7 @@ async fn list_unreadable(admin: &Admin, output: Output) -> Result<Summary, Failu
         }
         summary.checked += page.checked;
         summary.unreadable += page.objects.len();
+        summary.unreadable_kept += page.unreadable_kept;
         summary.missing_blobs += page.missing_blobs;
         summary.unavailable_disks.extend(page.unavailable_disks);
         bar.done(summary.checked);
