@@ -7,6 +7,8 @@ cd "$(dirname "$0")/../.." || exit 1
 
 out=$PWD/${CARGO_TARGET_DIR:-target}/planted
 export CARGO_TARGET_DIR=$out/build
+# With many small units, a patch makes the compiler optimize little code again.
+export CARGO_PROFILE_RELEASE_CODEGEN_UNITS=256
 most_entries=10
 names=("$@")
 if [ ${#names[@]} = 0 ]; then
