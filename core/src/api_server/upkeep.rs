@@ -33,6 +33,7 @@ mod labels;
 mod last_commits;
 mod leases;
 mod lifecycle;
+mod lookups;
 mod members;
 pub mod need;
 pub(super) mod ownership;

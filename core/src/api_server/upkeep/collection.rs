@@ -92,11 +92,7 @@ enum Step {
     Checking {
         page: Vec<Garbage>,
     },
-    Clearing {
-        clearance: Box<Clearance>,
-        /// The blobs of the page that were never versions.
-        never_committed: Vec<Garbage>,
-    },
+    Clearing(Box<Clearance>),
     Confirming(Cleared),
     Removing {
         /// The server of each removal, and the ids under which it stores the copies and shards.
@@ -136,7 +132,7 @@ impl Task for Collection {
     }
 
     fn catalog_answered(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
-        if let Step::Clearing { clearance, .. } = &mut self.step {
+        if let Step::Clearing(clearance) = &mut self.step {
             clearance.catalog_answered(ask, context.if_checked(outcome), context);
             return self.confirm_when_cleared(context);
         }
@@ -176,7 +172,7 @@ impl Task for Collection {
         if let UpkeepInput::RemovedMany { removal, outcomes } = input {
             self.removed(removal, &outcomes, context);
         } else if let UpkeepInput::ListedVersions { ask, outcome } = input
-            && let Step::Clearing { clearance, .. } = &mut self.step
+            && let Step::Clearing(clearance) = &mut self.step
         {
             if outcome.is_err() {
                 // It may work for another API server.
@@ -241,8 +237,7 @@ impl Collection {
                 let condemned = outcomes.iter().filter(|(_, outcome)| *outcome == BlobOutcome::Condemned);
                 let condemned: BTreeSet<BlobId> = condemned.map(|(blob, _)| *blob).collect();
                 self.after = page.last().map(|garbage| garbage.blob);
-                let (never_committed, versions) = page.drain(..).partition(|garbage| condemned.contains(&garbage.blob));
-                self.step = Step::Clearing { clearance: Clearance::begin(versions, context).into(), never_committed };
+                self.step = Step::Clearing(Clearance::begin(core::mem::take(page), condemned, context).into());
                 self.confirm_when_cleared(context);
             }
             (Some(blob), before) if before == kept => {
@@ -254,19 +249,18 @@ impl Collection {
     }
 
     pub(super) fn labelled(&mut self, ticket: OperationId, outcome: LabelOutcome, context: &mut UpkeepContext<'_>) {
-        if let Step::Clearing { clearance, .. } = &mut self.step {
+        if let Step::Clearing(clearance) = &mut self.step {
             clearance.labelled(ticket, outcome);
             self.confirm_when_cleared(context);
         }
     }
 
     fn confirm_when_cleared(&mut self, context: &mut UpkeepContext<'_>) {
-        let Step::Clearing { clearance, never_committed } = &mut self.step else { return };
-        let Some(mut cleared) = clearance.advance(context) else { return };
+        let Step::Clearing(clearance) = &mut self.step else { return };
+        let Some(cleared) = clearance.advance(context) else { return };
         if clearance.lacks_labels {
             self.labelled_until = None;
         }
-        cleared.removable.append(never_committed);
         context.ask_catalog(Self::ID, context.state.last_commits.to_compare());
         self.step = Step::Confirming(cleared);
     }

@@ -4,7 +4,8 @@ use core::time::Duration;
 
 use super::cluster::{Cluster, upkeep};
 use crate::api_server::messages::versions::VersionOperation;
-use crate::catalog::interface::{Answer, ChangeLogRequest, Request};
+use crate::api_server::tests::bench::address;
+use crate::catalog::interface::{Answer, BlobRequest, ChangeLogRequest, Request};
 use crate::catalog::model::Catalog;
 use crate::cluster::config::UpkeepConfig;
 use crate::http::refusal::Refusal;
@@ -25,6 +26,19 @@ fn a_blob_that_the_index_has_lost_is_found_by_its_key() {
     cluster.catalog.damage_index(blob);
     cluster.pass(10 * MINUTE);
     assert_eq!(cluster.fragments(blob).len(), 6);
+    assert_damaged(&cluster, "objects/a has the blob");
+}
+
+#[test]
+fn a_blob_that_the_index_loses_just_before_a_sweep_records_its_holder_is_not_collected() {
+    let config = UpkeepConfig { garbage_every: Duration::from_secs(1), garbage_age: 5 * MINUTE, ..upkeep() };
+    let mut cluster = Cluster::of(1, 1, 1, &config);
+    let blob = cluster.put("a", &[1]);
+    cluster.catalog.damage_index(blob);
+    let record_holder = BlobRequest::Settle { blobs: [blob].into(), held_on: Some(address(1)) };
+    cluster.catalog.execute(cluster.wall(), &Request::Blob(record_holder));
+    cluster.pass(10 * MINUTE);
+    assert_eq!(cluster.holders(blob).len(), 1);
     assert_damaged(&cluster, "objects/a has the blob");
 }
 

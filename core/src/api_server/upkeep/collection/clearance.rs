@@ -12,6 +12,9 @@
 //! A version without holders has no label to wait for. But a damaged catalog loses the holders of a blob together with its id, so
 //! such a version is first looked up by that id.
 //!
+//! A blob that was never committed skips these steps, unless it has a label. It is then [looked up](Lookups) by that, because the
+//! catalog may have lost its ID just before a sweep recorded a holder.
+//!
 //! Whatever fails a step stays for the next collection.
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -20,19 +23,24 @@ use alloc::vec::Vec;
 use super::keys::{KeySearch, TASK};
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::labelling::{LabelOutcome, Labelling};
+use crate::api_server::upkeep::lookups::Lookups;
 use crate::api_server::upkeep::task::CatalogOutcome;
 use crate::api_server::upkeep::unlogged::{self, Unlogged};
 use crate::base::id::OperationId;
 use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, VersionAnswer, VersionRequest};
 use crate::catalog::{BlobOutcome, Garbage};
 use crate::cluster::inventory::FullPage;
-use crate::object::ObjectPath;
+use crate::object::{BlobId, ObjectPath};
 
 #[derive(Debug, Clone)]
 pub(super) struct Clearance {
     step: Step,
     garbage: Vec<Garbage>,
+    /// The blobs that were never versions, according to the catalog.
+    never_committed: BTreeSet<BlobId>,
     search: KeySearch,
+    /// Looks for the versions of those in `never_committed` that have a label.
+    by_label: Lookups,
     /// The keys whose garbage may go, as far as the steps so far tell.
     cleared: BTreeSet<ObjectPath>,
     /// Whether the latest version of a key may have no label.
@@ -64,9 +72,20 @@ pub(super) struct Cleared {
 }
 
 impl Clearance {
-    pub(super) fn begin(garbage: Vec<Garbage>, context: &mut UpkeepContext<'_>) -> Self {
-        let search = KeySearch::begin(&garbage, context);
-        Self { step: Step::Searching, garbage, search, cleared: BTreeSet::new(), lacks_labels: false }
+    pub(super) fn begin(
+        garbage: Vec<Garbage>,
+        never_committed: BTreeSet<BlobId>,
+        context: &mut UpkeepContext<'_>,
+    ) -> Self {
+        Self {
+            step: Step::Searching,
+            search: KeySearch::begin(&garbage, context),
+            garbage,
+            never_committed,
+            by_label: Lookups::new(TASK),
+            cleared: BTreeSet::new(),
+            lacks_labels: false,
+        }
     }
 
     pub(super) fn described(&mut self, ask: OperationId, page: Option<FullPage>, context: &mut UpkeepContext<'_>) {
@@ -79,6 +98,9 @@ impl Clearance {
         outcome: CatalogOutcome,
         context: &mut UpkeepContext<'_>,
     ) {
+        if self.by_label.awaits(ask) {
+            return self.by_label.answered(ask, outcome, context);
+        }
         match &mut self.step {
             Step::Searching => {}
             Step::Labelling { reads, labels, lookups } => {
@@ -128,8 +150,16 @@ impl Clearance {
     /// Takes the next step if that is due. Returns the result after the last one.
     pub(super) fn advance(&mut self, context: &mut UpkeepContext<'_>) -> Option<Cleared> {
         if matches!(self.step, Step::Searching) && self.search.is_over() {
+            let mut paths = BTreeSet::new();
+            for (blob, path) in &self.search.keys {
+                if !self.never_committed.contains(blob) {
+                    paths.insert(path.clone());
+                } else if let Some(label) = self.search.labels.get(blob) {
+                    self.by_label.look_for(*blob, path, Some(*label), context);
+                }
+            }
             let mut reads = BTreeMap::new();
-            let paths = Vec::from_iter(BTreeSet::from_iter(self.search.keys.values().cloned()));
+            let paths = Vec::from_iter(paths);
             for of_bucket in paths.chunk_by(|one, other| one.bucket == other.bucket) {
                 let bucket = of_bucket[0].bucket.clone();
                 let keys = of_bucket.iter().map(|path| path.key.clone()).collect();
@@ -139,6 +169,9 @@ impl Clearance {
                 );
             }
             self.step = Step::Labelling { reads, labels: BTreeMap::new(), lookups: BTreeMap::new() };
+        }
+        if !self.by_label.are_over() {
+            return None;
         }
         match &self.step {
             Step::Labelling { reads, labels, lookups } if reads.len() + labels.len() + lookups.len() > 0 => {
@@ -157,7 +190,7 @@ impl Clearance {
                     }
                     // These stay even on full disks: they free little, and a recovery would bring their objects back.
                     for (blob, written) in &self.search.tombstones {
-                        if unlogged.may_lack_deletion_at(*written) {
+                        if unlogged.may_lack_deletion_at(*written) && !self.never_committed.contains(blob) {
                             self.search.keys.remove(blob);
                         }
                     }
@@ -168,11 +201,20 @@ impl Clearance {
         Some(self.result())
     }
 
+    fn is_cleared(&self, blob: BlobId) -> bool {
+        let Some(path) = self.search.keys.get(&blob) else { return false };
+        if !self.never_committed.contains(&blob) {
+            return self.cleared.contains(path);
+        }
+        let may_be_used = self.by_label.has_failed || self.by_label.found.contains_key(&blob);
+        !self.search.labels.contains_key(&blob) || !may_be_used
+    }
+
     fn result(&mut self) -> Cleared {
         let mut result = Cleared::default();
-        for garbage in self.garbage.drain(..) {
+        for garbage in core::mem::take(&mut self.garbage) {
             let blob = garbage.blob;
-            if self.search.keys.get(&blob).is_some_and(|path| self.cleared.contains(path)) {
+            if self.is_cleared(blob) {
                 result.removable.push(garbage);
                 continue;
             }

@@ -12,7 +12,7 @@ use crate::base::id::OperationId;
 use crate::base::time::WallTime;
 use crate::catalog::Garbage;
 use crate::cluster::inventory::{FullPage, InventoryQuery};
-use crate::object::{BlobId, Described, ObjectPath};
+use crate::object::{BlobId, Described, ObjectPath, VersionLabel};
 use crate::redundancy::erasure::Holder;
 
 pub(super) const TASK: TaskId = TaskId("garbage collection");
@@ -29,6 +29,7 @@ pub(super) struct KeySearch {
     requests: BTreeMap<OperationId, Request>,
     failed: BTreeSet<ServerAddress>,
     pub(super) keys: BTreeMap<BlobId, ObjectPath>,
+    pub(super) labels: BTreeMap<BlobId, VersionLabel>,
     /// The blobs that are tombstones, and when they were written.
     pub(super) tombstones: BTreeMap<BlobId, WallTime>,
     /// The holders that have no intact copy or shard of a blob.
@@ -69,6 +70,7 @@ impl KeySearch {
                     if entry.description.what == Described::Tombstone {
                         self.tombstones.insert(blob, entry.label.map_or(entry.stored, |label| label.written));
                     }
+                    self.labels.extend(entry.label.map(|label| (blob, label)));
                     self.keys.insert(blob, entry.description.path);
                 } else {
                     self.empty_holders.entry(blob).or_default().push(Holder { server: server.clone(), shard }.entry());

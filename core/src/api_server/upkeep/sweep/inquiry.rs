@@ -1,7 +1,7 @@
 //! Decides about the blobs of one page that the catalog does not know by their ids.
 //!
-//! A blob is the second witness: it knows its key, and its label knows its version. So the catalog is asked by these, too, and
-//! for the part that the blob becomes if it is shared. If the catalog then has the blob, it is damaged.
+//! A blob is the second witness: it knows its key, and its label knows its version. So the catalog is
+//! [asked by these](super::super::lookups), too. If the catalog then has the blob, it is damaged.
 //! Otherwise the blob is [void](crate::catalog::runs), and the catalog tells since when.
 //!
 //! | state      | event                                   | next                                                    |
@@ -19,22 +19,17 @@ use alloc::format;
 use core::time::Duration;
 
 use super::super::context::UpkeepContext;
+use super::super::lookups::Lookups;
 use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::catalog::changes::KEPT_FOR;
-use crate::catalog::history::{HistoryAnswer, HistoryRequest};
-use crate::catalog::interface::{
-    Answer, BlobAnswer, BlobRequest, ListAnswer, ListRequest, Request, RunAnswer, VersionAnswer, VersionRequest,
-};
+use crate::catalog::interface::{Answer, BlobAnswer, BlobRequest, Request, RunAnswer};
 use crate::catalog::runs::{BlobRange, RunRequest};
-use crate::catalog::{BlobOutcome, CatalogFailure, State, VersionRecord, share};
+use crate::catalog::{BlobOutcome, CatalogFailure};
 use crate::cluster::inventory::FullPage;
 use crate::object::{BlobId, ObjectPath};
 
 pub(super) const TASK: TaskId = TaskId("sweep");
-
-/// How many of the latest versions of a key are read, for a blob that has no label or got another number in a recovery.
-const LATEST_VERSIONS: usize = 16;
 
 /// A copy or a shard that no version uses.
 #[derive(Debug, Clone)]
@@ -64,11 +59,7 @@ pub(super) struct Inquiry {
     blobs: BTreeMap<BlobId, Unknown>,
     /// Where the page ends.
     next: Option<BlobId>,
-    asked: BTreeMap<OperationId, ObjectPath>,
-    /// The keys that have nothing but a tombstone.
-    deleted: BTreeSet<ObjectPath>,
-    contradiction: Option<(BlobId, ObjectPath)>,
-    has_failed: bool,
+    lookups: Lookups,
 }
 
 /// What an inquiry has found. `None` while it goes on.
@@ -77,7 +68,7 @@ pub(super) type Verdict = Option<BTreeMap<BlobId, Unknown>>;
 impl Inquiry {
     /// The caller asks the data server to describe the page.
     pub(super) const fn new(blobs: BTreeMap<BlobId, Unknown>, next: Option<BlobId>) -> Self {
-        Self { blobs, next, asked: BTreeMap::new(), deleted: BTreeSet::new(), contradiction: None, has_failed: false }
+        Self { blobs, next, lookups: Lookups::new(TASK) }
     }
 
     pub(super) fn described(&mut self, page: Option<FullPage>, context: &mut UpkeepContext<'_>) -> Verdict {
@@ -86,33 +77,7 @@ impl Inquiry {
             let Some(unknown) = self.blobs.get_mut(&entry.blob) else { continue };
             let path = entry.description.path;
             (unknown.size_bytes, unknown.path) = (entry.size_bytes, Some(path.clone()));
-            if let Some(label) = entry.label {
-                self.look_up(
-                    &path,
-                    Request::Version(VersionRequest::Read { path: path.clone(), version: Some(label.version) }),
-                    context,
-                );
-                self.look_up(
-                    &path,
-                    HistoryRequest::KeptAs { path: path.clone(), version: label.version }.into(),
-                    context,
-                );
-            }
-            self.look_up(
-                &path,
-                Request::List(ListRequest::VersionsOfKey { path: path.clone(), before: None, limit: LATEST_VERSIONS }),
-                context,
-            );
-            // Copies may need a shared blob long after its own version is gone.
-            if !path.bucket.is_hidden()
-                && let Some(part) = share::place_when_shared(entry.blob.split_shard().0)
-            {
-                self.look_up(
-                    &part,
-                    Request::Version(VersionRequest::Read { path: part.clone(), version: None }),
-                    context,
-                );
-            }
+            self.lookups.look_for(entry.blob.split_shard().0, &path, entry.label, context);
         }
         // A damaged blob may have no description. But neither has one that lies behind this page by now.
         self.blobs.retain(|_, unknown| unknown.path.is_some() || page.next == self.next);
@@ -125,71 +90,50 @@ impl Inquiry {
         outcome: Result<Answer, CatalogFailure>,
         context: &mut UpkeepContext<'_>,
     ) -> Verdict {
-        match (self.asked.remove(&ask), outcome) {
-            (Some(path), Ok(Answer::Version(VersionAnswer::Found(found)))) => {
-                found.iter().for_each(|found| self.compare(&path, &found.record, context));
-            }
-            (Some(path), Ok(Answer::List(ListAnswer::VersionsOfKey(records)))) => {
-                records.iter().for_each(|record| self.compare(&path, record, context));
-                if matches!(records[..], [VersionRecord { state: State::Tombstone, .. }]) {
-                    self.deleted.insert(path);
-                }
-            }
-            (Some(path), Ok(Answer::History(HistoryAnswer::Kept(all)))) => {
-                all.iter().for_each(|kept| self.compare(&path, &kept.row.held.record, context));
-            }
-            // The catalog of a program that embeds Lode may keep no history.
-            (Some(_), Ok(Answer::Done)) => {}
-            (Some(_), Ok(_) | Err(_)) => self.has_failed = true,
-            (None, Ok(Answer::Blob(BlobAnswer::Settled(outcomes)))) => {
+        if self.lookups.awaits(ask) {
+            self.lookups.answered(ask, outcome, context);
+            return self.go_on(context);
+        }
+        match outcome {
+            Ok(Answer::Blob(BlobAnswer::Settled(outcomes))) => {
                 // It was asked twice, because a recovery may have restored the version in between.
                 if let (Some((blob, path)), [(_, BlobOutcome::Condemned | BlobOutcome::Forgotten)]) =
-                    (&self.contradiction, &outcomes[..])
+                    (self.contradiction(), &outcomes[..])
                 {
                     context.catalog_is_damaged(format!(
                         "{path} has the blob {blob}, which the catalog does not find by its id"
                     ));
                 }
-                return Some(BTreeMap::new());
+                Some(BTreeMap::new())
             }
-            (None, Ok(Answer::Run(RunAnswer::Voided(Some(ages))))) => {
+            Ok(Answer::Run(RunAnswer::Voided(Some(ages)))) => {
                 let ages: BTreeMap<_, _> = self.whole_ids().into_iter().zip(ages).collect();
                 // A tombstone expires, and a blob that outlived it would come back in a recovery.
                 let is_deleted =
-                    |unknown: &Unknown| unknown.path.as_ref().is_some_and(|path| self.deleted.contains(path));
+                    |unknown: &Unknown| unknown.path.as_ref().is_some_and(|path| self.lookups.deleted.contains(path));
                 for (blob, unknown) in self.blobs.iter_mut().filter(|(_, unknown)| !is_deleted(unknown)) {
                     unknown.void_for = Some(ages.get(&blob.split_shard().0).copied().unwrap_or_default());
                 }
-                return Some(core::mem::take(&mut self.blobs));
+                Some(core::mem::take(&mut self.blobs))
             }
             // The catalog of a program that embeds Lode may not name void blobs.
-            (None, Ok(Answer::Done)) => return Some(core::mem::take(&mut self.blobs)),
-            (None, Ok(_) | Err(_)) => return Some(BTreeMap::new()),
+            Ok(Answer::Done) => Some(core::mem::take(&mut self.blobs)),
+            Ok(_) | Err(_) => Some(BTreeMap::new()),
         }
-        self.go_on(context)
     }
 
-    fn look_up(&mut self, path: &ObjectPath, what: Request, context: &mut UpkeepContext<'_>) {
-        self.asked.insert(context.ask_catalog(TASK, what), path.clone());
-    }
-
-    fn compare(&mut self, path: &ObjectPath, record: &VersionRecord, context: &mut UpkeepContext<'_>) {
-        if self.blobs.keys().any(|blob| blob.split_shard().0 == record.blob) {
-            self.contradiction = Some((record.blob, path.clone()));
-        }
-        if let State::Object(stored) = &record.state
-            && let Some(part) = stored.metadata.properties().pieces().as_ref().and_then(share::part_in)
-            && !path.bucket.is_hidden()
-        {
-            self.look_up(&part, Request::Version(VersionRequest::Read { path: part.clone(), version: None }), context);
-        }
+    /// One of the blobs that a version uses, and the key of that version.
+    fn contradiction(&self) -> Option<(&BlobId, &ObjectPath)> {
+        self.blobs.keys().find_map(|blob| self.lookups.found.get_key_value(&blob.split_shard().0))
     }
 
     fn go_on(&self, context: &mut UpkeepContext<'_>) -> Verdict {
-        let what = match &self.contradiction {
-            _ if !self.asked.is_empty() => return None,
+        if !self.lookups.are_over() {
+            return None;
+        }
+        let what = match self.contradiction() {
             Some((blob, _)) => Request::Blob(BlobRequest::Settle { blobs: alloc::vec![*blob], held_on: None }),
-            None if self.has_failed || self.blobs.is_empty() => return Some(BTreeMap::new()),
+            None if self.lookups.has_failed || self.blobs.is_empty() => return Some(BTreeMap::new()),
             None => RunRequest::Void(self.whole_ids().into_iter().map(BlobRange::single).collect()).into(),
         };
         context.ask_catalog(TASK, what);
