@@ -12,6 +12,7 @@ import socket
 import subprocess
 import tempfile
 import time
+from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from urllib.parse import quote, urlencode
@@ -115,6 +116,9 @@ def policy(*statements):
 class Store:
     """`lode server` with these folders and options. It ends with the tests, also if they are killed."""
 
+    # The command that starts the server, such as one that changes what it sees of the machine.
+    launcher: Sequence[str] = ()
+
     def __init__(self, *words, variables=None):
         self.folder, self.words = scratch(), words or ["disk"]
         self.log = self.folder / "log"
@@ -125,7 +129,7 @@ class Store:
 
     def spawn(self):
         addresses = ["--address", self.url.removeprefix("http://"), "--console-address", self.console.removeprefix("http://")]
-        words = ["setpriv", "--pdeathsig", "KILL", LODE, "server", *map(str, self.words), *addresses]
+        words = [*self.launcher, "setpriv", "--pdeathsig", "KILL", LODE, "server", *map(str, self.words), *addresses]
         with self.log.open("a") as log:
             self.child = subprocess.Popen(words, cwd=self.folder, env=self.variables, stdout=log, stderr=log)
 

@@ -2,10 +2,11 @@
 
 It fails if a response is wrong, if either server answers with a 5xx status or logs an error, if the replica differs, if an event is
 missing, if memory, file descriptors, threads or disk use do not level off, or if the space does not return after everything is
-deleted. No request is retried. soak_usage.py has the tolerances. LODE_BIN names the binary.
+deleted. No request is retried. soak_usage.py has the tolerances. LODE_BIN names the binary. The test needs root or user namespaces.
 """
 
 import argparse
+import os
 import random
 import signal
 import sys
@@ -18,7 +19,7 @@ from threading import Event
 import replicating
 import webhook
 from accidents import SIX
-from harness import CLEANUPS, LIMIT, Store
+from harness import CLEANUPS, LIMIT, Store, scratch
 from soak_events import Events
 from soak_load import BUCKETS, LIFECYCLE_RULES, VERSIONED, Client, Periods, expect
 from soak_usage import COPIES, HEADING, Sample, growth_problems, leftovers, measure, row
@@ -27,6 +28,7 @@ SAMPLE_SECONDS = 2
 TABLE_ROWS = 24
 SHORTEST_RUN = 120
 TARGET_NAME = "hook"
+MACHINE_MIB = 128
 
 
 def periods_for(seconds: int) -> Periods:
@@ -44,10 +46,18 @@ def await_none(what: str, find_problems: Callable[[], list[str]], limit: float) 
     print(f"after {time.monotonic() - started:.0f} s, {what}")
 
 
-def start_store(*words: str) -> Store:
-    store = Store(*words)
-    CLEANUPS.callback(store.kill)
-    return store
+class SmallMachine(Store):
+    """A server that is told that its machine has little memory, so that its caches and pools reach their limits early in the run.
+
+    On a large machine, SQLite's cache alone would grow with the catalog for about ten hours, which looks just like a leak.
+    """
+
+    def __init__(self, *words: str) -> None:
+        meminfo = scratch() / "meminfo"
+        meminfo.write_text(f"MemTotal: {MACHINE_MIB * 1024} kB\n")
+        as_root = [] if os.geteuid() == 0 else ["--map-root-user"]
+        self.launcher = ["unshare", *as_root, "--mount", "sh", "-c", 'mount --bind "$0" /proc/meminfo && exec "$@"', str(meminfo)]
+        super().__init__(*words)
 
 
 class Soak:
@@ -55,7 +65,7 @@ class Soak:
         self.options = options
         self.periods = periods_for(options.seconds)
         garbage_age = f"{self.periods.garbage_age}s"
-        self.source = start_store(
+        self.source = SmallMachine(
             SIX,
             # Six separate disks get this by default, but six directories on one device do not.
             f"--catalog-copies={COPIES}",
@@ -65,7 +75,9 @@ class Soak:
             f"--set-aside-for={self.periods.undo_window}s",
             f"--audit-every={self.periods.undo_window}s",
         )
-        self.target = start_store("disk", f"--garbage-age={garbage_age}")
+        CLEANUPS.callback(self.source.kill)
+        self.target = Store("disk", f"--garbage-age={garbage_age}")
+        CLEANUPS.callback(self.target.kill)
         self.events = Events()
         self.clients = [Client(f"client{n}", options.seed, self.source, self.target, self.periods) for n in range(options.clients)]
         self.started = time.monotonic()

@@ -66,7 +66,7 @@ class Tolerance:
 
 # By default, the two quarters are 30 minutes and 36,000 operations apart. The comments say what that detects.
 TOLERANCES = [
-    # A leak of about 250 bytes per operation. SQLite's cache uses 3 MiB of this: it grows with the catalog until it has 32 MiB.
+    # A leak of about 250 bytes per operation.
     Tolerance("heap", MIB, amount=8 * MIB),
     # A leak of one descriptor in two minutes, or one thread in four. The pools of both follow the load.
     Tolerance("descriptors", amount=15),
