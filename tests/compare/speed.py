@@ -89,9 +89,13 @@ class Comparison:
 
     def measure(self, store: Store, row: Row, operation: str, *arguments: str) -> int:
         """Records one measurement, and returns the number of its requests."""
+        # A few deletions take less CPU time than `bench` can resolve.
+        pid = store.processes[0].child.pid
+        cpu_before = devices.cpu_seconds(pid)
         result = store.bench(self.program, operation, f"--clients={row.clients}", *arguments)
+        cpu_ms = 1000 * (devices.cpu_seconds(pid) - cpu_before) / result["requests"]
         latency = result["latency_us"]
-        figures = Figures(result["requests_per_second"], latency["p50"] / 1000, latency["p99"] / 1000, result["cpu_us"] / 1000)
+        figures = Figures(result["requests_per_second"], latency["p50"] / 1000, latency["p99"] / 1000, cpu_ms)
         self.rounds[row][store.name].append(figures)
         print(f"{row.request}, {row.clients} clients, {store.name}: {result['requests']} requests, {figures}", file=sys.stderr)
         await_quiet(store)
@@ -185,7 +189,7 @@ def main() -> None:
             for number in range(arguments.rounds):
                 for index, load in enumerate(LOADS):
                     for store in in_turn(stores, number):
-                        comparison.measure_load(store, load, f"round-{number}-load-{index}/")
+                        comparison.measure_load(store, load, f"round-{number}-load-{index}-")
             comparison.measure_listings(stores, arguments.rounds)
         finally:
             processes.stop_all()
