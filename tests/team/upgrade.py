@@ -25,7 +25,7 @@ sys.path.append(str(REPOSITORY / "tests/ansible"))
 from load import BUCKET, Ledger, Load, call, digest
 
 PREVIOUS = os.environ["LODE_PREVIOUS_BIN"]
-CLIENTS_PER_SERVER = 4
+CLIENTS_PER_SERVER = 16
 PART_BYTES = 5 << 20
 
 
@@ -101,7 +101,7 @@ class Upgrade(unittest.TestCase):
 
     def use_erasure_coding(self, server: Server) -> None:
         until("all six disks have joined", lambda: server.lode(PREVIOUS, "status").stdout.count(" live ") == 6)
-        changed = server.lode(PREVIOUS, "redundancy", "set", "4+2")
+        changed = server.lode(PREVIOUS, "redundancy", "set", "4+2", "--yes")
         self.assertEqual(changed.returncode, 0, changed)
 
     @contextmanager
