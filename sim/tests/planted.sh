@@ -41,6 +41,19 @@ for name in "${names[@]}"; do
         fi
         continue
     fi
+    # Random plans rarely meet some bugs, so each of those has a scenario. An unknown name or a panic must not count as a finding.
+    scenario=$(sed -n 's/^Scenario: //p' "sim/tests/planted/$name.patch")
+    if [ -n "$scenario" ]; then
+        "$CARGO_TARGET_DIR/release/lode-sim" --scenario "$scenario" --quiet >"$folder/printed" 2>&1
+        if grep -q "^  !! $(sed -n 's/^Checker: //p' "sim/tests/planted/$name.patch"):" "$folder/printed"; then
+            found=$((found + 1))
+            echo "$name: found by its scenario; see $folder/printed"
+        else
+            missed=$((missed + 1))
+            echo "$name: NOT found by its scenario; see $folder/printed"
+        fi
+        continue
+    fi
     # Some bugs need the plans of a special range of seeds.
     seed=$(sed -n 's/^First seed: //p' "sim/tests/planted/$name.patch")
     "$CARGO_TARGET_DIR/release/lode-sim" --seed "${seed:-1}" --runs "${SIM_RUNS:-50000}" --shrink="$folder/plan.json" \
