@@ -35,6 +35,8 @@ MACHINES = [
 MOST_MEMORY = 12 << 30
 # A test that runs longer than this is in an endless loop.
 PATIENCE = '[profile.default]\nslow-timeout = { period = "40s", terminate-after = 2, grace-period = "0s" }\n'
+# The tests next to a mutant are the most likely to catch it, so they run first.
+NEAREST_FIRST = '[[profile.default.overrides]]\nfilter = "test(/^{module}::/)"\npriority = {depth}\n'
 # `cargo mutants` writes code for crates with a standard library. These are the equivalents for the core.
 WITHOUT_STD = {"vec![": "alloc::vec![", "::std::": "::core::", "Box::": "alloc::boxed::Box::"}
 
@@ -108,6 +110,12 @@ def mutants(sources, seed):
     return listed
 
 
+def test_order(mutant):
+    """Returns settings for nextest that run the tests of the mutant's module first, and then those of its parents."""
+    path = pathlib.Path(mutant["file"]).relative_to("core/src").with_suffix("").parts
+    return "".join(NEAREST_FIRST.format(module="::".join(path[:depth]), depth=depth) for depth in range(len(path), 0, -1))
+
+
 def read_verdicts():
     """Returns the known verdicts by name of the mutant."""
     lines = VERDICTS.read_text().splitlines() if VERDICTS.exists() else []
@@ -160,6 +168,7 @@ def main():
     second.start()
     try:
         for mutant in left:
+            patience.write_text(PATIENCE + test_order(mutant))
             verdict, _ = tests.judge(mutant)
             if verdict == "passed":
                 passed.put(mutant)
