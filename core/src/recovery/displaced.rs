@@ -258,3 +258,25 @@ fn mark(finding: &Finding) -> Option<Versioning> {
 fn is_null(finding: &Finding, rules: VersionRules) -> bool {
     finding.is_null_marker || rules.is_null(mark(finding), finding.time())
 }
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::ToString as _;
+
+    use super::*;
+    use crate::object::{Retention, VersionLabel};
+    use crate::recovery::clue::Clue;
+
+    /// If an earlier write counted, a recovery would drop a version whose data is lost, and would not report it.
+    #[test]
+    fn only_later_writes_explain_why_a_version_is_gone() {
+        let version = |number: u64| number.to_string().parse::<Version>().unwrap();
+        let label = Clue::Label(VersionLabel { version: version(3), written: WallTime::EPOCH });
+        let finding = Finding::from_lines([label.to_line().as_str()]).unwrap();
+        let rules = VersionRules { retention: Retention::Old(1), versioning: None };
+        for (unseen, is_explained) in [([1, 2], false), ([2, 4], false), ([4, 5], true)] {
+            let writes = Writes { unseen: unseen.map(version).into(), ..Writes::new(&[], &[], BTreeSet::new()) };
+            assert_eq!(writes.explain_absence(&finding, 0, rules), is_explained, "{unseen:?}");
+        }
+    }
+}

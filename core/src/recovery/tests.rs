@@ -25,6 +25,7 @@ use crate::catalog::interface::{
     Answer, BucketAnswer, BucketRequest, ChangeLogRequest, Commit, Request, VersionAnswer, VersionRequest,
 };
 use crate::catalog::model::Catalog;
+use crate::catalog::runs::{BlobRange, RunAnswer, RunRequest};
 use crate::catalog::stale::CatalogId;
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::{CatalogAnswer, CatalogRequest};
@@ -46,6 +47,8 @@ struct Store {
     /// What the data servers hold of these blobs in the place of their copies.
     converted: Mutex<BTreeMap<BlobId, Vec<FoundCopy>>>,
     without_copy: Mutex<Vec<ObjectPath>>,
+    /// The labels that a recovery has sent to the data servers.
+    labels: Mutex<Vec<CommittedBlob>>,
     /// The catalog fails a recovery after so many more requests.
     requests_left: Mutex<Option<usize>>,
 }
@@ -237,6 +240,11 @@ impl Driver for Store {
         Ok(later.map(|(name, line)| (name.clone(), line.clone())).collect())
     }
 
+    fn label(&self, _: ServerAddress, labels: Vec<CommittedBlob>) -> BoxFuture<'_, ()> {
+        self.labels.lock().unwrap().extend(labels);
+        Box::pin(core::future::ready(()))
+    }
+
     fn report(&self, event: Event<'_>) {
         if let Event::WithoutCopy { path, .. } = event {
             self.without_copy.lock().unwrap().push(path.clone());
@@ -273,6 +281,41 @@ fn a_second_recovery_skips_numbers_for_the_same_uncommitted_blob() {
     assert!(removed > Version::FIRST);
     store.recover();
     assert!(store.put(path(), "later".into()) > removed);
+}
+
+/// With such a lease, another run would declare blobs void that were committed after the backup.
+#[test]
+fn the_leases_in_a_restored_catalog_are_forgotten() {
+    let renew = |store: &Store, ids| {
+        let answer = store.answer(RunRequest::Renew { by: Incarnation::new(7), ids }.into());
+        let Answer::Run(RunAnswer::Leases(leases)) = answer else { panic!("{answer:?}") };
+        leases
+    };
+    let ids = Some(BlobRange::single(BlobId::numbered(Incarnation::new(7), 1)));
+    for is_accepted in [false, true] {
+        let store = Store::with_bucket();
+        renew(&store, ids);
+        store.set_back(|| _ = store.put(path(), "later".into()));
+        assert_eq!(renew(&store, ids).len(), 1);
+        if is_accepted {
+            at_once(store.survey(false).unwrap().accept(CatalogId::new(98))).unwrap();
+        } else {
+            store.recover();
+        }
+        assert_eq!(renew(&store, None), []);
+    }
+}
+
+#[test]
+fn tags_that_an_earlier_release_has_stored_in_a_note_are_recovered() {
+    let store = Store::with_bucket();
+    store.put_with(path(), "body".into(), &format!(" {TAGGING}=uploaded"));
+    let note = crate::catalog::tagging::note_path(store.found(path()).record.blob).unwrap();
+    store.answer(Request::Bucket(BucketRequest::Create { bucket: note.bucket.clone() }));
+    store.put_with(note, String::new(), &format!(" {}=1 {TAGGING}=changed", crate::object::Properties::RETAGGED));
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.object().metadata.properties().get(TAGGING), Some("changed"));
 }
 
 #[test]

@@ -77,6 +77,24 @@ fn a_void_blob_stays_out_after_every_recovery_unless_the_operator_asks_for_it() 
     assert_eq!(store.history().len(), 2);
 }
 
+/// A disk that was not read may know the true number, and a second label would contradict it.
+#[test]
+fn a_guessed_number_becomes_a_label_only_if_all_disks_were_read() {
+    for lacks_servers in [false, true] {
+        let store = Store::keeping_versions();
+        store.put_version("first");
+        let guessed = store.put_unlabelled("second");
+        store.lose_catalog();
+        let mut survey = store.survey(false).unwrap();
+        survey.options.lacks_servers = lacks_servers;
+        mend(survey);
+        let restored = store.found(path()).record;
+        assert_eq!(restored.blob, guessed);
+        let expected = if lacks_servers { Vec::new() } else { vec![restored.label()] };
+        assert_eq!(*store.labels.lock().unwrap(), expected);
+    }
+}
+
 #[test]
 fn a_label_counts_more_than_a_void_range() {
     let store = Store::keeping_versions();

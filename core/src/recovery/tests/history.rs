@@ -263,6 +263,37 @@ fn an_undo_of_one_author_spares_what_others_have_written() {
 }
 
 #[test]
+fn the_pages_of_an_undo_name_each_changed_key_once() {
+    let store = Store::with_window(DAY);
+    let (to, histories) = store.histories();
+    ('a'..='e').for_each(|name| _ = store.put(key(name), "new".into()));
+    let (id, keys) = (histories[0].id.clone(), Keys::Prefix(String::new()));
+    let mut undo = Undo { id, keys, to, by: None, after: None, limit: 2, apply: None };
+    let mut named = String::new();
+    loop {
+        let page = store.fetch(ask::undo(undo.clone())).unwrap();
+        named.extend(page.keys.iter().map(|one| one.key.as_str()));
+        undo.after = page.next;
+        if undo.after.is_none() {
+            break;
+        }
+    }
+    assert_eq!(named, "abcde");
+}
+
+#[test]
+fn a_recovery_does_not_keep_what_was_overwritten_before_the_window_began() {
+    let store = Store::with_bucket();
+    store.put(path(), "before the window".into());
+    store.put(path(), "kept".into());
+    store.logged(HistoryRequest::SetWindow { bucket: bucket(), length: DAY, at_once: false }.into());
+    store.put(path(), "live".into());
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.histories().1[0].kept.versions, 1);
+}
+
+#[test]
 fn an_undo_does_not_delete_an_object_whose_past_was_purged() {
     let store = Store::with_window(DAY);
     ('a'..='b').for_each(|name| _ = store.put(key(name), "old".into()));

@@ -99,6 +99,27 @@ fn of_two_disks_only_the_tie_breaker_goes_on_alone() {
 }
 
 #[test]
+fn the_pause_before_a_new_copy_doubles_with_each_failure_in_a_row() {
+    let mut bench = Bench::new(3, 3);
+    let mut fail_after = |quiet: Duration, expected_pause: Duration| {
+        bench.now = bench.now + quiet;
+        bench.kill(&[2]);
+        bench.dead.clear();
+        let failed_at = bench.now;
+        while bench.member_sites() != [0, 1, 2] {
+            assert!(bench.now < failed_at + expected_pause, "no copy was made after {expected_pause:?}");
+            bench.now = bench.now + Duration::from_secs(1);
+            bench.feed(MirrorInput::Tick);
+        }
+        assert_eq!(bench.now, failed_at + expected_pause);
+    };
+    fail_after(Duration::ZERO, RETRY_AFTER);
+    fail_after(Duration::ZERO, RETRY_AFTER * 2);
+    fail_after(Duration::ZERO, RETRY_AFTER * 4);
+    fail_after(FAILURES_EXPIRE_AFTER, RETRY_AFTER);
+}
+
+#[test]
 fn the_last_member_is_never_dropped() {
     let mut bench = Bench::new(3, 1);
     let effects = bench.membership.handle(bench.now, MirrorInput::CopyFailed(CopyId::default()));

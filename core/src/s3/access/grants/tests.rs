@@ -7,14 +7,17 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::base::time::WallTime;
-use crate::s3::access::{SignaturePlace, Signer};
+use crate::s3::access::{ASSUME_ROLE, SignaturePlace, Signer};
 use crate::s3::request::RequestHead;
 
 /// Each statement is an effect, an action and a resource.
 fn attached(statements: &[[&str; 3]]) -> Attached {
     let statement = |[effect, action, resource]: &[&str; 3]| json!({ "Effect": effect, "Action": format!("s3:{action}"), "Resource": format!("arn:aws:s3:::{resource}") });
-    let text = json!({ "Version": "2012-10-17", "Statement": statements.iter().map(statement).collect::<Value>() })
-        .to_string();
+    with_statements(&statements.iter().map(statement).collect())
+}
+
+fn with_statements(statements: &Value) -> Attached {
+    let text = json!({ "Version": "2012-10-17", "Statement": statements }).to_string();
     Attached { origin: "the policy p".into(), policy: Arc::new(IdentityPolicy::read(text.as_bytes()).unwrap()) }
 }
 
@@ -26,8 +29,12 @@ fn of_ada(policies: &[Attached], limits: &[Attached]) -> Grants {
 fn decide(grants: &Grants, request: &str) -> Result<String, String> {
     let (method, target) = request.split_once(' ').unwrap();
     let head = RequestHead { method, target: target.as_bytes(), headers: &[] };
-    let context = RequestContext {
-        head: &head,
+    grants.decide(&Need::for_call(&Call::read(&head, &[]).unwrap()).unwrap(), &context(grants, &head), |_| false)
+}
+
+fn context<'a>(grants: &'a Grants, head: &'a RequestHead<'a>) -> RequestContext<'a> {
+    RequestContext {
+        head,
         signer: Some(Signer {
             key: &grants.principal,
             is_root: false,
@@ -41,8 +48,7 @@ fn decide(grants: &Grants, request: &str) -> Result<String, String> {
         existing_acl: None,
         new_tags: None,
         new_lock: None,
-    };
-    grants.decide(&Need::for_call(&Call::read(&head, &[]).unwrap()).unwrap(), &context, |_| false)
+    }
 }
 
 #[test]
@@ -62,6 +68,52 @@ fn policies_for_minio_work_and_a_deny_of_a_version_holds() {
     ] {
         assert_eq!(decide(&grants, request).as_deref().map_err(String::as_str), told, "{request}");
     }
+}
+
+#[test]
+fn only_a_bypass_for_the_whole_bucket_may_be_passed_on() {
+    let whole = ["Allow", "BypassGovernanceRetention", "pics/*"];
+    for (statements, expected) in [
+        (&[whole][..], true),
+        (&[["Allow", "BypassGovernanceRetention", "pics/ada/*"]], false),
+        (&[["Allow", "BypassGovernanceRetention", "docs/*"]], false),
+        (&[["Allow", "GetObject", "pics/*"]], false),
+        (&[whole, ["Deny", "BypassGovernanceRetention", "pics/ben/*"]], false),
+    ] {
+        let grants = of_ada(&[attached(statements)], &[]);
+        assert_eq!(grants.governs(&"pics".parse().unwrap()), expected, "{statements:?}");
+    }
+}
+
+#[test]
+fn a_user_is_unlimited_if_the_policies_together_allow_everything() {
+    let administration = with_statements(&json!([{ "Effect": "Allow", "Action": ["admin:*", "kms:*"] }]));
+    for (statements, expected) in [
+        (&[["Allow", "*", "*"]][..], true),
+        (&[["Allow", "*", "pics/*"]], false),
+        (&[["Allow", "Get*", "*"]], false),
+        (&[["Allow", "*", "*"], ["Deny", "PutObject", "pics/*"]], false),
+    ] {
+        let grants = of_ada(&[attached(statements), administration.clone()], &[]);
+        assert_eq!(grants.is_unlimited(), expected, "{statements:?}");
+    }
+    assert!(!of_ada(&[attached(&[["Allow", "*", "*"]])], &[]).is_unlimited());
+}
+
+#[test]
+fn a_policy_can_limit_the_lifetime_of_temporary_credentials() {
+    let at_most_an_hour = json!({ "NumericLessThanEquals": { "sts:DurationSeconds": "3600" } });
+    let policy = with_statements(&json!([{ "Effect": "Allow", "Action": ASSUME_ROLE, "Condition": at_most_an_hour }]));
+    let head = RequestHead { method: "POST", target: b"/", headers: &[] };
+    let bucket = Bucket::objects();
+    let is_refused = |grants: &Grants, seconds| {
+        let need = Need::named(&bucket, ASSUME_ROLE).with_duration(Some(seconds));
+        grants.sts_refusal(&need, &context(grants, &head)).is_some()
+    };
+    let limited = of_ada(&[policy], &[]);
+    assert!(!is_refused(&limited, 3600));
+    assert!(is_refused(&limited, 3601));
+    assert!(!is_refused(&of_ada(&[], &[]), 3601));
 }
 
 fn any_policy() -> impl Strategy<Value = Attached> {

@@ -57,6 +57,16 @@ fn an_error_names_the_line_the_statement_and_what_is_wrong() {
     assert_eq!(message("\"Sid\"", "\"Effect\""), "The element \"Effect\" is given twice. (line 7)");
 }
 
+/// An account stands for all keys, so the name of one user must never be taken for an account.
+#[test]
+fn only_twelve_digits_are_an_account() {
+    let user = "arn:aws:iam::1:user/anna";
+    assert!(BucketPolicy::read_new(POLICY.replace(user, "123456789012").as_bytes(), &photos()).is_ok());
+    for wrong in ["anna-uploads", "12345678901x", "12345678901", "1234567890123"] {
+        assert!(message(user, wrong).contains(wrong), "{wrong}");
+    }
+}
+
 #[test]
 fn a_byte_order_mark_is_passed_over() {
     let read = |text: &[u8]| BucketPolicy::read_new(text, &photos());

@@ -11,6 +11,7 @@ const CASES: &[(&str, &[&str], &[&str])] = &[
     ("StringEquals aws:username anonymous", &[], &["nobody"]),
     ("Null aws:userid true", &["nobody"], &["anna"]),
     ("ArnLike aws:PrincipalArn arn:aws:iam::123456789012:user/an*", &["anna"], &["ben", "root", "nobody"]),
+    ("ArnLike aws:PrincipalArn *", &["anna", "root"], &["nobody"]),
     ("ArnEquals aws:PrincipalArn arn:aws:iam::*:root", &["root"], &["anna", "nobody"]),
     (
         "ArnNotEquals aws:PrincipalArn arn:aws:iam::1:user/anna,arn:aws:iam::1:root",

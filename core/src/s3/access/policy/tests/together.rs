@@ -122,6 +122,24 @@ fn who_changes_the_acl_of_an_object_must_be_able_to_read_it() {
     }
 }
 
+/// Reading the list costs a query of the catalog.
+#[test]
+fn the_acl_of_an_object_is_read_only_if_it_can_decide() {
+    let (without, with) = (None, Some(Ownership::ObjectWriter));
+    for (ownership, request, expected) in [
+        (without, "anna GET /photos/a", false),
+        (with, "anna GET /photos/a", true),
+        (with, "anna PUT /photos/a?acl", true),
+        // The list of the bucket decides about these.
+        (with, "anna PUT /photos/a", false),
+        (with, "anna GET /photos?acl", false),
+    ] {
+        let guard = BucketGuard::new(&photos(), None, None);
+        let guard = guard.with_acls(ownership.map(Ownership::to_xml).as_deref(), None);
+        assert_eq!(with_request(request, |need, _| guard.asks_for_acl(need)), expected, "{ownership:?} {request}");
+    }
+}
+
 #[test]
 fn who_sends_an_acl_with_a_new_object_needs_permission_for_that() {
     let (all, some) = ("Allow anna PutObject* photos/*", "Allow anna PutObject photos/*");
