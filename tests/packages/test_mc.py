@@ -256,7 +256,8 @@ class Mc(unittest.TestCase):
         container, home, address = self.start(**soon), folder(), "127.0.0.1:9100"
         variables = {"PATH": f"{TARGET}/conda/bin:/usr/bin", "HOME": str(folder()), "AT": address, "MINIO_UPDATE": "off"}
         real = {"cwd": home, "env": ROOT | variables | soon}
-        Process(self, "minio", "server", folder(), "--address", address, **real).await_output("API:")
+        minio = Process(self, "minio", "server", folder(), "--address", address, **real)
+        minio.await_output("API:")
         # The comparison includes the name of the working directory.
         work = f"/tmp/{home.name}"
         self.succeeds(container, f"mkdir {work}; cd {work}; {FILES}")
@@ -266,6 +267,9 @@ class Mc(unittest.TestCase):
             with self.subTest(line):
                 ours, theirs = container.execute("sh", "-c", f"cd {work}; {line}"), attempt("sh", "-c", line, **real)
                 self.assertEqual(ours.returncode, theirs.returncode, ours.stdout + theirs.stdout)
+                if "service restart" in line:
+                    # MinIO answers first, and restarts afterwards.
+                    minio.until("it has started again", lambda: minio.output().count("API:") > 1)
                 if " | " in line and " | mc " not in line:
                     self.assertEqual(*(re.sub("(?m)^mc: .*\n", "", ended.stdout) for ended in [ours, theirs]))
                 self.assertEqual(files(our_home), files(home))
