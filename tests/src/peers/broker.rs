@@ -200,9 +200,9 @@ impl Broker {
     #[must_use]
     pub fn connections_and_channels(&self, url: &str) -> (usize, usize) {
         let channels = self.evaluate(&format!(
-            "[io_lib:format(\"~w;\", [Channels]) || [{{_, <<\"{}\">>}}, {{_, Channels}}] <- \
-             rabbit_networking:connection_info_all([vhost, channels])].",
-            vhost_of(url)
+            "[io_lib:format(\"~w;\", [Channels]) || [{{_, <<\"{}\">>}}, {{_, Channels}}] <- {}].",
+            vhost_of(url),
+            connections("vhost, channels")
         ));
         let channels: Vec<usize> =
             channels.split_terminator(';').map(|text| text.parse().unwrap_or_default()).collect();
@@ -215,7 +215,7 @@ impl Broker {
     /// If the broker is not running.
     #[must_use]
     pub fn connections_held_back(&self) -> usize {
-        let all = "rabbit_networking:connection_info_all([state])";
+        let all = connections("state");
         self.evaluate(&format!("[$x || [{{_, State}}] <- {all}, lists:member(State, [blocking, blocked])].")).len()
     }
 
@@ -323,6 +323,16 @@ fn accepts_amqp(address: SocketAddr) -> bool {
     let answered = stream.write_all(b"AMQP\x00\x00\x09\x01").and_then(|()| stream.read_exact(&mut frame));
     // A method frame on channel 0 that contains Connection.Start: class 10, method 10.
     answered.is_ok() && frame.starts_with(&[1, 0, 0]) && frame.ends_with(&[0, 10, 0, 10])
+}
+
+/// An Erlang expression for these properties of each connection.
+///
+/// `connection_info_all` asks only nodes that have finished starting, and RabbitMQ 4 accepts connections earlier.
+fn connections(properties: &str) -> String {
+    format!(
+        "rabbit_misc:filter_exit_map(fun (Connection) -> rabbit_networking:connection_info(Connection, [{properties}]) end, \
+         rabbit_networking:local_connections())"
+    )
 }
 
 fn queue(row: &str) -> Queue {
