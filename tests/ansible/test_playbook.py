@@ -171,6 +171,14 @@ class Playbook(unittest.TestCase):
         self.assertEqual(client.run(users), "lode\t[]\n")
         self.assertIn("Erlang distribution failed", client.attempt(f"{users} --erlang-cookie wrong").stdout)
 
+    def test_08_rabbitmq_that_hangs_in_its_boot_is_restarted(self):
+        """After a partition, a node can wait forever for Erlang's global name server."""
+        host = self.cluster.service_hosts[0]
+        host.run("rabbitmqctl eval 'rabbit:stop(), sys:suspend(global_name_server), spawn(fun rabbit:start/0).'")
+        until("it boots", lambda: host.run("rabbitmqctl eval 'rabbit:is_booting().'").strip() == "true")
+        self.cluster.wait_until_whole()
+        self.assertIn("hangs while it boots", host.run("journalctl --unit lode-heal-broker"))
+
     def test_08_rabbitmq_that_stays_paused_is_restarted(self):
         host = self.cluster.service_hosts[0]
         self.assertEqual(host.attempt("rabbitmqctl stop_app").returncode, 0)
