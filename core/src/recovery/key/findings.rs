@@ -87,7 +87,7 @@ impl KeyFindings {
         Some(Self {
             path,
             writes: Writes::new(&blobs, &removals, removed_by_catalog),
-            moves: Moves::new(moves, &blobs),
+            moves: Moves::new(moves, &blobs, &removals),
             gaps: gaps_below(&removals),
             removed_times: write_times_by_number(&removals),
             blobs,
