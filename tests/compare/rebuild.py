@@ -43,14 +43,16 @@ def main() -> None:
             store.bench(program, *fill, f"--keys={count}", f"--count={count}", "--size=64MiB", "--part-size=16MiB", "--clients=2")
             store.bench(program, *fill, *SMALL, "--count=100")
             for name in arguments.clients:
+                # The rebuild may begin as soon as the server runs with the new disk.
+                before_us = usual_us(store, program, CLIENTS[name]) if CLIENTS[name] else 0
                 store, lost = replace_disk(store, program)
-                print(f"clients: {name:4}  {measure(store, program, lost, 16 * count, CLIENTS[name])}", flush=True)
+                print(f"clients: {name:4}  {measure(store, program, lost, 16 * count, CLIENTS[name], before_us)}", flush=True)
         finally:
             processes.stop_all()
 
 
 def replace_disk(store: Store, program: Path) -> tuple[Store, str]:
-    """Also returns the id of the old disk. The new one has another path, so the server waits until that is forgotten."""
+    """Also returns the id of the old disk."""
     store.processes[0].child.terminate()
     store.processes[0].child.wait()
     *kept, old = sorted(store.folder.glob("d*"))
@@ -67,22 +69,24 @@ def replace_disk(store: Store, program: Path) -> tuple[Store, str]:
     return store, lost
 
 
-def measure(store: Store, program: Path, lost: str, lost_mib: int, clients: list[str]) -> str:
+def usual_us(store: Store, program: Path, clients: list[str]) -> float:
+    return store.bench(program, *clients, "--duration=3s")["latency_us"]["p50"]
+
+
+def measure(store: Store, program: Path, lost: str, lost_mib: int, clients: list[str], before_us: float) -> str:
     def rebuilt_mib() -> float:
         return ask(store, "/cluster")["upkeep"]["repair"]["bytes_copied"] / (1 << 20)
 
     def rebuild() -> str:
         began, first_mib = time.monotonic(), rebuilt_mib()
+        if first_mib > lost_mib / 2:
+            sys.exit(f"{first_mib:.0f} of {lost_mib} MiB were rebuilt before the measurement began: use more --objects")
         ask(store, f"/cluster/{lost}/forget", "POST")
         until(lambda: rebuilt_mib() >= lost_mib)
         return f"{(lost_mib - first_mib) / (time.monotonic() - began):4.0f} MiB/s"
 
-    def usual_us() -> float:
-        return store.bench(program, *clients, "--duration=3s")["latency_us"]["p50"]
-
     if not clients:
         return rebuild()
-    before_us = usual_us()
     command = [program, "bench", *clients, "--duration=1h", "--json", f"--s3=http://{store.host}:9000/{BUCKET}"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env={**os.environ, **CLIENT}) as bench:
         try:
@@ -92,7 +96,7 @@ def measure(store: Store, program: Path, lost: str, lost_mib: int, clients: list
         result = json.loads(bench.communicate()[0])["operations"][0]
     if result["errors"]:
         sys.exit(f"requests have failed during the rebuild: {result}")
-    median_us, after_us = result["latency_us"]["p50"], usual_us()
+    median_us, after_us = result["latency_us"]["p50"], usual_us(store, program, clients)
     ratio = 2 * median_us / (before_us + after_us)
     return f"{speed}, median {median_us:.0f} µs: {ratio:.2f} times the usual ({before_us:.0f} µs before, {after_us:.0f} µs after)"
 
