@@ -23,6 +23,7 @@
 //! To read the source, begin with `survey.rs`, which gathers the evidence. `buckets.rs` and `key.rs` make plans from it, and
 //! `mend.rs` carries them out. [`rebuild`](crate::catalog::rebuild) says which versions the blobs of a key become.
 
+mod abandoned;
 mod access_keys;
 mod admin_records;
 mod buckets;

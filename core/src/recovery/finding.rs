@@ -194,6 +194,12 @@ impl Finding {
         }
     }
 
+    /// Treats the copies as if they had never got their label.
+    pub(super) fn forget_label_on_disks(&mut self) {
+        self.copies.iter_mut().for_each(|copy| copy.label = None);
+        self.has_damaged_label = false;
+    }
+
     /// Whether this is a manifest that was to share a blob, and is not known to have done so.
     pub(super) fn is_unused_manifest(&self) -> bool {
         let shares = |copy: &FoundCopy| copy.description.properties().get(SHARES).is_some();

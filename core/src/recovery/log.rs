@@ -10,6 +10,7 @@ use alloc::string::ToString as _;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
+use super::abandoned::AbandonedWrites;
 use super::clue::Clue;
 use super::finding::{Finding, WriteOrder};
 use super::{Io, PAGE, RecoveryError};
@@ -103,6 +104,7 @@ pub(super) struct Log {
     pub(super) void: BTreeMap<BlobRange, u64>,
     /// The same blobs in ranges that do not overlap, in order.
     merged_void: Vec<BlobRange>,
+    pub(super) abandoned_writes: AbandonedWrites,
     /// Whether any batch of entries was read from the data servers.
     pub(super) has_batches: bool,
     /// Whether a damaged batch was skipped. A label is then accepted as the proof of a commit that would otherwise need an entry
@@ -143,6 +145,7 @@ impl Log {
             // What this catalog lacks may still exist.
             page.is_partial = true;
             for entry in entries_of(&page, &io).await? {
+                self.abandoned_writes.note(&entry);
                 self.add(io, entry, source)?;
             }
         }

@@ -221,7 +221,8 @@ impl Survey<'_> {
         {
             let path = parse_path(&key.name).ok_or_else(corrupt_sort_file)?;
             let bucket = buckets.get(&path.bucket).unwrap_or(&no_bucket);
-            let findings = KeyFindings::from_lines(path, &key.lines, bucket).ok_or_else(corrupt_sort_file)?;
+            let findings = KeyFindings::from_lines(path, &key.lines, bucket, &self.log.abandoned_writes)
+                .ok_or_else(corrupt_sort_file)?;
             blobs += findings.blobs.len();
             let mut plan = self.plan_key(&findings, bucket, choices);
             self.defer_doubtful_parts(&findings, &mut plan, pass)?;

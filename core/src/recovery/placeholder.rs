@@ -11,6 +11,8 @@ const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
 /// The placeholder that reserves `version` because `blob` is [set aside](super::proof). If we used the blob's own ID, the blob
 /// would be deleted with the version.
 ///
+/// Later recoveries compute it again to recognize the [abandoned](super::abandoned) write, so the formula must not change.
+///
 /// A later recovery may skip further for the same blob. It needs another placeholder, because a catalog enters no blob twice.
 pub(super) fn blob_id(blob: BlobId, version: Version) -> BlobId {
     let number = blob.number() ^ version.number().wrapping_mul(SPREAD);

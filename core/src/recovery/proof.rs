@@ -5,6 +5,8 @@
 //!
 //! Earlier releases acknowledged writes before that. For their blobs, [`rebuild`](crate::catalog::rebuild) has to guess.
 
+use alloc::vec::Vec;
+
 use super::finding::Finding;
 use super::key::ReservedNumber;
 use super::{Survey, placeholder};
@@ -50,25 +52,25 @@ impl Survey<'_> {
         is_recent && !is_void
     }
 
-    /// A number above all that the set-aside blobs of a key may have had, with a placeholder to use it up. A client may have read
-    /// such a version, and its id must not go to other bytes. Its label may also still arrive, and the next recovery would then
-    /// find two blobs with one number.
+    /// A number above all that the set-aside blobs of a key may have had, once for each of these blobs, with its placeholder. A
+    /// client may have read such a version, and its id must not go to other bytes. Its label may also still arrive, and the next
+    /// recovery would then find two blobs with one number.
     ///
     /// While data servers are missing, no number is skipped: one that the catalog has not given shows that they have more.
-    pub(super) fn number_to_skip(&self, blobs: &[Finding]) -> Option<ReservedNumber> {
+    pub(super) fn skips_for(&self, blobs: &[Finding]) -> Vec<ReservedNumber> {
         if self.options.lacks_servers {
-            return None;
+            return Vec::new();
         }
+        let version = above_all(self.last_write_time());
         let last_commit = blobs.iter().filter_map(|finding| Some(finding.label()?.written)).max();
         let may_be_last_commit = |finding: &Finding| Some(finding.time() + LATE) >= last_commit;
-        let blob = blobs
+        blobs
             .iter()
             .filter(|finding| self.is_set_aside(finding) && !finding.is_gone)
             .filter(|finding| may_be_last_commit(finding) && !finding.is_unused_manifest())
             .filter_map(Finding::blob)
             .filter(|blob| !self.log.is_void(*blob))
-            .max()?;
-        let version = above_all(self.last_write_time());
-        Some(ReservedNumber { version, blob: placeholder::blob_id(blob, version) })
+            .map(|blob| ReservedNumber { version, blob: placeholder::blob_id(blob, version) })
+            .collect()
     }
 }

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 
 use futures_util::future::join_all;
 
+use super::abandoned::AbandonedWrites;
 use super::clue::SEPARATOR;
 use super::evidence::Evidence;
 use super::finding::Finding;
@@ -17,7 +18,7 @@ use super::sort_file::{Group, corrupt_sort_file};
 use super::{Event, Io, Options, Pass, Recovery, RecoveryError, SettingsSource};
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
-use crate::catalog::changes::Batch;
+use crate::catalog::changes::{Batch, Entry};
 use crate::catalog::settings_copy::Series;
 use crate::object::{BlobId, Bucket, is_log};
 
@@ -77,6 +78,7 @@ impl<'a> Recovery<'a> {
         let evidence = BTreeMap::new();
         let mut survey = Survey { io, options, is_lost, log, source, series, evidence, last_write_by_run, blobs: 0 };
         survey.read_log().await?;
+        survey.add_waiting_entries()?;
         survey.log.add_revivals(&last_write_by_bucket);
         survey.log.reconcile_buckets();
         survey.log.merge_void_ranges();
@@ -127,7 +129,7 @@ impl Survey<'_> {
                 let parse = |content: Vec<u8>| Batch::read(&String::from_utf8_lossy(&content));
                 let batch = content.and_then(|content| parse(content).map_err(|error| error.to_string()));
                 match batch {
-                    Ok(batch) => self.add_batch(batch)?,
+                    Ok(batch) => self.add_batch(blob, batch)?,
                     Err(_) if self.options.skips_damaged_log => {
                         self.log.lacks_batches = true;
                         io.report(Event::BatchUnreadable(blob));
@@ -138,15 +140,35 @@ impl Survey<'_> {
         }
     }
 
-    fn add_batch(&mut self, Batch { series, entries }: Batch) -> Result<(), RecoveryError> {
+    fn add_batch(&mut self, blob: BlobId, Batch { series, entries }: Batch) -> Result<(), RecoveryError> {
         self.log.has_batches = true;
         // A batch of another series is from another catalog, such as an empty one that was used in place of the lost one.
         let is_foreign = series.zip(self.series).is_some_and(|(of_batch, ours)| of_batch != ours);
-        for entry in entries {
+        for (index, entry) in entries.into_iter().enumerate() {
             if is_foreign && entry.change.subject.is_setting() {
                 continue;
             }
-            self.log.add(self.io, entry, EntrySource::DataServers)?;
+            self.log.abandoned_writes.note(&entry);
+            if AbandonedWrites::may_have_caused(&entry) {
+                // The entry that shows this may be in a batch that is read later.
+                self.io.put_line(&format!("waiting {blob} {index:010}"), &entry.to_string())?;
+            } else {
+                self.log.add(self.io, entry, EntrySource::DataServers)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the entries that have waited for the rest of the log, unless they result from [abandoned writes](super::abandoned).
+    fn add_waiting_entries(&mut self) -> Result<(), RecoveryError> {
+        let mut waiting = self.io.groups("waiting");
+        while let Some(group) = waiting.next()? {
+            for line in group.lines {
+                let entry: Entry = line.parse().map_err(|_| corrupt_sort_file())?;
+                if !self.log.abandoned_writes.have_caused(&entry) {
+                    self.log.add(self.io, entry, EntrySource::DataServers)?;
+                }
+            }
         }
         Ok(())
     }

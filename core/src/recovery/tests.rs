@@ -1,5 +1,6 @@
 //! What operators do around a recovery. The simulator checks recoveries of whole runs.
 
+mod abandoned;
 mod displaced;
 mod guesses;
 mod history;
@@ -51,6 +52,8 @@ struct Store {
     labels: Mutex<Vec<CommittedBlob>>,
     /// The catalog fails a recovery after so many more requests.
     requests_left: Mutex<Option<usize>>,
+    /// Whether new blobs have the IDs of this release, for which a recovery demands a label.
+    writes_need_labels: bool,
 }
 
 fn server() -> ServerAddress {
@@ -107,7 +110,11 @@ impl Store {
 
     fn commit(&self, path: ObjectPath, state: State, content: String, mut conditions: Conditions) -> Version {
         let (mut blobs, mut ids) = (self.blobs.lock().unwrap(), OperationIds::new(Incarnation::new(7)));
-        let blob = core::iter::repeat_with(|| BlobId::of_upload(ids.fresh())).nth(blobs.len()).unwrap();
+        let blob = if self.writes_need_labels {
+            BlobId::numbered(Incarnation::new(7), crate::object::CommitProof::FIRST_NUMBER + blobs.len() as u64)
+        } else {
+            core::iter::repeat_with(|| BlobId::of_upload(ids.fresh())).nth(blobs.len()).unwrap()
+        };
         let (size_bytes, checksum) = (content.len() as u64, Checksum::new([1; 32]));
         let what = match &state {
             State::Object(stored) => Described::Object { content_type: None, metadata: stored.metadata.clone() },

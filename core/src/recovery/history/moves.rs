@@ -12,7 +12,6 @@ use crate::catalog::history::{BucketId, Neighbours, Whereabouts};
 use crate::catalog::{VersionRecord, VersionRules};
 use crate::object::{BlobId, Version};
 use crate::recovery::finding::Finding;
-use crate::recovery::log::LoggedRemoval;
 
 /// The last entry about a version that is or was kept.
 pub(in crate::recovery) struct Move {
@@ -32,22 +31,6 @@ impl Move {
 
     pub(super) fn time(&self) -> WallTime {
         self.to.gone.or(self.last_return()).unwrap_or(WallTime::from_millis(self.revision))
-    }
-
-    /// Whether this says that a write has displaced the version, although a recovery has given that write up.
-    ///
-    /// An entry can reach a disk after a recovery has read it. That recovery found the write without a label, so it left the
-    /// version live, and skipped the number of the write. The skip hides the write from later recoveries too.
-    fn is_of_abandoned_write(&self, removals: &[LoggedRemoval], ended: &BTreeSet<Version>) -> bool {
-        let (Some(gone), Some(last)) = (self.to.gone, self.to.neighbours.last) else { return false };
-        if ended.contains(&last) {
-            return false;
-        }
-        let mut skips = removals.iter().filter(|removal| !removal.was_written() && gone <= removal.removed_at());
-        skips.any(|skip| {
-            let Fact::GoneAfter(Some(highest_live)) = skip.fact else { return false };
-            self.to.record.version <= highest_live && highest_live < last && last < skip.version
-        })
     }
 
     const fn is_live(&self) -> bool {
@@ -80,16 +63,11 @@ pub(in crate::recovery) struct Moves {
 }
 
 impl Moves {
-    pub(in crate::recovery) fn new(mut all: Vec<Move>, blobs: &[Finding], removals: &[LoggedRemoval]) -> Self {
+    pub(in crate::recovery) fn new(mut all: Vec<Move>, blobs: &[Finding]) -> Self {
         let mut moves = Self::default();
         if all.is_empty() {
             return moves;
         }
-        // For these numbers, the log has another explanation of why they are not live.
-        let moved = all.iter().map(|one| one.to.record.version);
-        let ended: BTreeSet<_> = moved.chain(removals.iter().map(|removal| removal.version)).collect();
-        all.retain(|one| !one.is_of_abandoned_write(removals, &ended));
-
         let mut labelled = BTreeMap::new();
         for finding in blobs.iter().filter(|finding| !finding.is_gone && !finding.is_unused_manifest()) {
             if let Some(label) = finding.label()

@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 use crate::base::time::WallTime;
 use crate::catalog::changes::Fact;
 use crate::object::{BlobId, ObjectPath, Version};
+use crate::recovery::abandoned::AbandonedWrites;
 use crate::recovery::buckets::BucketPlan;
 use crate::recovery::clue::SEPARATOR;
 use crate::recovery::displaced::{Vanished, Writes, confirm_marker_ids, flag_replaced_markers, mark_replaced_objects};
@@ -50,7 +51,12 @@ struct Gap {
 impl KeyFindings {
     /// Reads the lines about one key from the [sort file](crate::recovery::sort_file), the temporary file in which the recovery
     /// groups its evidence. Returns `None` if a line is malformed.
-    pub(in crate::recovery) fn from_lines(path: ObjectPath, lines: &[String], bucket: &BucketPlan) -> Option<Self> {
+    pub(in crate::recovery) fn from_lines(
+        path: ObjectPath,
+        lines: &[String],
+        bucket: &BucketPlan,
+        abandoned_writes: &AbandonedWrites,
+    ) -> Option<Self> {
         let mut blobs = Vec::new();
         let mut removals = Vec::new();
         let mut moves = Vec::new();
@@ -73,6 +79,9 @@ impl KeyFindings {
                 blobs.push(Finding::from_lines(line.split(SEPARATOR))?);
             }
         }
+        for finding in blobs.iter_mut().filter(|finding| abandoned_writes.is_label_too_late(finding)) {
+            finding.forget_label_on_disks();
+        }
         if let Some(versioning) = bucket.logged_versioning() {
             for finding in &mut blobs {
                 finding.follow_versioning(versioning);
@@ -87,7 +96,7 @@ impl KeyFindings {
         Some(Self {
             path,
             writes: Writes::new(&blobs, &removals, removed_by_catalog),
-            moves: Moves::new(moves, &blobs, &removals),
+            moves: Moves::new(moves, &blobs),
             gaps: gaps_below(&removals),
             removed_times: write_times_by_number(&removals),
             blobs,

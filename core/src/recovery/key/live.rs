@@ -467,12 +467,13 @@ impl<'f> Planner<'_, 'f> {
         self.plan.reserved_number = last_removed.filter(|removed| Some(removed.version) > highest);
 
         let highest = highest.max(last_removed.map(|removed| removed.version));
-        if !path.bucket.is_hidden()
-            && let Some(skipped) = self.survey.number_to_skip(&self.findings.blobs)
-            && Some(skipped.version) > highest
-        {
-            self.plan.reserved_number = Some(skipped);
-            // The next recovery must know of it, too.
+        if path.bucket.is_hidden() {
+            return;
+        }
+        let skips = self.survey.skips_for(&self.findings.blobs);
+        for skipped in skips.into_iter().filter(|skipped| Some(skipped.version) > highest) {
+            self.plan.reserved_number = self.plan.reserved_number.max(Some(skipped));
+            // The next recovery must know of the number too, and of each write that this one abandons.
             let ReservedNumber { version, blob } = skipped;
             let subject = Subject::Removal { path: path.clone(), version, blob, written: None };
             self.plan.logged.push(Change { subject, revision: self.survey.last_write_time().as_millis() });

@@ -1,0 +1,233 @@
+//! Batches of the log that reach a disk only after a recovery has given up the writes that they tell of.
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::catalog::history::HistoryRequest;
+use crate::object::Retention;
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+/// What was on its way to the disks when the catalog was lost.
+struct Delayed {
+    batches: Vec<BlobId>,
+    writes: Vec<BlobId>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Kind {
+    Unversioned,
+    KeepsOneOldVersion,
+    Versioned,
+    Suspended,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Write {
+    Put,
+    /// A PUT instead, if there is no object.
+    Delete,
+}
+
+impl Store {
+    fn of_kind(kind: Kind, has_window: bool) -> Self {
+        let store = Self { writes_need_labels: true, ..Self::with_bucket() };
+        let versioning = |versioning| BucketRequest::SetVersioning { bucket: bucket(), versioning };
+        let retention = |old| BucketRequest::SetRetention { bucket: bucket(), retention: Retention::Old(old) };
+        store.logged(Request::Bucket(match kind {
+            Kind::Unversioned => retention(0),
+            Kind::KeepsOneOldVersion => retention(1),
+            Kind::Versioned => versioning(Versioning::Enabled),
+            Kind::Suspended => versioning(Versioning::Suspended),
+        }));
+        if has_window {
+            store.logged(HistoryRequest::SetWindow { bucket: bucket(), length: DAY, at_once: false }.into());
+        }
+        store
+    }
+
+    fn write(&self, write: Write) -> Version {
+        let has_object = self.versions_of(path()).first().is_some_and(|record| record.stored().is_some());
+        match write {
+            Write::Delete if has_object => self.commit(path(), State::Tombstone, String::new(), Conditions::default()),
+            Write::Put | Write::Delete => self.put(path(), "body".into()),
+        }
+    }
+
+    fn log_marks(&self) {
+        self.logged(Request::Bucket(BucketRequest::List));
+    }
+
+    /// Makes these changes, logs them, and loses the catalog. The disks lack the batches and the labels that result.
+    /// The last write was stored `commit_delay` before its commit.
+    fn lose_catalog_during(&self, commit_delay: Duration, changes: impl FnOnce()) -> Delayed {
+        let earlier: BTreeSet<BlobId> = self.blobs.lock().unwrap().keys().copied().collect();
+        changes();
+        self.log_marks();
+        self.lose_catalog();
+        let mut delayed = Delayed { batches: Vec::new(), writes: Vec::new() };
+        let mut on_disks = self.converted.lock().unwrap();
+        for (blob, (copy, _)) in self.blobs.lock().unwrap().iter_mut().filter(|(blob, _)| !earlier.contains(blob)) {
+            if is_log(&copy.description.path) {
+                copy.label = None;
+                on_disks.insert(*blob, Vec::new());
+                delayed.batches.push(*blob);
+            } else {
+                copy.stored = WallTime::from_millis(copy.stored.as_millis() - commit_delay.as_secs() * 1000);
+                on_disks.insert(*blob, vec![FoundCopy { label: None, ..copy.clone() }]);
+                delayed.writes.push(*blob);
+            }
+        }
+        delayed
+    }
+
+    fn let_arrive(&self, blobs: &[BlobId]) {
+        self.converted.lock().unwrap().retain(|blob, _| !blobs.contains(blob));
+    }
+
+    /// Recovers, and then logs what the recovery has marked, as the first server does that uses the catalog.
+    fn recover_and_log(&self) {
+        self.recover();
+        self.log_marks();
+    }
+
+    fn kept_versions(&self) -> u64 {
+        let (_, histories) = self.fetch(query::history::describe()).unwrap();
+        histories.iter().map(|history| history.kept.versions).sum()
+    }
+}
+
+fn any_kind() -> impl Strategy<Value = Kind> {
+    prop::sample::select(vec![Kind::Unversioned, Kind::KeepsOneOldVersion, Kind::Versioned, Kind::Suspended])
+}
+
+fn any_writes() -> impl Strategy<Value = Vec<Write>> {
+    prop::collection::vec(prop::sample::select(vec![Write::Put, Write::Put, Write::Delete]), 1..4)
+}
+
+proptest! {
+    #![proptest_config(crate::base::slow_tests::slow_cases(256))]
+
+    #[test]
+    fn a_late_batch_about_abandoned_writes_changes_no_later_recovery(
+        (kind, has_window) in (any_kind(), any::<bool>()),
+        (acknowledged, abandoned) in (any_writes(), any_writes()),
+        removes_a_version: bool,
+        commit_delay in 0..2_u64,
+        loses_catalog in prop::collection::vec(any::<bool>(), 1..4),
+    ) {
+        let store = Store::of_kind(kind, has_window);
+        let mut last_acknowledged = Version::FIRST;
+        for write in acknowledged {
+            last_acknowledged = store.write(write);
+            store.log_marks();
+        }
+        let (versions, kept) = (store.versions_of(path()), store.kept_versions());
+        let delayed = store.lose_catalog_during(Duration::from_secs(commit_delay), || {
+            abandoned.iter().for_each(|write| _ = store.write(*write));
+            if removes_a_version {
+                store.answer(Request::Version(VersionRequest::Remove { path: path(), version: last_acknowledged }));
+            }
+        });
+        store.recover_and_log();
+        prop_assert_eq!((store.versions_of(path()), store.kept_versions()), (versions.clone(), kept));
+
+        store.let_arrive(&delayed.batches);
+        for is_lost in loses_catalog {
+            if is_lost {
+                store.lose_catalog();
+            }
+            store.recover_and_log();
+            prop_assert_eq!((store.versions_of(path()), store.kept_versions()), (versions.clone(), kept));
+        }
+    }
+
+    /// With its label, the write may come back. It may also stay away, but then so must its effects.
+    #[test]
+    fn a_late_label_brings_a_write_back_with_its_effects_or_not_at_all(
+        (kind, has_window) in (any_kind(), any::<bool>()),
+        (acknowledged, abandoned) in (any_writes(), prop::sample::select(vec![Write::Put, Write::Delete])),
+        commit_delay in 0..2_u64,
+        batch_arrives: bool,
+    ) {
+        let store = Store::of_kind(kind, has_window);
+        for write in acknowledged {
+            store.write(write);
+            store.log_marks();
+        }
+        let (without_write, kept) = (store.versions_of(path()), store.kept_versions());
+        let mut with_write = Vec::new();
+        let delayed = store.lose_catalog_during(Duration::from_secs(commit_delay), || {
+            store.write(abandoned);
+            with_write = store.versions_of(path());
+        });
+        store.recover_and_log();
+
+        store.let_arrive(&delayed.writes);
+        if batch_arrives {
+            store.let_arrive(&delayed.batches);
+        }
+        for _ in 0..2 {
+            store.lose_catalog();
+            store.recover_and_log();
+            let versions = store.versions_of(path());
+            // A delete marker that is not known to be `null` gets an ID, and so replaces nothing.
+            let is_back = versions.starts_with(&with_write[..1]) && with_write.iter().all(|one| versions.contains(one));
+            let is_away = versions == without_write && store.kept_versions() == kept;
+            prop_assert!(is_back || is_away, "{:?}", versions);
+        }
+    }
+}
+
+#[test]
+fn an_upload_stays_open_if_its_completion_was_abandoned() {
+    let store = Store::of_kind(Kind::Unversioned, false);
+    let id = UploadId::new(&"1".repeat(48)).unwrap();
+    let (begun, metadata) = (WallTime::EPOCH, Metadata::default());
+    let record =
+        UploadRecord { id: id.clone(), path: path(), begun, bucket_created: None, content_type: None, metadata };
+    store.logged(UploadRequest::Begin(record.into()).into());
+    let open = store.fetch(query::upload(id.clone()));
+    let delayed = store.lose_catalog_during(Duration::ZERO, || {
+        store.put_with(path(), "body".into(), &format!(" s3-completed={}", id.as_str()));
+    });
+    store.recover_and_log();
+
+    store.let_arrive(&delayed.batches);
+    store.lose_catalog();
+    store.recover();
+    assert_eq!((store.fetch(query::upload(id)), store.versions_of(path())), (open, vec![]));
+}
+
+/// The entry about the removal names the bucket's highest number, which lies among those that the recovery skips.
+#[test]
+fn an_acknowledged_removal_holds_beside_an_abandoned_write() {
+    let store = Store::of_kind(Kind::Versioned, true);
+    let [first, _] = [(); 2].map(|()| store.write(Write::Put));
+    store.answer(RunRequest::SkipNumbers { bucket: bucket(), last: Version::new(1000).unwrap() }.into());
+    store.logged(Request::Version(VersionRequest::Remove { path: path(), version: first }));
+    let versions = store.versions_of(path());
+    store.lose_catalog_during(Duration::ZERO, || _ = store.write(Write::Put));
+    for _ in 0..2 {
+        store.recover_and_log();
+        assert_eq!(store.versions_of(path()), versions);
+        store.lose_catalog();
+    }
+}
+
+#[test]
+fn entries_count_again_once_an_abandoned_write_has_come_back() {
+    let store = Store::of_kind(Kind::Versioned, false);
+    let first = store.write(Write::Put);
+    let delayed = store.lose_catalog_during(Duration::from_secs(1), || _ = store.write(Write::Put));
+    store.recover_and_log();
+    store.let_arrive(&delayed.writes);
+    store.recover_and_log();
+    assert_eq!(store.versions_of(path()).len(), 2);
+
+    store.logged(Request::Version(VersionRequest::Remove { path: path(), version: first }));
+    let versions = store.versions_of(path());
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.versions_of(path()), versions);
+}
