@@ -4,11 +4,14 @@
 //! [sets the blob aside](super::proof), keeps what the write has replaced, and skips the write's number. That write is *abandoned*.
 //!
 //! Its label, or a batch of the log that tells of it, may still be on its way, and reach a disk after the recovery has read that
-//! disk. Later recoveries must not act on these. Otherwise they would drop what the write has replaced, although the skipped
-//! number keeps the write itself from coming back.
+//! disk. Later recoveries ignore these. Otherwise they could drop what the write has replaced, although the skipped number keeps
+//! the write itself from coming back.
 //!
-//! To this end, a recovery logs the skipped number once for each abandoned write, with a [placeholder] that is derived from the
+//! To this end, the recovery logs the skipped number once for each abandoned write, with a [placeholder] that is derived from the
 //! write's blob. And each entry that may result from a write carries its [label](Entry::labels).
+//!
+//! An abandoned write *returns* only if the operator asks for it, or recovers a catalog that has the write. Such a catalog has
+//! already dropped what the write has replaced.
 
 use alloc::collections::BTreeMap;
 
@@ -23,14 +26,14 @@ use crate::object::{BlobId, Version, VersionLabel};
 pub(super) struct AbandonedWrites {
     /// By the skipped number, and then by the placeholder. All keys of one recovery skip to the same number.
     skips: BTreeMap<Version, BTreeMap<BlobId, Skip>>,
+    /// Whether the operator wants [everything back](super::Options::believes_void_blobs) that is known to have been committed.
+    pub(super) are_wanted_back: bool,
 }
 
 #[derive(Default)]
 struct Skip {
     /// The highest version below the skipped number that any entry names as live.
     highest_live: Option<Version>,
-    /// The time of the last write that the recovery has found, in milliseconds.
-    revision: u64,
 }
 
 impl AbandonedWrites {
@@ -41,7 +44,6 @@ impl AbandonedWrites {
             return;
         }
         let skip = self.skips.entry(version).or_default().entry(blob).or_default();
-        skip.revision = skip.revision.max(entry.change.revision);
         if let Fact::GoneAfter(live) = entry.fact {
             skip.highest_live = skip.highest_live.max(live);
         }
@@ -52,31 +54,40 @@ impl AbandonedWrites {
         writes_in(entry).next().is_some()
     }
 
-    /// Whether this entry was read from a catalog that had an abandoned write. Call it after all entries were noted.
+    /// Whether this entry results from a write that stays abandoned. Call it after all entries were noted.
     pub(super) fn have_caused(&self, entry: &Entry) -> bool {
-        writes_in(entry).any(|write| self.skips_of(write).next().is_some())
+        writes_in(entry).any(|write| self.stays_abandoned(write))
     }
 
-    /// Whether this blob has the label of an abandoned write, and cannot come back with it.
-    ///
-    /// The entry about a skipped number says that the numbers below it were gone at the time of its revision. It does not cover a
-    /// write that was committed after that time, so that one comes back like any other write with a label.
-    pub(super) fn is_label_too_late(&self, finding: &Finding) -> bool {
-        let Some(blob) = finding.blob() else { return false };
-        let Some(VersionLabel { version, written }) = finding.label() else { return false };
-        self.skips_of(CommittedBlob { blob, version, written }).any(|skip| written.as_millis() <= skip.revision)
+    /// Takes the labels from those of a key's blobs whose writes stay abandoned. Returns the highest version that returns instead.
+    pub(super) fn withdraw_labels(&self, blobs: &mut [Finding]) -> Option<Version> {
+        let mut highest_returning = None;
+        for finding in blobs {
+            let Some(blob) = finding.blob() else { continue };
+            let Some(VersionLabel { version, written }) = finding.label() else { continue };
+            let write = CommittedBlob { blob, version, written };
+            if self.skips_of(write).next().is_none() {
+                continue;
+            }
+            if finding.held.is_none() && self.stays_abandoned(write) {
+                finding.forget_label();
+            } else {
+                highest_returning = highest_returning.max(Some(version));
+            }
+        }
+        highest_returning
     }
 
-    /// The skips that have abandoned this write, unless it has come back since.
+    fn stays_abandoned(&self, write: CommittedBlob) -> bool {
+        // The recovery in which a write returns logs the skipped number again, and that entry shows the write as live.
+        !self.are_wanted_back && self.skips_of(write).any(|skip| skip.highest_live < Some(write.version))
+    }
+
+    /// The skips that have abandoned this write.
     fn skips_of(&self, write: CommittedBlob) -> impl Iterator<Item = &Skip> {
         // A blob that was still being uploaded may have been committed to the recovered catalog, above the skipped number.
-        self.skips
-            .iter()
-            .filter(move |(skipped, _)| write.version < **skipped)
-            .filter_map(move |(skipped, by_placeholder)| {
-                by_placeholder.get(&placeholder::blob_id(write.blob, *skipped))
-            })
-            .filter(move |skip| skip.highest_live < Some(write.version))
+        let later = self.skips.iter().filter(move |(skipped, _)| write.version < **skipped);
+        later.filter_map(move |(skipped, skips)| skips.get(&placeholder::of_abandoned_write(write.blob, *skipped)))
     }
 }
 

@@ -194,10 +194,21 @@ impl Finding {
         }
     }
 
-    /// Treats the copies as if they had never got their label.
-    pub(super) fn forget_label_on_disks(&mut self) {
+    /// Whether an entry about something else [carries its label](Entry::labels).
+    pub(super) const fn has_logged_label(&self) -> bool {
+        self.logged_label.is_some()
+    }
+
+    /// Treats its copies as if they had never got a label, and a manifest as if it had not been used.
+    pub(super) fn forget_label(&mut self) {
         self.copies.iter_mut().for_each(|copy| copy.label = None);
         self.has_damaged_label = false;
+        self.manifest_of = None;
+    }
+
+    /// The number of the version that it was to share, if it is such a manifest.
+    pub(super) fn shared_version(&self) -> Option<Version> {
+        self.copies.iter().find_map(|copy| copy.description.properties().get(SHARES)?.parse().ok())
     }
 
     /// Whether this is a manifest that was to share a blob, and is not known to have done so.

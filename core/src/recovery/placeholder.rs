@@ -8,14 +8,22 @@ use crate::object::{BlobId, Version};
 /// Spreads nearby version numbers over all placeholders. It is odd, so that different numbers stay different.
 const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
 
+/// The bit in which the two placeholders of a blob differ. No run uploads enough blobs to reach it by counting.
+const ABANDONED: u64 = 1 << 45;
+
 /// The placeholder that reserves `version` because `blob` is [set aside](super::proof). If we used the blob's own ID, the blob
 /// would be deleted with the version.
-///
-/// Later recoveries compute it again to recognize the [abandoned](super::abandoned) write, so the formula must not change.
 ///
 /// A later recovery may skip further for the same blob. It needs another placeholder, because a catalog enters no blob twice.
 pub(super) fn blob_id(blob: BlobId, version: Version) -> BlobId {
     let number = blob.number() ^ version.number().wrapping_mul(SPREAD);
     let Range { start, end } = BlobId::PLACEHOLDER_NUMBERS;
     BlobId::numbered(blob.uploader(), start + number % (end - start))
+}
+
+/// A placeholder that also tells later recoveries that the write of `blob` was [abandoned](super::abandoned). They compute it
+/// again, so the formula must not change.
+pub(super) fn of_abandoned_write(blob: BlobId, version: Version) -> BlobId {
+    let plain = blob_id(blob, version);
+    BlobId::numbered(plain.uploader(), plain.number() ^ ABANDONED)
 }

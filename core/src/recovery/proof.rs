@@ -11,7 +11,7 @@ use super::finding::Finding;
 use super::key::ReservedNumber;
 use super::{Survey, placeholder};
 use crate::catalog::rebuild::{LATE, above_all};
-use crate::object::{BlobId, CommitProof, is_log};
+use crate::object::{BlobId, CommitProof, Version, is_log};
 
 impl Survey<'_> {
     /// Whether this blob needs a proof, and has none.
@@ -56,21 +56,31 @@ impl Survey<'_> {
     /// client may have read such a version, and its id must not go to other bytes. Its label may also still arrive, and the next
     /// recovery would then find two blobs with one number.
     ///
-    /// While data servers are missing, no number is skipped: one that the catalog has not given shows that they have more.
-    pub(super) fn skips_for(&self, blobs: &[Finding]) -> Vec<ReservedNumber> {
-        if self.options.lacks_servers {
+    /// `highest` is the highest number that the catalog will know of anyway. While data servers are missing, no number is skipped:
+    /// one that the catalog has not given shows that they have more.
+    pub(super) fn skips_for(&self, blobs: &[Finding], highest: Option<Version>) -> Vec<ReservedNumber> {
+        let version = above_all(self.last_write_time());
+        if self.options.lacks_servers || Some(version) <= highest {
             return Vec::new();
         }
-        let version = above_all(self.last_write_time());
         let last_commit = blobs.iter().filter_map(|finding| Some(finding.label()?.written)).max();
         let may_be_last_commit = |finding: &Finding| Some(finding.time() + LATE) >= last_commit;
-        blobs
+        let (manifests, writes): (Vec<&Finding>, Vec<&Finding>) = blobs
             .iter()
-            .filter(|finding| self.is_set_aside(finding) && !finding.is_gone)
-            .filter(|finding| may_be_last_commit(finding) && !finding.is_unused_manifest())
-            .filter_map(Finding::blob)
-            .filter(|blob| !self.log.is_void(*blob))
-            .map(|blob| ReservedNumber { version, blob: placeholder::blob_id(blob, version) })
-            .collect()
+            .filter(|finding| self.is_set_aside(finding) && !finding.is_gone && may_be_last_commit(finding))
+            .filter(|finding| finding.blob().is_some_and(|blob| !self.log.is_void(blob)))
+            .partition(|finding| finding.is_unused_manifest());
+        if writes.is_empty() {
+            return Vec::new();
+        }
+        // A manifest has no number of its own. But if it was to share one of these writes, late entries have its label instead.
+        let manifests_of_writes = manifests.into_iter().filter(|manifest| manifest.shared_version() > highest);
+        let skip_for = |finding: &Finding| {
+            // If the log has the label, this recovery follows the entry that has it, and so must the next one.
+            let make_placeholder =
+                if finding.has_logged_label() { placeholder::blob_id } else { placeholder::of_abandoned_write };
+            Some(ReservedNumber { version, blob: make_placeholder(finding.blob()?, version) })
+        };
+        writes.into_iter().chain(manifests_of_writes).filter_map(skip_for).collect()
     }
 }

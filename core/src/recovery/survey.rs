@@ -78,6 +78,7 @@ impl<'a> Recovery<'a> {
         let evidence = BTreeMap::new();
         let mut survey = Survey { io, options, is_lost, log, source, series, evidence, last_write_by_run, blobs: 0 };
         survey.read_log().await?;
+        survey.log.abandoned_writes.are_wanted_back = survey.options.believes_void_blobs;
         survey.add_waiting_entries()?;
         survey.log.add_revivals(&last_write_by_bucket);
         survey.log.reconcile_buckets();

@@ -108,10 +108,16 @@ impl Store {
         self.commit(path, State::Object(stored), content, conditions)
     }
 
+    fn next_blob_with_proof(&self) -> BlobId {
+        let count = self.blobs.lock().unwrap().len() as u64;
+        BlobId::numbered(Incarnation::new(7), crate::object::CommitProof::FIRST_NUMBER + count)
+    }
+
     fn commit(&self, path: ObjectPath, state: State, content: String, mut conditions: Conditions) -> Version {
+        let with_proof = self.next_blob_with_proof();
         let (mut blobs, mut ids) = (self.blobs.lock().unwrap(), OperationIds::new(Incarnation::new(7)));
         let blob = if self.writes_need_labels {
-            BlobId::numbered(Incarnation::new(7), crate::object::CommitProof::FIRST_NUMBER + blobs.len() as u64)
+            with_proof
         } else {
             core::iter::repeat_with(|| BlobId::of_upload(ids.fresh())).nth(blobs.len()).unwrap()
         };

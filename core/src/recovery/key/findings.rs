@@ -79,9 +79,7 @@ impl KeyFindings {
                 blobs.push(Finding::from_lines(line.split(SEPARATOR))?);
             }
         }
-        for finding in blobs.iter_mut().filter(|finding| abandoned_writes.is_label_too_late(finding)) {
-            finding.forget_label_on_disks();
-        }
+        let highest_returning = abandoned_writes.withdraw_labels(&mut blobs);
         if let Some(versioning) = bucket.logged_versioning() {
             for finding in &mut blobs {
                 finding.follow_versioning(versioning);
@@ -97,7 +95,7 @@ impl KeyFindings {
             path,
             writes: Writes::new(&blobs, &removals, removed_by_catalog),
             moves: Moves::new(moves, &blobs),
-            gaps: gaps_below(&removals),
+            gaps: gaps_below(&removals, highest_returning),
             removed_times: write_times_by_number(&removals),
             blobs,
             removals,
@@ -140,10 +138,12 @@ impl KeyFindings {
     }
 }
 
-fn gaps_below(removals: &[LoggedRemoval]) -> Vec<Gap> {
+/// The gap below a skipped number spares the [abandoned writes](crate::recovery::abandoned) up to `highest_returning`.
+fn gaps_below(removals: &[LoggedRemoval], highest_returning: Option<Version>) -> Vec<Gap> {
     let mut gaps = Vec::new();
     for removal in removals {
-        if let Fact::GoneAfter(after) = removal.fact {
+        if let Fact::GoneAfter(live) = removal.fact {
+            let after = if removal.was_written() { live } else { live.max(highest_returning) };
             gaps.push(Gap { after, removed: removal.version, revision: removal.change.revision, lowest_after: after });
         }
     }

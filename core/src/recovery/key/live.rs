@@ -470,8 +470,7 @@ impl<'f> Planner<'_, 'f> {
         if path.bucket.is_hidden() {
             return;
         }
-        let skips = self.survey.skips_for(&self.findings.blobs);
-        for skipped in skips.into_iter().filter(|skipped| Some(skipped.version) > highest) {
+        for skipped in self.survey.skips_for(&self.findings.blobs, highest) {
             self.plan.reserved_number = self.plan.reserved_number.max(Some(skipped));
             // The next recovery must know of the number too, and of each write that this one abandons.
             let ReservedNumber { version, blob } = skipped;

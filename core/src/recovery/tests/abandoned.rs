@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::catalog::history::HistoryRequest;
-use crate::object::Retention;
+use crate::object::{CommitProof, Retention};
 
 const DAY: Duration = Duration::from_secs(86_400);
 
@@ -109,11 +109,12 @@ proptest! {
     #![proptest_config(crate::base::slow_tests::slow_cases(256))]
 
     #[test]
-    fn a_late_batch_about_abandoned_writes_changes_no_later_recovery(
+    fn nothing_that_arrives_late_about_abandoned_writes_changes_a_later_recovery(
         (kind, has_window) in (any_kind(), any::<bool>()),
         (acknowledged, abandoned) in (any_writes(), any_writes()),
         removes_a_version: bool,
         commit_delay in 0..2_u64,
+        (batch_arrives, labels_arrive) in (prop::bool::weighted(0.8), any::<bool>()),
         loses_catalog in prop::collection::vec(any::<bool>(), 1..4),
     ) {
         let store = Store::of_kind(kind, has_window);
@@ -132,7 +133,12 @@ proptest! {
         store.recover_and_log();
         prop_assert_eq!((store.versions_of(path()), store.kept_versions()), (versions.clone(), kept));
 
-        store.let_arrive(&delayed.batches);
+        if batch_arrives {
+            store.let_arrive(&delayed.batches);
+        }
+        if labels_arrive {
+            store.let_arrive(&delayed.writes);
+        }
         for is_lost in loses_catalog {
             if is_lost {
                 store.lose_catalog();
@@ -142,40 +148,36 @@ proptest! {
         }
     }
 
-    /// With its label, the write may come back. It may also stay away, but then so must its effects.
+    /// The lost catalog may turn up again, and it has dropped what the write has replaced.
     #[test]
-    fn a_late_label_brings_a_write_back_with_its_effects_or_not_at_all(
+    fn an_abandoned_write_returns_with_a_catalog_that_has_it(
         (kind, has_window) in (any_kind(), any::<bool>()),
         (acknowledged, abandoned) in (any_writes(), prop::sample::select(vec![Write::Put, Write::Delete])),
         commit_delay in 0..2_u64,
-        batch_arrives: bool,
     ) {
         let store = Store::of_kind(kind, has_window);
         for write in acknowledged {
             store.write(write);
             store.log_marks();
         }
-        let (without_write, kept) = (store.versions_of(path()), store.kept_versions());
-        let mut with_write = Vec::new();
+        let mut lost_catalog = Catalog::new();
+        let mut versions = Vec::new();
         let delayed = store.lose_catalog_during(Duration::from_secs(commit_delay), || {
             store.write(abandoned);
-            with_write = store.versions_of(path());
+            lost_catalog = store.catalog.lock().unwrap().0.clone();
+            versions = store.versions_of(path());
         });
         store.recover_and_log();
 
+        store.catalog.lock().unwrap().0 = lost_catalog;
+        store.recover_and_log();
+        prop_assert_eq!(&store.versions_of(path()), &versions);
+
+        // That recovery has sent the missing label.
         store.let_arrive(&delayed.writes);
-        if batch_arrives {
-            store.let_arrive(&delayed.batches);
-        }
-        for _ in 0..2 {
-            store.lose_catalog();
-            store.recover_and_log();
-            let versions = store.versions_of(path());
-            // A delete marker that is not known to be `null` gets an ID, and so replaces nothing.
-            let is_back = versions.starts_with(&with_write[..1]) && with_write.iter().all(|one| versions.contains(one));
-            let is_away = versions == without_write && store.kept_versions() == kept;
-            prop_assert!(is_back || is_away, "{:?}", versions);
-        }
+        store.lose_catalog();
+        store.recover();
+        prop_assert_eq!(&store.versions_of(path()), &versions);
     }
 }
 
@@ -216,13 +218,16 @@ fn an_acknowledged_removal_holds_beside_an_abandoned_write() {
 }
 
 #[test]
-fn entries_count_again_once_an_abandoned_write_has_come_back() {
+fn entries_count_again_once_the_operator_has_brought_an_abandoned_write_back() {
     let store = Store::of_kind(Kind::Versioned, false);
     let first = store.write(Write::Put);
-    let delayed = store.lose_catalog_during(Duration::from_secs(1), || _ = store.write(Write::Put));
+    let delayed = store.lose_catalog_during(Duration::ZERO, || _ = store.write(Write::Put));
     store.recover_and_log();
     store.let_arrive(&delayed.writes);
-    store.recover_and_log();
+    let mut recovery = store.begin(false).unwrap();
+    recovery.options.believes_void_blobs = true;
+    mend(at_once(recovery.survey(SettingsSource::Log)).unwrap());
+    store.log_marks();
     assert_eq!(store.versions_of(path()).len(), 2);
 
     store.logged(Request::Version(VersionRequest::Remove { path: path(), version: first }));
@@ -230,4 +235,42 @@ fn entries_count_again_once_an_abandoned_write_has_come_back() {
     store.lose_catalog();
     store.recover();
     assert_eq!(store.versions_of(path()), versions);
+}
+
+#[test]
+fn a_late_batch_is_recognized_by_the_manifest_of_an_abandoned_write() {
+    let store = Store::of_kind(Kind::Unversioned, true);
+    store.write(Write::Put);
+    let versions = store.versions_of(path());
+    let delayed = store.lose_catalog_during(Duration::ZERO, || {
+        store.write(Write::Put);
+        store.share();
+    });
+    store.recover_and_log();
+
+    store.let_arrive(&delayed.batches);
+    for _ in 0..2 {
+        store.lose_catalog();
+        store.recover_and_log();
+        assert_eq!(store.versions_of(path()), versions);
+    }
+}
+
+/// Its label does not prove the commit of an imported delete marker. So a recovery can follow an entry, and give up that write.
+#[test]
+fn an_entry_that_the_first_recovery_has_followed_counts_in_the_next() {
+    let store = Store::of_kind(Kind::Versioned, false);
+    let [first, _] = [(); 2].map(|()| store.write(Write::Put));
+    store.answer(Request::Version(VersionRequest::Remove { path: path(), version: first }));
+    let versions = store.versions_of(path());
+    while store.next_blob_with_proof().commit_proof() != Some(CommitProof::LogEntry) {
+        store.put(ObjectPath { bucket: bucket(), key: "other".parse().unwrap() }, String::new());
+    }
+    store.write(Write::Delete);
+    store.log_marks();
+    for _ in 0..2 {
+        store.lose_catalog();
+        store.recover_and_log();
+        assert_eq!(store.versions_of(path()), versions);
+    }
 }

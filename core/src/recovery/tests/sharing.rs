@@ -16,7 +16,11 @@ impl Store {
     fn share_as(&self, upload: UploadId) -> ObjectPath {
         self.answer(Request::Bucket(BucketRequest::Create { bucket: Bucket::uploads() }));
         let (VersionRecord { version, written, .. }, old) = (self.found(path()).record, self.object());
-        let blob = format!("0000000000000007-{:016x}", 0x1000 + self.blobs.lock().unwrap().len()).parse().unwrap();
+        let blob = if self.writes_need_labels {
+            self.next_blob_with_proof()
+        } else {
+            format!("0000000000000007-{:016x}", 0x1000 + self.blobs.lock().unwrap().len()).parse().unwrap()
+        };
         let (size_bytes, checksum) = (5, Checksum::new([2; 32]));
         let extents = Extents::new(old.size_bytes, size_bytes, vec![upload]).unwrap();
         let extents = extents.with_content(old.checksum, checksum);
