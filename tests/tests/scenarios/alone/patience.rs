@@ -77,10 +77,15 @@ fn assert_memory_below(cluster: &mut Cluster, most_bytes: u64, when: &str) {
 
 #[test]
 #[ignore = "needs an idle machine and the release build: tests/run --all"]
-fn a_server_is_small_and_serves_at_once() {
+fn an_idle_server_is_small_with_its_mapped_program() {
+    // Most of it is the program. How much of that is mapped depends on the page cache, and varies by a few MiB.
+    assert_memory_below(&mut cluster(), bound(24 * MIB), "idle");
+}
+
+#[test]
+#[ignore = "needs an idle machine and the release build: tests/run --all"]
+fn a_server_has_little_memory_of_its_own_and_serves_at_once() {
     let mut cluster = cluster();
-    // Most of it is the program. How much of that is mapped depends on the page cache: the same file gives 20 to 22 MiB.
-    assert_memory_below(&mut cluster, bound(24 * MIB), "idle");
     for server in cluster.apis.iter_mut().chain(&mut cluster.datas) {
         let own_bytes = server.process().anonymous_bytes();
         println!("{} has {own_bytes} bytes of its own", server.address);
