@@ -10,8 +10,8 @@
 //! To this end, the recovery logs the skipped number once for each abandoned write, with a [placeholder] that is derived from the
 //! write's blob. And each entry that may result from a write carries its [label](Entry::labels).
 //!
-//! An abandoned write *returns* only if the operator asks for it, or recovers a catalog that has the write. Such a catalog has
-//! already dropped what the write has replaced.
+//! An abandoned write *returns* if the operator goes back to a catalog that has it, because such a catalog has already dropped what
+//! the write has replaced. That catalog logs the skipped number again, with the write as a live version below it.
 
 use alloc::collections::BTreeMap;
 
@@ -26,13 +26,11 @@ use crate::object::{BlobId, Version, VersionLabel};
 pub(super) struct AbandonedWrites {
     /// By the skipped number, and then by the placeholder. All keys of one recovery skip to the same number.
     skips: BTreeMap<Version, BTreeMap<BlobId, Skip>>,
-    /// Whether the operator wants [everything back](super::Options::believes_void_blobs) that is known to have been committed.
-    pub(super) are_wanted_back: bool,
 }
 
 #[derive(Default)]
 struct Skip {
-    /// The highest version below the skipped number that any entry names as live.
+    /// The highest version below the skipped number that any entry shows to have been live after the skip.
     highest_live: Option<Version>,
 }
 
@@ -40,12 +38,30 @@ impl AbandonedWrites {
     /// Notes this entry if it is about a skipped number.
     pub(super) fn note(&mut self, entry: &Entry) {
         let Subject::Removal { version, blob, .. } = entry.change.subject else { return };
-        if !blob.is_placeholder() {
-            return;
-        }
-        let skip = self.skips.entry(version).or_default().entry(blob).or_default();
-        if let Fact::GoneAfter(live) = entry.fact {
+        // An entry without a gap is from a catalog that may lack versions, so it cannot tell whether the write has returned.
+        let Fact::GoneAfter(live) = entry.fact else { return };
+        if blob.is_placeholder() {
+            let skip = self.skips.entry(version).or_default().entry(blob).or_default();
             skip.highest_live = skip.highest_live.max(live);
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.skips.is_empty()
+    }
+
+    /// Notes if this entry shows a returned write as live again after an undo. The entry about the skipped number may still be from
+    /// the time when the write was only kept. Call it after all entries were [noted](Self::note).
+    pub(super) fn note_undo(&mut self, entry: &Entry) {
+        let Fact::Kept(kept) = &entry.fact else { return };
+        // The catalog that was lost has not known the skipped number.
+        let Some(last_number) = kept.neighbours.last else { return };
+        for (&skipped, skips) in self.skips.range_mut(..=last_number) {
+            for write in entry.labels.iter().filter(|write| write.version < skipped) {
+                if let Some(skip) = skips.get_mut(&placeholder::of_abandoned_write(write.blob, skipped)) {
+                    skip.highest_live = skip.highest_live.max(Some(write.version));
+                }
+            }
         }
     }
 
@@ -79,8 +95,7 @@ impl AbandonedWrites {
     }
 
     fn stays_abandoned(&self, write: CommittedBlob) -> bool {
-        // The recovery in which a write returns logs the skipped number again, and that entry shows the write as live.
-        !self.are_wanted_back && self.skips_of(write).any(|skip| skip.highest_live < Some(write.version))
+        self.skips_of(write).any(|skip| skip.highest_live < Some(write.version))
     }
 
     /// The skips that have abandoned this write.

@@ -145,7 +145,6 @@ impl Log {
             // What this catalog lacks may still exist.
             page.is_partial = true;
             for entry in entries_of(&page, &io).await? {
-                self.abandoned_writes.note(&entry);
                 self.add(io, entry, source)?;
             }
         }

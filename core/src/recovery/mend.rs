@@ -114,8 +114,9 @@ impl Survey<'_> {
         let mut keys = io.groups("key");
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &buckets, choices, Pass::Writing)? {
             let mut logged = logged_changes(plans);
-            // The logged removals are given up like everything else that the catalog lacks.
-            logged.retain(|change| !matches!(change.subject, Subject::Removal { .. }));
+            // The logged removals are given up like everything else that the catalog lacks. Skipped numbers are logged again,
+            // because this catalog may have writes that a recovery has abandoned.
+            logged.retain(|change| !matches!(change.subject, Subject::Removal { blob, .. } if !blob.is_placeholder()));
             io.adopt(logged, Revision::AboveLog).await?;
         }
         self.correct_holders().await?;

@@ -6,7 +6,7 @@
 //! | section     | one group for each  | its lines                                                               |
 //! |-------------|---------------------|-------------------------------------------------------------------------|
 //! | `log`       | batch of the log    | the data servers that hold it                                           |
-//! | `waiting`   | entry about a write | the entry, until it is known which writes were [abandoned](super::abandoned) |
+//! | `waiting`   | entry about a write | the entry, until it is known whether the write was abandoned            |
 //! | `blob`      | blob                | [clues](Clue)                                                           |
 //! | `key`       | object key          | the clues of each blob as one line, and log entries about its versions  |
 //! | `moved`     | blob that has moved | its clues as one line                                                   |

@@ -18,7 +18,7 @@ use super::sort_file::{Group, corrupt_sort_file};
 use super::{Event, Io, Options, Pass, Recovery, RecoveryError, SettingsSource};
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Batch, Entry};
+use crate::catalog::changes::Batch;
 use crate::catalog::settings_copy::Series;
 use crate::object::{BlobId, Bucket, is_log};
 
@@ -78,7 +78,6 @@ impl<'a> Recovery<'a> {
         let evidence = BTreeMap::new();
         let mut survey = Survey { io, options, is_lost, log, source, series, evidence, last_write_by_run, blobs: 0 };
         survey.read_log().await?;
-        survey.log.abandoned_writes.are_wanted_back = survey.options.believes_void_blobs;
         survey.add_waiting_entries()?;
         survey.log.add_revivals(&last_write_by_bucket);
         survey.log.reconcile_buckets();
@@ -162,16 +161,24 @@ impl Survey<'_> {
 
     /// Adds the entries that have waited for the rest of the log, unless they result from [abandoned writes](super::abandoned).
     fn add_waiting_entries(&mut self) -> Result<(), RecoveryError> {
+        if !self.log.abandoned_writes.is_empty() {
+            let mut waiting = self.io.groups("waiting");
+            while let entries @ [_, ..] = &*waiting.next_latest_entries()? {
+                entries.iter().for_each(|entry| self.log.abandoned_writes.note_undo(entry));
+            }
+        }
         let mut waiting = self.io.groups("waiting");
-        while let Some(group) = waiting.next()? {
-            for line in group.lines {
-                let entry: Entry = line.parse().map_err(|_| corrupt_sort_file())?;
+        loop {
+            let entries = waiting.next_latest_entries()?;
+            if entries.is_empty() {
+                return Ok(());
+            }
+            for entry in entries {
                 if !self.log.abandoned_writes.have_caused(&entry) {
                     self.log.add(self.io, entry, EntrySource::DataServers)?;
                 }
             }
         }
-        Ok(())
     }
 
     /// Stores the clues of each blob again under its object key, and collects the evidence about buckets on the way.

@@ -91,6 +91,40 @@ impl Store {
         self.log_marks();
     }
 
+    /// A recovery abandons this write. Then the lost catalog turns up, and is recovered or accepted. Returns the versions that it has.
+    fn abandon_and_go_back(&self, write: Write, commit_delay: Duration, is_accepted: bool) -> Vec<VersionRecord> {
+        let mut lost_catalog = Catalog::new();
+        let mut versions = Vec::new();
+        let delayed = self.lose_catalog_during(commit_delay, || {
+            self.write(write);
+            lost_catalog = self.catalog.lock().unwrap().0.clone();
+            versions = self.versions_of(path());
+        });
+        self.recover_and_log();
+
+        self.catalog.lock().unwrap().0 = lost_catalog;
+        if is_accepted {
+            at_once(self.survey(false).unwrap().accept(CatalogId::new(98))).unwrap();
+        } else {
+            self.recover();
+        }
+        self.log_marks();
+        // The recovery or the next copy check sends the missing label.
+        self.let_arrive(&delayed.writes);
+        versions
+    }
+
+    /// Replaces all batches by one that has every subject.
+    fn make_checkpoint(&self) {
+        let mut page = self.fetch(query::all_changes(None, PAGE));
+        page.changes.retain(|change| change.subject != Subject::All);
+        let entries = at_once(changes::entries_of(&page, &Io::new(self))).unwrap();
+        for (blob, _) in self.blobs.lock().unwrap().iter().filter(|(_, (copy, _))| is_log(&copy.description.path)) {
+            self.converted.lock().unwrap().insert(*blob, Vec::new());
+        }
+        self.put(changes::path(), Batch { series: None, entries }.to_string());
+    }
+
     fn kept_versions(&self) -> u64 {
         let (_, histories) = self.fetch(query::history::describe()).unwrap();
         histories.iter().map(|history| history.kept.versions).sum()
@@ -154,27 +188,15 @@ proptest! {
         (kind, has_window) in (any_kind(), any::<bool>()),
         (acknowledged, abandoned) in (any_writes(), prop::sample::select(vec![Write::Put, Write::Delete])),
         commit_delay in 0..2_u64,
+        is_accepted: bool,
     ) {
         let store = Store::of_kind(kind, has_window);
         for write in acknowledged {
             store.write(write);
             store.log_marks();
         }
-        let mut lost_catalog = Catalog::new();
-        let mut versions = Vec::new();
-        let delayed = store.lose_catalog_during(Duration::from_secs(commit_delay), || {
-            store.write(abandoned);
-            lost_catalog = store.catalog.lock().unwrap().0.clone();
-            versions = store.versions_of(path());
-        });
-        store.recover_and_log();
-
-        store.catalog.lock().unwrap().0 = lost_catalog;
-        store.recover_and_log();
+        let versions = store.abandon_and_go_back(abandoned, Duration::from_secs(commit_delay), is_accepted);
         prop_assert_eq!(&store.versions_of(path()), &versions);
-
-        // That recovery has sent the missing label.
-        store.let_arrive(&delayed.writes);
         store.lose_catalog();
         store.recover();
         prop_assert_eq!(&store.versions_of(path()), &versions);
@@ -218,20 +240,30 @@ fn an_acknowledged_removal_holds_beside_an_abandoned_write() {
 }
 
 #[test]
-fn entries_count_again_once_the_operator_has_brought_an_abandoned_write_back() {
-    let store = Store::of_kind(Kind::Versioned, false);
-    let first = store.write(Write::Put);
-    let delayed = store.lose_catalog_during(Duration::ZERO, || _ = store.write(Write::Put));
-    store.recover_and_log();
-    store.let_arrive(&delayed.writes);
-    let mut recovery = store.begin(false).unwrap();
-    recovery.options.believes_void_blobs = true;
-    mend(at_once(recovery.survey(SettingsSource::Log)).unwrap());
-    store.log_marks();
-    assert_eq!(store.versions_of(path()).len(), 2);
+fn a_removal_counts_after_an_abandoned_write_has_returned() {
+    for is_accepted in [false, true] {
+        let store = Store::of_kind(Kind::Versioned, false);
+        let first = store.write(Write::Put);
+        store.abandon_and_go_back(Write::Put, Duration::ZERO, is_accepted);
+        store.logged(Request::Version(VersionRequest::Remove { path: path(), version: first }));
+        let versions = store.versions_of(path());
+        assert_eq!(versions.len(), 1);
+        store.lose_catalog();
+        store.recover();
+        assert_eq!(store.versions_of(path()), versions);
+    }
+}
 
-    store.logged(Request::Version(VersionRequest::Remove { path: path(), version: first }));
-    let versions = store.versions_of(path());
+#[test]
+fn an_undo_to_an_abandoned_write_that_has_returned_holds() {
+    let store = Store::of_kind(Kind::Unversioned, true);
+    store.write(Write::Put);
+    let versions = store.abandon_and_go_back(Write::Put, Duration::ZERO, false);
+    let (before_overwrite, _) = store.fetch(query::history::describe()).unwrap();
+    store.write(Write::Put);
+    store.make_checkpoint();
+    store.undo(before_overwrite, None);
+    assert_eq!(store.versions_of(path()), versions);
     store.lose_catalog();
     store.recover();
     assert_eq!(store.versions_of(path()), versions);

@@ -65,7 +65,7 @@ impl Store {
         }
     }
 
-    fn undo(&self, to: WallTime, by: Option<&str>) -> Vec<Action> {
+    pub(super) fn undo(&self, to: WallTime, by: Option<&str>) -> Vec<Action> {
         self.undo_in(self.histories().1[0].id.clone(), to, by)
     }
 
