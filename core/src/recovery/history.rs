@@ -3,7 +3,7 @@
 //! | the last entry about a version says | it is                                                            |
 //! |-------------------------------------|------------------------------------------------------------------|
 //! | that it is kept                     | kept, unless the window has passed it                            |
-//! | that it has returned                | live, whatever earlier entries say of its number                 |
+//! | that it has returned                | live, unless [later entries](drop_outdated_returns) deny that    |
 //! | nothing                             | judged as in any bucket. If it was displaced, it is kept: see below |
 //!
 //! When a write displaces a version, the entry about that is logged about a second later, and may be lost with the catalog. The
@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Unbounded};
 use core::time::Duration;
 
-pub(super) use self::moves::{Move, Moves};
+pub(super) use self::moves::{Move, Moves, drop_outdated_returns};
 use super::buckets::{BucketPlan, UndoSettings};
 use super::finding::Finding;
 use super::{Io, PAGE, RecoveryError};

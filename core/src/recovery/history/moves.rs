@@ -10,8 +10,10 @@ use crate::base::time::WallTime;
 use crate::catalog::changes::{Entry, Fact, Subject};
 use crate::catalog::history::{BucketId, Neighbours, Whereabouts};
 use crate::catalog::{VersionRecord, VersionRules};
-use crate::object::{BlobId, Version};
-use crate::recovery::finding::Finding;
+use crate::object::{BlobId, Key, Version};
+use crate::recovery::buckets::BucketPlan;
+use crate::recovery::finding::{Finding, ONE_TRANSACTION_MILLIS};
+use crate::recovery::log::LoggedRemoval;
 
 /// The last entry about a version that is or was kept.
 pub(in crate::recovery) struct Move {
@@ -52,6 +54,47 @@ impl Move {
 struct VersionKey {
     version: Version,
     written: WallTime,
+}
+
+/// What an entry says about its key: that no version below a number was live at its revision, or later.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct NoneLiveBelow {
+    revision: u64,
+    version: Version,
+}
+
+impl NoneLiveBelow {
+    fn latest(moves: &[Move], removals: &[LoggedRemoval]) -> Option<Self> {
+        // Without `last`, an entry tells nothing about its neighbours.
+        let lowest_moves =
+            moves.iter().filter(|one| one.to.neighbours.below.is_none() && one.to.neighbours.last.is_some());
+        let of_moves = lowest_moves.map(|one| Self { revision: one.revision, version: one.to.record.version });
+        let lowest_removals = removals.iter().filter(|one| one.was_written() && one.fact == Fact::GoneAfter(None));
+        let of_removals = lowest_removals.map(|one| Self { revision: one.change.revision, version: one.version });
+        of_moves.chain(of_removals).max()
+    }
+
+    fn is_later_than(self, moved: &Move) -> bool {
+        moved.to.record.version < self.version && moved.revision + ONE_TRANSACTION_MILLIS < self.revision
+    }
+}
+
+/// Drops the entries which say that an undo has brought a version back, if the version has gone again since.
+///
+/// When the window passes an overwritten version, the log forgets it without a further entry. A disk that was away meanwhile may
+/// still have the version, and the entry about its earlier return.
+pub(in crate::recovery) fn drop_outdated_returns(
+    moves: &mut Vec<Move>,
+    removals: &[LoggedRemoval],
+    key: &Key,
+    bucket: &BucketPlan,
+) {
+    let Some(none_live) = NoneLiveBelow::latest(moves, removals) else { return };
+    let has_window_passed = |moved: &Move| {
+        let undo = bucket.windows.get(&moved.bucket.created);
+        undo.is_none_or(|undo| moved.time() <= undo.window.since_for(key))
+    };
+    moves.retain(|moved| !(moved.is_live() && none_live.is_later_than(moved) && has_window_passed(moved)));
 }
 
 /// The moves of the versions of one key.

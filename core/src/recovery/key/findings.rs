@@ -15,7 +15,7 @@ use crate::recovery::buckets::BucketPlan;
 use crate::recovery::clue::SEPARATOR;
 use crate::recovery::displaced::{Vanished, Writes, confirm_marker_ids, flag_replaced_markers, mark_replaced_objects};
 use crate::recovery::finding::{Finding, WriteOrder};
-use crate::recovery::history::{Move, Moves};
+use crate::recovery::history::{Move, Moves, drop_outdated_returns};
 use crate::recovery::log::LoggedRemoval;
 
 /// What is known about one key.
@@ -79,6 +79,7 @@ impl KeyFindings {
                 blobs.push(Finding::from_lines(line.split(SEPARATOR))?);
             }
         }
+        drop_outdated_returns(&mut moves, &removals, &path.key, bucket);
         let highest_returning = abandoned_writes.withdraw_labels(&mut blobs);
         if let Some(versioning) = bucket.logged_versioning() {
             for finding in &mut blobs {
