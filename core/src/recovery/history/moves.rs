@@ -74,7 +74,7 @@ impl NoneLiveBelow {
         of_moves.chain(of_removals).max()
     }
 
-    fn is_later_than(self, moved: &Move) -> bool {
+    fn contradicts(self, moved: &Move) -> bool {
         moved.to.record.version < self.version && moved.revision + ONE_TRANSACTION_MILLIS < self.revision
     }
 }
@@ -94,7 +94,7 @@ pub(in crate::recovery) fn drop_outdated_returns(
         let undo = bucket.windows.get(&moved.bucket.created);
         undo.is_none_or(|undo| moved.time() <= undo.window.since_for(key))
     };
-    moves.retain(|moved| !(moved.is_live() && none_live.is_later_than(moved) && has_window_passed(moved)));
+    moves.retain(|moved| !(moved.is_live() && none_live.contradicts(moved) && has_window_passed(moved)));
 }
 
 /// The moves of the versions of one key.
