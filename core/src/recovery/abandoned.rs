@@ -11,7 +11,8 @@
 //! write's blob. And each entry that may result from a write carries its [label](Entry::labels).
 //!
 //! An abandoned write *returns* if the operator goes back to a catalog that has it, because such a catalog has already dropped what
-//! the write has replaced. That catalog logs the skipped number again, with the write as a live version below it.
+//! the write has replaced. That catalog logs the skipped number again, with the write as a live version below it. A catalog
+//! that lacks the write must not do that, because its entry would also deny the acknowledged versions that it lacks.
 
 use alloc::collections::BTreeMap;
 
@@ -56,8 +57,10 @@ impl AbandonedWrites {
         let Fact::Kept(kept) = &entry.fact else { return };
         // The catalog that was lost has not known the skipped number.
         let Some(last_number) = kept.neighbours.last else { return };
+        // The entry has the label of the latest version only, but the write may have returned as an old version.
+        let returned = kept.gone.is_none().then(|| kept.record.label());
         for (&skipped, skips) in self.skips.range_mut(..=last_number) {
-            for write in entry.labels.iter().filter(|write| write.version < skipped) {
+            for write in entry.labels.iter().chain(&returned).filter(|write| write.version < skipped) {
                 if let Some(skip) = skips.get_mut(&placeholder::of_abandoned_write(write.blob, skipped)) {
                     skip.highest_live = skip.highest_live.max(Some(write.version));
                 }
@@ -92,6 +95,12 @@ impl AbandonedWrites {
             }
         }
         highest_returning
+    }
+
+    /// Whether the catalog has one of these blobs as a live version, although a recovery has abandoned its write.
+    pub(super) fn is_any_in_catalog(&self, blobs: &[Finding]) -> bool {
+        let mut in_catalog = blobs.iter().filter_map(|finding| finding.held.as_ref());
+        in_catalog.any(|held| self.skips_of(held.record.label()).next().is_some())
     }
 
     fn stays_abandoned(&self, write: CommittedBlob) -> bool {

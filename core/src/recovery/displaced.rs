@@ -138,14 +138,17 @@ fn vanished_before_null<'a>(
     })
 }
 
-/// The versions `null` that a later candidate, written while the versioning was suspended, has replaced. They are objects from
-/// before the versioning, or versions that an undo has brought back.
+/// The versions `null` that a later candidate has replaced. An object from before the versioning is replaced by one that was written
+/// while the versioning was suspended. A version that an undo has brought back is replaced by any `null` that was written since.
 pub(super) fn replaced_nulls(candidates: &Candidates<'_>, moves: &Moves, rules: VersionRules) -> Vec<BlobId> {
-    let suspended = candidates.values().filter(|one| mark(one) == Some(Versioning::Suspended) && one.is_readable());
-    let Some(last_suspended) = suspended.map(|one| one.time()).max() else { return Vec::new() };
+    let readable = || candidates.values().filter(|one| one.is_readable());
+    let suspended = readable().filter(|one| mark(one) == Some(Versioning::Suspended));
+    let last_suspended = suspended.map(|one| one.time()).max();
+    let nulls = readable().filter(|one| rules.versioning.is_some() && one.label().is_some() && is_null(one, rules));
+    let last_null = nulls.map(|one| one.time()).max().max(last_suspended);
     let is_replaced = |blob: BlobId, one: &Finding| match moves.last_moved(blob) {
-        Some(returned) => returned.max(one.time()) < last_suspended,
-        None => one.time() < last_suspended && one.properties().is_some() && mark(one).is_none(),
+        Some(returned) => Some(returned.max(one.time())) < last_null,
+        None => Some(one.time()) < last_suspended && one.properties().is_some() && mark(one).is_none(),
     };
     let replaced = candidates.iter().filter(|(blob, one)| is_null(one, rules) && is_replaced(**blob, one));
     replaced.map(|(blob, _)| *blob).collect()

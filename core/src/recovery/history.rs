@@ -3,7 +3,7 @@
 //! | the last entry about a version says | it is                                                            |
 //! |-------------------------------------|------------------------------------------------------------------|
 //! | that it is kept                     | kept, unless the window has passed it                            |
-//! | that it has returned                | live, unless [later entries](drop_outdated_returns) deny that    |
+//! | that it has returned                | live, unless a later write or entry shows that it has gone again |
 //! | nothing                             | judged as in any bucket. If it was displaced, it is kept: see below |
 //!
 //! When a write displaces a version, the entry about that is logged about a second later, and may be lost with the catalog. The

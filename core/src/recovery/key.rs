@@ -46,6 +46,9 @@ pub(super) struct KeyPlan {
     pub(super) reserved_number: Option<ReservedNumber>,
     /// The entries of the change log that its next checkpoint must repeat.
     pub(super) logged: Vec<Change>,
+    /// The entries about the numbers that earlier recoveries have skipped, if the catalog has a write that they have
+    /// [abandoned](super::abandoned). Otherwise this is empty.
+    pub(super) overruled_skips: Vec<Change>,
     /// The versions whose data cannot be read.
     pub(super) without_copy: Vec<Version>,
     /// The blobs on data servers that become no version.
@@ -126,6 +129,7 @@ impl KeyPlan {
             changed: Vec::new(),
             reserved_number: None,
             logged: Vec::new(),
+            overruled_skips: Vec::new(),
             without_copy: Vec::new(),
             left_out: Vec::new(),
             unlabelled: Vec::new(),
@@ -157,6 +161,10 @@ impl KeyPlan {
 impl Survey<'_> {
     pub(super) fn plan_key(&self, findings: &KeyFindings, bucket: &BucketPlan, choices: Choices) -> KeyPlan {
         let (mut plan, live) = self.plan_live_versions(findings, bucket, choices);
+        if self.log.abandoned_writes.is_any_in_catalog(&findings.blobs) {
+            let skips = findings.removals.iter().filter(|removal| !removal.was_written());
+            plan.overruled_skips.extend(skips.map(|skip| skip.change.clone()));
+        }
         let has_history = !bucket.windows.is_empty() || !findings.moves.is_empty();
         if has_history {
             let timeline = self.timeline(findings, live);

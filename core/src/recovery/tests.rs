@@ -4,6 +4,7 @@ mod abandoned;
 mod displaced;
 mod guesses;
 mod history;
+mod old_disks;
 mod origins;
 mod parts;
 mod shards;
@@ -202,6 +203,10 @@ impl Store {
         mend(self.survey(false).unwrap());
     }
 
+    fn accept(&self) {
+        at_once(self.survey(false).unwrap().accept(CatalogId::new(98))).unwrap();
+    }
+
     fn settings(&self, bucket: Bucket) -> BucketSettings {
         let answer = self.answer(Request::Bucket(BucketRequest::Configuration { bucket }));
         let Answer::Bucket(BucketAnswer::Settings(Some(settings))) = answer else { panic!("{answer:?}") };
@@ -269,7 +274,7 @@ impl Driver for Store {
 fn a_bucket_whose_deletion_was_given_up_keeps_its_objects() {
     let store = Store::with_bucket();
     store.set_back(|| store.logged(Request::Bucket(BucketRequest::Delete { bucket: bucket() })));
-    at_once(store.survey(false).unwrap().accept(CatalogId::new(98))).unwrap();
+    store.accept();
     store.put(path(), "later".into());
     store.recover();
     assert_eq!(store.object().size_bytes, 5);
@@ -311,7 +316,7 @@ fn the_leases_in_a_restored_catalog_are_forgotten() {
         store.set_back(|| _ = store.put(path(), "later".into()));
         assert_eq!(renew(&store, ids).len(), 1);
         if is_accepted {
-            at_once(store.survey(false).unwrap().accept(CatalogId::new(98))).unwrap();
+            store.accept();
         } else {
             store.recover();
         }

@@ -5,6 +5,8 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::ops::Bound::{self, Excluded, Included, Unbounded};
+use core::ops::RangeBounds as _;
 
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Entry, Fact, Subject};
@@ -39,6 +41,10 @@ impl Move {
         self.to.gone.is_none()
     }
 
+    const fn version_key(&self) -> VersionKey {
+        VersionKey { version: self.to.record.version, written: self.to.record.written }
+    }
+
     fn last_return(&self) -> Option<WallTime> {
         self.to.absences.last().map(|&(_, returned)| returned)
     }
@@ -56,45 +62,83 @@ struct VersionKey {
     written: WallTime,
 }
 
-/// What an entry says about its key: that no version below a number was live at its revision, or later.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct NoneLiveBelow {
+/// What an entry says about the other versions of its key: that none with these numbers was live at its revision, or later.
+struct Vacancy {
     revision: u64,
-    version: Version,
+    /// The numbers begin after this one. `None` if they begin with the first.
+    after: Option<Version>,
+    end: Bound<Version>,
 }
 
-impl NoneLiveBelow {
-    fn latest(moves: &[Move], removals: &[LoggedRemoval]) -> Option<Self> {
+impl Vacancy {
+    /// The numbers between the live neighbours of a moved version. Returns them in two parts, because it may be live itself.
+    fn around(moved: &Move) -> Option<[Self; 2]> {
+        let Neighbours { below, above, last } = moved.to.neighbours;
         // Without `last`, an entry tells nothing about its neighbours.
-        let lowest_moves =
-            moves.iter().filter(|one| one.to.neighbours.below.is_none() && one.to.neighbours.last.is_some());
-        let of_moves = lowest_moves.map(|one| Self { revision: one.revision, version: one.to.record.version });
-        let lowest_removals = removals.iter().filter(|one| one.was_written() && one.fact == Fact::GoneAfter(None));
-        let of_removals = lowest_removals.map(|one| Self { revision: one.change.revision, version: one.version });
-        of_moves.chain(of_removals).max()
+        let last = last?;
+        let (revision, version) = (moved.revision, moved.to.record.version);
+        let lower = Self { revision, after: below, end: Excluded(version) };
+        let upper = Self { revision, after: Some(version), end: above.map_or(Included(last), Excluded) };
+        Some([lower, upper])
     }
 
-    fn contradicts(self, moved: &Move) -> bool {
-        moved.to.record.version < self.version && moved.revision + ONE_TRANSACTION_MILLIS < self.revision
+    fn below(removal: &LoggedRemoval) -> Option<Self> {
+        let Fact::GoneAfter(after) = removal.fact else { return None };
+        let revision = removal.change.revision;
+        removal.was_written().then_some(Self { revision, after, end: Excluded(removal.version) })
+    }
+
+    /// Removes the versions that have these numbers from `versions`, and returns them.
+    fn take_from(&self, versions: &mut BTreeSet<VersionKey>) -> Vec<VersionKey> {
+        let start = VersionKey { version: Version::after(self.after), written: WallTime::EPOCH };
+        let is_before_end = |key: &&VersionKey| (Unbounded, self.end).contains(&key.version);
+        let taken: Vec<_> = versions.range(start..).take_while(is_before_end).copied().collect();
+        for key in &taken {
+            versions.remove(key);
+        }
+        taken
     }
 }
 
-/// Drops the entries which say that an undo has brought a version back, if the version has gone again since.
+/// Drops the entries which say that an undo has brought a version back, if a later entry shows that it has gone again.
 ///
-/// When the window passes an overwritten version, the log forgets it without a further entry. A disk that was away meanwhile may
-/// still have the version, and the entry about its earlier return.
+/// When the window passes an overwritten version, the log forgets it without an entry of its own. A disk that was away meanwhile
+/// may still have the version, and the entry about its earlier return.
 pub(in crate::recovery) fn drop_outdated_returns(
     moves: &mut Vec<Move>,
     removals: &[LoggedRemoval],
     key: &Key,
     bucket: &BucketPlan,
 ) {
-    let Some(none_live) = NoneLiveBelow::latest(moves, removals) else { return };
-    let has_window_passed = |moved: &Move| {
+    let is_old_return = |moved: &Move| {
         let undo = bucket.windows.get(&moved.bucket.created);
-        undo.is_none_or(|undo| moved.time() <= undo.window.since_for(key))
+        moved.is_live() && undo.is_none_or(|undo| moved.time() <= undo.window.since_for(key))
     };
-    moves.retain(|moved| !(moved.is_live() && none_live.contradicts(moved) && has_window_passed(moved)));
+    let mut returns: Vec<&Move> = moves.iter().filter(|moved| is_old_return(moved)).collect();
+    if returns.is_empty() {
+        return;
+    }
+    returns.sort_by_key(|moved| moved.revision);
+    let of_moves = moves.iter().filter_map(Vacancy::around).flatten();
+    let mut vacancies: Vec<_> = of_moves.chain(removals.iter().filter_map(Vacancy::below)).collect();
+    vacancies.sort_by_key(|vacancy| vacancy.revision);
+
+    // This follows the entries in their order. The entries of one transaction do not contradict each other.
+    let is_earlier = |moved: &Move, revision: u64| moved.revision + ONE_TRANSACTION_MILLIS < revision;
+    let mut coming_returns = returns.into_iter().peekable();
+    let mut returned = BTreeSet::new();
+    let mut gone_by_revision = BTreeMap::new();
+    for vacancy in vacancies {
+        while let Some(moved) = coming_returns.next_if(|moved| is_earlier(moved, vacancy.revision)) {
+            returned.insert(moved.version_key());
+        }
+        for gone in vacancy.take_from(&mut returned) {
+            gone_by_revision.insert(gone, vacancy.revision);
+        }
+    }
+    let is_contradicted =
+        |moved: &Move| gone_by_revision.get(&moved.version_key()).is_some_and(|gone| is_earlier(moved, *gone));
+    moves.retain(|moved| !(is_old_return(moved) && is_contradicted(moved)));
 }
 
 /// The moves of the versions of one key.

@@ -7,9 +7,11 @@ use core::time::Duration;
 
 use crate::base::address::ServerAddress;
 use crate::base::time::WallTime;
+use crate::catalog::changes::Subject;
 use crate::catalog::interface::{
     Answer, BucketAnswer, BucketRequest, GarbageAnswer, GarbageRequest, RecoveryRequest, Request, VersionRequest,
 };
+use crate::catalog::runs::RunRequest;
 use crate::catalog::{
     BlobOutcome, BucketSettings, Found, HeldBlob, Lock, LockChange, LockRequest, State, VersionRecord, origins, query,
     tagging,
@@ -209,6 +211,19 @@ impl Io<'_> {
     async fn change_lock(self, path: &ObjectPath, version: Version, change: LockChange) -> Result<(), RecoveryError> {
         let change = LockRequest::Change { path: path.clone(), version, change, bypasses: true };
         self.write(Request::Lock(change)).await?;
+        Ok(())
+    }
+
+    /// Gives an accepted catalog the numbers that were skipped for writes which it has. Its entries then differ from the late ones
+    /// of the catalog that was lost, [which lack these numbers](crate::recovery::abandoned::AbandonedWrites::note_undo).
+    pub(super) async fn skip_overruled_numbers(self, plan: &KeyPlan) -> Result<(), RecoveryError> {
+        let skipped = plan.overruled_skips.iter().filter_map(|change| match change.subject {
+            Subject::Removal { version, .. } => Some(version),
+            _ => None,
+        });
+        if let Some(last) = skipped.max() {
+            self.execute(RunRequest::SkipNumbers { bucket: plan.path.bucket.clone(), last }.into()).await?;
+        }
         Ok(())
     }
 

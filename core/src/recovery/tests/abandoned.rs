@@ -104,7 +104,7 @@ impl Store {
 
         self.catalog.lock().unwrap().0 = lost_catalog;
         if is_accepted {
-            at_once(self.survey(false).unwrap().accept(CatalogId::new(98))).unwrap();
+            self.accept();
         } else {
             self.recover();
         }
@@ -114,8 +114,16 @@ impl Store {
         versions
     }
 
+    /// The checkpoint in between logs the skipped number again while the version is only kept.
+    fn remove_and_undo(&self, version: Version) {
+        let (before_removal, _) = self.histories();
+        self.logged(Request::Version(VersionRequest::Remove { path: path(), version }));
+        self.make_checkpoint();
+        self.undo(before_removal, None);
+    }
+
     /// Replaces all batches by one that has every subject.
-    fn make_checkpoint(&self) {
+    pub(super) fn make_checkpoint(&self) {
         let mut page = self.fetch(query::all_changes(None, PAGE));
         page.changes.retain(|change| change.subject != Subject::All);
         let entries = at_once(changes::entries_of(&page, &Io::new(self))).unwrap();
@@ -303,6 +311,60 @@ fn an_entry_that_the_first_recovery_has_followed_counts_in_the_next() {
     for _ in 0..2 {
         store.lose_catalog();
         store.recover_and_log();
+        assert_eq!(store.versions_of(path()), versions);
+    }
+}
+
+#[test]
+fn an_undo_of_the_removal_of_a_returned_write_holds() {
+    for is_accepted in [false, true] {
+        let store = Store::of_kind(Kind::Versioned, true);
+        store.write(Write::Put);
+        let versions = store.abandon_and_go_back(Write::Put, Duration::ZERO, is_accepted);
+        store.remove_and_undo(versions[0].version);
+        assert_eq!(store.versions_of(path()), versions);
+        store.lose_catalog();
+        store.recover();
+        assert_eq!(store.versions_of(path()), versions);
+    }
+}
+
+#[test]
+fn the_tags_of_a_returned_write_hold_after_an_undo_has_made_it_an_old_version() {
+    for is_accepted in [false, true] {
+        let store = Store::of_kind(Kind::Versioned, true);
+        store.write(Write::Put);
+        let version = store.abandon_and_go_back(Write::Put, Duration::ZERO, is_accepted)[0].version;
+        store.write(Write::Put);
+        store.remove_and_undo(version);
+        let value = Some("a=1".into());
+        store.logged(Request::Version(VersionRequest::ChangeProperty { path: path(), version, name: TAGGING, value }));
+        let versions = store.versions_of(path());
+        assert_eq!(versions[1].property(TAGGING), Some("a=1"));
+        store.lose_catalog();
+        store.recover();
+        assert_eq!(store.versions_of(path()), versions);
+    }
+}
+
+/// A skipped number that the accepted catalog logs would say that nothing lies between its own versions and that number.
+#[test]
+fn a_recovery_brings_back_what_an_accepted_backup_lacks_beside_an_abandoned_write() {
+    for was_recovered_first in [false, true] {
+        let store = Store::of_kind(Kind::Versioned, false);
+        store.write(Write::Put);
+        let mut versions = Vec::new();
+        store.set_back(|| {
+            store.write(Write::Put);
+            versions = store.versions_of(path());
+            store.lose_catalog_during(Duration::ZERO, || _ = store.write(Write::Put));
+            if was_recovered_first {
+                store.recover_and_log();
+            }
+        });
+        store.accept();
+        store.log_marks();
+        store.recover();
         assert_eq!(store.versions_of(path()), versions);
     }
 }

@@ -29,7 +29,7 @@ struct Destroyed {
 }
 
 impl Store {
-    fn with_window(length: Duration) -> Self {
+    pub(super) fn with_window(length: Duration) -> Self {
         let store = Self::with_bucket();
         store.logged(HistoryRequest::SetWindow { bucket: bucket(), length, at_once: false }.into());
         store
@@ -39,7 +39,7 @@ impl Store {
         at_once(Io::new(self).fetch(query)).unwrap()
     }
 
-    fn histories(&self) -> (WallTime, Vec<History>) {
+    pub(super) fn histories(&self) -> (WallTime, Vec<History>) {
         self.fetch(ask::describe()).unwrap()
     }
 
@@ -59,7 +59,7 @@ impl Store {
         }
     }
 
-    fn delete(&self, path: ObjectPath) {
+    pub(super) fn delete(&self, path: ObjectPath) {
         if self.versions_of(path.clone()).first().is_some_and(|record| record.stored().is_some()) {
             self.commit(path, State::Tombstone, String::new(), Conditions::default());
         }
@@ -112,7 +112,7 @@ impl Store {
     }
 
     /// Servers run for so many ticks. Returns how many versions are kept then.
-    fn run_for(&self, ticks: u32) -> u64 {
+    pub(super) fn run_for(&self, ticks: u32) -> u64 {
         for _ in 0..ticks {
             self.fetch(ask::tick(self.fetch(ask::tick(Duration::ZERO)).unwrap() + MAX_TICK)).unwrap();
             self.histories()
