@@ -146,8 +146,8 @@ pub(super) fn replaced_nulls(candidates: &Candidates<'_>, moves: &Moves, rules: 
     let last_suspended = suspended.map(|one| one.time()).max();
     let nulls = readable().filter(|one| rules.versioning.is_some() && one.label().is_some() && is_null(one, rules));
     let last_null = nulls.map(|one| one.time()).max().max(last_suspended);
-    let is_replaced = |blob: BlobId, one: &Finding| match moves.last_moved(blob) {
-        Some(returned) => Some(returned.max(one.time())) < last_null,
+    let is_replaced = |blob: BlobId, one: &Finding| match moves.known_arrival(blob) {
+        Some(arrived) => Some(arrived.max(one.time())) < last_null,
         None => Some(one.time()) < last_suspended && one.properties().is_some() && mark(one).is_none(),
     };
     let replaced = candidates.iter().filter(|(blob, one)| is_null(one, rules) && is_replaced(**blob, one));

@@ -46,9 +46,8 @@ pub(super) struct KeyPlan {
     pub(super) reserved_number: Option<ReservedNumber>,
     /// The entries of the change log that its next checkpoint must repeat.
     pub(super) logged: Vec<Change>,
-    /// The entries about the numbers that earlier recoveries have skipped, if the catalog has a write that they have
-    /// [abandoned](super::abandoned). Otherwise this is empty.
-    pub(super) overruled_skips: Vec<Change>,
+    /// Only an accepted catalog needs these.
+    pub(super) overruled_skips: OverruledSkips,
     /// The versions whose data cannot be read.
     pub(super) without_copy: Vec<Version>,
     /// The blobs on data servers that become no version.
@@ -105,6 +104,30 @@ pub(super) struct ReservedNumber {
     pub(super) blob: BlobId,
 }
 
+/// The numbers that earlier recoveries have skipped for a key, if the catalog has a write that they have
+/// [abandoned](super::abandoned). Otherwise this is empty.
+#[derive(Debug, Default)]
+pub(super) struct OverruledSkips {
+    /// Their subjects in the change log. None occurs twice.
+    pub(super) changes: Vec<Change>,
+    /// The highest of the numbers, unless the catalog has a version above it.
+    pub(super) reserved_number: Option<ReservedNumber>,
+}
+
+impl OverruledSkips {
+    fn new(findings: &KeyFindings) -> Self {
+        let skips = || findings.removals.iter().filter(|removal| !removal.was_written());
+        let mut changes: Vec<_> = skips().map(|skip| skip.change.clone()).collect();
+        changes.sort_by(|one, other| one.subject.cmp(&other.subject).then(other.revision.cmp(&one.revision)));
+        changes.dedup_by(|one, other| one.subject == other.subject);
+        let highest_held =
+            findings.blobs.iter().filter_map(|finding| Some(finding.held.as_ref()?.record.version)).max();
+        let highest_skip = skips().map(|skip| ReservedNumber { version: skip.version, blob: skip.blob }).max();
+        // An attempt that was interrupted may have left the placeholder itself in the catalog. Reserving it again removes it.
+        Self { changes, reserved_number: highest_skip.filter(|skip| Some(skip.version) >= highest_held) }
+    }
+}
+
 /// The conditions under which [`Survey::rebuild_versions`] makes versions of blobs.
 #[derive(Clone, Copy)]
 pub(super) struct RebuildOptions {
@@ -129,7 +152,7 @@ impl KeyPlan {
             changed: Vec::new(),
             reserved_number: None,
             logged: Vec::new(),
-            overruled_skips: Vec::new(),
+            overruled_skips: OverruledSkips::default(),
             without_copy: Vec::new(),
             left_out: Vec::new(),
             unlabelled: Vec::new(),
@@ -162,8 +185,7 @@ impl Survey<'_> {
     pub(super) fn plan_key(&self, findings: &KeyFindings, bucket: &BucketPlan, choices: Choices) -> KeyPlan {
         let (mut plan, live) = self.plan_live_versions(findings, bucket, choices);
         if self.log.abandoned_writes.is_any_in_catalog(&findings.blobs) {
-            let skips = findings.removals.iter().filter(|removal| !removal.was_written());
-            plan.overruled_skips.extend(skips.map(|skip| skip.change.clone()));
+            plan.overruled_skips = OverruledSkips::new(findings);
         }
         let has_history = !bucket.windows.is_empty() || !findings.moves.is_empty();
         if has_history {

@@ -113,8 +113,12 @@ impl Survey<'_> {
         io.adopt(settings, Revision::AboveLog).await?;
         let mut keys = io.groups("key");
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &buckets, choices, Pass::Writing)? {
-            io.adopt(plans.iter().flat_map(changes_to_overrule).collect(), Revision::AboveLog).await?;
-            for_each_concurrently(plans, |plan| io.skip_overruled_numbers(plan)).await?;
+            let mut logged = logged_changes(plans);
+            // The logged removals are given up like everything else that the catalog lacks.
+            logged.retain(|change| !matches!(change.subject, Subject::Removal { .. }));
+            logged.extend(plans.iter().flat_map(|plan| plan.overruled_skips.changes.iter().cloned()));
+            io.adopt(logged, Revision::AboveLog).await?;
+            for_each_concurrently(plans, |plan| io.reserve_overruled_number(plan)).await?;
         }
         self.correct_holders().await?;
         io.adopt_section("upload", Revision::AboveLog).await?;
@@ -406,22 +410,6 @@ fn to_changes(revisions: BTreeMap<Subject, u64>) -> Vec<Change> {
 
 fn logged_changes(plans: &[KeyPlan]) -> Vec<Change> {
     plans.iter().flat_map(|plan| plan.logged.clone()).collect()
-}
-
-/// The subjects of a key that an accepted catalog logs again, so that its own state counts.
-fn changes_to_overrule(plan: &KeyPlan) -> Vec<Change> {
-    let latest_revision = plan.logged.iter().map(|change| change.revision).max().unwrap_or(0);
-    let mut changes = plan.overruled_skips.clone();
-    for Change { subject, revision } in plan.logged.iter().cloned() {
-        match subject {
-            // The logged removals are given up like everything else that the catalog lacks.
-            Subject::Removal { .. } => {}
-            // Entries about other versions of the key tell about this one too, so it must be later than all of them.
-            Subject::Kept { .. } => changes.push(Change { subject, revision: latest_revision }),
-            _ => changes.push(Change { subject, revision }),
-        }
-    }
-    changes
 }
 
 async fn for_each_concurrently<'p, F: Future<Output = Result<(), RecoveryError>>>(

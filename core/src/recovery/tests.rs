@@ -229,6 +229,10 @@ fn mend(survey: Survey<'_>) {
 
 impl Driver for Store {
     fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
+        if let Request::ChangeLog(ChangeLogRequest::Adopt(changes)) = Request::from(request.clone()) {
+            let subjects: BTreeSet<_> = changes.iter().map(|change| &change.subject).collect();
+            assert_eq!(subjects.len(), changes.len(), "PostgreSQL refuses a subject that occurs twice: {changes:?}");
+        }
         let outcome = match &mut *self.requests_left.lock().unwrap() {
             Some(0) => Err(CatalogFailure::Unavailable { reason: "it is interrupted".into() }),
             left => {

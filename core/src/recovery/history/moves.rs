@@ -100,45 +100,60 @@ impl Vacancy {
     }
 }
 
-/// Drops the entries which say that an undo has brought a version back, if a later entry shows that it has gone again.
+/// Drops the entries which say that an undo has brought a version back, if it was overwritten since.
 ///
 /// When the window passes an overwritten version, the log forgets it without an entry of its own. A disk that was away meanwhile
-/// may still have the version, and the entry about its earlier return.
+/// may still have the version, and the entry about its earlier return. The entries about other versions then show that it has gone.
+///
+/// Only an entry that follows a later write counts. Others may be about removals that an accepted catalog has given up.
 pub(in crate::recovery) fn drop_outdated_returns(
     moves: &mut Vec<Move>,
     removals: &[LoggedRemoval],
+    blobs: &[Finding],
     key: &Key,
     bucket: &BucketPlan,
 ) {
-    let is_old_return = |moved: &Move| {
-        let undo = bucket.windows.get(&moved.bucket.created);
-        moved.is_live() && undo.is_none_or(|undo| moved.time() <= undo.window.since_for(key))
-    };
-    let mut returns: Vec<&Move> = moves.iter().filter(|moved| is_old_return(moved)).collect();
+    let returns = returns_before_window(moves, key, bucket);
     if returns.is_empty() {
         return;
     }
-    returns.sort_by_key(|moved| moved.revision);
+    let found = blobs.iter().filter_map(Finding::write_order);
+    let removed = removals.iter().filter_map(LoggedRemoval::write_order);
+    let write_times: BTreeSet<WallTime> = found.chain(removed).map(|write| write.written).collect();
+    // Each version, with the first revision that can contradict its return.
+    let mut doubtful = BTreeSet::new();
+    for moved in returns {
+        if let Some(next_write) = write_times.range((Excluded(moved.time()), Unbounded)).next() {
+            let next_transaction = moved.revision + ONE_TRANSACTION_MILLIS + 1;
+            doubtful.insert((next_write.as_millis().max(next_transaction), moved.version_key()));
+        }
+    }
     let of_moves = moves.iter().filter_map(Vacancy::around).flatten();
     let mut vacancies: Vec<_> = of_moves.chain(removals.iter().filter_map(Vacancy::below)).collect();
     vacancies.sort_by_key(|vacancy| vacancy.revision);
 
-    // This follows the entries in their order. The entries of one transaction do not contradict each other.
-    let is_earlier = |moved: &Move, revision: u64| moved.revision + ONE_TRANSACTION_MILLIS < revision;
-    let mut coming_returns = returns.into_iter().peekable();
-    let mut returned = BTreeSet::new();
-    let mut gone_by_revision = BTreeMap::new();
+    let mut doubtful = doubtful.into_iter().peekable();
+    let mut uncontradicted = BTreeSet::new();
+    let mut outdated = BTreeSet::new();
     for vacancy in vacancies {
-        while let Some(moved) = coming_returns.next_if(|moved| is_earlier(moved, vacancy.revision)) {
-            returned.insert(moved.version_key());
+        while let Some((_, version)) = doubtful.next_if(|(revision, _)| *revision <= vacancy.revision) {
+            uncontradicted.insert(version);
         }
-        for gone in vacancy.take_from(&mut returned) {
-            gone_by_revision.insert(gone, vacancy.revision);
-        }
+        outdated.extend(vacancy.take_from(&mut uncontradicted));
     }
-    let is_contradicted =
-        |moved: &Move| gone_by_revision.get(&moved.version_key()).is_some_and(|gone| is_earlier(moved, *gone));
-    moves.retain(|moved| !(is_old_return(moved) && is_contradicted(moved)));
+    moves.retain(|moved| !(moved.is_live() && outdated.contains(&moved.version_key())));
+}
+
+/// The last move of each version, if that is a return which the undo window has passed.
+fn returns_before_window<'m>(moves: &'m [Move], key: &Key, bucket: &BucketPlan) -> Vec<&'m Move> {
+    let mut in_order: Vec<&Move> = moves.iter().collect();
+    in_order.sort_by_key(|moved| (moved.revision, moved.time()));
+    let last_moves: BTreeMap<_, _> = in_order.into_iter().map(|moved| (moved.version_key(), moved)).collect();
+    let has_window_passed = |moved: &Move| {
+        let undo = bucket.windows.get(&moved.bucket.created);
+        undo.is_none_or(|undo| moved.time() <= undo.window.since_for(key))
+    };
+    last_moves.into_values().filter(|moved| moved.is_live() && has_window_passed(moved)).collect()
 }
 
 /// The moves of the versions of one key.
@@ -230,6 +245,12 @@ impl Moves {
     /// When this version has last moved, if the log tells of it.
     pub(in crate::recovery) fn last_moved(&self, blob: BlobId) -> Option<WallTime> {
         self.by_blob.get(&blob).map(Move::time)
+    }
+
+    /// When this version has last returned, or else when it was written, if the log tells of it. The revision of its entry is no
+    /// such time, because an accepted catalog also logs versions that have never left it.
+    pub(in crate::recovery) fn known_arrival(&self, blob: BlobId) -> Option<WallTime> {
+        self.by_blob.get(&blob).map(|one| one.last_return().unwrap_or(one.to.record.written))
     }
 
     /// Whether this is a tombstone that clients do not see, and that has gone with a bucket which an undo has then `revived`. If the

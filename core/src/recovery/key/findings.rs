@@ -79,7 +79,7 @@ impl KeyFindings {
                 blobs.push(Finding::from_lines(line.split(SEPARATOR))?);
             }
         }
-        drop_outdated_returns(&mut moves, &removals, &path.key, bucket);
+        drop_outdated_returns(&mut moves, &removals, &blobs, &path.key, bucket);
         let highest_returning = abandoned_writes.withdraw_labels(&mut blobs);
         if let Some(versioning) = bucket.logged_versioning() {
             for finding in &mut blobs {

@@ -7,11 +7,9 @@ use core::time::Duration;
 
 use crate::base::address::ServerAddress;
 use crate::base::time::WallTime;
-use crate::catalog::changes::Subject;
 use crate::catalog::interface::{
     Answer, BucketAnswer, BucketRequest, GarbageAnswer, GarbageRequest, RecoveryRequest, Request, VersionRequest,
 };
-use crate::catalog::runs::RunRequest;
 use crate::catalog::{
     BlobOutcome, BucketSettings, Found, HeldBlob, Lock, LockChange, LockRequest, State, VersionRecord, origins, query,
     tagging,
@@ -214,17 +212,11 @@ impl Io<'_> {
         Ok(())
     }
 
-    /// Gives an accepted catalog the numbers that were skipped for writes which it has. Its entries then differ from the late ones
-    /// of the catalog that was lost, [which lack these numbers](crate::recovery::abandoned::AbandonedWrites::note_undo).
-    pub(super) async fn skip_overruled_numbers(self, plan: &KeyPlan) -> Result<(), RecoveryError> {
-        let skipped = plan.overruled_skips.iter().filter_map(|change| match change.subject {
-            Subject::Removal { version, .. } => Some(version),
-            _ => None,
-        });
-        if let Some(last) = skipped.max() {
-            self.execute(RunRequest::SkipNumbers { bucket: plan.path.bucket.clone(), last }.into()).await?;
-        }
-        Ok(())
+    /// Gives an accepted catalog the number that was skipped for a write which it has. Its entries then differ from the late ones
+    /// of the catalog that was lost, [which lack this number](crate::recovery::abandoned::AbandonedWrites::note_undo).
+    pub(super) async fn reserve_overruled_number(self, plan: &KeyPlan) -> Result<(), RecoveryError> {
+        let Some(reserved) = plan.overruled_skips.reserved_number else { return Ok(()) };
+        self.reserve_number(&plan.path, reserved).await
     }
 
     /// Enters a version and removes it again. The catalog then remembers its number, and does not use it for a later write.

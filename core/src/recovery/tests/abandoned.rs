@@ -114,6 +114,17 @@ impl Store {
         versions
     }
 
+    /// A recovery abandons a PUT. Returns the lost catalog, which has it.
+    fn abandon_put(&self) -> Catalog {
+        let mut lost_catalog = Catalog::new();
+        self.lose_catalog_during(Duration::ZERO, || {
+            self.write(Write::Put);
+            lost_catalog = self.catalog.lock().unwrap().0.clone();
+        });
+        self.recover_and_log();
+        lost_catalog
+    }
+
     /// The checkpoint in between logs the skipped number again while the version is only kept.
     fn remove_and_undo(&self, version: Version) {
         let (before_removal, _) = self.histories();
@@ -367,4 +378,46 @@ fn a_recovery_brings_back_what_an_accepted_backup_lacks_beside_an_abandoned_writ
         store.recover();
         assert_eq!(store.versions_of(path()), versions);
     }
+}
+
+#[test]
+fn accepting_a_catalog_with_an_abandoned_write_can_be_interrupted_and_repeated() {
+    for (kind, has_window) in [(Kind::Unversioned, false), (Kind::Unversioned, true), (Kind::Versioned, true)] {
+        for requests in 0.. {
+            let store = Store::of_kind(kind, has_window);
+            store.write(Write::Put);
+            let lost_catalog = store.abandon_put();
+            store.catalog.lock().unwrap().0 = lost_catalog;
+            let (versions, kept) = (store.versions_of(path()), store.kept_versions());
+            let survey = store.survey(false).unwrap();
+            *store.requests_left.lock().unwrap() = Some(requests);
+            let has_finished = at_once(survey.accept(CatalogId::new(97))).is_ok();
+            *store.requests_left.lock().unwrap() = None;
+            store.accept();
+            assert_eq!(
+                (store.versions_of(path()), store.kept_versions()),
+                (versions, kept),
+                "after {requests} requests"
+            );
+            if has_finished {
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn an_accepted_catalog_skips_no_numbers_of_other_keys() {
+    let store = Store::of_kind(Kind::Versioned, false);
+    let other = || ObjectPath { bucket: bucket(), key: "other".parse().unwrap() };
+    store.put(other(), "first".into());
+    let lost_catalog = store.abandon_put();
+    store.put(other(), "given up".into());
+    store.catalog.lock().unwrap().0 = lost_catalog;
+    store.accept();
+    store.log_marks();
+    let version = store.put(other(), "removed".into());
+    store.logged(Request::Version(VersionRequest::Remove { path: other(), version }));
+    store.recover();
+    assert_eq!(store.versions_of(other()).len(), 2);
 }

@@ -478,6 +478,24 @@ fn a_delete_marker_stays_when_two_buckets_have_taken_turns_under_one_name() {
     assert_eq!(store.versions_of(key('a')), versions);
 }
 
+#[test]
+fn a_key_has_one_version_null_when_a_recovery_brings_back_what_an_accepted_catalog_lacks() {
+    for overwrites in 1..=2 {
+        let store = Store::with_window(DAY);
+        store.put(path(), "accepted".into());
+        store.set_versioning(Versioning::Suspended);
+        store.set_back(|| {
+            for _ in 0..overwrites {
+                store.put(path(), "later".into());
+                store.logged(interface::Request::Bucket(BucketRequest::List));
+            }
+        });
+        store.accept();
+        store.recover();
+        assert_eq!(store.versions_of(path()).len(), 1, "after {overwrites} overwrites");
+    }
+}
+
 fn caused_by(cause: Cause) -> Conditions {
     let mut conditions = Conditions::default();
     conditions.commit_options_mut().cause = Some(cause.into());

@@ -138,8 +138,8 @@ fn removals_that_were_given_up_do_not_drop_the_versions_of_an_accepted_catalog()
     let on_old_disk = run.stored_blobs();
     run.store.catalog.lock().unwrap().0 = backup;
     run.store.accept();
-    run.take(Step::SwitchWindowOff);
-    assert_eq!(run.visible_versions().len(), 2);
+    run.take_all(&[Step::SwitchWindowOff, Step::Put]);
+    assert_eq!(run.visible_versions().len(), 3);
     run.check_recoveries(&on_old_disk);
 }
 
