@@ -11,8 +11,7 @@
 //! write's blob. And each entry that may result from a write carries its [label](Entry::labels).
 //!
 //! An abandoned write *returns* if the operator goes back to a catalog that has it, because such a catalog has already dropped what
-//! the write has replaced. That catalog logs the skipped number again, with the write as a live version below it. A catalog
-//! that lacks the write must not do that, because its entry would also deny the acknowledged versions that it lacks.
+//! the write has replaced. That catalog logs the skipped number again, with the write as a live version below it.
 
 use alloc::collections::BTreeMap;
 

@@ -47,7 +47,7 @@ pub(super) struct KeyPlan {
     /// The entries of the change log that its next checkpoint must repeat.
     pub(super) logged: Vec<Change>,
     /// Only an accepted catalog needs these.
-    pub(super) overruled_skips: OverruledSkips,
+    pub(super) accepted_skips: AcceptedSkips,
     /// The versions whose data cannot be read.
     pub(super) without_copy: Vec<Version>,
     /// The blobs on data servers that become no version.
@@ -104,28 +104,13 @@ pub(super) struct ReservedNumber {
     pub(super) blob: BlobId,
 }
 
-/// The numbers that earlier recoveries have skipped for a key, if the catalog has a write that they have
-/// [abandoned](super::abandoned). Otherwise this is empty.
+/// What an accepted catalog takes over of the numbers that earlier recoveries have [skipped](super::abandoned) for a key.
 #[derive(Debug, Default)]
-pub(super) struct OverruledSkips {
+pub(super) struct AcceptedSkips {
     /// Their subjects in the change log. None occurs twice.
     pub(super) changes: Vec<Change>,
-    /// The highest of the numbers, unless the catalog has a version above it.
+    /// The highest of the numbers, if the catalog has an abandoned write, and no version above that number.
     pub(super) reserved_number: Option<ReservedNumber>,
-}
-
-impl OverruledSkips {
-    fn new(findings: &KeyFindings) -> Self {
-        let skips = || findings.removals.iter().filter(|removal| !removal.was_written());
-        let mut changes: Vec<_> = skips().map(|skip| skip.change.clone()).collect();
-        changes.sort_by(|one, other| one.subject.cmp(&other.subject).then(other.revision.cmp(&one.revision)));
-        changes.dedup_by(|one, other| one.subject == other.subject);
-        let highest_held =
-            findings.blobs.iter().filter_map(|finding| Some(finding.held.as_ref()?.record.version)).max();
-        let highest_skip = skips().map(|skip| ReservedNumber { version: skip.version, blob: skip.blob }).max();
-        // An attempt that was interrupted may have left the placeholder itself in the catalog. Reserving it again removes it.
-        Self { changes, reserved_number: highest_skip.filter(|skip| Some(skip.version) >= highest_held) }
-    }
 }
 
 /// The conditions under which [`Survey::rebuild_versions`] makes versions of blobs.
@@ -152,7 +137,7 @@ impl KeyPlan {
             changed: Vec::new(),
             reserved_number: None,
             logged: Vec::new(),
-            overruled_skips: OverruledSkips::default(),
+            accepted_skips: AcceptedSkips::default(),
             without_copy: Vec::new(),
             left_out: Vec::new(),
             unlabelled: Vec::new(),
@@ -184,15 +169,32 @@ impl KeyPlan {
 impl Survey<'_> {
     pub(super) fn plan_key(&self, findings: &KeyFindings, bucket: &BucketPlan, choices: Choices) -> KeyPlan {
         let (mut plan, live) = self.plan_live_versions(findings, bucket, choices);
-        if self.log.abandoned_writes.is_any_in_catalog(&findings.blobs) {
-            plan.overruled_skips = OverruledSkips::new(findings);
-        }
+        plan.accepted_skips = self.accepted_skips(findings, &plan);
         let has_history = !bucket.windows.is_empty() || !findings.moves.is_empty();
         if has_history {
             let timeline = self.timeline(findings, live);
             plan.set_history(HistoryPlan::new(timeline, &findings.moves, bucket));
         }
         plan
+    }
+
+    fn accepted_skips(&self, findings: &KeyFindings, plan: &KeyPlan) -> AcceptedSkips {
+        let has_abandoned_write = self.log.abandoned_writes.is_any_in_catalog(&findings.blobs);
+        // The entry about a skipped number would deny the versions that the catalog lacks, and a later recovery may want them.
+        if !has_abandoned_write && !plan.restored.is_empty() {
+            return AcceptedSkips::default();
+        }
+        let skips = || findings.removals.iter().filter(|removal| !removal.was_written());
+        let mut changes: Vec<_> = skips().map(|skip| skip.change.clone()).collect();
+        changes.sort_by(|one, other| one.subject.cmp(&other.subject).then(other.revision.cmp(&one.revision)));
+        changes.dedup_by(|one, other| one.subject == other.subject);
+
+        let held = findings.blobs.iter().filter_map(|finding| finding.held.as_ref());
+        let highest_held = held.map(|held| held.record.version).max();
+        let highest_skip = skips().map(|skip| ReservedNumber { version: skip.version, blob: skip.blob }).max();
+        // An attempt that was interrupted may have left the placeholder itself in the catalog. Reserving it again removes it.
+        let reserved_number = highest_skip.filter(|skip| has_abandoned_write && Some(skip.version) >= highest_held);
+        AcceptedSkips { changes, reserved_number }
     }
 
     /// Collects what is needed to plan the undo history of a key that has these live versions.

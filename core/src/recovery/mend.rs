@@ -116,9 +116,13 @@ impl Survey<'_> {
             let mut logged = logged_changes(plans);
             // The logged removals are given up like everything else that the catalog lacks.
             logged.retain(|change| !matches!(change.subject, Subject::Removal { .. }));
-            logged.extend(plans.iter().flat_map(|plan| plan.overruled_skips.changes.iter().cloned()));
+            logged.extend(plans.iter().flat_map(|plan| plan.accepted_skips.changes.iter().cloned()));
             io.adopt(logged, Revision::AboveLog).await?;
-            for_each_concurrently(plans, |plan| io.reserve_overruled_number(plan)).await?;
+            if plans.iter().any(|plan| plan.accepted_skips.reserved_number.is_some()) {
+                // While a number is being reserved, its placeholder hides the object.
+                self.mark_catalog_stale(id).await?;
+                for_each_concurrently(plans, |plan| io.reserve_skipped_number(plan)).await?;
+            }
         }
         self.correct_holders().await?;
         io.adopt_section("upload", Revision::AboveLog).await?;

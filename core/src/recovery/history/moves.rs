@@ -49,6 +49,11 @@ impl Move {
         self.to.absences.last().map(|&(_, returned)| returned)
     }
 
+    /// Whether the transaction that brought the version back has given the entry its revision.
+    fn dates_from_undo(&self) -> bool {
+        self.last_return().is_some_and(|returned| self.revision < returned.as_millis() + ONE_TRANSACTION_MILLIS)
+    }
+
     /// When the version last became live.
     fn arrival(&self) -> WallTime {
         if self.is_live() { self.time() } else { self.last_return().unwrap_or(self.to.record.written) }
@@ -105,7 +110,8 @@ impl Vacancy {
 /// When the window passes an overwritten version, the log forgets it without an entry of its own. A disk that was away meanwhile
 /// may still have the version, and the entry about its earlier return. The entries about other versions then show that it has gone.
 ///
-/// Only an entry that follows a later write counts. Others may be about removals that an accepted catalog has given up.
+/// An accepted catalog logs its versions as live, too, against the removals that it gives up. So unless an entry dates from the
+/// undo itself, only those that follow a later write can contradict it.
 pub(in crate::recovery) fn drop_outdated_returns(
     moves: &mut Vec<Move>,
     removals: &[LoggedRemoval],
@@ -123,8 +129,10 @@ pub(in crate::recovery) fn drop_outdated_returns(
     // Each version, with the first revision that can contradict its return.
     let mut doubtful = BTreeSet::new();
     for moved in returns {
-        if let Some(next_write) = write_times.range((Excluded(moved.time()), Unbounded)).next() {
-            let next_transaction = moved.revision + ONE_TRANSACTION_MILLIS + 1;
+        let next_transaction = moved.revision + ONE_TRANSACTION_MILLIS + 1;
+        if moved.dates_from_undo() {
+            doubtful.insert((next_transaction, moved.version_key()));
+        } else if let Some(next_write) = write_times.range((Excluded(moved.time()), Unbounded)).next() {
             doubtful.insert((next_write.as_millis().max(next_transaction), moved.version_key()));
         }
     }

@@ -214,8 +214,8 @@ impl Io<'_> {
 
     /// Gives an accepted catalog the number that was skipped for a write which it has. Its entries then differ from the late ones
     /// of the catalog that was lost, [which lack this number](crate::recovery::abandoned::AbandonedWrites::note_undo).
-    pub(super) async fn reserve_overruled_number(self, plan: &KeyPlan) -> Result<(), RecoveryError> {
-        let Some(reserved) = plan.overruled_skips.reserved_number else { return Ok(()) };
+    pub(super) async fn reserve_skipped_number(self, plan: &KeyPlan) -> Result<(), RecoveryError> {
+        let Some(reserved) = plan.accepted_skips.reserved_number else { return Ok(()) };
         self.reserve_number(&plan.path, reserved).await
     }
 

@@ -393,6 +393,9 @@ fn accepting_a_catalog_with_an_abandoned_write_can_be_interrupted_and_repeated()
             *store.requests_left.lock().unwrap() = Some(requests);
             let has_finished = at_once(survey.accept(CatalogId::new(97))).is_ok();
             *store.requests_left.lock().unwrap() = None;
+            let is_stale = || store.fetch(query::catalog_status()).is_stale;
+            assert!(store.versions_of(path()) == versions || is_stale(), "after {requests} requests");
+            assert!(!(has_finished && is_stale()));
             store.accept();
             assert_eq!(
                 (store.versions_of(path()), store.kept_versions()),
@@ -420,4 +423,21 @@ fn an_accepted_catalog_skips_no_numbers_of_other_keys() {
     store.logged(Request::Version(VersionRequest::Remove { path: other(), version }));
     store.recover();
     assert_eq!(store.versions_of(other()).len(), 2);
+}
+
+#[test]
+fn a_write_stays_abandoned_after_a_backup_from_before_it_was_accepted() {
+    let store = Store::of_kind(Kind::Unversioned, false);
+    store.write(Write::Put);
+    let versions = store.versions_of(path());
+    store.set_back(|| {
+        let delayed = store.lose_catalog_during(Duration::ZERO, || _ = store.write(Write::Put));
+        store.recover_and_log();
+        store.let_arrive(&delayed.writes);
+    });
+    store.accept();
+    store.make_checkpoint();
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.versions_of(path()), versions);
 }

@@ -6,6 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::catalog::history::{HistoryRequest, MAX_TICK};
+use crate::object::Retention;
 
 /// Long enough that it passes nothing unless a test lets the servers run.
 const WINDOW_TICKS: u32 = 4;
@@ -126,6 +127,16 @@ fn a_version_that_has_returned_and_was_overwritten_does_not_hide_an_earlier_one_
     run.store.logged(purge.into());
     run.take(Step::Undo(1));
     assert_eq!(run.visible_versions(), [Version::FIRST]);
+    run.check_recoveries(&on_old_disk);
+}
+
+#[test]
+fn a_return_is_outdated_even_if_the_write_that_ended_it_is_forgotten_too() {
+    let mut run = Run::new();
+    run.take_all(&[Step::Put, Step::Put, Step::Undo(1)]);
+    let on_old_disk = run.stored_blobs();
+    run.take_all(&[Step::Put, Step::PassWindow, Step::Put, Step::PassWindow]);
+    run.store.logged(Request::Bucket(BucketRequest::SetRetention { bucket: bucket(), retention: Retention::Old(3) }));
     run.check_recoveries(&on_old_disk);
 }
 
