@@ -35,6 +35,7 @@ mod history;
 mod holders;
 mod io;
 mod key;
+mod limits;
 mod log;
 mod mend;
 mod parts;

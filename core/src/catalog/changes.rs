@@ -2,7 +2,7 @@
 //!
 //! A blob records its object key, its metadata and its version. Everything else goes into the log: buckets and their settings,
 //! access keys, users and their policies, unfinished uploads, changed tags, locks and ACLs, shared blobs, removals of versions,
-//! and blobs that are not versions.
+//! former limits of old versions, and blobs that are not versions.
 //!
 //! A *subject* is one such thing, for example one access key. A *mark* in the catalog says that the log still lacks the subject's
 //! latest change.
@@ -30,6 +30,7 @@ mod entry;
 pub(super) mod field;
 #[cfg(test)]
 mod format_tests;
+mod limit;
 mod source;
 pub(super) mod stored;
 pub(super) mod subject;
@@ -44,6 +45,8 @@ mod tests;
 pub use self::entry::LoggedRecord;
 pub use self::entry::{Batch, Entry, Fact, LoggedKey};
 pub use self::field::{BucketField, VersionField};
+#[doc(hidden)]
+pub use self::limit::{LimitPeriod, PeriodEnd};
 pub(crate) use self::source::{Source, entries_of, fetch};
 pub(crate) use self::stored::{record_from_json, record_to_json};
 #[doc(hidden)]

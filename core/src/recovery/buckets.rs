@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use super::evidence::Evidence;
+use super::limits::FormerLimits;
 use super::log::{EntrySource, Log, SourcedEntry};
 use super::{Choices, SettingsSource, Survey};
 use crate::base::time::WallTime;
@@ -32,7 +33,9 @@ pub(super) struct BucketPlan {
     /// The last known change of its settings. Versions that were written later got its default retention.
     pub(super) settings_since: Option<WallTime>,
     /// A time since which the log shows that the bucket has kept the same number of old versions.
-    pub(super) retention_since: Option<WallTime>,
+    retention_since: Option<WallTime>,
+    /// How many it has kept before.
+    pub(super) former_limits: FormerLimits,
     /// The last logged change of those settings that decide whether a new version has an ID.
     versioning_since: Option<WallTime>,
     /// The undo windows of the buckets that have or had this name, by their creation times.
@@ -73,6 +76,32 @@ pub(super) enum Certainty {
 }
 
 impl BucketPlan {
+    /// Whether the log shows that the bucket already had its present limit of old versions at this time.
+    pub(super) fn has_present_limit_at(&self, time: WallTime) -> bool {
+        self.retention_since.is_some_and(|since| since < time)
+    }
+
+    /// How many old versions the bucket has kept at most at this time.
+    pub(super) fn limit_at(&self, time: WallTime) -> Retention {
+        let Some(BucketSettings { record, .. }) = &self.wanted else { return Retention::Unlimited };
+        if self.has_present_limit_at(time) {
+            return record.retention;
+        }
+        // With Object Lock, a catalog that may lack objects does not apply the limit, and the log does not tell when that was.
+        let former = self.former_limits.at(time).filter(|_| record.lock.is_none());
+        former.unwrap_or(Retention::Unlimited)
+    }
+
+    /// Whether the bucket has an undo window, or may have had one at this time or later.
+    pub(super) fn may_have_had_window_since(&self, time: WallTime) -> bool {
+        let Some(logged) = &self.logged else { return true };
+        let is_window =
+            |field: &BucketField| matches!(field, BucketField::Setting(name) if name.as_str() == history::SETTING);
+        let last_change = logged.field_revisions.iter().find(|(field, _)| is_window(field));
+        Window::from_settings(&logged.settings).is_some()
+            || last_change.is_some_and(|(_, revision)| *revision >= time.as_millis())
+    }
+
     /// The versioning by the log, with a time after which it has certainly not changed.
     pub(super) fn logged_versioning(&self) -> Option<BucketVersioning> {
         if self.certainty != Certainty::Logged {
@@ -136,6 +165,12 @@ impl Survey<'_> {
                 plan.was_deleted = self.log.has_deletion(name, present.record.created);
             }
             plan.windows = self.log.undo_windows(name, plan.wanted.as_ref());
+            if let Some(wanted) = &plan.wanted
+                && let Some(limits) = self.log.limits.get(name)
+            {
+                let id = BucketId::from_record(&wanted.record);
+                plan.former_limits = limits.former_limits(&id, choices.least_retention, self.now);
+            }
             if !name.is_hidden()
                 && let Some(BucketSettings { record, .. }) = &mut plan.wanted
             {
@@ -240,14 +275,12 @@ impl Survey<'_> {
     }
 }
 
-/// The revision of the last change to the retention or the versioning. `None` if the log does not reach back to that.
+/// The revision of the last change to the retention. `None` if the log does not reach back to that.
 /// `base` is the change with which the bucket was logged. An entry about a field may stand in for that.
 fn retention_revision(base: &Change, logged: &LoggedSettings) -> Option<u64> {
     let of_bucket = matches!(base.subject, Subject::Bucket(_)).then_some(base.revision);
     let of_retention = logged.field_revisions.get(&BucketField::Retention).copied();
-    let of_versioning = logged.field_revisions.get(&BucketField::Versioning).copied();
-    let latest = of_bucket.max(of_retention).filter(|revision| *revision > MIGRATED)?;
-    Some(latest.max(of_versioning.unwrap_or_default()))
+    of_bucket.max(of_retention).filter(|revision| *revision > MIGRATED)
 }
 
 struct LatestSettings {

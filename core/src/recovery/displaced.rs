@@ -14,11 +14,12 @@ use super::finding::{Finding, ONE_TRANSACTION_MILLIS, WriteOrder};
 use super::history::Moves;
 use super::log::LoggedRemoval;
 use crate::base::time::WallTime;
+use crate::catalog::changes::Fact;
 use crate::catalog::{VersionRules, Versioning};
 use crate::object::{BlobId, Version, s3_properties};
 
 /// The blobs of a key that may still become live versions.
-type Candidates<'a> = BTreeMap<BlobId, &'a Finding>;
+pub(super) type Candidates<'a> = BTreeMap<BlobId, &'a Finding>;
 
 /// The writes to one key that can have replaced earlier versions.
 pub(super) struct Writes {
@@ -32,13 +33,23 @@ pub(super) struct Writes {
 
 impl Writes {
     /// `removals` are those in the change log. `removed_by_catalog` are the numbers whose removal the catalog itself knows of.
-    pub(super) fn new(blobs: &[Finding], removals: &[LoggedRemoval], removed_by_catalog: BTreeSet<Version>) -> Self {
+    pub(super) fn new(
+        blobs: &[Finding],
+        removals: &[LoggedRemoval],
+        moves: &Moves,
+        removed_by_catalog: BTreeSet<Version>,
+    ) -> Self {
         let mut seen = removed_by_catalog;
         seen.extend(blobs.iter().filter_map(|finding| Some(finding.held.as_ref()?.record.version)));
         let written = removals.iter().filter(|removal| removal.was_written());
         let removed: BTreeSet<_> = written.map(|removal| removal.version).collect();
         let writes = |is_wanted: fn(&&Finding) -> bool| blobs.iter().filter(is_wanted).filter_map(Finding::write_order);
-        let unmarked: BTreeSet<_> = writes(|finding| mark(finding).is_none()).collect();
+        let mut unmarked: BTreeSet<_> = writes(|finding| mark(finding).is_none()).collect();
+        // If an earlier version has outlived a write, the bucket kept old versions then, so that write has replaced nothing.
+        let outlived_removals = removals.iter().filter(|removal| matches!(removal.fact, Fact::GoneAfter(Some(_))));
+        for write in outlived_removals.filter_map(LoggedRemoval::write_order).chain(moves.above_live_versions()) {
+            unmarked.remove(&write);
+        }
         Self {
             unseen: removed.difference(&seen).copied().collect(),
             last_null_marker: writes(|finding| finding.is_null_marker).max(),
@@ -154,49 +165,6 @@ pub(super) fn replaced_nulls(candidates: &Candidates<'_>, moves: &Moves, rules: 
     replaced.map(|(blob, _)| *blob).collect()
 }
 
-/// The old versions that writes pushed out of the bucket's retention, with the help of versions that were removed later. They would
-/// fit now, but they were deleted then, and a disk has missed that. The bucket has had its rules `since` this time.
-pub(super) fn beyond_retention(
-    candidates: &Candidates<'_>,
-    removals: &[LoggedRemoval],
-    rules: VersionRules,
-    since: WallTime,
-) -> Vec<BlobId> {
-    if rules.replaces_null() {
-        return Vec::new();
-    }
-    let removal_times: BTreeMap<WriteOrder, WallTime> =
-        removals.iter().filter_map(|removal| Some((removal.write_order()?, removal.removed_at()))).collect();
-    // Removed versions took up room, too. They have no blob to return.
-    let mut writes: BTreeMap<WriteOrder, Option<BlobId>> = removal_times.keys().map(|write| (*write, None)).collect();
-    writes.extend(candidates.iter().filter_map(|(blob, one)| Some((one.write_order()?, Some(*blob)))));
-
-    // This repeats the writes and the removals in their order.
-    let mut present = BTreeMap::new();
-    let mut coming_removals: BTreeSet<(WallTime, WriteOrder)> = BTreeSet::new();
-    let mut pushed_out = Vec::new();
-    for (write, blob) in writes {
-        while let Some(&(removed_at, removed)) = coming_removals.first()
-            && removed_at <= write.written
-        {
-            coming_removals.pop_first();
-            present.remove(&removed);
-        }
-        present.insert(write, blob);
-        if let Some(&removed_at) = removal_times.get(&write) {
-            coming_removals.insert((removed_at, write));
-        }
-        // What the candidates alone push out is decided later, with regard to whether they can be read.
-        if write.written <= since || coming_removals.is_empty() {
-            continue;
-        }
-        while !rules.retention.keeps(present.len() - 1) {
-            pushed_out.extend(present.pop_first().and_then(|(_, oldest)| oldest));
-        }
-    }
-    pushed_out
-}
-
 /// The surplus blobs among those that were copied from the same version in another store. An import or a replication repeats a
 /// write that has failed, or that a catalog has lost. The last readable attempt stays.
 pub(super) fn duplicate_imports(candidates: &Candidates<'_>, rules: VersionRules) -> Vec<BlobId> {
@@ -258,7 +226,7 @@ fn mark(finding: &Finding) -> Option<Versioning> {
     finding.properties()?.versioning()
 }
 
-fn is_null(finding: &Finding, rules: VersionRules) -> bool {
+pub(super) fn is_null(finding: &Finding, rules: VersionRules) -> bool {
     finding.is_null_marker || rules.is_null(mark(finding), finding.time())
 }
 
@@ -278,7 +246,10 @@ mod tests {
         let finding = Finding::from_lines([label.to_line().as_str()]).unwrap();
         let rules = VersionRules { retention: Retention::Old(1), versioning: None };
         for (unseen, is_explained) in [([1, 2], false), ([2, 4], false), ([4, 5], true)] {
-            let writes = Writes { unseen: unseen.map(version).into(), ..Writes::new(&[], &[], BTreeSet::new()) };
+            let writes = Writes {
+                unseen: unseen.map(version).into(),
+                ..Writes::new(&[], &[], &Moves::default(), BTreeSet::new())
+            };
             assert_eq!(writes.explain_absence(&finding, 0, rules), is_explained, "{unseen:?}");
         }
     }

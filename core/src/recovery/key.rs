@@ -19,6 +19,7 @@
 
 mod findings;
 mod live;
+mod surplus;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -27,7 +28,7 @@ pub(super) use self::findings::KeyFindings;
 use super::buckets::BucketPlan;
 use super::finding::Finding;
 use super::history::{FoundVersion, HistoryPlan, KeyTimeline};
-use super::{Choices, Survey};
+use super::{Choices, Survey, placeholder};
 use crate::base::time::WallTime;
 use crate::catalog::changes::Change;
 use crate::catalog::rebuild::{FoundBlobs, Guesses, KeyRebuild};
@@ -193,7 +194,13 @@ impl Survey<'_> {
         let highest_held = held.map(|held| held.record.version).max();
         let highest_skip = skips().map(|skip| ReservedNumber { version: skip.version, blob: skip.blob }).max();
         // An attempt that was interrupted may have left the placeholder itself in the catalog. Reserving it again removes it.
-        let reserved_number = highest_skip.filter(|skip| has_abandoned_write && Some(skip.version) >= highest_held);
+        // If the next write got the number of an abandoned one, the entry about the skip would say that the latter has returned.
+        let placeholders: BTreeSet<_> = skips().map(|skip| skip.blob).collect();
+        let needs_number = |skip: &ReservedNumber| {
+            let is_abandoned = |(blob, _)| placeholders.contains(&placeholder::of_abandoned_write(blob, skip.version));
+            has_abandoned_write || findings.by_blob().any(is_abandoned)
+        };
+        let reserved_number = highest_skip.filter(|skip| needs_number(skip) && Some(skip.version) >= highest_held);
         AcceptedSkips { changes, reserved_number }
     }
 

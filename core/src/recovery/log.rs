@@ -13,6 +13,7 @@ use core::cmp::Ordering;
 use super::abandoned::AbandonedWrites;
 use super::clue::Clue;
 use super::finding::{Finding, WriteOrder};
+use super::limits::LoggedLimits;
 use super::{Io, PAGE, RecoveryError};
 use crate::auth::access_key::KeyId;
 use crate::base::time::WallTime;
@@ -95,6 +96,7 @@ pub(super) struct Log {
     pub(super) buckets: BTreeMap<Bucket, SourcedEntry>,
     /// The entries about single settings, by the name and then the creation time of their bucket.
     pub(super) fields: BTreeMap<Bucket, BTreeMap<Option<WallTime>, Fields>>,
+    pub(super) limits: BTreeMap<Bucket, LoggedLimits>,
     pub(super) keys: BTreeMap<KeyId, SourcedEntry>,
     pub(super) admin_records: BTreeMap<RecordName, SourcedEntry>,
     pub(super) deletions: BTreeMap<Bucket, BTreeSet<Deletion>>,
@@ -238,9 +240,16 @@ impl Log {
             }
             Subject::Bucket(bucket) => keep_latest(&mut self.buckets, bucket, logged),
             Subject::BucketField { bucket, field } => {
+                if field == BucketField::Retention {
+                    self.limits.entry(bucket.clone()).or_default().add_change(WallTime::from_millis(revision));
+                }
                 let Some(settings) = logged.bucket_settings() else { return Ok(()) };
                 let fields = self.fields.entry(bucket).or_default().entry(settings.record.created).or_default();
                 keep_latest(fields, field, logged);
+            }
+            Subject::Limit(period) => {
+                let limits = self.limits.entry(period.id.bucket.clone()).or_default();
+                limits.add_period(period, WallTime::from_millis(revision), source);
             }
             Subject::Key(id) => keep_latest_readable(io, &mut self.keys, id, logged),
             Subject::Identity(name) => keep_latest_readable(io, &mut self.admin_records, name, logged),

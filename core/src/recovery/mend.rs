@@ -24,13 +24,14 @@ use super::parts::Mode;
 use super::sort_file::{Groups, corrupt_sort_file};
 use super::{Choices, Event, PAGE, Pass, RecoveryError, Survey};
 use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
 use crate::catalog::changes::{self, BucketField, Change, Fact, Subject};
 use crate::catalog::history::{BucketId, Recovered};
 use crate::catalog::interface::{Answer, RecoveryRequest, Request, RunAnswer, ServerRequest};
-use crate::catalog::query;
 use crate::catalog::rebuild::above_all;
 use crate::catalog::runs::RunRequest;
 use crate::catalog::stale::{CatalogId, UNFINISHED};
+use crate::catalog::{BucketSettings, query};
 use crate::object::{Bucket, Retention, is_log};
 
 /// How many keys are changed concurrently, so that their transactions share syncs.
@@ -110,6 +111,8 @@ impl Survey<'_> {
         let mut settings = to_changes(self.log.revisions_of_buckets());
         let access = self.log.keys.values().chain(self.log.admin_records.values());
         settings.extend(access.map(|logged| logged.entry.change.clone()));
+        // The writes that are given up may stay on the disks for a while, and must not push this catalog's versions out.
+        settings.extend(buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.present.as_ref())));
         io.adopt(settings, Revision::AboveLog).await?;
         let mut keys = io.groups("key");
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &buckets, choices, Pass::Writing)? {
@@ -137,6 +140,12 @@ impl Survey<'_> {
         }
         io.write(Request::Recovery(RecoveryRequest::Renew { id })).await?;
         Ok(())
+    }
+
+    /// What the catalog must adopt so that later recoveries apply no [former limit](super::limits) to the writes up to now.
+    fn cancel_limits(&self, plan: &BucketPlan, settings: Option<&BucketSettings>) -> Vec<Change> {
+        let now = self.last_write_time().max(self.now.unwrap_or(WallTime::EPOCH));
+        settings.map(|settings| plan.former_limits.cancellation(&settings.record, now)).unwrap_or_default()
     }
 
     async fn read_and_plan_buckets(&self, choices: Choices) -> Result<Buckets, RecoveryError> {
@@ -281,7 +290,12 @@ impl Survey<'_> {
                 revisions.insert(subject, deletion.deleted.as_millis());
             }
         }
-        for Change { subject, revision } in buckets.values().flat_map(BucketPlan::corrections) {
+        let mut periods: Vec<_> = buckets.values().flat_map(|plan| plan.former_limits.changes()).collect();
+        // What was not read may tell of higher limits.
+        if !self.is_log_complete() {
+            periods.extend(buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.wanted.as_ref())));
+        }
+        for Change { subject, revision } in buckets.values().flat_map(BucketPlan::corrections).chain(periods) {
             let latest = revisions.entry(subject).or_default();
             *latest = revision.max(*latest);
         }

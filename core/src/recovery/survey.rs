@@ -19,6 +19,7 @@ use super::{Event, Io, Options, Pass, Recovery, RecoveryError, SettingsSource};
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 use crate::catalog::changes::Batch;
+use crate::catalog::query;
 use crate::catalog::settings_copy::Series;
 use crate::object::{BlobId, Bucket, is_log};
 
@@ -41,6 +42,8 @@ pub struct Survey<'a> {
     pub(super) evidence: BTreeMap<Bucket, Evidence>,
     /// When each API server process last stored something.
     pub(super) last_write_by_run: BTreeMap<Incarnation, WallTime>,
+    /// The time of the catalog's clock. `None` for a catalog of another program, which does not tell.
+    pub(super) now: Option<WallTime>,
     /// How many different blobs the data servers hold.
     blobs: usize,
 }
@@ -76,7 +79,9 @@ impl<'a> Recovery<'a> {
         };
         let settings_copied = chosen_copy.map(|copy| copy.written);
         let evidence = BTreeMap::new();
-        let mut survey = Survey { io, options, is_lost, log, source, series, evidence, last_write_by_run, blobs: 0 };
+        let now = io.fetch(query::history::describe()).await?.ok().map(|(now, _)| now);
+        let mut survey =
+            Survey { io, options, is_lost, log, source, series, evidence, last_write_by_run, now, blobs: 0 };
         survey.read_log().await?;
         survey.add_waiting_entries()?;
         survey.log.add_revivals(&last_write_by_bucket);
@@ -107,6 +112,11 @@ impl Survey<'_> {
     /// When anything was last stored.
     pub(super) fn last_write_time(&self) -> WallTime {
         self.last_write_by_run.values().max().copied().unwrap_or(WallTime::EPOCH)
+    }
+
+    /// Whether there is a log, and nothing suggests that a part of it was not read.
+    pub(super) const fn is_log_complete(&self) -> bool {
+        self.log.has_batches && !self.log.lacks_batches && !self.options.lacks_servers
     }
 
     async fn read_log(&mut self) -> Result<(), RecoveryError> {
@@ -184,7 +194,7 @@ impl Survey<'_> {
     /// Stores the clues of each blob again under its object key, and collects the evidence about buckets on the way.
     /// `settings_copied` is the time of the chosen copy of the settings.
     fn group_blobs_by_key(&mut self, settings_copied: Option<WallTime>) -> Result<(), RecoveryError> {
-        let is_log_complete = self.log.has_batches && !self.log.lacks_batches && !self.options.lacks_servers;
+        let is_log_complete = self.is_log_complete();
         let mut blobs = self.io.groups("blob");
         while let Some(Group { name: blob, lines }) = blobs.next()? {
             let finding = Finding::from_lines(lines.iter().map(String::as_str)).ok_or_else(corrupt_sort_file)?;

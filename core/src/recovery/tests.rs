@@ -4,6 +4,7 @@ mod abandoned;
 mod displaced;
 mod guesses;
 mod history;
+mod limits;
 mod old_disks;
 mod origins;
 mod parts;

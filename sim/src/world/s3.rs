@@ -202,6 +202,8 @@ impl World<'_> {
                 }
                 // A completed upload is not waited for, nor is a sharing whose copy has failed.
                 Subject::Upload(_) | Subject::Sharing { .. } | Subject::Void(_) | Subject::All => false,
+                // The background maintenance and a recovery mark periods, too. One that a client ends comes with a field of its bucket.
+                Subject::Limit(_) => false,
                 other => unreachable!("nobody has marked {other}"),
             }
     }

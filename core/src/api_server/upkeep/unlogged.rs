@@ -77,6 +77,7 @@ impl Unlogged {
                 Subject::All
                 | Subject::Key(_)
                 | Subject::VersionField { .. }
+                | Subject::Limit(_)
                 | Subject::Void(_)
                 | Subject::Identity(_)
                 | Subject::DeletedBucket(_) => continue,

@@ -16,6 +16,7 @@ use crate::catalog::record::{State, VersionRecord};
 use crate::catalog::settings::BucketSettings;
 use crate::catalog::settings_copy::Series;
 use crate::catalog::uploads::table::{Completion, UploadRecord};
+use crate::catalog::write::MAX_CLOCK_SKEW;
 use crate::cluster::inventory::CommittedBlob;
 use crate::object::origin::Origin;
 use crate::object::{Bucket, Version};
@@ -147,6 +148,10 @@ impl Entry {
             (Fact::Gone, Subject::Kept { .. }) => true,
             // The entry about the whole bucket shows that the field is gone.
             (Fact::Gone, Subject::BucketField { .. }) => true,
+            // If the clock was ahead when the period ended, a recovery would apply its limit to later writes.
+            (Fact::Gone, Subject::Limit(_)) => {
+                is_old || now + MAX_CLOCK_SKEW < WallTime::from_millis(self.change.revision)
+            }
             // No backup may bring back a key that was revoked.
             (Fact::Gone, Subject::Key(_) | Subject::Identity(_)) => false,
             (Fact::Gone | Fact::GoneAfter(_), _) => is_old,

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::field::{BucketField, VersionField};
+use super::limit::LimitPeriod;
 use crate::auth::access_key::KeyId;
 use crate::base::time::WallTime;
 use crate::catalog::admin_record::RecordName;
@@ -77,6 +78,9 @@ pub enum Subject {
     /// A deleted bucket whose undo window has not passed.
     #[doc(hidden)]
     DeletedBucket(BucketId),
+    /// A time during which a bucket kept a certain number of old versions. The revision is its end.
+    #[doc(hidden)]
+    Limit(LimitPeriod),
 }
 
 impl Subject {
@@ -88,11 +92,18 @@ impl Subject {
         }
     }
 
+    /// The subjects of which one is marked when this bucket gets a limit of old versions.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn setting_limit(bucket: &Bucket) -> [Self; 2] {
+        [Self::Bucket(bucket.clone()), Self::BucketField { bucket: bucket.clone(), field: BucketField::Retention }]
+    }
+
     /// Whether this is about a bucket, an access key or an admin record. A recovery ignores their entries if another catalog has
     /// written those, such as an empty one that was used in place of the lost one.
     #[must_use]
     pub const fn is_setting(&self) -> bool {
-        matches!(self, Self::Bucket(_) | Self::BucketField { .. } | Self::Key(_) | Self::Identity(_))
+        matches!(self, Self::Bucket(_) | Self::BucketField { .. } | Self::Limit(_) | Self::Key(_) | Self::Identity(_))
     }
 
     /// Whether `ChangeLogRequest::Adopt`, with which a recovery restores revisions, also marks this subject.

@@ -6,6 +6,7 @@ use core::str::FromStr;
 
 use super::ParseChangeError;
 use super::field::{BucketField, VersionField};
+use super::limit::LimitPeriod;
 use super::subject::Subject;
 use crate::base::decimal;
 use crate::base::time::WallTime;
@@ -34,6 +35,7 @@ impl fmt::Display for Subject {
                 id.bucket,
                 key.as_str()
             ),
+            Self::Limit(period) => write!(f, "limit {period}"),
             Self::Key(id) => write!(f, "key {id}"),
             Self::Identity(name) => write!(f, "identity {name}"),
             Self::Void(ids) => write!(f, "void {} {}", ids.first(), ids.last()),
@@ -94,6 +96,7 @@ fn read_subject(text: &str) -> Option<Subject> {
             let (ObjectPath { bucket, key }, version) = read_path_and_version(words.next()?)?;
             Subject::Kept { id: BucketId { bucket, created }, key, version, written }
         }
+        "limit" => Subject::Limit(LimitPeriod::read(rest)?),
         "key" => Subject::Key(rest.parse().ok()?),
         "identity" => Subject::Identity(RecordName::read(rest)?),
         "upload" => Subject::Upload(UploadId::new(rest)?),

@@ -65,6 +65,15 @@ proptest! {
 }
 
 #[test]
+fn a_period_is_forgotten_when_it_is_old_or_ends_far_in_the_future() {
+    let until = WallTime::EPOCH + KEPT_FOR;
+    let subject = "limit photos 1 2 0 changed".parse().unwrap();
+    let entry = Entry::new(Change { subject, revision: until.as_millis() }, Fact::Gone);
+    let is_forgotten = [WallTime::EPOCH, until, until + KEPT_FOR].map(|now| entry.has_expired(now, &[].into()));
+    assert_eq!(is_forgotten, [true, false, true]);
+}
+
+#[test]
 fn only_a_versioned_bucket_keeps_the_entry_of_a_version_that_is_gone() {
     let path = ObjectPath { bucket: "photos".parse().unwrap(), key: "cat".parse().unwrap() };
     let versioned = [path.bucket.clone()].into();

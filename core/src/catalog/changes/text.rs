@@ -187,7 +187,7 @@ fn read_entry(text: &str) -> Result<Entry, ReadError> {
 /// Reads the [`StoredFact`] that the subject calls for, and ignores the entry's other fields.
 fn read_fact(subject: &Subject, entry: &Value) -> Option<Fact> {
     match subject {
-        Subject::All | Subject::Deletion { .. } | Subject::Void(_) => None,
+        Subject::All | Subject::Deletion { .. } | Subject::Limit(_) | Subject::Void(_) => None,
         Subject::Removal { .. } => Some(Fact::GoneAfter(Version::new(entry.get("after")?.as_u64()?))),
         Subject::Bucket(bucket)
         | Subject::BucketField { bucket, .. }

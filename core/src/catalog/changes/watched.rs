@@ -196,6 +196,27 @@ impl<'a> Watched<'a> {
         if let Target::Removal(path, version) = self.0 { Some((path, version)) } else { None }
     }
 
+    /// Whether the request has ended a [period](super::LimitPeriod) of the limit in `before`, the record of the
+    /// [bucket](Self::bucket_to_read). The catalog must mark that period before the other subjects, whose revisions tell its start.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn ends_limit(self, before: &BucketRecord, answer: &Answer) -> bool {
+        let changes_limit = match self.0 {
+            Target::Retention(_, retention) => retention != before.retention,
+            // The first versioning needs no period, because it records its own time.
+            Target::Versioning(_) => before.retention == Retention::Old(0) && before.versioning.is_some(),
+            Target::Bucket(_)
+            | Target::Setting(..)
+            | Target::Deletion(_)
+            | Target::Key(_)
+            | Target::AdminRecord(_)
+            | Target::Version(..)
+            | Target::Removal(..)
+            | Target::Sharing { .. } => false,
+        };
+        changes_limit && *answer == Answer::Done
+    }
+
     /// Returns what the request has changed, given its answer.
     /// `before` is the record of the [bucket](Self::bucket_to_read), and
     /// `removed` that of the [version](Self::version_to_read).

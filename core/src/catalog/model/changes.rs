@@ -9,10 +9,11 @@ use core::ops::Bound;
 
 use super::{At, Catalog, CommitKind};
 use crate::base::time::WallTime;
-use crate::catalog::changes::Watched;
 use crate::catalog::changes::subject::{Change, ChangePage, OPEN, Subject};
+use crate::catalog::changes::{LimitPeriod, PeriodEnd, Watched};
 use crate::catalog::history::{self, Readers, Watch, at_once};
 use crate::catalog::interface::{Answer, ChangeLogRequest, Request, VersionRequest};
+use crate::catalog::settings::BucketRecord;
 use crate::catalog::uploads::id::UploadId;
 use crate::object::Bucket;
 
@@ -124,10 +125,26 @@ impl Catalog {
         let found = watched.version_to_read().and_then(|(path, version)| self.read(path, Some(version)));
         let removed = found.map(|found| found.record);
         let answer = self.carry_out(now, request);
+        if let Some(before) = before.as_ref().filter(|before| watched.ends_limit(before, &answer)) {
+            self.mark_limit(now, before, PeriodEnd::Changed);
+        }
         for subject in watched.changed_subjects(before.as_ref(), removed.as_ref(), &answer) {
             self.changes.mark_changed(now, subject);
         }
         answer
+    }
+
+    /// Marks the [period](LimitPeriod) of the limit in this record, which ends now.
+    pub(super) fn mark_limit(&mut self, now: WallTime, record: &BucketRecord, end: PeriodEnd) {
+        let bucket = &record.bucket;
+        let has_versions = self.keys.iter().any(|(path, versions)| path.bucket == *bucket && !versions.kept.is_empty());
+        if bucket.is_hidden() || !has_versions {
+            return;
+        }
+        let subjects = Subject::setting_limit(bucket);
+        let rows = subjects.iter().filter_map(|subject| self.changes.rows.get(&subject.to_string()));
+        let since = rows.map(|row| WallTime::from_millis(row.change.revision)).max();
+        self.changes.mark_changed(now, Subject::Limit(LimitPeriod::new(record, since, end)));
     }
 
     pub(super) fn about_change_log(&mut self, request: &ChangeLogRequest) -> Answer {

@@ -13,6 +13,7 @@ use core::time::Duration;
 
 use super::{At, Catalog, Versions};
 use crate::base::time::WallTime;
+use crate::catalog::changes::PeriodEnd;
 use crate::catalog::clearing::{Budget, Queue, Status, Step, Tables, remove_due_at_once};
 use crate::catalog::history;
 use crate::catalog::interface::Answer;
@@ -258,6 +259,11 @@ impl Tables for At<'_> {
         let after = after.clone();
         if self.catalog.clear_old_versions(self.now, &bucket, after, &mut budget.versions) {
             self.catalog.clearing.buckets.remove(&bucket);
+            if let Some(settings) = self.catalog.buckets.settings(&bucket)
+                && PeriodEnd::follows_trimming(&settings.record)
+            {
+                self.catalog.mark_limit(self.now, &settings.record, PeriodEnd::Trimmed);
+            }
         }
         Ok(Step::Done)
     }

@@ -14,7 +14,7 @@ use crate::catalog::history::{BucketId, Neighbours, Whereabouts};
 use crate::catalog::{VersionRecord, VersionRules};
 use crate::object::{BlobId, Key, Version};
 use crate::recovery::buckets::BucketPlan;
-use crate::recovery::finding::{Finding, ONE_TRANSACTION_MILLIS};
+use crate::recovery::finding::{Finding, ONE_TRANSACTION_MILLIS, WriteOrder};
 use crate::recovery::log::LoggedRemoval;
 
 /// The last entry about a version that is or was kept.
@@ -43,6 +43,10 @@ impl Move {
 
     const fn version_key(&self) -> VersionKey {
         VersionKey { version: self.to.record.version, written: self.to.record.written }
+    }
+
+    const fn write_order(&self) -> WriteOrder {
+        WriteOrder { written: self.to.record.written, version: self.to.record.version }
     }
 
     fn last_return(&self) -> Option<WallTime> {
@@ -243,6 +247,21 @@ impl Moves {
     /// The number that was live right below each of these versions, with the time of the version.
     pub(in crate::recovery) fn live_below(&self) -> BTreeSet<(Version, WallTime)> {
         self.by_blob.values().filter_map(|one| Some((one.to.neighbours.below?, one.to.record.written))).collect()
+    }
+
+    /// The moved versions below which another one was live.
+    pub(in crate::recovery) fn above_live_versions(&self) -> impl Iterator<Item = WriteOrder> {
+        self.by_blob.values().filter(|one| one.to.neighbours.below.is_some()).map(Move::write_order)
+    }
+
+    /// The number that was live right below each moved version, with the time of the move.
+    pub(in crate::recovery) fn named_live(&self) -> impl Iterator<Item = (Version, WallTime)> {
+        self.by_blob.values().filter_map(|one| Some((one.to.neighbours.below?, one.time())))
+    }
+
+    /// The versions that are kept now.
+    pub(in crate::recovery) fn kept(&self) -> impl Iterator<Item = (BlobId, WriteOrder)> {
+        self.by_blob.iter().filter(|(_, one)| !one.is_live()).map(|(blob, one)| (*blob, one.write_order()))
     }
 
     /// The bucket of this version, if the log tells of it.

@@ -92,10 +92,11 @@ impl KeyFindings {
         if moves.is_empty() {
             mark_replaced_objects(&mut blobs, &vanished);
         }
+        let moves = Moves::new(moves, &blobs);
         Some(Self {
             path,
-            writes: Writes::new(&blobs, &removals, removed_by_catalog),
-            moves: Moves::new(moves, &blobs),
+            writes: Writes::new(&blobs, &removals, &moves, removed_by_catalog),
+            moves,
             gaps: gaps_below(&removals, highest_returning),
             removed_times: write_times_by_number(&removals),
             blobs,
@@ -112,8 +113,24 @@ impl KeyFindings {
     pub(super) fn has_ascending_numbers(&self) -> bool {
         let found = self.blobs.iter().filter_map(Finding::write_order);
         let removed = self.removals.iter().filter_map(LoggedRemoval::write_order);
-        let writes: BTreeSet<WriteOrder> = found.chain(removed).collect();
+        // An interrupted recovery may have left a version without a time, with which it was reserving a number.
+        let writes: BTreeSet<WriteOrder> =
+            found.chain(removed).filter(|write| write.written > WallTime::EPOCH).collect();
         writes.iter().is_sorted_by(|earlier, later| earlier.version < later.version)
+    }
+
+    /// The latest time at which an entry about another version has named each number as live.
+    pub(super) fn last_named_live(&self) -> BTreeMap<Version, WallTime> {
+        let below_removals = self.removals.iter().filter_map(|removal| {
+            let Fact::GoneAfter(below) = removal.fact else { return None };
+            Some((below?, removal.removed_at()))
+        });
+        let mut times = BTreeMap::new();
+        for (version, time) in below_removals.chain(self.moves.named_live()) {
+            let latest = times.entry(version).or_insert(time);
+            *latest = time.max(*latest);
+        }
+        times
     }
 
     /// Whether the log has the removal of this version. This compares labels, because the entry names another blob if this one

@@ -7,6 +7,7 @@ use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use super::surplus::beyond_limit;
 use super::{KeyFindings, KeyPlan, RebuildOptions, Removal, Renumbering, ReservedNumber, Restoration, Update};
 use crate::base::address::ServerAddress;
 use crate::base::time::WallTime;
@@ -20,9 +21,7 @@ use crate::catalog::{
 };
 use crate::object::{BlobId, Described, Retention, Version, is_log};
 use crate::recovery::buckets::{BucketPlan, Certainty};
-use crate::recovery::displaced::{
-    beyond_retention, duplicate_imports, repeated_completions, replaced_nulls, revision_of_marker_id,
-};
+use crate::recovery::displaced::{duplicate_imports, repeated_completions, replaced_nulls, revision_of_marker_id};
 use crate::recovery::finding::{Finding, WriteOrder};
 use crate::recovery::history::FoundVersion;
 use crate::recovery::{Choices, Survey};
@@ -187,14 +186,11 @@ impl<'f> Planner<'_, 'f> {
         }
         // Their copies may not be removed yet, or an undo window keeps them and the log has not told of that.
         self.drop_candidates(replaced_nulls(&self.candidates, &findings.moves, self.rules));
-        // A restored catalog may have removed a version without knowing the earlier ones, and an undo returns versions. In both
-        // cases, counting the versions below a removed one proves nothing.
-        if let Some(since) = self.bucket.retention_since
-            && !findings.removals.is_empty()
-            && findings.moves.is_empty()
-            && findings.has_ascending_numbers()
-        {
-            self.drop_candidates(beyond_retention(&self.candidates, &findings.removals, self.rules, since));
+        // An unread part of the log may have a higher limit or a lock. And a restored catalog that has taken writes did not know all
+        // versions. In both cases, counting the versions proves nothing.
+        let has_several_writes = findings.blobs.len() + findings.removals.len() > 1 || !findings.moves.is_empty();
+        if has_several_writes && self.survey.is_log_complete() && findings.has_ascending_numbers() {
+            self.drop_candidates(beyond_limit(findings, &self.candidates, self.bucket, self.rules));
         }
     }
 

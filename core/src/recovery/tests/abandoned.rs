@@ -426,6 +426,24 @@ fn an_accepted_catalog_skips_no_numbers_of_other_keys() {
 }
 
 #[test]
+fn a_write_stays_abandoned_when_an_accepted_backup_from_before_it_takes_another() {
+    let store = Store::of_kind(Kind::Versioned, false);
+    store.write(Write::Put);
+    store.set_back(|| {
+        let delayed = store.lose_catalog_during(Duration::ZERO, || _ = store.write(Write::Put));
+        store.recover_and_log();
+        store.let_arrive(&delayed.writes);
+    });
+    store.accept();
+    store.write(Write::Put);
+    let versions = store.versions_of(path());
+    store.make_checkpoint();
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.versions_of(path()), versions);
+}
+
+#[test]
 fn a_write_stays_abandoned_after_a_backup_from_before_it_was_accepted() {
     let store = Store::of_kind(Kind::Unversioned, false);
     store.write(Write::Put);

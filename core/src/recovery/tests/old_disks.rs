@@ -1,4 +1,4 @@
-//! A disk returns with versions and batches of the log that the undo window has passed while it was away.
+//! A disk returns with versions that were replaced while it was away, and with batches of the log that have since been replaced.
 
 use core::time::Duration;
 
@@ -6,38 +6,48 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::catalog::history::{HistoryRequest, MAX_TICK};
+use crate::catalog::interface::GarbageRequest;
 use crate::object::Retention;
 
 /// Long enough that it passes nothing unless a test lets the servers run.
 const WINDOW_TICKS: u32 = 4;
 
 #[derive(Debug, Clone, Copy)]
-enum Step {
+pub(super) enum Step {
     Put,
     Delete,
     /// Removes the version with this index, counted from the latest.
     Remove(usize),
     SetVersioning(Versioning),
+    /// Sets how many old versions the bucket keeps.
+    SetLimit(Retention),
+    /// Lets the background maintenance remove the versions beyond a lowered limit.
+    Trim,
     /// Goes back by so many steps, or as far as the window allows.
     Undo(usize),
     PassWindow,
+    SwitchWindowOn,
     SwitchWindowOff,
 }
 
-/// A store with an undo window, and the moments to which an undo can go back.
-struct Run {
-    store: Store,
+/// A store, and the moments to which an undo can go back.
+pub(super) struct Run {
+    pub(super) store: Store,
     moments: Vec<WallTime>,
 }
 
 impl Run {
-    fn new() -> Self {
-        let store = Store::with_window(MAX_TICK * WINDOW_TICKS);
-        let moments = vec![store.histories().0];
-        Self { store, moments }
+    pub(super) fn new() -> Self {
+        Self { store: Store { writes_need_labels: true, ..Store::with_bucket() }, moments: Vec::new() }
     }
 
-    fn take(&mut self, step: Step) {
+    fn with_window() -> Self {
+        let mut run = Self::new();
+        run.take(Step::SwitchWindowOn);
+        run
+    }
+
+    pub(super) fn take(&mut self, step: Step) {
         let store = &self.store;
         match step {
             Step::Put => _ = store.put(path(), "body".into()),
@@ -47,10 +57,26 @@ impl Run {
                     store.answer(Request::Version(VersionRequest::Remove { path: path(), version: record.version }));
                 }
             }
-            Step::SetVersioning(versioning) => store.set_versioning(versioning),
+            Step::SetVersioning(versioning) => {
+                // The first versioning gives the ID `null` to all that a limit of 0 has yet to remove, and a recovery keeps one.
+                if store.settings(bucket()).record.rules().mode().is_none() {
+                    self.take(Step::Trim);
+                }
+                self.store.set_versioning(versioning);
+            }
+            Step::SetLimit(retention) => {
+                store.answer(Request::Bucket(BucketRequest::SetRetention { bucket: bucket(), retention }));
+            }
+            Step::Trim => _ = store.answer(Request::Garbage(GarbageRequest::Clear { limit: PAGE })),
             Step::Undo(_) if store.histories().1.is_empty() => {}
             Step::Undo(steps) => _ = store.undo(self.moments[self.moments.len().saturating_sub(steps + 1)], None),
             Step::PassWindow => self.pass_window(),
+            Step::SwitchWindowOn if !store.histories().1.is_empty() => {}
+            Step::SwitchWindowOn => {
+                let length = MAX_TICK * WINDOW_TICKS;
+                store.logged(HistoryRequest::SetWindow { bucket: bucket(), length, at_once: false }.into());
+                self.moments.clear();
+            }
             Step::SwitchWindowOff => {
                 store.logged(
                     HistoryRequest::SetWindow { bucket: bucket(), length: Duration::ZERO, at_once: false }.into(),
@@ -63,10 +89,20 @@ impl Run {
         self.moments.push(self.store.histories().0);
     }
 
-    fn take_all(&mut self, steps: &[Step]) {
+    pub(super) fn take_all(&mut self, steps: &[Step]) {
         for step in steps {
             self.take(*step);
         }
+    }
+
+    /// A disk has everything until it leaves between the two lists of steps. Returns its blobs.
+    fn take_with_absent_disk(&mut self, before: &[Step], while_away: &[Step]) -> Vec<BlobId> {
+        self.take_all(before);
+        let on_old_disk = self.stored_blobs();
+        self.take_all(while_away);
+        // A recovery applies a lowered limit at once.
+        self.take(Step::Trim);
+        on_old_disk
     }
 
     fn pass_window(&mut self) {
@@ -75,49 +111,64 @@ impl Run {
     }
 
     /// The blobs that are on the data servers now, including the batches of the log.
-    fn stored_blobs(&self) -> Vec<BlobId> {
+    pub(super) fn stored_blobs(&self) -> Vec<BlobId> {
         let collected = self.store.converted.lock().unwrap();
         self.store.blobs.lock().unwrap().keys().filter(|blob| !collected.contains_key(blob)).copied().collect()
     }
 
     /// The live versions without the tombstones that clients do not see.
-    fn visible_versions(&self) -> Vec<Version> {
+    pub(super) fn visible_versions(&self) -> Vec<Version> {
         let rules = self.store.settings(bucket()).record.rules();
         let is_visible = |record: &VersionRecord| record.stored().is_some() || rules.is_delete_marker(record.written);
         self.store.versions_of(path()).into_iter().filter(is_visible).map(|record| record.version).collect()
     }
 
+    /// Those of them for which the bucket has room. An undo can bring back more, which stay only until the next write or recovery.
+    fn versions_within_limit(&self) -> Vec<Version> {
+        let limit = self.store.settings(bucket()).record.retention;
+        let numbered = self.visible_versions().into_iter().enumerate();
+        numbered.filter(|(later_versions, _)| limit.keeps(*later_versions)).map(|(_, version)| version).collect()
+    }
+
     /// The catalog is lost, and a disk with these blobs returns. The second recovery reads what the first one has logged.
-    fn check_recoveries(&self, on_old_disk: &[BlobId]) {
-        let expected = self.visible_versions();
+    pub(super) fn check_recoveries(&self, on_old_disk: &[BlobId]) {
+        let allowed = [self.visible_versions(), self.versions_within_limit()];
         for recovery in ["first", "second"] {
-            self.store.make_checkpoint();
-            self.store.converted.lock().unwrap().retain(|blob, _| !on_old_disk.contains(blob));
-            self.store.lose_catalog();
-            self.store.recover();
-            assert_eq!(self.visible_versions(), expected, "after the {recovery} recovery");
+            let found = self.recover_with(on_old_disk);
+            let is_right = allowed[0].starts_with(&found) && found.starts_with(&allowed[1]);
+            assert!(is_right, "the {recovery} recovery has made {found:?} of {:?}", allowed[0]);
         }
+    }
+
+    /// Returns the visible versions afterwards.
+    fn recover_with(&self, on_old_disk: &[BlobId]) -> Vec<Version> {
+        self.store.make_checkpoint();
+        self.return_disk(on_old_disk);
+        self.store.lose_catalog();
+        self.store.recover();
+        self.visible_versions()
+    }
+
+    pub(super) fn return_disk(&self, on_old_disk: &[BlobId]) {
+        self.store.converted.lock().unwrap().retain(|blob, _| !on_old_disk.contains(blob));
     }
 }
 
-/// A disk has everything until it leaves between the two lists of steps.
-fn check_steps(before: &[Step], while_away: &[Step]) {
+pub(super) fn check_steps(before: &[Step], while_away: &[Step]) {
     let mut run = Run::new();
-    run.take_all(before);
-    let on_old_disk = run.stored_blobs();
-    run.take_all(while_away);
+    let on_old_disk = run.take_with_absent_disk(before, while_away);
     run.check_recoveries(&on_old_disk);
 }
 
 #[test]
 fn a_version_that_has_returned_and_was_overwritten_does_not_become_an_old_version() {
-    let returned = [Step::Put, Step::Undo(1), Step::Undo(1)];
+    let returned = [Step::SwitchWindowOn, Step::Put, Step::Undo(1), Step::Undo(1)];
     check_steps(&returned, &[Step::Put, Step::PassWindow, Step::SetVersioning(Versioning::Enabled)]);
 }
 
 #[test]
 fn a_version_that_has_returned_and_was_overwritten_does_not_hide_an_earlier_one_that_returns() {
-    let mut run = Run::new();
+    let mut run = Run::with_window();
     run.take_all(&[Step::Put, Step::Put, Step::Put, Step::Undo(1)]);
     let on_old_disk = run.stored_blobs();
     run.take(Step::Put);
@@ -132,17 +183,16 @@ fn a_version_that_has_returned_and_was_overwritten_does_not_hide_an_earlier_one_
 
 #[test]
 fn a_return_is_outdated_even_if_the_write_that_ended_it_is_forgotten_too() {
-    let mut run = Run::new();
+    let mut run = Run::with_window();
     run.take_all(&[Step::Put, Step::Put, Step::Undo(1)]);
     let on_old_disk = run.stored_blobs();
-    run.take_all(&[Step::Put, Step::PassWindow, Step::Put, Step::PassWindow]);
-    run.store.logged(Request::Bucket(BucketRequest::SetRetention { bucket: bucket(), retention: Retention::Old(3) }));
+    run.take_all(&[Step::Put, Step::PassWindow, Step::Put, Step::PassWindow, Step::SetLimit(Retention::Old(3))]);
     run.check_recoveries(&on_old_disk);
 }
 
 #[test]
 fn removals_that_were_given_up_do_not_drop_the_versions_of_an_accepted_catalog() {
-    let mut run = Run::new();
+    let mut run = Run::with_window();
     run.take_all(&[Step::SetVersioning(Versioning::Enabled), Step::Put, Step::Put]);
     let backup = run.store.catalog.lock().unwrap().0.clone();
     run.take_all(&[Step::Remove(1), Step::Remove(0)]);
@@ -154,8 +204,8 @@ fn removals_that_were_given_up_do_not_drop_the_versions_of_an_accepted_catalog()
     run.check_recoveries(&on_old_disk);
 }
 
-fn any_steps() -> impl Strategy<Value = Vec<Step>> {
-    let step = prop_oneof![
+fn any_step() -> impl Strategy<Value = Step> {
+    prop_oneof![
         6 => Just(Step::Put),
         2 => Just(Step::Delete),
         2 => (0..3_usize).prop_map(Step::Remove),
@@ -163,15 +213,64 @@ fn any_steps() -> impl Strategy<Value = Vec<Step>> {
         4 => (1..4_usize).prop_map(Step::Undo),
         3 => Just(Step::PassWindow),
         1 => Just(Step::SwitchWindowOff),
+    ]
+}
+
+fn any_steps() -> impl Strategy<Value = Vec<Step>> {
+    prop::collection::vec(any_step(), 0..8)
+}
+
+fn any_steps_with_limits() -> impl Strategy<Value = Vec<Step>> {
+    let limits = vec![Retention::Old(0), Retention::Old(1), Retention::Old(2), Retention::Unlimited];
+    let step = prop_oneof![
+        16 => any_step(),
+        4 => Just(Step::Put),
+        4 => prop::sample::select(limits).prop_map(Step::SetLimit),
+        1 => Just(Step::Trim),
+        1 => Just(Step::SwitchWindowOn),
     ];
-    prop::collection::vec(step, 0..8)
+    prop::collection::vec(step, 0..10)
 }
 
 proptest! {
     #![proptest_config(crate::base::slow_tests::slow_cases(2048))]
 
     #[test]
-    fn an_old_disk_changes_no_version(before in any_steps(), while_away in any_steps()) {
+    fn an_old_disk_changes_no_version(mut before in any_steps(), while_away in any_steps()) {
+        before.insert(0, Step::SwitchWindowOn);
         check_steps(&before, &while_away);
+    }
+
+    /// The log tells exactly what the limits have removed, as long as no write replaces a version `null` and the window stays.
+    #[test]
+    fn an_old_disk_changes_no_version_under_changing_limits(
+        has_window: bool,
+        mut before in any_steps_with_limits(),
+        mut while_away in any_steps_with_limits(),
+    ) {
+        let leaves_doubt = |step: &Step| {
+            matches!(step, Step::SwitchWindowOn | Step::SwitchWindowOff | Step::SetVersioning(Versioning::Suspended))
+        };
+        before.retain(|step| !leaves_doubt(step));
+        while_away.retain(|step| !leaves_doubt(step));
+        if has_window {
+            before.insert(0, Step::SwitchWindowOn);
+        }
+        check_steps(&before, &while_away);
+    }
+
+    #[test]
+    fn an_old_disk_never_costs_a_version_or_changes_the_current_one(
+        before in any_steps_with_limits(),
+        while_away in any_steps_with_limits(),
+    ) {
+        let mut run = Run::new();
+        let on_old_disk = run.take_with_absent_disk(&before, &while_away);
+        let expected = run.versions_within_limit();
+        for _ in 0..2 {
+            let found = run.recover_with(&on_old_disk);
+            prop_assert_eq!(found.first(), expected.first());
+            prop_assert!(expected.iter().all(|version| found.contains(version)), "{found:?} lacks some of {expected:?}");
+        }
     }
 }

@@ -211,6 +211,14 @@ pub(super) async fn share(session: &mut Session, bucket: &Bucket) -> Result<(), 
     session.rows(sqlx::query(SHARE).bind(bucket.as_str())).await.map(drop)
 }
 
+/// `None` if there is no such bucket.
+pub(super) async fn record(session: &mut Session, bucket: &Bucket) -> Result<Option<BucketRecord>, DbError> {
+    let Answer::Bucket(BucketAnswer::Records(mut records)) = describe(session, Some(bucket)).await? else {
+        return Ok(None);
+    };
+    Ok(records.pop())
+}
+
 /// Lists all buckets.
 pub(super) async fn buckets(session: &mut Session) -> Result<Answer, DbError> {
     let rows = session.rows(sqlx::query(ALL)).await?;

@@ -3,9 +3,10 @@
 //! The row of a subject is locked after the row that it is about. Whoever clears marks waits for no lock: a locked subject is
 //! about to change, or to be cleared by another server. So these locks cause no deadlock.
 
-use lode_core::catalog::changes::{Change, ChangePage, Subject, Watched};
+use lode_core::catalog::BucketRecord;
+use lode_core::catalog::changes::{Change, ChangePage, LimitPeriod, PeriodEnd, Subject, Watched};
 use lode_core::catalog::history::{Additions, Watch, is_meant};
-use lode_core::catalog::interface::{Answer, BucketAnswer, ChangeLogRequest, Request, RunAnswer};
+use lode_core::catalog::interface::{Answer, ChangeLogRequest, Request, RunAnswer};
 use lode_core::catalog::runs::BlobRange;
 
 use super::at::At;
@@ -58,6 +59,14 @@ const LIST: &str = "SELECT subject, revision FROM lode.changes WHERE subject > $
 
 const LIST_MARKED: &str =
     "SELECT subject, revision FROM lode.changes WHERE is_marked AND subject > $1 ORDER BY subject LIMIT $2";
+
+/// The highest revision of the subjects `$2`. There is no row if the bucket `$1` has no versions. It may have very many keys without
+/// versions, so one with 1,000 keys is assumed to have some.
+const LIMIT_SINCE: &str = "
+    WITH first AS MATERIALIZED (SELECT id FROM lode.keys WHERE bucket = $1 ORDER BY key LIMIT 1000)
+    SELECT (SELECT max(revision) FROM lode.changes WHERE subject = ANY ($2::text[])) AS since
+    WHERE (SELECT count(*) FROM first) = 1000
+        OR EXISTS (SELECT FROM first WHERE EXISTS (SELECT FROM lode.versions WHERE key_id = first.id OFFSET 0))";
 
 const IS_PARTIAL: &str = "SELECT FROM lode.catalog_state WHERE is_stale OR may_lack_objects";
 
@@ -113,17 +122,29 @@ async fn carry_out_and_mark(
     let mut before = None;
     if let Some(name) = watched.bucket_to_read() {
         bucket::hold(session, [name]).await?;
-        if let Answer::Bucket(BucketAnswer::Records(mut records)) = bucket::describe(session, Some(name)).await? {
-            before = records.pop();
-        }
+        before = bucket::record(session, name).await?;
     }
     let removed = match watched.version_to_read() {
         Some((path, version)) => read::found(session, path, Some(version)).await?.map(|found| found.record),
         None => None,
     };
     let answer = unmarked(session, request, locked).await?;
+    if let Some(before) = before.as_ref().filter(|before| watched.ends_limit(before, &answer)) {
+        mark_limit(session, before, PeriodEnd::Changed).await?;
+    }
     mark(session, watched.changed_subjects(before.as_ref(), removed.as_ref(), &answer)).await?;
     Ok(answer)
+}
+
+/// Marks the [period](LimitPeriod) of the limit in this record, which ends now. The transaction must hold or share the bucket.
+pub(super) async fn mark_limit(session: &mut Session, record: &BucketRecord, end: PeriodEnd) -> Result<(), DbError> {
+    if record.bucket.is_hidden() {
+        return Ok(());
+    }
+    let subjects = Subject::setting_limit(&record.bucket).map(|subject| subject.to_string());
+    let rows = session.rows(sqlx::query(LIMIT_SINCE).bind(record.bucket.as_str()).bind(Vec::from(subjects))).await?;
+    let Some(since) = each(&rows, |row| row.optional_time("since"))?.pop() else { return Ok(()) };
+    mark(session, vec![Subject::Limit(LimitPeriod::new(record, since, end))]).await
 }
 
 pub(super) async fn mark(session: &mut Session, marks: Vec<Subject>) -> Result<(), DbError> {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::changes::PeriodEnd;
 use lode_core::catalog::clearing::{self, Budget, Queue, Status, Step, Tables};
 use lode_core::catalog::history::{Readers, removal_by_limit};
 use lode_core::catalog::interface::{Answer, VersionAnswer};
@@ -176,6 +177,9 @@ impl Tables for Steps<'_> {
         let kept = if locks::keep_all(session, &bucket).await? { Retention::Unlimited } else { retention };
         // What follows must begin after the wait, or it would not see a new retention or window.
         super::bucket::share(session, &bucket).await?;
+        // The limit may have changed while we waited. We must not pass over keys that are within the old one only.
+        let record = super::bucket::record(session, &bucket).await?;
+        let Some(record) = record.filter(|record| record.retention == retention) else { return Ok(Step::Later) };
         let has_readers = Readers::load(&mut At::now(session).await?, &bucket).await?.is_some();
         let most = if has_readers { budget.versions.min(history::KEYS_AT_A_TIME) } else { budget.versions };
         let page = Surplus::read(session, &bucket, &after, kept, most, budget.keys).await?;
@@ -189,6 +193,9 @@ impl Tables for Steps<'_> {
         }
         budget.versions -= page.versions.len();
         budget.keys -= page.keys.min(budget.keys);
+        if page.after.is_none() && PeriodEnd::follows_trimming(&record) {
+            change_log::mark_limit(session, &record, PeriodEnd::Trimmed).await?;
+        }
         let note = match &page.after {
             Some(after) => sqlx::query(GO_ON_AFTER).bind(bucket.as_str()).bind(after),
             None => sqlx::query(BUCKET_IS_DONE).bind(bucket.as_str()),

@@ -1,11 +1,12 @@
 //! The subjects of the [change log](lode_core::catalog::changes). Writes run inside a transaction.
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::changes::{Change, ChangePage, Subject, Watched};
+use lode_core::catalog::BucketRecord;
+use lode_core::catalog::changes::{Change, ChangePage, LimitPeriod, PeriodEnd, Subject, Watched};
 use lode_core::catalog::history::{self, Watch, at_once};
 use lode_core::catalog::interface::{Answer, ChangeLogRequest, Request, RunAnswer};
 use lode_core::catalog::runs::BlobRange;
-use rusqlite::{Connection, params};
+use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::at::{At, snapshot};
 use super::commit::as_commit;
@@ -27,6 +28,11 @@ const LIST: &str = "SELECT subject, revision FROM changes WHERE subject > ?1 ORD
 const LIST_MARKED: &str = "
     SELECT subject, revision FROM changes INDEXED BY marked_changes WHERE is_marked AND subject > ?1
     ORDER BY subject LIMIT ?2";
+
+/// The higher revision of two subjects. There is no row if the bucket `?1` has no versions.
+const LIMIT_SINCE: &str = "
+    SELECT (SELECT max(revision) FROM changes WHERE subject IN (?2, ?3)) FROM buckets b
+    WHERE name = ?1 AND EXISTS (SELECT 1 FROM versions WHERE bucket = b.id)";
 
 /// Runs the request with `now` as the catalog's time, and marks what it has changed. A write must be inside a transaction.
 pub(super) fn carry_out(connection: &Connection, now: WallTime, request: &Request) -> Result<Answer> {
@@ -55,10 +61,25 @@ fn carry_out_and_mark(connection: &Connection, now: WallTime, request: &Request)
         None => None,
     };
     let answer = carry_out_unmarked(connection, now, request)?;
+    if let Some(before) = before.as_ref().filter(|before| watched.ends_limit(before, &answer)) {
+        mark_limit(connection, now, before, PeriodEnd::Changed)?;
+    }
     for subject in watched.changed_subjects(before.as_ref(), removed.as_ref(), &answer) {
         mark(connection, now, &subject)?;
     }
     Ok(answer)
+}
+
+/// Marks the [period](LimitPeriod) of the limit in this record, which ends now.
+pub(super) fn mark_limit(connection: &Connection, now: WallTime, record: &BucketRecord, end: PeriodEnd) -> Result<()> {
+    if record.bucket.is_hidden() {
+        return Ok(());
+    }
+    let [first, second] = Subject::setting_limit(&record.bucket).map(|subject| subject.to_string());
+    let mut select = connection.prepare_cached(LIMIT_SINCE)?;
+    let found = select.query_row(params![record.bucket.as_str(), first, second], |found| row::optional(found, 0));
+    let Some(since) = found.optional()? else { return Ok(()) };
+    mark(connection, now, &Subject::Limit(LimitPeriod::new(record, since, end)))
 }
 
 pub(super) fn mark(connection: &Connection, now: WallTime, subject: &Subject) -> Result<()> {

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::changes::PeriodEnd;
 use lode_core::catalog::clearing::{Budget, Queue, Status, Step, Tables, remove_due_at_once};
 use lode_core::catalog::history::removal_by_limit;
 use lode_core::catalog::interface::Answer;
@@ -221,6 +222,9 @@ impl Tables for At<'_> {
         let has_readers = self.readers(&name)?.is_some();
         while budget.keys > 0 {
             let Some(key) = next.query_row(params![bucket.id, after], |row| value::<Key>(row, 0)).optional()? else {
+                if let Some(record) = super::bucket::record(connection, &name)?.filter(PeriodEnd::follows_trimming) {
+                    change_log::mark_limit(connection, now, &record, PeriodEnd::Trimmed)?;
+                }
                 return self.execute("DELETE FROM buckets_to_clear WHERE bucket = ?1", [bucket.id]).map(|_| Step::Done);
             };
             budget.keys -= 1;

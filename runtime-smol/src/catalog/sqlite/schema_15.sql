@@ -9,7 +9,8 @@ ALTER TABLE outbox ADD COLUMN error TEXT;
 CREATE INDEX outbox_held_by_key ON outbox (queue, key_digest, sequence) WHERE key_digest IS NOT NULL;
 CREATE INDEX outbox_held_by_retry ON outbox (queue, retry_at, sequence) WHERE retry_at IS NOT NULL;
 
--- Schema 15 also has records of imports, and access key IDs with spaces or letters beyond ASCII. A downgrade has kept their subjects.
+-- Schema 15 also has records of imports, former limits of old versions, and access key IDs with spaces or letters beyond ASCII.
+-- A downgrade has kept their subjects.
 INSERT OR IGNORE INTO changes SELECT key, CAST(value AS INTEGER), 0 FROM records WHERE kind = 'kept change 15';
 INSERT OR IGNORE INTO changes SELECT 'all subjects', 1, 0 WHERE EXISTS (SELECT 1 FROM records WHERE kind = 'kept change 15');
 DELETE FROM records WHERE kind = 'kept change 15';

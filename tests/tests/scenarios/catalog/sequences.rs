@@ -249,6 +249,9 @@ fn forget_creations(answer: &mut Answer) {
                 &mut change.subject
             {
                 *at = WallTime::EPOCH;
+            } else if let Subject::Limit(period) = &mut change.subject {
+                period.id.created = WallTime::EPOCH;
+                period.since = WallTime::EPOCH;
             }
         }
         // The model's clock stands still, so buckets of one name may have been created at the same time.

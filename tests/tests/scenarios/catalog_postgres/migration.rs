@@ -409,3 +409,16 @@ fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() 
     drop(connect(&database));
     assert_eq!(changes(), "all subjects 1\nidentity key ada 7");
 }
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_downgrade_sets_former_limits_aside_until_the_next_upgrade() {
+    let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
+    drop(connect(&database));
+    let all = "SELECT subject || ' ' || revision FROM lode.changes WHERE subject !~ '^bucket' ORDER BY 1";
+    let period = "INSERT INTO lode.changes VALUES ('limit objects 0 0 2 changed', 8, FALSE)";
+    postgres.sql(&database, &format!("{period}; {UNDO_TO_10}"));
+    assert_eq!(postgres.sql(&database, all), "all subjects 1");
+    drop(connect(&database));
+    assert_eq!(postgres.sql(&database, all), "all subjects 1\nlimit objects 0 0 2 changed 8");
+}

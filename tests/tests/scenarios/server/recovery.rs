@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
+use std::process::Command;
 
 use lode_tests::base::extent::{rounds, some_or_all};
 use lode_tests::base::process::Process;
@@ -11,7 +12,7 @@ use lode_tests::disks::ext4::Ext4;
 use lode_tests::peers::curl::Curl;
 use lode_tests::server::{LIMIT, OneMachine};
 
-use super::{SINGLE_CATALOG, assert_holds, assert_says, await_copies, fill, filled, printed};
+use super::{SINGLE_CATALOG, assert_holds, assert_says, await_copies, fill, filled, filled_with, printed};
 
 const CATALOG: &str = "lode.sys/catalog/catalog.db";
 
@@ -119,6 +120,32 @@ fn keys_and_settings_come_back_also_after_the_root_password_was_changed() {
     assert_eq!(store.send("GET", "/photos?prefix=0&versions=", "").expect(200).text().matches("<Version>").count(), 2);
     assert_eq!(["/empty", "/deleted"].map(|bucket| store.send("GET", bucket, "").status), [200, 404]);
     assert_eq!(Curl::run(&[&format!("http://{}/photos/1", store.s3)]).status, 200);
+}
+
+#[test]
+#[ignore = "needs curl"]
+fn what_a_disk_has_not_deleted_stays_overwritten_after_the_limit_of_old_versions_is_raised() {
+    let mut store = filled_with(3, &SINGLE_CATALOG);
+    store.stop();
+    let with_catalog = store.catalog_folder();
+    let other = (with_catalog + 1) % 3;
+    let earlier_state = store.scratch.join("earlier");
+    printed(&Command::new("cp").arg("-aT").args([&store.folders[other], &earlier_state]).output().expect("cp runs"));
+    store.start();
+    fill(&store, 0..1);
+    printed(&store.lode(&["bucket", "set", "photos", "--old-versions", "3"]));
+    fill(&store, 0..1);
+    store.stop();
+
+    fs::remove_dir_all(&store.folders[other]).expect("the disk is there");
+    fs::rename(earlier_state, &store.folders[other]).expect("it is the same file system");
+    for suffix in ["", "-wal", "-shm"] {
+        let _is_missing = fs::remove_file(store.folders[with_catalog].join(format!("{CATALOG}{suffix}")));
+    }
+    store.start();
+    assert_says(&store.log(), &["the catalog was rebuilt"]);
+    assert_holds(&store, 0..10);
+    assert_eq!(store.send("GET", "/photos?prefix=0&versions=", "").expect(200).text().matches("<Version>").count(), 2);
 }
 
 #[test]

@@ -16,7 +16,8 @@ ALTER TABLE lode.outbox ADD COLUMN key_digest text COLLATE "C", ADD COLUMN retry
 CREATE INDEX outbox_held_by_key ON lode.outbox (queue, key_digest, sequence) WHERE key_digest IS NOT NULL;
 CREATE INDEX outbox_held_by_retry ON lode.outbox (queue, retry_at, sequence) WHERE retry_at IS NOT NULL;
 
--- Version 15 also has records of imports, and access key IDs with spaces or letters beyond ASCII. A downgrade has kept their subjects.
+-- Version 15 also has records of imports, former limits of old versions, and access key IDs with spaces or letters beyond ASCII.
+-- A downgrade has kept their subjects.
 WITH kept AS (DELETE FROM lode.records WHERE kind = 'kept change 15' RETURNING key, value::bigint AS revision)
 INSERT INTO lode.changes SELECT key, revision, FALSE FROM kept UNION ALL SELECT 'all subjects', 1, FALSE WHERE EXISTS (SELECT FROM kept)
 ON CONFLICT DO NOTHING;

@@ -1,0 +1,81 @@
+//! The history of a bucket's *limit*, which is how many old versions of each key it keeps.
+//!
+//! The log has no entry for a version that the limit removes, because that would cost one for each overwrite. A disk may still have
+//! such a version. So a recovery works out what the limit has removed, and for that it must know which limit applied when.
+
+use core::fmt;
+
+use crate::base::decimal;
+use crate::base::time::WallTime;
+use crate::catalog::history::rows::BucketId;
+use crate::catalog::settings::BucketRecord;
+use crate::object::Retention;
+
+/// A time during which a bucket had one limit. It ends at the revision of its [subject](super::Subject::Limit).
+///
+/// A catalog marks a period when it [ends](PeriodEnd), unless the bucket is hidden or has no versions.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct LimitPeriod {
+    pub id: BucketId,
+    pub retention: Retention,
+    pub since: WallTime,
+    pub end: PeriodEnd,
+}
+
+/// What has ended a [`LimitPeriod`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum PeriodEnd {
+    /// The limit was changed. It has applied to the keys that were written during the period.
+    Changed,
+    /// The [background maintenance](crate::catalog::clearing) has finished applying the limit to all keys. The limit stays.
+    Trimmed,
+}
+
+impl PeriodEnd {
+    /// Whether a period ends when the background maintenance has visited all keys of this bucket. With Object Lock it does so every
+    /// day, and may have to leave versions beyond the limit, so that says nothing.
+    #[must_use]
+    pub fn follows_trimming(record: &BucketRecord) -> bool {
+        record.retention != Retention::Unlimited && record.lock.is_none()
+    }
+}
+
+impl LimitPeriod {
+    /// The period of the limit in `record`. `since` is the higher revision of the [subjects](super::Subject::setting_limit) that
+    /// have set it, or `None` if the catalog has neither.
+    #[must_use]
+    pub fn new(record: &BucketRecord, since: Option<WallTime>, end: PeriodEnd) -> Self {
+        let since = since.unwrap_or(WallTime::EPOCH);
+        Self { id: BucketId::from_record(record), retention: record.retention, since, end }
+    }
+
+    /// Reads what `Display` writes.
+    pub(super) fn read(text: &str) -> Option<Self> {
+        let read_time = |millis| decimal::read(millis).map(WallTime::from_millis);
+        let mut words = text.splitn(5, ' ');
+        let bucket = words.next()?.parse().ok()?;
+        let created = read_time(words.next()?)?;
+        let since = read_time(words.next()?)?;
+        let retention = words.next()?.parse().ok()?;
+        let end = match words.next()? {
+            "changed" => PeriodEnd::Changed,
+            "trimmed" => PeriodEnd::Trimmed,
+            _ => return None,
+        };
+        Some(Self { id: BucketId { bucket, created }, retention, since, end })
+    }
+}
+
+/// `BUCKET CREATED SINCE LIMIT END`, with times in milliseconds since 1970.
+impl fmt::Display for LimitPeriod {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { id, retention, since, end } = self;
+        let end = match end {
+            PeriodEnd::Changed => "changed",
+            PeriodEnd::Trimmed => "trimmed",
+        };
+        write!(f, "{} {} {} {retention} {end}", id.bucket, id.created.as_millis(), since.as_millis())
+    }
+}

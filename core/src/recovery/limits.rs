@@ -1,0 +1,129 @@
+//! Works out which *limit* of old versions a bucket had at each time, from the [periods](LimitPeriod) in the change log.
+//!
+//! A wrong period would cost versions. A catalog that was restored from a backup makes one if its limit is changed before it is
+//! recovered: it believes that its own limit has applied ever since the backup. So where periods overlap, the highest limit counts,
+//! and a doubtful period is *cancelled* by an unlimited one. The catalog adopts that too, so that later recoveries agree.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::finding::ONE_TRANSACTION_MILLIS;
+use super::log::EntrySource;
+use crate::base::time::WallTime;
+use crate::catalog::BucketRecord;
+use crate::catalog::changes::{Change, LimitPeriod, PeriodEnd, Subject};
+use crate::catalog::history::BucketId;
+use crate::object::Retention;
+
+/// What the log says about the limits of the buckets with one name.
+#[derive(Default)]
+pub(super) struct LoggedLimits {
+    periods: BTreeMap<LimitPeriod, Ends>,
+    /// When the limit was changed, by any entry. This includes the entries that later ones have replaced.
+    changes: BTreeSet<WallTime>,
+}
+
+#[derive(Default)]
+struct Ends {
+    /// By any entry, including those of the catalog that is being recovered.
+    latest: Option<WallTime>,
+    /// By the entries on the data servers.
+    logged: Option<WallTime>,
+}
+
+impl LoggedLimits {
+    pub(super) fn add_change(&mut self, time: WallTime) {
+        self.changes.insert(time);
+    }
+
+    pub(super) fn add_period(&mut self, period: LimitPeriod, until: WallTime, source: EntrySource) {
+        if period.end == PeriodEnd::Changed && period.retention != Retention::Unlimited {
+            self.add_change(until);
+        }
+        let ends = self.periods.entry(period).or_default();
+        ends.latest = ends.latest.max(Some(until));
+        if source == EntrySource::DataServers {
+            ends.logged = ends.logged.max(Some(until));
+        }
+    }
+
+    /// The periods of one bucket, with the doubtful ones cancelled. So are those with a limit below `least`, because the operator
+    /// wants to get the versions back that they have removed.
+    pub(super) fn former_limits(&self, id: &BucketId, least: Option<Retention>, now: Option<WallTime>) -> FormerLimits {
+        let mut former = FormerLimits::default();
+        for (period, ends) in self.periods.iter().filter(|(period, _)| period.id == *id) {
+            let Some(until) = ends.latest else { continue };
+            former.add(period.clone(), until);
+            // A command may have changed a stale catalog directly, which only an API server would have noticed.
+            let is_unlogged = ends.logged != ends.latest;
+            let was_clock_set_back = now.is_some_and(|now| now < until);
+            if is_unlogged || was_clock_set_back || Some(period.retention) < least {
+                former.cancel(id, period.since, until);
+            } else if let Some(missed) = self.first_change_within(period.since, until) {
+                former.cancel(id, missed, until);
+            }
+        }
+        former
+    }
+
+    /// The change that ends a period does not count, although its revision may be a little lower than that of the period.
+    fn first_change_within(&self, since: WallTime, until: WallTime) -> Option<WallTime> {
+        let next = *self.changes.range(since + Duration::from_millis(1)..).next()?;
+        (next + Duration::from_millis(ONE_TRANSACTION_MILLIS) < until).then_some(next)
+    }
+}
+
+/// The periods of one bucket, each with its end.
+#[derive(Debug, Clone, Default)]
+pub(super) struct FormerLimits(BTreeMap<LimitPeriod, WallTime>);
+
+impl FormerLimits {
+    fn add(&mut self, period: LimitPeriod, until: WallTime) {
+        let end = self.0.entry(period).or_insert(until);
+        *end = until.max(*end);
+    }
+
+    /// Makes sure that no period removes a version between these times.
+    fn cancel(&mut self, id: &BucketId, since: WallTime, until: WallTime) {
+        let period = LimitPeriod { id: id.clone(), retention: Retention::Unlimited, since, end: PeriodEnd::Changed };
+        self.add(period, until);
+    }
+
+    /// The highest limit that a period claims for this time. `None` if none covers it.
+    pub(super) fn at(&self, time: WallTime) -> Option<Retention> {
+        let covering = self.0.iter().filter(|(period, until)| period.since < time && time < **until);
+        covering.map(|(period, _)| period.retention).max()
+    }
+
+    /// The last moments of the periods in which the limit was applied to all keys. It leaves out those that began before `returned`,
+    /// because the key may have been visited before an undo gave it more versions at that time.
+    pub(super) fn trim_times(&self, returned: Option<WallTime>) -> impl Iterator<Item = WallTime> {
+        let is_certain = move |period: &LimitPeriod| period.end == PeriodEnd::Trimmed && returned < Some(period.since);
+        let trimmed = self.0.iter().filter(move |(period, _)| is_certain(period));
+        trimmed.map(|(_, until)| WallTime::from_millis(until.as_millis().saturating_sub(1)))
+    }
+
+    fn last_end(&self) -> Option<WallTime> {
+        self.0.values().max().copied()
+    }
+
+    /// Returns what a catalog must adopt to cancel these periods, and the part up to `now` of the one that the bucket is in.
+    pub(super) fn cancellation(&self, record: &BucketRecord, now: WallTime) -> Vec<Change> {
+        let mut cancelled = Self::default();
+        if !record.bucket.is_hidden() && (record.retention != Retention::Unlimited || !self.0.is_empty()) {
+            let until = self.last_end().map_or(now, |last| last.max(now));
+            cancelled.cancel(&BucketId::from_record(record), WallTime::EPOCH, until);
+        }
+        cancelled.changes()
+    }
+
+    /// What a catalog must adopt.
+    pub(super) fn changes(&self) -> Vec<Change> {
+        let change = |(period, until): (&LimitPeriod, &WallTime)| Change {
+            subject: Subject::Limit(period.clone()),
+            revision: until.as_millis(),
+        };
+        self.0.iter().map(change).collect()
+    }
+}
