@@ -92,11 +92,12 @@ fn a_delete_marker_whose_entry_is_lost_may_have_replaced_the_null_version() {
 #[test]
 fn a_version_that_an_undo_has_brought_back_during_the_trimming_stays() {
     let mut run = Run::new();
-    run.take_all(&[SwitchWindowOn, SetLimit(Unlimited), Put, Put, Put, SetLimit(Old(1))]);
+    run.take_all(&[SwitchWindowOn, SetLimit(Unlimited), Put, Put, Put]);
     let other = ObjectPath { bucket: bucket(), key: "b".parse().unwrap() };
     for _ in 0..4 {
         run.store.put(other.clone(), "body".into());
     }
+    run.take(SetLimit(Old(1)));
     let (before, _) = run.store.histories();
     // This passes our key, and stops within the other one.
     run.store.answer(Request::Garbage(GarbageRequest::Clear { limit: 2 }));
