@@ -45,6 +45,7 @@ mod tests;
 pub use self::entry::LoggedRecord;
 pub use self::entry::{Batch, Entry, Fact, LoggedKey};
 pub use self::field::{BucketField, VersionField};
+pub(crate) use self::limit::is_in_future;
 #[doc(hidden)]
 pub use self::limit::{LimitPeriod, PeriodEnd};
 pub(crate) use self::source::{Source, entries_of, fetch};

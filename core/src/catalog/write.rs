@@ -149,7 +149,7 @@ pub fn decide_version(
 }
 
 /// A time that is further ahead than this comes from a clock that was wrong.
-pub(super) const MAX_CLOCK_SKEW: Duration = Duration::from_secs(15 * 60);
+const MAX_CLOCK_SKEW: Duration = Duration::from_secs(15 * 60);
 
 /// The earliest time for a new version, whatever the clock says. `state` is what the catalog stores, `current` is the time of the
 /// key's current version, and `created` is the time at which the bucket was created.

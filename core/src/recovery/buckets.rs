@@ -84,12 +84,12 @@ impl BucketPlan {
     /// How many old versions the bucket has kept at most at this time.
     pub(super) fn limit_at(&self, time: WallTime) -> Retention {
         let Some(BucketSettings { record, .. }) = &self.wanted else { return Retention::Unlimited };
+        let former = self.former_limits.at(time);
         if self.has_present_limit_at(time) {
-            return record.retention;
+            return former.map_or(record.retention, |former| former.max(record.retention));
         }
         // With Object Lock, a catalog that may lack objects does not apply the limit, and the log does not tell when that was.
-        let former = self.former_limits.at(time).filter(|_| record.lock.is_none());
-        former.unwrap_or(Retention::Unlimited)
+        former.filter(|_| record.lock.is_none()).unwrap_or(Retention::Unlimited)
     }
 
     /// Whether the bucket has an undo window, or may have had one at this time or later.

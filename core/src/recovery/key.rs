@@ -110,7 +110,7 @@ pub(super) struct ReservedNumber {
 pub(super) struct AcceptedSkips {
     /// Their subjects in the change log. None occurs twice.
     pub(super) changes: Vec<Change>,
-    /// The highest of the numbers, if the catalog has an abandoned write, and no version above that number.
+    /// The highest of the numbers, if the blob of an abandoned write is still there, and the catalog has no version above that number.
     pub(super) reserved_number: Option<ReservedNumber>,
 }
 

@@ -8,6 +8,7 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::limit::is_in_future;
 use super::subject::{Change, KEPT_FOR, Subject};
 use crate::base::time::WallTime;
 use crate::catalog::admin_record::value::AdminRecord;
@@ -16,7 +17,6 @@ use crate::catalog::record::{State, VersionRecord};
 use crate::catalog::settings::BucketSettings;
 use crate::catalog::settings_copy::Series;
 use crate::catalog::uploads::table::{Completion, UploadRecord};
-use crate::catalog::write::MAX_CLOCK_SKEW;
 use crate::cluster::inventory::CommittedBlob;
 use crate::object::origin::Origin;
 use crate::object::{Bucket, Version};
@@ -148,10 +148,10 @@ impl Entry {
             (Fact::Gone, Subject::Kept { .. }) => true,
             // The entry about the whole bucket shows that the field is gone.
             (Fact::Gone, Subject::BucketField { .. }) => true,
+            // It must outlast the period that the bucket was in, which may end at any later time.
+            (Fact::Gone, Subject::Limit(period)) if period.cancels_all() => false,
             // If the clock was ahead when the period ended, a recovery would apply its limit to later writes.
-            (Fact::Gone, Subject::Limit(_)) => {
-                is_old || now + MAX_CLOCK_SKEW < WallTime::from_millis(self.change.revision)
-            }
+            (Fact::Gone, Subject::Limit(_)) => is_old || is_in_future(WallTime::from_millis(self.change.revision), now),
             // No backup may bring back a key that was revoked.
             (Fact::Gone, Subject::Key(_) | Subject::Identity(_)) => false,
             (Fact::Gone | Fact::GoneAfter(_), _) => is_old,

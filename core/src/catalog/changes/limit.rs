@@ -4,12 +4,21 @@
 //! such a version. So a recovery works out what the limit has removed, and for that it must know which limit applied when.
 
 use core::fmt;
+use core::time::Duration;
 
 use crate::base::decimal;
 use crate::base::time::WallTime;
 use crate::catalog::history::rows::BucketId;
 use crate::catalog::settings::BucketRecord;
 use crate::object::Retention;
+
+/// How far the clock of the catalog may be ahead of that of an API server.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(10);
+
+/// Whether a time that the catalog has given shows that a clock was set back since.
+pub(crate) fn is_in_future(time: WallTime, now: WallTime) -> bool {
+    now + CLOCK_TOLERANCE < time
+}
 
 /// A time during which a bucket had one limit. It ends at the revision of its [subject](super::Subject::Limit).
 ///
@@ -49,6 +58,11 @@ impl LimitPeriod {
     pub fn new(record: &BucketRecord, since: Option<WallTime>, end: PeriodEnd) -> Self {
         let since = since.unwrap_or(WallTime::EPOCH);
         Self { id: BucketId::from_record(record), retention: record.retention, since, end }
+    }
+
+    /// Whether this is unlimited from the very beginning. A recovery logs such a period if it doubts all that have begun so far.
+    pub(super) fn cancels_all(&self) -> bool {
+        self.retention == Retention::Unlimited && self.since == WallTime::EPOCH
     }
 
     /// Reads what `Display` writes.

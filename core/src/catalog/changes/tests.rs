@@ -67,10 +67,12 @@ proptest! {
 #[test]
 fn a_period_is_forgotten_when_it_is_old_or_ends_far_in_the_future() {
     let until = WallTime::EPOCH + KEPT_FOR;
-    let subject = "limit photos 1 2 0 changed".parse().unwrap();
-    let entry = Entry::new(Change { subject, revision: until.as_millis() }, Fact::Gone);
-    let is_forgotten = [WallTime::EPOCH, until, until + KEPT_FOR].map(|now| entry.has_expired(now, &[].into()));
-    assert_eq!(is_forgotten, [true, false, true]);
+    let is_forgotten = |subject: &str| {
+        let entry = Entry::new(Change { subject: subject.parse().unwrap(), revision: until.as_millis() }, Fact::Gone);
+        [WallTime::EPOCH, until, until + KEPT_FOR].map(|now| entry.has_expired(now, &[].into()))
+    };
+    assert_eq!(is_forgotten("limit photos 1 2 0 changed"), [true, false, true]);
+    assert_eq!(is_forgotten("limit photos 1 0 unlimited changed"), [false; 3], "it cancels periods that end later");
 }
 
 #[test]

@@ -173,8 +173,13 @@ impl<'a> Replay<'a> {
 
     fn limit_for_write(&self, version: Version<'_>) -> Retention {
         let written = version.order.written;
+        let has_present_limit = self.bucket.has_present_limit_at(written);
+        // This holds even for a cancelled time. What a removed write has replaced could otherwise become the current version.
+        if has_present_limit && version.finding.is_none() {
+            return self.rules.retention;
+        }
         // A release that wrote no commit proofs may have changed the limit without logging that.
-        let is_history_known = version.blob.commit_proof().is_some() || self.bucket.has_present_limit_at(written);
+        let is_history_known = version.blob.commit_proof().is_some() || has_present_limit;
         if is_history_known { self.bucket.limit_at(written) } else { Retention::Unlimited }
     }
 

@@ -120,8 +120,32 @@ fn a_recovery_that_cannot_read_the_raised_limit_costs_no_version() {
     run.restore(backup);
     mend(run.store.survey(true).unwrap());
     assert_eq!(run.visible_numbers(), [4, 3, 2, 1]);
+    run.store.make_checkpoint();
+    run.store.recover();
+    assert_eq!(run.visible_numbers(), [4, 3, 2, 1]);
     run.take(SetLimit(Old(9)));
     run.check_recoveries(&[]);
+}
+
+/// A catalog that may lack objects cannot log which versions were below a removed one.
+#[test]
+fn an_overwritten_version_does_not_become_current_while_disks_are_not_read() {
+    let mut run = Run::new();
+    let recover_without_some = |run: &Run| {
+        let mut survey = run.store.survey(false).unwrap();
+        survey.options.lacks_servers = true;
+        mend(survey);
+    };
+    recover_without_some(&run);
+    run.take(Put);
+    let on_old_disk = run.stored_blobs();
+    run.take_all(&[Put, Remove(0)]);
+    run.store.lose_catalog();
+    recover_without_some(&run);
+    run.return_disk(&on_old_disk);
+    run.store.lose_catalog();
+    recover_without_some(&run);
+    assert_eq!(run.visible_versions(), []);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! A change of several steps, while the catalog fails over to a standby.
+//! The log while the catalog fails over to a standby, and after its clock was set back.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -16,12 +16,13 @@ use crate::api_server::messages::versions::{NewVersion, VersionOperation, Versio
 use crate::auth::access_key::AccessKey;
 use crate::base::checksum::Checksum;
 use crate::base::time::{Instant, WallTime};
-use crate::catalog::interface::{BucketRequest, Request};
+use crate::catalog::changes::{self, Change};
+use crate::catalog::interface::{Answer, BucketRequest, ChangeLogRequest, RecoveryRequest, Request};
 use crate::catalog::lock::BucketLock;
 use crate::catalog::model::Catalog;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::catalog::{self, CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob, VersionRecord};
 use crate::http::refusal::Refusal;
-use crate::object::{Bucket, Retention, Version};
+use crate::object::{BlobId, Bucket, Metadata, Retention, Version};
 use crate::s3::checksum::{ChecksumAlgorithm, S3Checksum};
 use crate::s3::encryption::Salt;
 use crate::s3_service::{BoxFuture, Event, Host, Sealing, Service, Settings, Source, State, Stored};
@@ -133,7 +134,7 @@ fn a_change_is_not_acknowledged_if_the_catalog_may_have_lost_its_first_step() {
     for fails_over in [false, true] {
         let server = Arc::new(Server::default());
         let bucket: Bucket = "photos".parse().unwrap();
-        for bucket in [bucket.clone(), super::changes::path().bucket] {
+        for bucket in [bucket.clone(), changes::path().bucket] {
             let create = BucketRequest::CreateOrUpdate { bucket, retention: Retention::Unlimited };
             server.execute(Request::Bucket(create).into());
         }
@@ -147,4 +148,24 @@ fn a_change_is_not_acknowledged_if_the_catalog_may_have_lost_its_first_step() {
         let expected = if fails_over { Err(UnknownOutcome::InPart.into()) } else { Ok(()) };
         assert_eq!(outcome, expected);
     }
+}
+
+#[test]
+fn a_period_that_ends_in_the_future_is_forgotten_at_the_next_check() {
+    let server = Arc::new(Server::default());
+    let ahead = server.time_of_day() + Duration::from_secs(3600);
+    let execute = |request: Request| server.catalogs.lock().unwrap().primary.execute(ahead, &request);
+    let period = Change { subject: "limit photos 1 2 0 changed".parse().unwrap(), revision: ahead.as_millis() };
+    execute(Request::ChangeLog(ChangeLogRequest::Adopt(alloc::vec![period.clone()])));
+    execute(Request::Bucket(BucketRequest::Create { bucket: changes::path().bucket }));
+    let state = catalog::State::Object(catalog::Stored::of_blob(1, Checksum::new([1; 32]), None, Metadata::default()));
+    let record = VersionRecord { version: Version::FIRST, blob: BlobId::from_bytes([7; 16]), state, written: ahead };
+    let batch = HeldBlob { path: changes::path(), record, holders: Vec::new(), retired: Vec::new() };
+    execute(Request::Recovery(RecoveryRequest::RestoreVersions { versions: alloc::vec![batch] }));
+
+    // The checkpoint then waits before it removes the earlier batches.
+    let _waits = Service::new(server.clone(), Settings::default()).compact_changes().now_or_never();
+    let list = ChangeLogRequest::List { only_marked: false, after: None, limit: 9 };
+    let Answer::ChangeLog(page) = execute(Request::ChangeLog(list)) else { panic!("it lists changes") };
+    assert!(!page.changes.contains(&period));
 }
