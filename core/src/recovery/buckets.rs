@@ -88,8 +88,9 @@ impl BucketPlan {
         if self.has_present_limit_at(time) {
             return former.map_or(record.retention, |former| former.max(record.retention));
         }
-        // With Object Lock, a catalog that may lack objects does not apply the limit, and the log does not tell when that was.
-        former.filter(|_| record.lock.is_none()).unwrap_or(Retention::Unlimited)
+        // After a recovery without some disks, a bucket with Object Lock keeps all versions. The log does not tell for how long.
+        let may_have_kept_all = record.lock.is_some() && self.former_limits.has_cancellation();
+        former.filter(|_| !may_have_kept_all).unwrap_or(Retention::Unlimited)
     }
 
     /// Whether the bucket has an undo window, or may have had one at this time or later.

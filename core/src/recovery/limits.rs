@@ -30,6 +30,7 @@ struct Ends {
     latest: Option<WallTime>,
     /// By the entries on the data servers.
     logged: Option<WallTime>,
+    is_in_catalog: bool,
 }
 
 impl LoggedLimits {
@@ -45,6 +46,8 @@ impl LoggedLimits {
         ends.latest = ends.latest.max(Some(until));
         if source == EntrySource::DataServers {
             ends.logged = ends.logged.max(Some(until));
+        } else {
+            ends.is_in_catalog = true;
         }
     }
 
@@ -55,6 +58,10 @@ impl LoggedLimits {
         for (period, ends) in self.periods.iter().filter(|(period, _)| period.id == *id) {
             let Some(until) = ends.latest else { continue };
             former.add(period.clone(), until);
+            if period.end == PeriodEnd::Trimmed {
+                let time = WallTime::from_millis(until.as_millis().saturating_sub(1));
+                former.trimmings.push(Trimming { since: period.since, time, is_in_catalog: ends.is_in_catalog });
+            }
             // A command may have changed a stale catalog directly, which only an API server would have noticed.
             let is_unlogged = ends.logged != ends.latest;
             let was_clock_set_back = now.is_some_and(|now| now < until);
@@ -74,13 +81,27 @@ impl LoggedLimits {
     }
 }
 
-/// The periods of one bucket, each with its end.
+/// The periods of one bucket.
 #[derive(Debug, Clone, Default)]
-pub(super) struct FormerLimits(BTreeMap<LimitPeriod, WallTime>);
+pub(super) struct FormerLimits {
+    /// Each with its end.
+    periods: BTreeMap<LimitPeriod, WallTime>,
+    pub(super) trimmings: Vec<Trimming>,
+}
+
+/// A period in which the background maintenance has applied the limit to all keys.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Trimming {
+    pub(super) since: WallTime,
+    /// Its last moment.
+    pub(super) time: WallTime,
+    /// Whether the catalog that is being recovered knows of it.
+    pub(super) is_in_catalog: bool,
+}
 
 impl FormerLimits {
     fn add(&mut self, period: LimitPeriod, until: WallTime) {
-        let end = self.0.entry(period).or_insert(until);
+        let end = self.periods.entry(period).or_insert(until);
         *end = until.max(*end);
     }
 
@@ -92,26 +113,24 @@ impl FormerLimits {
 
     /// The highest limit that a period claims for this time. `None` if none covers it.
     pub(super) fn at(&self, time: WallTime) -> Option<Retention> {
-        let covering = self.0.iter().filter(|(period, until)| period.since < time && time < **until);
+        let covering = self.periods.iter().filter(|(period, until)| period.since < time && time < **until);
         covering.map(|(period, _)| period.retention).max()
     }
 
-    /// The last moments of the periods in which the limit was applied to all keys. It leaves out those that began before `returned`,
-    /// because the key may have been visited before an undo gave it more versions at that time.
-    pub(super) fn trim_times(&self, returned: Option<WallTime>) -> impl Iterator<Item = WallTime> {
-        let is_certain = move |period: &LimitPeriod| period.end == PeriodEnd::Trimmed && returned < Some(period.since);
-        let trimmed = self.0.iter().filter(move |(period, _)| is_certain(period));
-        trimmed.map(|(_, until)| WallTime::from_millis(until.as_millis().saturating_sub(1)))
+    /// Whether a recovery has made a [cancellation](Self::cancellation).
+    pub(super) fn has_cancellation(&self) -> bool {
+        self.periods.keys().any(LimitPeriod::cancels_all)
     }
 
     fn last_end(&self) -> Option<WallTime> {
-        self.0.values().max().copied()
+        self.periods.values().max().copied()
     }
 
     /// Returns what a catalog must adopt to cancel these periods, and the part up to `now` of the one that the bucket is in.
     pub(super) fn cancellation(&self, record: &BucketRecord, now: WallTime) -> Vec<Change> {
         let mut cancelled = Self::default();
-        if !record.bucket.is_hidden() && (record.retention != Retention::Unlimited || !self.0.is_empty()) {
+        let needs_it = record.retention != Retention::Unlimited || record.lock.is_some() || !self.periods.is_empty();
+        if needs_it && !record.bucket.is_hidden() {
             let until = self.last_end().map_or(now, |last| last.max(now));
             cancelled.cancel(&BucketId::from_record(record), WallTime::EPOCH, until);
         }
@@ -124,6 +143,6 @@ impl FormerLimits {
             subject: Subject::Limit(period.clone()),
             revision: until.as_millis(),
         };
-        self.0.iter().map(change).collect()
+        self.periods.iter().map(change).collect()
     }
 }

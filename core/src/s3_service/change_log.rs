@@ -21,8 +21,8 @@ pub(super) use self::reencryption::Reencryption;
 use super::{BoxFuture, Service, Source};
 use crate::api_server::messages::versions::NewVersion;
 use crate::auth::access_key::AccessKey;
-use crate::base::time::{Instant, WallTime};
-use crate::catalog::changes::{self, Batch, Change, ChangePage, Entry, Subject, entries_of};
+use crate::base::time::Instant;
+use crate::catalog::changes::{self, Batch, Change, ChangePage, Entry, Fact, Subject, entries_of};
 use crate::catalog::interface::{Answer, BucketRequest, ChangeLogRequest, Request};
 use crate::catalog::query::{self, Query};
 use crate::catalog::settings_copy::{self, Series};
@@ -92,8 +92,6 @@ pub(super) struct Writers {
     is_writing: bool,
     /// When the last round has failed with a [`BACKLOG`].
     stuck_since: Option<Instant>,
-    /// The last time of a batch from the future for which this server has made a checkpoint.
-    future_batch: Option<WallTime>,
     waiting: Vec<Waker>,
 }
 
@@ -228,14 +226,14 @@ impl Service {
         let mut last = None;
         let mut before = None;
         let mut has_old = false;
-        let mut latest_time = None;
+        let mut has_future = false;
         while let batches @ [.., oldest] = &*self.batches_before(before).await? {
             for record in batches {
                 let State::Object(stored) = &record.state else { continue };
                 count += 1;
                 bytes += stored.size_bytes;
                 last = last.max(Some(record.version));
-                latest_time = latest_time.max(Some(record.written));
+                has_future |= changes::is_in_future(record.written, self.host.time_of_day());
             }
             has_old = oldest.written + MAX_BATCH_AGE <= self.host.time_of_day();
             before = Some(oldest.version);
@@ -243,15 +241,28 @@ impl Service {
         let first = self.query_directly(query::all_changes(None, 1)).await?;
         // The catalog requests a checkpoint with the special subject `All`.
         let is_requested = first.changes.iter().any(|change| change.subject == Subject::All);
-        // If the clock was set back, the log must soon forget the limits of old versions that seem to last into the future.
-        let future_batch = latest_time.filter(|time| changes::is_in_future(*time, self.host.time_of_day()));
-        let is_clock_set_back = future_batch > self.host.state(|state| state.writers.future_batch);
         let has_many = count > self.config.spare_batches + bytes / FULL_BATCH_BYTES;
-        if is_requested || has_old || is_clock_set_back || has_many {
-            self.checkpoint(last).await?;
-            self.host.state(|state| state.writers.future_batch = future_batch);
+        let is_due = is_requested || has_old || has_many || (has_future && self.has_expired_limit().await?);
+        if is_due { self.checkpoint(last).await } else { Ok(()) }
+    }
+
+    /// Whether a checkpoint would forget a [period](changes::LimitPeriod). If the clock was set back, that must happen soon.
+    async fn has_expired_limit(&self) -> Result<bool, S3Error> {
+        // Periods sort right after the access keys. This skips the kept versions before those, of which there can be very many.
+        let mut after = "zzzzzzzz".parse().ok().map(Subject::Key);
+        loop {
+            let page = self.query_directly(all_subjects(after)).await?;
+            let last = page.changes.get(PAGE - 1).map(|last| last.subject.clone());
+            after = last.filter(|last| matches!(last, Subject::Key(_) | Subject::Limit(_)));
+            let periods = page.changes.into_iter().filter(|change| matches!(change.subject, Subject::Limit(_)));
+            let mut entries = periods.map(|change| Entry::new(change, Fact::Gone));
+            if entries.any(|entry| entry.has_expired(self.host.time_of_day(), &BTreeSet::new())) {
+                return Ok(true);
+            }
+            if after.is_none() {
+                return Ok(false);
+            }
         }
-        Ok(())
     }
 
     /// Stores all entries again, and removes the batches up to this one.

@@ -61,7 +61,7 @@ impl LimitPeriod {
     }
 
     /// Whether this is unlimited from the very beginning. A recovery logs such a period if it doubts all that have begun so far.
-    pub(super) fn cancels_all(&self) -> bool {
+    pub(crate) fn cancels_all(&self) -> bool {
         self.retention == Retention::Unlimited && self.since == WallTime::EPOCH
     }
 

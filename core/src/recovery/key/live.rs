@@ -7,11 +7,11 @@ use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use super::surplus::beyond_limit;
+use super::surplus::{Limits, beyond_limit};
 use super::{KeyFindings, KeyPlan, RebuildOptions, Removal, Renumbering, ReservedNumber, Restoration, Update};
 use crate::base::address::ServerAddress;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Change, Fact, Subject};
+use crate::catalog::changes::{Change, Subject};
 use crate::catalog::history::BucketId;
 use crate::catalog::rebuild::LATE;
 use crate::catalog::settings_copy::{self, Series};
@@ -186,14 +186,12 @@ impl<'f> Planner<'_, 'f> {
         }
         // Their copies may not be removed yet, or an undo window keeps them and the log has not told of that.
         self.drop_candidates(replaced_nulls(&self.candidates, &findings.moves, self.rules));
-        // An unread part of the log may have a higher limit or a lock. We take that risk only after a removal whose entry does not
-        // tell what was below it, because an overwritten version could otherwise become the current one.
-        let lacks_gap = findings.removals.iter().any(|removal| removal.was_written() && removal.fact == Fact::Gone);
-        let trusts_log = self.survey.is_log_complete() || lacks_gap;
         let has_several_writes = findings.blobs.len() + findings.removals.len() > 1 || !findings.moves.is_empty();
         // A restored catalog that has taken writes did not know all versions, so counting them proves nothing.
-        if has_several_writes && trusts_log && findings.has_ascending_numbers() {
-            self.drop_candidates(beyond_limit(findings, &self.candidates, self.bucket, self.rules));
+        if has_several_writes && findings.has_ascending_numbers() {
+            let limits =
+                Limits { bucket: self.bucket, rules: self.rules, is_log_complete: self.survey.is_log_complete() };
+            self.drop_candidates(beyond_limit(findings, &self.candidates, limits));
         }
     }
 

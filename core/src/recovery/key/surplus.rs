@@ -1,4 +1,4 @@
-//! Finds the versions that the bucket's *limit* of old versions has removed, although a disk still has them.
+//! Finds the versions that the bucket's *limit* of old versions has removed, although a disk or a backup still has them.
 //!
 //! The log has no entries about them. So this repeats the key's writes and removals in their order, each write under the
 //! [limit of its time](crate::recovery::limits). A version goes only if enough later ones were certainly there. In case of doubt it
@@ -9,79 +9,98 @@ use alloc::vec::Vec;
 
 use super::KeyFindings;
 use crate::base::time::WallTime;
+use crate::catalog::changes::Fact;
 use crate::catalog::{Lock, VersionRules, Versioning};
 use crate::object::{BlobId, Retention};
 use crate::recovery::buckets::BucketPlan;
 use crate::recovery::displaced::{Candidates, is_null};
 use crate::recovery::finding::{Finding, WriteOrder};
+use crate::recovery::limits::Trimming;
 
-/// The candidates that the limit has removed. `rules` are those that the bucket has after the recovery.
-pub(super) fn beyond_limit(
-    findings: &KeyFindings,
-    candidates: &Candidates<'_>,
-    bucket: &BucketPlan,
-    rules: VersionRules,
-) -> Vec<BlobId> {
-    let mut replay =
-        Replay { bucket, rules, present: BTreeMap::new(), uncounted: BTreeSet::new(), null: None, gone: Vec::new() };
-    let mut steps = BTreeMap::new();
-    let named_live = findings.last_named_live();
-    for (&blob, &finding) in candidates {
-        let Some(order) = finding.write_order() else { continue };
-        let stayed_until = stayed_until(finding, order).max(named_live.get(&order.version).copied());
-        let version = Version { order, blob, finding: Some(finding), stayed_until };
-        match findings.moves.last_moved(blob) {
-            Some(returned) => steps.insert(Moment::new(returned, Phase::Arrival, order), Step::Return(version)),
-            None => steps.insert(Moment::new(order.written, Phase::Arrival, order), Step::Write(version)),
-        };
-    }
-    let mut add_removed = |blob: BlobId, order: WriteOrder, removed_at: WallTime| {
-        let version = Version { order, blob, finding: None, stayed_until: None };
-        steps.insert(Moment::new(order.written, Phase::Arrival, order), Step::Write(version));
-        steps.insert(Moment::new(removed_at, Phase::Removal, order), Step::Removal(order));
-    };
-    // A version that an undo window has kept may have left the key at any time since it was written, and more than once. Its
-    // removal is logged only when the window has passed.
-    for (blob, order) in findings.moves.kept() {
-        add_removed(blob, order, order.written);
-    }
-    for removal in &findings.removals {
-        let Some(order) = removal.write_order() else { continue };
-        let may_have_been_kept = bucket.may_have_had_window_since(order.written);
-        let removed_at = if may_have_been_kept { order.written } else { removal.removed_at().max(order.written) };
-        add_removed(removal.blob, order, removed_at);
-    }
+/// The candidates that the limit has removed.
+pub(super) fn beyond_limit(findings: &KeyFindings, candidates: &Candidates<'_>, limits: Limits<'_>) -> Vec<BlobId> {
+    let mut timeline = Timeline::default();
+    timeline.add_candidates(findings, candidates);
+    timeline.add_removed(findings, limits.bucket);
     let last_return = candidates.keys().filter_map(|blob| findings.moves.last_moved(*blob)).max();
-    for time in bucket.former_limits.trim_times(last_return) {
-        steps.insert(Moment { time, rank: None, phase: Phase::Arrival }, Step::Trim);
-    }
-    for (moment, step) in steps {
+    timeline.add_trimmings(&limits.bucket.former_limits.trimmings, last_return);
+
+    let mut replay =
+        Replay { limits, present: BTreeMap::new(), uncounted: BTreeSet::new(), null: None, gone: Vec::new() };
+    for (moment, step) in timeline.steps {
         replay.take(moment.time, step);
     }
     replay.gone
 }
 
-/// Until when a lock has protected this version, or an entry about it shows that it was there.
-fn stayed_until(finding: &Finding, order: WriteOrder) -> Option<WallTime> {
-    let locked_until = finding.properties().and_then(|all| Lock::from_properties(&all).until(order.written));
-    let last_change = finding.revisions.values().max().copied().map(WallTime::from_millis);
-    locked_until.max(last_change)
+/// What is known about the rules under which a bucket's versions were written.
+#[derive(Clone, Copy)]
+pub(super) struct Limits<'a> {
+    pub(super) bucket: &'a BucketPlan,
+    /// Those that the bucket has after the recovery.
+    pub(super) rules: VersionRules,
+    pub(super) is_log_complete: bool,
 }
 
-/// A candidate, or a version that the log calls removed or kept.
+impl Limits<'_> {
+    fn at(self, time: WallTime) -> Retention {
+        // An unread part of the log may have a higher limit, or a lock.
+        if self.is_log_complete { self.bucket.limit_at(time) } else { Retention::Unlimited }
+    }
+
+    fn for_write(self, version: Version<'_>) -> Retention {
+        let written = version.order.written;
+        let has_present_limit = self.bucket.has_present_limit_at(written);
+        // Here even a doubtful limit is better than none. What this write has replaced could become the current version.
+        if has_present_limit && matches!(version.source, Source::RemovedWithoutGap) {
+            return self.rules.retention;
+        }
+        // A release that wrote no commit proofs may have changed the limit without logging that.
+        let is_history_known = version.blob.commit_proof().is_some() || has_present_limit;
+        if is_history_known { self.at(written) } else { Retention::Unlimited }
+    }
+
+    fn may_be_null(self, version: Version<'_>) -> bool {
+        if self.rules.versioning.is_none() {
+            return false;
+        }
+        let logged = self.bucket.logged_versioning().filter(|logged| version.order.written > logged.since);
+        let mode = logged.map(|logged| logged.mode);
+        let Some(finding) = version.finding() else { return mode != Some(Versioning::Enabled) };
+        // Only its entry tells that a delete marker is `null`, and the catalog may have been lost before that was stored.
+        let may_lack_entry = finding.properties().is_none() && mode == Some(Versioning::Suspended);
+        is_null(finding, self.rules) || may_lack_entry || finding.has_id_from_recovery
+    }
+}
+
 #[derive(Clone, Copy)]
 struct Version<'a> {
     order: WriteOrder,
     blob: BlobId,
-    /// `None` if it is no candidate.
-    finding: Option<&'a Finding>,
-    /// The limit has certainly not removed it up to this time.
-    stayed_until: Option<WallTime>,
+    source: Source<'a>,
 }
 
-impl Version<'_> {
+/// How we know of a version.
+#[derive(Clone, Copy)]
+enum Source<'a> {
+    Candidate {
+        finding: &'a Finding,
+        /// The limit has certainly not removed it up to this time.
+        stayed_until: Option<WallTime>,
+    },
+    /// The log says that it was removed, or that an undo window keeps it.
+    Removed,
+    /// The same, but the entry does not tell which version was below it.
+    RemovedWithoutGap,
+}
+
+impl<'a> Version<'a> {
+    const fn finding(self) -> Option<&'a Finding> {
+        if let Source::Candidate { finding, .. } = self.source { Some(finding) } else { None }
+    }
+
     fn is_in_catalog(self) -> bool {
-        self.finding.is_some_and(|finding| finding.held.is_some())
+        self.finding().is_some_and(|finding| finding.held.is_some())
     }
 }
 
@@ -90,15 +109,14 @@ enum Step<'a> {
     /// An undo brings the version back, which removes no other.
     Return(Version<'a>),
     Removal(WriteOrder),
-    /// The background maintenance has applied the limit to all keys.
-    Trim,
+    Trim(Trimming),
 }
 
 /// Orders the steps. Within one millisecond, the steps of a version come before those of later versions.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Moment {
     time: WallTime,
-    rank: Option<WriteOrder>,
+    version: Option<WriteOrder>,
     phase: Phase,
 }
 
@@ -108,15 +126,74 @@ enum Phase {
     Removal,
 }
 
-impl Moment {
-    const fn new(time: WallTime, phase: Phase, order: WriteOrder) -> Self {
-        Self { time, rank: Some(order), phase }
+/// What has happened to one key.
+#[derive(Default)]
+struct Timeline<'a> {
+    steps: BTreeMap<Moment, Step<'a>>,
+}
+
+impl<'a> Timeline<'a> {
+    fn add_candidates(&mut self, findings: &KeyFindings, candidates: &Candidates<'a>) {
+        let named_live = findings.last_named_live();
+        for (&blob, &finding) in candidates {
+            let Some(order) = finding.write_order() else { continue };
+            let locked_until = finding.properties().and_then(|all| Lock::from_properties(&all).until(order.written));
+            let last_change = finding.revisions.values().max().copied().map(WallTime::from_millis);
+            let stayed_until = locked_until.max(last_change).max(named_live.get(&order.version).copied());
+            let version = Version { order, blob, source: Source::Candidate { finding, stayed_until } };
+            match findings.moves.last_moved(blob) {
+                Some(returned) => self.add_arrival(returned, order, Step::Return(version)),
+                None => self.add_arrival(order.written, order, Step::Write(version)),
+            }
+        }
+    }
+
+    /// A version that an undo window has kept may have left the key at any time since it was written, and more than once. Its
+    /// removal is logged only when the window has passed. So it counts at its own write only.
+    fn add_removed(&mut self, findings: &KeyFindings, bucket: &BucketPlan) {
+        for (blob, order) in findings.moves.kept() {
+            self.add_lifetime(Version { order, blob, source: Source::Removed }, order.written);
+        }
+        for removal in &findings.removals {
+            let Some(order) = removal.write_order() else { continue };
+            let may_have_been_kept = bucket.may_have_had_window_since(order.written);
+            let removed_at = if may_have_been_kept { order.written } else { removal.removed_at().max(order.written) };
+            let source = if removal.fact == Fact::Gone { Source::RemovedWithoutGap } else { Source::Removed };
+            self.add_lifetime(Version { order, blob: removal.blob, source }, removed_at);
+        }
+    }
+
+    /// A trimming may have passed this key before an undo gave it more versions, which was last at `last_return`.
+    fn add_trimmings(&mut self, trimmings: &[Trimming], last_return: Option<WallTime>) {
+        for &trimming in trimmings.iter().filter(|trimming| last_return < Some(trimming.since)) {
+            self.steps
+                .insert(Moment { time: trimming.time, version: None, phase: Phase::Arrival }, Step::Trim(trimming));
+        }
+    }
+
+    fn add_arrival(&mut self, time: WallTime, order: WriteOrder, step: Step<'a>) {
+        self.steps.insert(Moment { time, version: Some(order), phase: Phase::Arrival }, step);
+    }
+
+    fn add_lifetime(&mut self, version: Version<'a>, removed_at: WallTime) {
+        let order = version.order;
+        self.add_arrival(order.written, order, Step::Write(version));
+        self.steps
+            .insert(Moment { time: removed_at, version: Some(order), phase: Phase::Removal }, Step::Removal(order));
     }
 }
 
+/// One time at which the limit was applied to the key.
+#[derive(Clone, Copy)]
+struct Cut {
+    time: WallTime,
+    limit: Retention,
+    /// Whether the catalog that is being recovered has seen its cause.
+    is_in_catalog: bool,
+}
+
 struct Replay<'a> {
-    bucket: &'a BucketPlan,
-    rules: VersionRules,
+    limits: Limits<'a>,
     present: BTreeMap<WriteOrder, Version<'a>>,
     /// Those among them that take no room, because they may be gone or cannot be read.
     uncounted: BTreeSet<WriteOrder>,
@@ -130,72 +207,48 @@ impl<'a> Replay<'a> {
         match step {
             Step::Write(version) => {
                 self.add(version);
-                self.apply_limit(time, self.limit_for_write(version), version);
+                self.cut(Cut { time, limit: self.limits.for_write(version), is_in_catalog: version.is_in_catalog() });
             }
             Step::Return(version) => self.add(version),
-            Step::Removal(order) => {
-                self.present.remove(&order);
-                self.uncounted.remove(&order);
-            }
-            Step::Trim => {
-                if let Some(&latest) = self.present.values().next_back() {
-                    self.apply_limit(time, self.bucket.limit_at(time), latest);
-                }
+            Step::Removal(order) => self.remove(order),
+            Step::Trim(Trimming { is_in_catalog, .. }) => {
+                self.cut(Cut { time, limit: self.limits.at(time), is_in_catalog });
             }
         }
     }
 
     fn add(&mut self, version: Version<'a>) {
         self.present.insert(version.order, version);
-        if version.finding.is_some_and(|finding| !finding.is_readable()) {
+        if version.finding().is_some_and(|finding| !finding.is_readable()) {
             self.uncounted.insert(version.order);
         }
-        if !self.may_be_null(version) {
+        if !self.limits.may_be_null(version) {
             return;
         }
         let replaced = self.null.take().filter(|null| self.present.contains_key(null));
         self.uncounted.extend(replaced);
         // A version whose removal is logged was not replaced.
-        self.null = version.finding.map(|_| version.order);
+        self.null = version.finding().map(|_| version.order);
     }
 
-    fn may_be_null(&self, version: Version<'_>) -> bool {
-        if self.rules.versioning.is_none() {
-            return false;
-        }
-        let logged = self.bucket.logged_versioning().filter(|logged| version.order.written > logged.since);
-        let mode = logged.map(|logged| logged.mode);
-        let Some(finding) = version.finding else { return mode != Some(Versioning::Enabled) };
-        // Only its entry tells that a delete marker is `null`, and the catalog may have been lost before that was stored.
-        let may_lack_entry = finding.properties().is_none() && mode == Some(Versioning::Suspended);
-        is_null(finding, self.rules) || may_lack_entry || finding.has_id_from_recovery
+    fn remove(&mut self, order: WriteOrder) {
+        self.present.remove(&order);
+        self.uncounted.remove(&order);
     }
 
-    fn limit_for_write(&self, version: Version<'_>) -> Retention {
-        let written = version.order.written;
-        let has_present_limit = self.bucket.has_present_limit_at(written);
-        // This holds even for a cancelled time. What a removed write has replaced could otherwise become the current version.
-        if has_present_limit && version.finding.is_none() {
-            return self.rules.retention;
-        }
-        // A release that wrote no commit proofs may have changed the limit without logging that.
-        let is_history_known = version.blob.commit_proof().is_some() || has_present_limit;
-        if is_history_known { self.bucket.limit_at(written) } else { Retention::Unlimited }
-    }
-
-    /// Removes the oldest versions for which the limit leaves no room. `latest` is the key's current version at this time.
-    fn apply_limit(&mut self, time: WallTime, limit: Retention, latest: Version<'_>) {
+    /// Removes the oldest versions for which the limit leaves no room.
+    fn cut(&mut self, cut: Cut) {
         while let Some((&order, &oldest)) = self.present.first_key_value() {
             let counted = self.present.len() - self.uncounted.len();
             let later_versions = counted - usize::from(!self.uncounted.contains(&order));
-            if limit.keeps(later_versions) {
+            if cut.limit.keeps(later_versions) {
                 return;
             }
-            self.present.remove(&order);
-            self.uncounted.remove(&order);
-            // A catalog that has both versions knows better than we do.
-            let is_kept_by_catalog = oldest.is_in_catalog() && latest.is_in_catalog();
-            if oldest.finding.is_some() && !is_kept_by_catalog && oldest.stayed_until < Some(time) {
+            self.remove(order);
+            let Source::Candidate { stayed_until, .. } = oldest.source else { continue };
+            // A catalog that has seen the cause, and still has the version, knows better than we do.
+            let is_kept_by_catalog = cut.is_in_catalog && oldest.is_in_catalog();
+            if !is_kept_by_catalog && stayed_until < Some(cut.time) {
                 self.gone.push(oldest.blob);
             }
         }

@@ -16,6 +16,13 @@ impl Run {
         self.visible_versions().into_iter().map(Version::number).collect()
     }
 
+    fn enable_object_lock(&mut self) {
+        self.take(SetVersioning(Versioning::Enabled));
+        let name = lock::SETTING.parse().unwrap();
+        let value = Some(BucketLock::default().to_xml().parse().unwrap());
+        self.store.logged(Request::Bucket(BucketRequest::SetSetting { bucket: bucket(), name, value }));
+    }
+
     fn backup(&self) -> Catalog {
         self.store.catalog.lock().unwrap().0.clone()
     }
@@ -50,6 +57,17 @@ fn what_a_lowered_limit_has_removed_stays_gone() {
     let three_versions = [SetLimit(Unlimited), Put, Put, Put];
     check_steps(&three_versions, &[SetLimit(Old(1)), Trim, Remove(0)]);
     check_steps(&three_versions, &[SetLimit(Old(0)), Trim, SetLimit(Unlimited)]);
+}
+
+#[test]
+fn a_backup_does_not_bring_back_what_a_lowered_limit_has_removed() {
+    let mut run = Run::new();
+    run.take_all(&[SetLimit(Unlimited), Put, Put, Put]);
+    let backup = run.backup();
+    run.take_all(&[SetLimit(Old(1)), Trim, SetLimit(Unlimited)]);
+    run.restore(backup);
+    run.store.recover();
+    assert_eq!(run.visible_numbers(), [3, 2]);
 }
 
 #[test]
@@ -115,7 +133,7 @@ fn a_recovery_that_cannot_read_the_raised_limit_costs_no_version() {
     let backup = run.backup();
     run.store.logged(set_limit(9));
     let raise = run.store.found(changes::path()).record.blob;
-    run.take_all(&[Put, Put]);
+    run.take_all(&[Put, Put, Put, Remove(0)]);
     run.store.blobs.lock().unwrap().get_mut(&raise).unwrap().1 = "damaged".into();
     run.restore(backup);
     mend(run.store.survey(true).unwrap());
@@ -184,10 +202,8 @@ fn a_write_from_before_the_versioning_has_not_replaced_a_version_that_has_outliv
 fn a_version_that_was_locked_has_outlasted_the_limit() {
     for is_released in [false, true] {
         let mut run = Run::new();
-        run.take_all(&[SetLimit(Old(1)), SetVersioning(Versioning::Enabled)]);
-        let value = Some(BucketLock::default().to_xml().parse().unwrap());
-        let name = lock::SETTING.parse().unwrap();
-        run.store.logged(Request::Bucket(BucketRequest::SetSetting { bucket: bucket(), name, value }));
+        run.take(SetLimit(Old(1)));
+        run.enable_object_lock();
         let version = run.store.put_with(path(), "held".into(), " s3-legal-hold=ON");
         run.take_all(&[Put, Put, Remove(0)]);
         if is_released {
@@ -197,6 +213,19 @@ fn a_version_that_was_locked_has_outlasted_the_limit() {
         assert_eq!(run.visible_numbers(), [2, 1]);
         run.check_recoveries(&[]);
     }
+}
+
+#[test]
+fn only_locked_versions_outlast_a_former_limit() {
+    let mut run = Run::new();
+    run.take(SetLimit(Old(1)));
+    run.enable_object_lock();
+    run.store.put_with(path(), "held".into(), " s3-legal-hold=ON");
+    run.take(Put);
+    let on_old_disk = run.stored_blobs();
+    run.take_all(&[Put, Put, SetLimit(Unlimited)]);
+    assert_eq!(run.visible_numbers(), [4, 3, 1]);
+    run.check_recoveries(&on_old_disk);
 }
 
 /// The restored catalog believes that its limit has applied all the time.

@@ -1,6 +1,7 @@
 //! The log while the catalog fails over to a standby, and after its clock was set back.
 
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -157,6 +158,9 @@ fn a_period_that_ends_in_the_future_is_forgotten_at_the_next_check() {
     let execute = |request: Request| server.catalogs.lock().unwrap().primary.execute(ahead, &request);
     let period = Change { subject: "limit photos 1 2 0 changed".parse().unwrap(), revision: ahead.as_millis() };
     execute(Request::ChangeLog(ChangeLogRequest::Adopt(alloc::vec![period.clone()])));
+    // These sort before the period, and fill more than a page.
+    let deleted_bucket = |number| Change { subject: format!("deletion bucket-{number}").parse().unwrap(), revision: 5 };
+    execute(Request::ChangeLog(ChangeLogRequest::Adopt((0..=super::PAGE).map(deleted_bucket).collect())));
     execute(Request::Bucket(BucketRequest::Create { bucket: changes::path().bucket }));
     let state = catalog::State::Object(catalog::Stored::of_blob(1, Checksum::new([1; 32]), None, Metadata::default()));
     let record = VersionRecord { version: Version::FIRST, blob: BlobId::from_bytes([7; 16]), state, written: ahead };
@@ -165,7 +169,7 @@ fn a_period_that_ends_in_the_future_is_forgotten_at_the_next_check() {
 
     // The checkpoint then waits before it removes the earlier batches.
     let _waits = Service::new(server.clone(), Settings::default()).compact_changes().now_or_never();
-    let list = ChangeLogRequest::List { only_marked: false, after: None, limit: 9 };
+    let list = ChangeLogRequest::List { only_marked: false, after: None, limit: 2 * super::PAGE };
     let Answer::ChangeLog(page) = execute(Request::ChangeLog(list)) else { panic!("it lists changes") };
     assert!(!page.changes.contains(&period));
 }
