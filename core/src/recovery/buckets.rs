@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use super::evidence::Evidence;
-use super::limits::FormerLimits;
+use super::limits::{FormerLimits, LoggedLimits};
 use super::log::{EntrySource, Log, SourcedEntry};
 use super::{Choices, SettingsSource, Survey};
 use crate::base::time::WallTime;
@@ -36,6 +36,8 @@ pub(super) struct BucketPlan {
     retention_since: Option<WallTime>,
     /// How many it has kept before.
     pub(super) former_limits: FormerLimits,
+    /// After a recovery without some disks, all buckets with Object Lock keep all versions. The log does not tell for how long.
+    may_have_kept_all: bool,
     /// The last logged change of those settings that decide whether a new version has an ID.
     versioning_since: Option<WallTime>,
     /// The undo windows of the buckets that have or had this name, by their creation times.
@@ -88,9 +90,7 @@ impl BucketPlan {
         if self.has_present_limit_at(time) {
             return former.map_or(record.retention, |former| former.max(record.retention));
         }
-        // After a recovery without some disks, a bucket with Object Lock keeps all versions. The log does not tell for how long.
-        let may_have_kept_all = record.lock.is_some() && self.former_limits.has_cancellation();
-        former.filter(|_| !may_have_kept_all).unwrap_or(Retention::Unlimited)
+        former.filter(|_| !self.may_have_kept_all).unwrap_or(Retention::Unlimited)
     }
 
     /// Whether the bucket has an undo window, or may have had one at this time or later.
@@ -159,6 +159,7 @@ impl Survey<'_> {
         let names = present.keys().chain(copied.keys()).chain(self.log.buckets.keys()).chain(self.evidence.keys());
         let names = names.chain(self.log.deleted_buckets.keys().map(|id| &id.bucket));
         let mut plans: BTreeMap<_, _> = names.map(|name| (name.clone(), BucketPlan::default())).collect();
+        let has_cancellation = self.log.limits.values().any(LoggedLimits::has_cancellation);
         for (name, plan) in &mut plans {
             plan.present = present.remove(name);
             self.plan_bucket(name, plan, copied.get(name));
@@ -171,6 +172,7 @@ impl Survey<'_> {
             {
                 let id = BucketId::from_record(&wanted.record);
                 plan.former_limits = limits.former_limits(&id, choices.least_retention, self.now);
+                plan.may_have_kept_all = has_cancellation && wanted.record.lock.is_some();
             }
             if !name.is_hidden()
                 && let Some(BucketSettings { record, .. }) = &mut plan.wanted

@@ -51,6 +51,11 @@ impl LoggedLimits {
         }
     }
 
+    /// Whether a recovery has logged a [cancellation](FormerLimits::cancellation).
+    pub(super) fn has_cancellation(&self) -> bool {
+        self.periods.keys().any(LimitPeriod::cancels_all)
+    }
+
     /// The periods of one bucket, with the doubtful ones cancelled. So are those with a limit below `least`, because the operator
     /// wants to get the versions back that they have removed.
     pub(super) fn former_limits(&self, id: &BucketId, least: Option<Retention>, now: Option<WallTime>) -> FormerLimits {
@@ -117,11 +122,6 @@ impl FormerLimits {
         covering.map(|(period, _)| period.retention).max()
     }
 
-    /// Whether a recovery has made a [cancellation](Self::cancellation).
-    pub(super) fn has_cancellation(&self) -> bool {
-        self.periods.keys().any(LimitPeriod::cancels_all)
-    }
-
     fn last_end(&self) -> Option<WallTime> {
         self.periods.values().max().copied()
     }
@@ -129,8 +129,7 @@ impl FormerLimits {
     /// Returns what a catalog must adopt to cancel these periods, and the part up to `now` of the one that the bucket is in.
     pub(super) fn cancellation(&self, record: &BucketRecord, now: WallTime) -> Vec<Change> {
         let mut cancelled = Self::default();
-        let needs_it = record.retention != Retention::Unlimited || record.lock.is_some() || !self.periods.is_empty();
-        if needs_it && !record.bucket.is_hidden() {
+        if !record.bucket.is_hidden() {
             let until = self.last_end().map_or(now, |last| last.max(now));
             cancelled.cancel(&BucketId::from_record(record), WallTime::EPOCH, until);
         }

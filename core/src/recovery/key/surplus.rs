@@ -90,7 +90,7 @@ enum Source<'a> {
     },
     /// The log says that it was removed, or that an undo window keeps it.
     Removed,
-    /// The same, but the entry does not tell which version was below it.
+    /// The same, in a key with a removal whose entries do not tell which version was below it.
     RemovedWithoutGap,
 }
 
@@ -154,11 +154,14 @@ impl<'a> Timeline<'a> {
         for (blob, order) in findings.moves.kept() {
             self.add_lifetime(Version { order, blob, source: Source::Removed }, order.written);
         }
+        let with_gap = findings.removals.iter().filter(|removal| removal.fact != Fact::Gone);
+        let with_gap: BTreeSet<BlobId> = with_gap.map(|removal| removal.blob).collect();
+        let lacks_gap = findings.removals.iter().any(|one| one.was_written() && !with_gap.contains(&one.blob));
+        let source = if lacks_gap { Source::RemovedWithoutGap } else { Source::Removed };
         for removal in &findings.removals {
             let Some(order) = removal.write_order() else { continue };
             let may_have_been_kept = bucket.may_have_had_window_since(order.written);
             let removed_at = if may_have_been_kept { order.written } else { removal.removed_at().max(order.written) };
-            let source = if removal.fact == Fact::Gone { Source::RemovedWithoutGap } else { Source::Removed };
             self.add_lifetime(Version { order, blob: removal.blob, source }, removed_at);
         }
     }

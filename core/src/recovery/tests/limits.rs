@@ -23,6 +23,12 @@ impl Run {
         self.store.logged(Request::Bucket(BucketRequest::SetSetting { bucket: bucket(), name, value }));
     }
 
+    fn recover_without_some_disks(&self) {
+        let mut survey = self.store.survey(false).unwrap();
+        survey.options.lacks_servers = true;
+        mend(survey);
+    }
+
     fn backup(&self) -> Catalog {
         self.store.catalog.lock().unwrap().0.clone()
     }
@@ -149,21 +155,40 @@ fn a_recovery_that_cannot_read_the_raised_limit_costs_no_version() {
 #[test]
 fn an_overwritten_version_does_not_become_current_while_disks_are_not_read() {
     let mut run = Run::new();
-    let recover_without_some = |run: &Run| {
-        let mut survey = run.store.survey(false).unwrap();
-        survey.options.lacks_servers = true;
-        mend(survey);
-    };
-    recover_without_some(&run);
+    run.recover_without_some_disks();
     run.take(Put);
     let on_old_disk = run.stored_blobs();
     run.take_all(&[Put, Remove(0)]);
     run.store.lose_catalog();
-    recover_without_some(&run);
+    run.recover_without_some_disks();
     run.return_disk(&on_old_disk);
     run.store.lose_catalog();
-    recover_without_some(&run);
+    run.recover_without_some_disks();
     assert_eq!(run.visible_versions(), []);
+}
+
+#[test]
+fn an_overwritten_version_does_not_become_current_if_only_the_last_removal_lacks_a_gap() {
+    let mut run = Run::new();
+    run.take_all(&[SetLimit(Old(1)), Put]);
+    let on_old_disk = run.stored_blobs();
+    run.take_all(&[Put, Put, Remove(0)]);
+    run.recover_without_some_disks();
+    run.take(Remove(0));
+    run.check_recoveries(&on_old_disk);
+}
+
+#[test]
+fn what_object_lock_has_kept_while_disks_were_missing_stays() {
+    let mut run = Run::new();
+    run.store.logged(Request::Bucket(BucketRequest::Delete { bucket: bucket() }));
+    run.recover_without_some_disks();
+    run.store.logged(Request::Bucket(BucketRequest::Create { bucket: bucket() }));
+    run.take(SetLimit(Old(1)));
+    run.enable_object_lock();
+    run.take_all(&[Put, Put, Put, SetLimit(Unlimited)]);
+    assert_eq!(run.visible_numbers(), [3, 2, 1]);
+    run.check_recoveries(&[]);
 }
 
 #[test]
