@@ -128,6 +128,7 @@ enum Progress {
 enum Step {
     ReadingVersion,
     ReadingLatest,
+    FindingBlob { blob: BlobId },
     Labelling { blob: BlobId },
     Rechecking,
 }

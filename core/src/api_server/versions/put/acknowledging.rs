@@ -5,6 +5,8 @@
 //! | reading version | the catalog tells the time for the label                  | labelling                   |
 //! | reading version | the version is gone already                               | reading latest              |
 //! | reading latest  | the catalog returns the version that the answer relies on | labelling                   |
+//! | reading latest  | that version has no holders                               | finding blob                |
+//! | finding blob    | the catalog lists its blob, so its copies are really gone | labelling                   |
 //! | labelling       | the label is durable                                      | done; clearing, if it is due |
 //! | labelling       | a holder lacks the blob                                   | reading version, or latest  |
 //! | labelling       | it is durable, but that took long                         | rechecking                  |
@@ -87,11 +89,14 @@ impl PutVersion {
     }
 
     fn read_version(&mut self, context: &mut Context<'_>) {
-        self.state = Progress::Acknowledging(Step::ReadingVersion);
-        context.ask_catalog(
-            self.request,
-            Request::Blob(BlobRequest::List { on: None, after: self.blob.before(), limit: 1 }),
-        );
+        self.list_blob(Step::ReadingVersion, self.blob, context);
+    }
+
+    /// The answer begins with this blob if the catalog has it as a version.
+    fn list_blob(&mut self, step: Step, blob: BlobId, context: &mut Context<'_>) {
+        self.state = Progress::Acknowledging(step);
+        context
+            .ask_catalog(self.request, Request::Blob(BlobRequest::List { on: None, after: blob.before(), limit: 1 }));
     }
 
     /// Answers when the latest version of the key has its label.
@@ -110,6 +115,10 @@ impl PutVersion {
             return self.give_up("the new version was removed before it was recorded on the disks".into(), context);
         }
         match latest.filter(|found| found.record.blob.commit_proof().is_some() && context.upkeep.is_some()) {
+            // A damaged catalog may have lost the holders, whose copies then still need their label.
+            Some(Found { record, holders }) if holders.is_empty() => {
+                self.list_blob(Step::FindingBlob { blob: record.blob }, record.blob, context);
+            }
             Some(found) => self.await_label(found.record.blob, Labelling::of_found(found), context),
             None => self.acknowledge(context),
         }
@@ -176,6 +185,17 @@ impl PutVersion {
                 }
             }
             (Step::ReadingLatest, Ok(Answer::Version(VersionAnswer::Found(latest)))) => self.rely_on(latest, context),
+            (Step::FindingBlob { blob }, Ok(Answer::Blob(BlobAnswer::Listed(page)))) => {
+                match page.first().filter(|held| held.record.blob == blob) {
+                    Some(held) => {
+                        let found = Found { record: held.record.clone(), holders: held.holders.clone() };
+                        self.await_label(blob, Labelling::of_found(found), context);
+                    }
+                    None => {
+                        self.give_up("the catalog does not know which disks have the latest version".into(), context)
+                    }
+                }
+            }
             (Step::Rechecking, Ok(Answer::Blob(BlobAnswer::Settled(outcomes)))) => {
                 if matches!(outcomes[..], [(_, BlobOutcome::Kept(_) | BlobOutcome::Gone(_))]) {
                     self.acknowledge(context);
@@ -189,9 +209,7 @@ impl PutVersion {
                 }
                 self.give_up(failure.into_reason(), context);
             }
-            (Step::ReadingVersion | Step::ReadingLatest | Step::Labelling { .. } | Step::Rechecking, Ok(_)) => {
-                unreachable!("the answer of the catalog fits the request")
-            }
+            (_, Ok(_)) => unreachable!("the answer of the catalog fits the request"),
         }
     }
 
