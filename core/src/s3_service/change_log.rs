@@ -248,7 +248,7 @@ impl Service {
 
     /// Whether a checkpoint would forget a [period](changes::LimitPeriod). If the clock was set back, that must happen soon.
     async fn has_expired_limit(&self) -> Result<bool, S3Error> {
-        // Periods sort right after the access keys. This skips the kept versions before those, of which there can be very many.
+        // Periods sort right after the access keys. Starting there skips the kept versions, which can be very many.
         let mut after = "zzzzzzzz".parse().ok().map(Subject::Key);
         loop {
             let page = self.query_directly(all_subjects(after)).await?;

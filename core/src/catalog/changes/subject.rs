@@ -92,7 +92,7 @@ impl Subject {
         }
     }
 
-    /// The subjects of which one is marked when this bucket gets a limit of old versions.
+    /// A catalog marks one of these two subjects whenever this bucket gets a limit of old versions.
     #[must_use]
     #[doc(hidden)]
     pub fn setting_limit(bucket: &Bucket) -> [Self; 2] {
