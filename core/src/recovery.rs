@@ -82,6 +82,9 @@ use crate::object::{BlobId, Bucket, ObjectPath, Retention, Version, is_log};
 /// How many rows are read or written at a time.
 const PAGE: usize = 500;
 
+/// How long after another server's first copy of the settings a server may store its own. It first has to derive a key.
+const SAME_MOMENT: Duration = Duration::from_secs(60);
+
 /// What a recovery needs from the outside.
 pub trait Driver: Sync {
     /// Asks the catalog.
@@ -258,6 +261,8 @@ pub struct Recovery<'a> {
     log: Log,
     /// The [copies of the settings](settings_copy) that the data servers hold.
     found_settings: FoundBlobs,
+    /// The blobs with a [damaged label](Self::note_damaged_label).
+    damaged_labels: BTreeSet<BlobId>,
     /// The copy of the settings that the catalog has.
     catalog_settings: Option<VersionRecord>,
     last_write_by_run: BTreeMap<Incarnation, WallTime>,
@@ -294,6 +299,7 @@ impl<'a> Recovery<'a> {
             is_lost,
             log: Log::default(),
             found_settings: FoundBlobs::default(),
+            damaged_labels: BTreeSet::new(),
             catalog_settings: None,
             last_write_by_run: BTreeMap::new(),
             last_write_by_bucket: LastWrites::default(),
@@ -370,20 +376,43 @@ impl<'a> Recovery<'a> {
     /// # Errors
     /// If the driver fails.
     pub fn note_damaged_label(&mut self, blob: BlobId) -> Result<(), RecoveryError> {
-        self.io.put_clue(blob.split_shard().0, "damaged label", &Clue::DamagedLabel)
+        let (whole, _) = blob.split_shard();
+        self.damaged_labels.insert(whole);
+        self.io.put_clue(whole, "damaged label", &Clue::DamagedLabel)
     }
 
     /// The copies of the settings that are later than the one that the catalog has, oldest first: one of each series, if it has
     /// none.
     #[must_use]
     pub fn later_settings(&self) -> Vec<FoundSettings> {
-        let mut copies = self.found_settings.latest_settings();
+        let mut copies = self.latest_settings();
         if let Some(known) = &self.catalog_settings {
             copies.retain(|copy| {
                 // An interrupted recovery may have restored the copy, and not what it says.
                 let is_new = copy.blob != known.blob || self.is_lost;
                 Series::of_version(known) == Some(copy.series) && is_new && copy.written >= known.written
             });
+        }
+        copies
+    }
+
+    /// The latest copy of the settings in each series, oldest first.
+    ///
+    /// Two servers may each begin a series at the same moment. The catalog accepts one copy, and the other may stay on a disk for a
+    /// while. So a series without any sign of a commit is left out, if another one has gone on until about the same time, or longer.
+    fn latest_settings(&self) -> Vec<FoundSettings> {
+        let mut committed = BTreeSet::from_iter(self.catalog_settings.as_ref().and_then(Series::of_version));
+        for found in self.found_settings.by_id.values() {
+            let needs_label = found.id.commit_proof().is_some();
+            if !needs_label || found.label.is_some() || self.damaged_labels.contains(&found.id) {
+                committed.extend(found.settings_series());
+            }
+        }
+        let mut copies = self.found_settings.latest_settings();
+        let last_commit = copies.iter().filter(|copy| committed.contains(&copy.series)).map(|copy| copy.written).max();
+        // The label may be on a data server that is not read.
+        if let Some(last_commit) = last_commit.filter(|_| !self.options.lacks_servers) {
+            copies.retain(|copy| committed.contains(&copy.series) || last_commit + SAME_MOMENT < copy.written);
         }
         copies
     }

@@ -54,17 +54,8 @@ impl<'a> Recovery<'a> {
     /// # Errors
     /// If a batch cannot be read, or if the driver fails.
     pub async fn survey(self, source: SettingsSource) -> Result<Survey<'a>, RecoveryError> {
-        let Self {
-            io,
-            options,
-            is_lost,
-            log,
-            found_settings,
-            catalog_settings,
-            last_write_by_run,
-            last_write_by_bucket,
-        } = self;
-        let copies = found_settings.latest_settings();
+        let copies = self.latest_settings();
+        let Self { io, options, is_lost, log, catalog_settings, last_write_by_run, last_write_by_bucket, .. } = self;
         let series = match &source {
             SettingsSource::Copy { series, .. } => Some(*series),
             // The series of a copy that cannot be read goes on, so that the next copy replaces it.

@@ -387,6 +387,32 @@ fn a_key_that_is_revoked_during_a_recovery_stays_revoked() {
     assert!(matches!(&keys, Answer::AccessKey(KeyAnswer::Keys(keys)) if !keys[0].is_enabled), "{keys:?}");
 }
 
+/// Two servers have each begun a series at the same moment, and the catalog has refused the second copy.
+#[test]
+fn a_refused_copy_of_the_settings_is_not_offered() {
+    let store = Store { writes_need_labels: true, ..Store::with_bucket() };
+    let write_copy = |series: Series| {
+        let blob = store.next_blob_with_proof();
+        let stored = Stored::of_blob(0, Checksum::new([1; 32]), None, series.metadata(None));
+        store.commit(settings_copy::path(), State::Object(stored), String::new(), Conditions::default());
+        blob
+    };
+    let remove_label = |blob| store.blobs.lock().unwrap().get_mut(&blob).unwrap().0.label = None;
+    let offered = |recovery: Recovery<'_>| Vec::from_iter(recovery.later_settings().iter().map(|copy| copy.series));
+    let accepted = write_copy(Series::new(1));
+    let refused = write_copy(Series::new(2));
+    remove_label(refused);
+    store.lose_catalog();
+    assert_eq!(offered(store.begin(false).unwrap()), [Series::new(1)]);
+
+    let mut recovery = store.begin(false).unwrap();
+    recovery.note_damaged_label(refused).unwrap();
+    assert_eq!(offered(recovery), [Series::new(1), Series::new(2)], "a damaged label shows a commit");
+
+    remove_label(accepted);
+    assert_eq!(offered(store.begin(false).unwrap()), [Series::new(1), Series::new(2)], "either may be the right one");
+}
+
 #[test]
 fn a_damaged_batch_stops_a_recovery_until_the_operator_gives_it_up() {
     let store = Store::with_bucket();
