@@ -31,6 +31,10 @@ pub use crate::compat::old_paths::catalog_clearing::*;
 /// How many keys one request looks at while it searches for old versions. Other writers may wait for that long.
 const KEYS_AT_A_TIME: usize = 1000;
 
+/// How many old versions one request removes at most. Each gets an entry in the change log, which must keep up with the requests,
+/// because clients wait for all of its entries.
+const OLD_VERSIONS_AT_A_TIME: usize = 100;
+
 /// A queue of uploads whose parts may have to be removed, and which of its uploads are due. Each queue is a database table.
 /// Implementations match on all variants, so that none misses a new queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -142,6 +146,9 @@ pub async fn remove_due<T: Tables>(
         Task::OldVersions,
     ];
     for task in &tasks {
+        if matches!(task, Task::OldVersions) {
+            budget.versions = budget.versions.min(OLD_VERSIONS_AT_A_TIME);
+        }
         loop {
             let is_stale = tables.begin().await?;
             if is_stale {

@@ -14,7 +14,7 @@
 //! makes the view of a bucket, which is read through [`Bucket::at`](crate::object::Bucket::at).
 //!
 //! The *readers* of a bucket are those who want its events: its history, its event targets and replicas, and the API servers
-//! whose clients listen for events.
+//! whose clients listen for events. In some buckets, the change log is a reader too: `displacement.rs` says in which.
 //!
 //! All logic is here, and works on the [`Tables`] that each catalog implements.
 //! A catalog carries out a request in one transaction, like this:
@@ -28,6 +28,7 @@
 
 mod additions;
 mod contents;
+pub(crate) mod displacement;
 mod expiry;
 #[cfg(test)]
 mod format_tests;
@@ -79,7 +80,8 @@ pub(crate) fn is_change(request: &Request) -> bool {
     )
 }
 
-/// Returns the request that removes a version beyond its bucket's limit of old versions, for a bucket with readers.
+/// Returns the request with which the background maintenance removes a version beyond its bucket's limit of old versions. As a
+/// request of its own, the removal reaches the bucket's readers and the change log.
 #[must_use]
 pub fn removal_by_limit(path: &ObjectPath, version: Version) -> Request {
     let request = Request::Version(VersionRequest::Remove { path: path.clone(), version });
@@ -119,6 +121,7 @@ pub async fn answer<T: Tables>(tables: &mut T, now: WallTime, request: &Request)
         HistoryRequest::Locate { id, key, label } => {
             HistoryAnswer::Whereabouts(moves::locate(tables, id, key, *label).await?.map(Box::new))
         }
+        HistoryRequest::Oldest(path) => HistoryAnswer::Label(moves::oldest(tables, path).await?),
         HistoryRequest::DeletedBucket(id) => {
             let found = window::find(tables, id).await?.filter(|(_, window)| window.deleted.is_some());
             HistoryAnswer::Settings(found.map(|(settings, _)| settings.into()))

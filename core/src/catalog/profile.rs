@@ -158,9 +158,10 @@ fn bucket_profile(request: &BucketRequest) -> Profile {
 
 fn history_profile(request: &HistoryRequest) -> Profile {
     match request {
-        HistoryRequest::Locate { .. } | HistoryRequest::DeletedBucket(_) | HistoryRequest::KeptAs { .. } => {
-            Reads.on_rows(1)
-        }
+        HistoryRequest::Locate { .. }
+        | HistoryRequest::Oldest(_)
+        | HistoryRequest::DeletedBucket(_)
+        | HistoryRequest::KeptAs { .. } => Reads.on_rows(1),
         HistoryRequest::FindKept(blobs) => Reads.on_rows(blobs.len()),
         HistoryRequest::Describe
         | HistoryRequest::Contents(_)

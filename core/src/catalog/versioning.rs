@@ -16,7 +16,7 @@
 //!
 //! For an unmarked version, its time decides. If it was written before versioning was first set, it is `null`. If it was written
 //! later, a server of an earlier release wrote it, and it is not `null`. So a version that such a server writes while versioning
-//! is suspended is never silently replaced.
+//! is suspended is never silently replaced. If the bucket still had old versions when versioning was first set, none of them is `null`.
 //!
 //! # After a catalog is lost
 //!
@@ -36,5 +36,7 @@ pub(crate) use self::marks::ObservedMode;
 pub use self::marks::makes_null;
 pub(super) use self::recovery::versioned_bucket;
 pub use self::recovery::{found_in, note_path};
+#[doc(hidden)]
+pub use self::rules::null_until;
 pub use self::rules::{BucketVersioning, ParseVersioningError, VersionRules, Versioning};
 pub use crate::object::NOTES;

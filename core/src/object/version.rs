@@ -74,7 +74,7 @@ pub struct ParseVersionError;
 
 /// The version that the catalog made of a blob. It is stored next to the blob after the catalog has committed, because
 /// the version is known only then. Its text is the version number, a space, and the time in milliseconds since 1970.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct VersionLabel {
     pub version: Version,
     /// When the version was written, by the clock of the catalog.

@@ -194,6 +194,14 @@ impl Finding {
         }
     }
 
+    /// Whether this object has an ID, although it was stored as the version `null`.
+    pub(super) fn has_id_despite_its_copies(&self) -> bool {
+        let was_null =
+            self.copies.iter().any(|copy| copy.description.properties().versioning() == Some(Versioning::Suspended));
+        let has_id = || self.properties().is_some_and(|all| all.versioning() == Some(Versioning::Enabled));
+        self.corrected_mark == Some(Versioning::Enabled) || (was_null && has_id())
+    }
+
     /// Whether an entry about something else [carries its label](Entry::labels).
     pub(super) const fn has_logged_label(&self) -> bool {
         self.logged_label.is_some()

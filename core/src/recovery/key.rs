@@ -11,13 +11,14 @@
 //! | is none of these                                                       | is updated     | is restored          |
 //!
 //! A version is *displaced* when a later write pushes it out, because the bucket keeps only so many old versions, or only one
-//! version `null`. The change log has no entry about that. [Parts of uploads](super::parts) that have no copy or were removed get a
+//! version `null`. The change log mostly has no entry about that. [Parts of uploads](super::parts) that have no copy or were removed get a
 //! second look.
 //!
 //! Planning does no I/O. [`findings`] reads what is known about the key, [`live`] chooses its live versions, and this file adds the
 //! kept versions of buckets with an undo window. [`mend`](super::mend) carries out the resulting [`KeyPlan`].
 
 mod findings;
+mod hints;
 mod live;
 mod surplus;
 

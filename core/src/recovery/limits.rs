@@ -30,7 +30,6 @@ struct Ends {
     latest: Option<WallTime>,
     /// By the entries on the data servers.
     logged: Option<WallTime>,
-    is_in_catalog: bool,
 }
 
 impl LoggedLimits {
@@ -46,8 +45,6 @@ impl LoggedLimits {
         ends.latest = ends.latest.max(Some(until));
         if source == EntrySource::DataServers {
             ends.logged = ends.logged.max(Some(until));
-        } else {
-            ends.is_in_catalog = true;
         }
     }
 
@@ -63,10 +60,6 @@ impl LoggedLimits {
         for (period, ends) in self.periods.iter().filter(|(period, _)| period.id == *id) {
             let Some(until) = ends.latest else { continue };
             former.add(period.clone(), until);
-            if period.end == PeriodEnd::Trimmed {
-                let time = WallTime::from_millis(until.as_millis().saturating_sub(1));
-                former.trimmings.push(Trimming { since: period.since, time, is_in_catalog: ends.is_in_catalog });
-            }
             // A command may have changed a stale catalog directly, which only an API server would have noticed.
             let is_unlogged = ends.logged != ends.latest;
             let was_clock_set_back = now.is_some_and(|now| now < until);
@@ -91,17 +84,6 @@ impl LoggedLimits {
 pub(super) struct FormerLimits {
     /// Each with its end.
     periods: BTreeMap<LimitPeriod, WallTime>,
-    pub(super) trimmings: Vec<Trimming>,
-}
-
-/// A period in which the background maintenance has applied the limit to all keys.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Trimming {
-    pub(super) since: WallTime,
-    /// Its last moment.
-    pub(super) time: WallTime,
-    /// Whether the catalog that is being recovered knows of it.
-    pub(super) is_in_catalog: bool,
 }
 
 impl FormerLimits {
@@ -120,6 +102,11 @@ impl FormerLimits {
     pub(super) fn at(&self, time: WallTime) -> Option<Retention> {
         let covering = self.periods.iter().filter(|(period, until)| period.since < time && time < **until);
         covering.map(|(period, _)| period.retention).max()
+    }
+
+    /// Up to when a recovery has [cancelled](Self::cancellation) all periods.
+    pub(super) fn cancelled_until(&self) -> Option<WallTime> {
+        self.periods.iter().filter(|(period, _)| period.cancels_all()).map(|(_, until)| *until).max()
     }
 
     fn last_end(&self) -> Option<WallTime> {

@@ -270,6 +270,9 @@ impl Log {
                 let entry = Entry::new(Change { subject: Subject::Version { path, version }, revision }, fact);
                 io.put_version_entry(SourcedEntry { entry, source }, None)?;
             }
+            Subject::Replaced { path, version, by, .. } => {
+                io.put_line(&format!("key {path}\0replaced {version} {by}"), &format!("replaced {}", logged.entry))?;
+            }
             Subject::Upload(_) => io.put_entry("upload", &logged)?,
             Subject::Sharing { .. } => io.put_entry("sharing", &logged)?,
             Subject::Version { path, version } if logged.entry.fact == Fact::Gone => {

@@ -118,7 +118,7 @@ impl Survey<'_> {
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &buckets, choices, Pass::Writing)? {
             let mut logged = logged_changes(plans);
             // The logged removals are given up like everything else that the catalog lacks.
-            logged.retain(|change| !matches!(change.subject, Subject::Removal { .. }));
+            logged.retain(|change| !matches!(change.subject, Subject::Removal { .. } | Subject::Replaced { .. }));
             logged.extend(plans.iter().flat_map(|plan| plan.accepted_skips.changes.iter().cloned()));
             io.adopt(logged, Revision::AboveLog).await?;
             if plans.iter().any(|plan| plan.accepted_skips.reserved_number.is_some()) {

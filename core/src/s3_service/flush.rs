@@ -16,15 +16,17 @@ use super::{Service, UnknownOutcome};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::catalog::changes::{BucketField, Subject};
+use crate::catalog::history::displacement;
 use crate::catalog::interface::{Answer, RunAnswer};
 use crate::catalog::runs::{Lease, RESERVED_IDS, RunRequest};
 use crate::catalog::{BucketLock, BucketRecord, HeldBlob, query};
 use crate::cluster::inventory::CommittedBlob;
-use crate::object::{BlobId, Bucket};
+use crate::object::origin::Origin;
+use crate::object::{BlobId, Bucket, ObjectPath};
 use crate::redundancy::erasure::Holder;
 use crate::s3::error::S3Error;
 
-/// How many versions are listed at a time.
+/// How many versions or marks are listed at a time.
 const PAGE: usize = 500;
 
 /// Each *run* of an API server leases a range of blob IDs, and one slow upload can keep millions of versions in that lease. Only
@@ -60,6 +62,25 @@ impl Service {
             }
             state.logged_buckets.insert(record.bucket.clone(), record.clone());
         });
+        Ok(())
+    }
+
+    /// Waits until the log has what a write to this key has [displaced](displacement), if its bucket needs that.
+    pub(super) async fn flush_displaced(
+        &self,
+        path: &ObjectPath,
+        record: &BucketRecord,
+        origin: Option<&Origin>,
+    ) -> Result<(), UnknownOutcome> {
+        if !displacement::are_logged_for(record, origin) {
+            return Ok(());
+        }
+        let of_bucket = query::unlogged_changes(Some(Subject::before_replaced_in(path.clone())), PAGE);
+        let marks = self.query_directly(of_bucket).await.map_err(|_| UnknownOutcome::NotLogged)?.changes;
+        let is_in_key = |subject: &Subject| matches!(subject, Subject::Replaced { path: of, .. } if of == path);
+        if marks.len() == PAGE || marks.iter().any(|change| is_in_key(&change.subject)) {
+            self.log_for_client().await?;
+        }
         Ok(())
     }
 

@@ -99,6 +99,7 @@ impl Service {
         };
         // The change log must have the bucket's versioning before the response, or a recovery would drop the earlier versions.
         Box::pin(self.flush_rules(&settings.record)).await?;
+        Box::pin(self.flush_displaced(path, &settings.record, origin)).await?;
         let rules = settings.record.rules().for_origin(origin);
         if rules.mode() != Some(Versioning::Enabled) {
             return Ok(None);

@@ -193,7 +193,9 @@ impl World<'_> {
                 Subject::Bucket(bucket) | Subject::BucketField { bucket, .. } => {
                     *bucket != Bucket::objects() && log.calls.iter().any(sets)
                 }
-                Subject::Removal { path, .. } => path.bucket != Bucket::objects() && !sets_rules,
+                Subject::Removal { path, .. } | Subject::Replaced { path, .. } => {
+                    path.bucket != Bucket::objects() && !sets_rules
+                }
                 Subject::Kept { .. } => !sets_rules,
                 // Nor for the mark of a commit that a change of these settings has overtaken.
                 Subject::Version { .. } => !log.calls.iter().any(changes_commits),
@@ -202,7 +204,7 @@ impl World<'_> {
                 }
                 // A completed upload is not waited for, nor is a sharing whose copy has failed.
                 Subject::Upload(_) | Subject::Sharing { .. } | Subject::Void(_) | Subject::All => false,
-                // The background maintenance and a recovery mark periods, too. One that a client ends comes with a field of its bucket.
+                // A recovery marks periods, too. One that a client ends comes with a field of its bucket.
                 Subject::Limit(_) => false,
                 other => unreachable!("nobody has marked {other}"),
             }

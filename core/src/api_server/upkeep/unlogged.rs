@@ -65,7 +65,9 @@ impl Unlogged {
                     self.blobs.insert(blob);
                     self.keys.insert(path);
                 }
-                Subject::Version { path, .. } | Subject::Sharing { path, .. } => _ = self.keys.insert(path),
+                Subject::Version { path, .. } | Subject::Sharing { path, .. } | Subject::Replaced { path, .. } => {
+                    _ = self.keys.insert(path)
+                }
                 Subject::Deletion { bucket, .. } => _ = self.buckets.insert(bucket),
                 Subject::Upload(upload) => _ = self.uploads.insert(upload),
                 Subject::Kept { .. } => {

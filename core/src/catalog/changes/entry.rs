@@ -19,7 +19,7 @@ use crate::catalog::settings_copy::Series;
 use crate::catalog::uploads::table::{Completion, UploadRecord};
 use crate::cluster::inventory::CommittedBlob;
 use crate::object::origin::Origin;
-use crate::object::{Bucket, Version};
+use crate::object::{Bucket, Version, VersionLabel};
 
 /// The entries that one blob holds.
 ///
@@ -42,6 +42,8 @@ pub struct Entry {
     /// The writes that the fact may result from. They may not have their labels yet, and a recovery must not see the result of a
     /// write that it undoes: a version as replaced, or an upload as completed.
     pub(crate) labels: Vec<CommittedBlob>,
+    /// The key's oldest live version, if the entry is about a removed or kept version with a live one below it.
+    pub(crate) oldest: Option<VersionLabel>,
 }
 
 /// What an entry says about its subject.
@@ -124,7 +126,7 @@ pub struct LoggedKey {
 
 impl Entry {
     pub(crate) const fn new(change: Change, fact: Fact) -> Self {
-        Self { change, fact, labels: Vec::new() }
+        Self { change, fact, labels: Vec::new(), oldest: None }
     }
 
     /// The bucket, if this entry says that a version is gone.

@@ -45,9 +45,11 @@ fn entries_keep_their_bytes() {
         r#"{"revision":9,"subject":"limit photos 4 5 0 changed"}"#.into(),
         r#"{"revision":9,"subject":"limit objects 0 0 unlimited changed"}"#.into(),
         r#"{"revision":9,"subject":"limit photos 4 5 10 trimmed"}"#.into(),
+        r#"{"revision":9,"subject":"replaced photos 1 5 3 9 2 7 a b"}"#.into(),
         r#"{"revision":7,"sealed":"abc","subject":"identity group staff"}"#.into(),
         r#"{"revision":7,"sealed":null,"subject":"identity group staff"}"#.into(),
         r#"{"after":0,"revision":8,"subject":"removal 0000000000000000-0000000000000007 photos 3 a"}"#.into(),
+        r#"{"after":2,"oldest":"1 5","revision":8,"subject":"removal 0000000000000000-0000000000000007 photos 3 a"}"#.into(),
         r#"{"bucket":{"created":null,"old_versions":"2","settings":{},"versioning":null},"revision":5,"subject":"former photos 0"}"#.into(),
     ] {
         assert_eq!(rewrite(&line), Some(line));
@@ -79,6 +81,7 @@ fn damaged_entries_are_refused() {
         kept().replace(r#""gone":9,"#, ""),
         kept().replace(r#""null":false,"#, ""),
         kept().replace("[1,0,3]", "[1,0]"),
+        kept().replace(r#""revision""#, r#""oldest":"1","revision""#),
         r#"{"later":1,"revision":7,"subject":"key web"}"#.into(),
         r#"{"later":1,"revision":7,"subject":"identity group staff"}"#.into(),
         r#"{"identity":null,"revision":7,"sealed":null,"subject":"identity group staff"}"#.into(),

@@ -1,7 +1,8 @@
 //! The history of a bucket's *limit*, which is how many old versions of each key it keeps.
 //!
-//! The log has no entry for a version that the limit removes, because that would cost one for each overwrite. A disk may still have
-//! such a version. So a recovery works out what the limit has removed, and for that it must know which limit applied when.
+//! As a rule, the log has no entry for a version that a write pushes beyond the limit, because that would cost one for each
+//! overwrite. A disk may still have such a version. So a recovery works out what the limit has removed, and for that it must know
+//! which limit applied when.
 
 use core::fmt;
 use core::time::Duration;
@@ -22,7 +23,7 @@ pub(crate) fn is_in_future(time: WallTime, now: WallTime) -> bool {
 
 /// A time during which a bucket had one limit. It ends at the revision of its [subject](super::Subject::Limit).
 ///
-/// A catalog marks a period when it [ends](PeriodEnd), unless the bucket is hidden or has no versions.
+/// A catalog marks a period when the limit is changed, unless the bucket is hidden or has no versions.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct LimitPeriod {
@@ -38,26 +39,17 @@ pub struct LimitPeriod {
 pub enum PeriodEnd {
     /// The limit was changed. It has applied to the keys that were written during the period.
     Changed,
-    /// The [background maintenance](crate::catalog::clearing) has finished applying the limit to all keys. The limit stays.
+    /// The limit still applied at the end. Only development builds of 0.2.0 have stored such periods.
     Trimmed,
-}
-
-impl PeriodEnd {
-    /// Whether a period ends when the background maintenance has visited all keys of this bucket. With Object Lock it does so every
-    /// day, and may have to leave versions beyond the limit, so that says nothing.
-    #[must_use]
-    pub fn follows_trimming(record: &BucketRecord) -> bool {
-        record.retention != Retention::Unlimited && record.lock.is_none()
-    }
 }
 
 impl LimitPeriod {
     /// The period of the limit in `record`. `since` is the higher revision of the [subjects](super::Subject::setting_limit) that
     /// have set it, or `None` if the catalog has neither.
     #[must_use]
-    pub fn new(record: &BucketRecord, since: Option<WallTime>, end: PeriodEnd) -> Self {
+    pub fn new(record: &BucketRecord, since: Option<WallTime>) -> Self {
         let since = since.unwrap_or(WallTime::EPOCH);
-        Self { id: BucketId::from_record(record), retention: record.retention, since, end }
+        Self { id: BucketId::from_record(record), retention: record.retention, since, end: PeriodEnd::Changed }
     }
 
     /// Whether this is unlimited from the very beginning. A recovery logs such a period if it doubts all that have begun so far.

@@ -90,7 +90,8 @@ async fn add_revived_buckets(entries: &mut Vec<Entry>, source: &impl Source) -> 
     Ok(())
 }
 
-/// Reads a subject's fact, and then the [labels](Entry::labels) of the writes that it may result from.
+/// Reads a subject's fact and the key's [oldest version](Entry::oldest), and then the [labels](Entry::labels) of the writes that
+/// these may result from.
 async fn read_entry(change: &Change, page: &ChangePage, source: &impl Source) -> Result<Entry, CatalogFailure> {
     if let Subject::BucketField { bucket, field } = &change.subject
         && applies_from_its_revision(field)
@@ -107,12 +108,19 @@ async fn read_entry(change: &Change, page: &ChangePage, source: &impl Source) ->
         (_, Fact::Completion(completion)) => (completion.record.path.clone(), Some(completion.made.version)),
         _ => return Ok(entry),
     };
+    if has_live_version_below(&entry.fact) {
+        entry.oldest = fetch(source, query::history::oldest(path.clone())).await?.unwrap_or_default();
+    }
     let latest = fetch(source, query::version(path.clone(), None)).await?.map(|found| found.record.label());
     entry.labels.extend(latest);
     if completed.is_some() && completed != latest.map(|latest| latest.version) {
         entry.labels.extend(fetch(source, query::version(path, completed)).await?.map(|found| found.record.label()));
     }
     Ok(entry)
+}
+
+fn has_live_version_below(fact: &Fact) -> bool {
+    matches!(fact, Fact::GoneAfter(Some(_))) || matches!(fact, Fact::Kept(kept) if kept.neighbours.below.is_some())
 }
 
 /// Whether a recovery applies this field to the versions that were written after the revision of its entry.
@@ -146,7 +154,9 @@ async fn read_dated_entry(
 /// Returns `Fact::Gone` if the catalog does not have the subject, or if the subject's text already says everything.
 async fn read_fact(subject: &Subject, page: &ChangePage, source: &impl Source) -> Result<Fact, CatalogFailure> {
     let fact = match subject.clone() {
-        Subject::All | Subject::Deletion { .. } | Subject::Limit(_) | Subject::Void(_) => None,
+        Subject::All | Subject::Deletion { .. } | Subject::Limit(_) | Subject::Replaced { .. } | Subject::Void(_) => {
+            None
+        }
         Subject::Kept { id, key, version, written } => {
             let locate = query::history::locate(id, key, VersionLabel { version, written });
             let mut found = fetch(source, locate).await?.unwrap_or_default();

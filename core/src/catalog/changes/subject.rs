@@ -16,7 +16,7 @@ use crate::catalog::extents::Extents;
 use crate::catalog::history::rows::BucketId;
 use crate::catalog::runs::BlobRange;
 use crate::catalog::uploads::id::UploadId;
-use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};
+use crate::object::{BlobId, Bucket, Key, ObjectPath, Version, VersionLabel};
 
 /// How long the log says that something is gone. A backup of the catalog that is older does not learn of it. For access keys and
 /// admin records, the log says so forever.
@@ -81,6 +81,15 @@ pub enum Subject {
     /// A time during which a bucket kept a certain number of old versions. The revision is its end.
     #[doc(hidden)]
     Limit(LimitPeriod),
+    /// The write of the version `by` has removed this one. Only some buckets log that: see `history/displacement.rs`.
+    #[doc(hidden)]
+    Replaced {
+        path: ObjectPath,
+        version: VersionLabel,
+        by: VersionLabel,
+        /// The oldest version that the write has left, which may be its own.
+        oldest: VersionLabel,
+    },
 }
 
 impl Subject {
@@ -90,6 +99,12 @@ impl Subject {
             Some(field) => Self::VersionField { path, version, field },
             None => Self::Version { path, version },
         }
+    }
+
+    /// A listing that begins after this subject begins with the [replaced](Self::Replaced) versions in this key's bucket.
+    pub(crate) fn before_replaced_in(path: ObjectPath) -> Self {
+        let lowest = VersionLabel { version: Version::FIRST, written: WallTime::EPOCH };
+        Self::Replaced { path, version: lowest, by: lowest, oldest: lowest }
     }
 
     /// A catalog marks one of these two subjects whenever this bucket gets a limit of old versions.

@@ -14,7 +14,7 @@ use crate::catalog::admin_record::RecordName;
 use crate::catalog::history::rows::BucketId;
 use crate::catalog::runs::BlobRange;
 use crate::catalog::uploads::id::UploadId;
-use crate::object::{ObjectPath, Version};
+use crate::object::{ObjectPath, Version, VersionLabel};
 
 /// A kind and its fields, with spaces between them. A key comes last and is not escaped, so SQL can make the text, too.
 impl fmt::Display for Subject {
@@ -36,6 +36,9 @@ impl fmt::Display for Subject {
                 key.as_str()
             ),
             Self::Limit(period) => write!(f, "limit {period}"),
+            Self::Replaced { path, version, by, oldest } => {
+                write!(f, "replaced {} {version} {by} {oldest} {}", path.bucket, path.key.as_str())
+            }
             Self::Key(id) => write!(f, "key {id}"),
             Self::Identity(name) => write!(f, "identity {name}"),
             Self::Void(ids) => write!(f, "void {} {}", ids.first(), ids.last()),
@@ -97,6 +100,16 @@ fn read_subject(text: &str) -> Option<Subject> {
             Subject::Kept { id: BucketId { bucket, created }, key, version, written }
         }
         "limit" => Subject::Limit(LimitPeriod::read(rest)?),
+        "replaced" => {
+            let mut words = rest.splitn(8, ' ');
+            let bucket = words.next()?.parse().ok()?;
+            let mut read_label =
+                || Some(VersionLabel { version: words.next()?.parse().ok()?, written: read_time(words.next()?)? });
+            let version = read_label()?;
+            let by = read_label()?;
+            let oldest = read_label()?;
+            Subject::Replaced { path: ObjectPath { bucket, key: words.next()?.parse().ok()? }, version, by, oldest }
+        }
         "key" => Subject::Key(rest.parse().ok()?),
         "identity" => Subject::Identity(RecordName::read(rest)?),
         "upload" => Subject::Upload(UploadId::new(rest)?),

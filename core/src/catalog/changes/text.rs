@@ -85,6 +85,9 @@ struct Header<'a> {
     /// for its fact may have labels, because it would not be read as `Gone` otherwise. Earlier releases ignore them.
     #[serde(default, skip_serializing_if = "str::is_empty")]
     labels: &'a str,
+    /// The label of the key's oldest live version. The same rules hold as for `labels`.
+    #[serde(default, skip_serializing_if = "str::is_empty")]
+    oldest: &'a str,
 }
 
 /// The variant's name is the name of the field.
@@ -148,7 +151,8 @@ impl fmt::Display for Entry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let subject = self.change.subject.to_string();
         let labels = committed_to_text(&self.labels);
-        let header = Header { subject: &subject, revision: self.change.revision, labels: &labels };
+        let oldest = self.oldest.map(|label| label.to_string()).unwrap_or_default();
+        let header = Header { subject: &subject, revision: self.change.revision, labels: &labels, oldest: &oldest };
         write!(f, "{}", json::to_value(&StoredEntry { header, fact: StoredFact::new(&self.fact) }))
     }
 }
@@ -181,13 +185,19 @@ fn read_entry(text: &str) -> Result<Entry, ReadError> {
         read_fact(&subject, &entry).ok_or(ParseChangeError)?
     };
     let labels = committed_from_text(header.labels.as_bytes()).map_err(|_| ParseChangeError)?;
-    Ok(Entry { change: Change { subject, revision: header.revision }, fact, labels })
+    let oldest = match header.oldest {
+        "" => None,
+        label => Some(label.parse().map_err(|_| ParseChangeError)?),
+    };
+    Ok(Entry { change: Change { subject, revision: header.revision }, fact, labels, oldest })
 }
 
 /// Reads the [`StoredFact`] that the subject calls for, and ignores the entry's other fields.
 fn read_fact(subject: &Subject, entry: &Value) -> Option<Fact> {
     match subject {
-        Subject::All | Subject::Deletion { .. } | Subject::Limit(_) | Subject::Void(_) => None,
+        Subject::All | Subject::Deletion { .. } | Subject::Limit(_) | Subject::Replaced { .. } | Subject::Void(_) => {
+            None
+        }
         Subject::Removal { .. } => Some(Fact::GoneAfter(Version::new(entry.get("after")?.as_u64()?))),
         Subject::Bucket(bucket)
         | Subject::BucketField { bucket, .. }

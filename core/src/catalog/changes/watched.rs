@@ -203,8 +203,7 @@ impl<'a> Watched<'a> {
     pub fn ends_limit(self, before: &BucketRecord, answer: &Answer) -> bool {
         let changes_limit = match self.0 {
             Target::Retention(_, retention) => retention != before.retention,
-            // The first versioning needs no period, because it records its own time.
-            Target::Versioning(_) => before.retention == Retention::Old(0) && before.versioning.is_some(),
+            Target::Versioning(_) => before.retention == Retention::Old(0),
             Target::Bucket(_)
             | Target::Setting(..)
             | Target::Deletion(_)

@@ -185,8 +185,9 @@ async fn drop_some<T: Tables>(
             continue;
         };
         // A copy that is left on some disk must not come back in a recovery, so the removal is logged. That is unnecessary if the
-        // bucket keeps no old versions and a later object has overwritten this one.
-        let live = if bucket.retention.keeps(1) { Vec::new() } else { tables.live(path, None).await? };
+        // bucket keeps no old versions, and a later object has overwritten this one as the version `null`.
+        let needs_entry = bucket.retention.keeps(1) || !kept.row.is_null(bucket.rules());
+        let live = if needs_entry { Vec::new() } else { tables.live(path, None).await? };
         let has_later_object =
             live.last().is_some_and(|row: &Row| row.is_object() && row.held.record.version > record.version);
         if !has_later_object || !was_overwritten(tables, kept).await? {

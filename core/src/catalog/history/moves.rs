@@ -14,7 +14,7 @@ use crate::catalog::record::{HeldBlob, State};
 use crate::catalog::versioning::{VersionRules, Versioning};
 use crate::object::event::{Cause, Event, EventKind};
 use crate::object::origin::Origin;
-use crate::object::{Key, Properties, VersionLabel};
+use crate::object::{Key, ObjectPath, Properties, Version, VersionLabel};
 
 impl Row {
     /// `properties` count only for a tombstone, whose record has no place for them.
@@ -101,6 +101,17 @@ pub(super) async fn bring_back<T: Tables>(tables: &mut T, kept: &Kept) -> Result
         tables.ask(&change).await?;
     }
     tables.mark(kept.row.subject(&kept.id)).await
+}
+
+/// The label of a key's oldest live version.
+pub(super) async fn oldest<T: Tables>(tables: &mut T, path: &ObjectPath) -> Result<Option<VersionLabel>, T::Error> {
+    let mut oldest = tables.live(path, Some(Version::FIRST)).await?.pop();
+    if oldest.is_none()
+        && let Some(number) = tables.neighbours(path, Version::FIRST).await?.above
+    {
+        oldest = tables.live(path, Some(number)).await?.pop();
+    }
+    Ok(oldest.map(|row| VersionLabel { version: row.held.record.version, written: row.held.record.written }))
 }
 
 /// Finds a version among the live and the kept ones, and reads what its entry in the change log must say.

@@ -2,14 +2,17 @@
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::additions::{Additions, Recorded};
+use super::displacement;
 use super::rows::{BucketId, Row};
 use super::tables::Tables;
 use super::window::setting::{SETTING, Window};
 use crate::base::time::WallTime;
 use crate::catalog::interface::Commit;
+use crate::catalog::lock;
 use crate::catalog::outbox::{self, Audience};
 use crate::catalog::record::VersionRecord;
 use crate::catalog::settings::BucketSettings;
@@ -17,7 +20,7 @@ use crate::catalog::versioning::VersionRules;
 use crate::object::event::Event;
 use crate::object::{Bucket, Key, Retention};
 
-/// Who wants the events of a bucket: its history, targets, or listeners.
+/// Who wants the events of a bucket: its history, targets, listeners, or the change log.
 pub struct Readers {
     pub(super) id: BucketId,
     pub(super) settings: BucketSettings,
@@ -27,8 +30,8 @@ pub struct Readers {
 }
 
 impl Readers {
-    /// The settings that give a bucket readers. A commit needs no others. The deletion of the bucket needs all of them.
-    pub const SETTINGS: [&str; 3] = [SETTING, outbox::SETTING, outbox::REPLICAS];
+    /// The settings that can give a bucket readers. A commit needs no others. The deletion of the bucket needs all of them.
+    pub const SETTINGS: [&str; 4] = [SETTING, outbox::SETTING, outbox::REPLICAS, lock::SETTING];
 
     /// `None` if the bucket has none. `listeners` are the names of the queues of those who listen to the bucket.
     #[must_use]
@@ -39,7 +42,8 @@ impl Readers {
         let window = Window::from_settings(&settings);
         let audience = Audience::new(&settings, listeners);
         let id = BucketId::from_record(&settings.record);
-        let has_readers = window.is_some() || !audience.is_empty();
+        let has_readers =
+            window.is_some() || !audience.is_empty() || displacement::are_logged_for(&settings.record, None);
         has_readers.then_some(Self { id, settings, window, audience })
     }
 
@@ -56,6 +60,22 @@ impl Readers {
         Ok(Self::new(settings, listeners.into_iter().map(|row| row.queue).collect()))
     }
 
+    /// The readers of this commit in a bucket that has none otherwise. A version from another store can replace the version `null`
+    /// in any bucket with versioning, and the change log must hear of that.
+    ///
+    /// # Errors
+    /// If the tables fail.
+    pub async fn of_import<T: Tables>(tables: &mut T, commit: &Commit) -> Result<Option<Self>, T::Error> {
+        let Some(origin) = commit.origin() else { return Ok(None) };
+        let Some(settings) = tables.settings(&commit.path.bucket).await? else { return Ok(None) };
+        if commit.path.bucket.is_hidden() || !displacement::are_logged_for(&settings.record, Some(&origin)) {
+            return Ok(None);
+        }
+        let id = BucketId::from_record(&settings.record);
+        let audience = Audience::new(&settings, BTreeSet::new());
+        Ok(Some(Self { id, settings, window: None, audience }))
+    }
+
     /// The ID under which the bucket's history is stored. `None` if the bucket has no undo window.
     #[must_use]
     pub fn history(&self) -> Option<&BucketId> {
@@ -69,6 +89,20 @@ impl Readers {
         // A commit removes other versions only if the bucket limits its old versions, or if it replaces the version `null`.
         let displaces = rules.retention != Retention::Unlimited || rules.replaces_null();
         displaces && self.window.is_some()
+    }
+
+    /// The live versions of the commit's key, if the undo window or the change log must hear of those that it displaces.
+    ///
+    /// # Errors
+    /// If the tables fail.
+    pub async fn versions_before<T: Tables>(&self, tables: &mut T, commit: &Commit) -> Result<Vec<Row>, T::Error> {
+        let are_needed = if self.window.is_some() {
+            self.needs_versions(commit)
+        } else {
+            // A catalog that may lack objects cannot tell which version is the oldest.
+            displacement::are_logged_for(&self.settings.record, commit.origin().as_ref()) && tables.is_whole().await?
+        };
+        if are_needed { tables.live(&commit.path, None).await } else { Ok(Vec::new()) }
     }
 
     pub(super) const fn rules(&self) -> VersionRules {

@@ -84,6 +84,8 @@ pub enum HistoryRequest {
         key: Key,
         label: VersionLabel,
     },
+    /// Reads the label of a key's oldest live version, for the change log. The bucket needs no window.
+    Oldest(ObjectPath),
     /// Reads the settings of a deleted bucket.
     DeletedBucket(BucketId),
     /// Finds the kept versions that have these blobs.
@@ -118,6 +120,7 @@ pub enum HistoryAnswer {
     /// What was dropped, and whether there may be more.
     Dropped(Usage, bool),
     Whereabouts(Option<Box<Whereabouts>>),
+    Label(Option<VersionLabel>),
     Kept(Vec<Kept>),
     Settings(Option<Box<BucketSettings>>),
 }

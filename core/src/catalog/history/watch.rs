@@ -1,4 +1,4 @@
-//! Turns the outcome of a transaction into events, and keeps the versions that it has displaced.
+//! Turns the outcome of a transaction into events, and keeps or logs the versions that it has displaced.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::additions::Additions;
+use super::displacement;
 use super::readers::Readers;
 use super::rows::{Kept, Row};
 use super::tables::Tables;
@@ -128,7 +129,7 @@ pub fn watched_bucket(request: &Request) -> Option<&Bucket> {
 /// What a commit in a bucket with readers must know about its key.
 #[derive(Debug, Default)]
 pub struct KeyHistory {
-    /// All live versions, the oldest first. They may be left out unless the readers [need them](Readers::needs_versions).
+    /// All live versions, the oldest first. They may be left out unless the readers [need them](Readers::versions_before).
     pub versions: Vec<Row>,
     /// The time of the last event in the bucket's [history](Readers::history).
     pub last_change: Option<WallTime>,
@@ -160,11 +161,9 @@ impl<'a> Watch<'a> {
         let mut rows = Vec::new();
         let time = match change {
             Change::Commit(commit) => {
-                if readers.needs_versions(commit) {
-                    rows = tables.live(&commit.path, None).await?;
-                }
+                let versions = readers.versions_before(tables, commit).await?;
                 let last_change = readers.last_change(tables, &commit.path.key).await?;
-                return Ok(Self::begin_commit(now, readers, commit, KeyHistory { versions: rows, last_change }));
+                return Ok(Self::begin_commit(now, readers, commit, KeyHistory { versions, last_change }));
             }
             Change::Version(path, version, _) => {
                 rows = tables.live(path, Some(version)).await?;
@@ -260,10 +259,15 @@ impl<'a> Watch<'a> {
         let state = commit.state.clone();
         let record = VersionRecord { version: written.version, blob: commit.blob, state, written: time };
         let origin = commit.origin();
-        let has_id = !rules.is_null(rules.for_origin(origin.as_ref()).mark(), time);
+        let rules_of_write = rules.for_origin(origin.as_ref());
+        let has_id = !rules.is_null(rules_of_write.mark(), time);
         let event = Event::about(&commit.path, &record, EventKind::of_write(&record, rules), time, &self.cause);
         self.readers.add(Event { sequence, has_id, origin, ..event }, &record, additions);
-        self.keep_displaced(&mut written.garbage, time, additions);
+        if self.readers.window.is_some() {
+            self.keep_displaced(&mut written.garbage, time, additions);
+        } else {
+            additions.marks.extend(displacement::subjects(&self.rows, &written.garbage, &record, rules_of_write));
+        }
     }
 
     /// Keeps the versions whose blobs the request has turned into garbage. `gone` is the time at which they left the key.

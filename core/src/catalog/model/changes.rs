@@ -10,12 +10,11 @@ use core::ops::Bound;
 use super::{At, Catalog, CommitKind};
 use crate::base::time::WallTime;
 use crate::catalog::changes::subject::{Change, ChangePage, OPEN, Subject};
-use crate::catalog::changes::{LimitPeriod, PeriodEnd, Watched};
+use crate::catalog::changes::{LimitPeriod, Watched};
 use crate::catalog::history::{self, Readers, Watch, at_once};
 use crate::catalog::interface::{Answer, ChangeLogRequest, Request, VersionRequest};
 use crate::catalog::settings::BucketRecord;
 use crate::catalog::uploads::id::UploadId;
-use crate::object::Bucket;
 
 /// The subjects of the change log.
 #[derive(Debug, Clone, Default)]
@@ -91,7 +90,7 @@ impl Catalog {
             let Ok(answer) = at_once(history::answer(&mut At { catalog: self, now }, now, request));
             return answer;
         }
-        let Some(readers) = history::watched_bucket(request).and_then(|bucket| self.readers(now, bucket)) else {
+        let Some(readers) = self.readers(now, request) else {
             return self.carry_out_and_mark(now, request);
         };
         let Ok(watch) = at_once(Watch::begin(&mut At { catalog: self, now }, now, &readers, request, cause));
@@ -110,9 +109,14 @@ impl Catalog {
         answer
     }
 
-    /// Who needs to know about changes in this bucket; `None` if nobody does.
-    pub(super) fn readers(&mut self, now: WallTime, bucket: &Bucket) -> Option<Readers> {
-        let Ok(readers) = at_once(Readers::load(&mut At { catalog: self, now }, bucket));
+    /// Who needs to know what this request changes; `None` if nobody does.
+    fn readers(&mut self, now: WallTime, request: &Request) -> Option<Readers> {
+        let at = &mut At { catalog: self, now };
+        let Ok(mut readers) = at_once(Readers::load(at, history::watched_bucket(request)?));
+        if readers.is_none() {
+            let Ok(of_import) = at_once(Readers::of_import(at, request.as_commit()?));
+            readers = of_import;
+        }
         readers
     }
 
@@ -126,7 +130,7 @@ impl Catalog {
         let removed = found.map(|found| found.record);
         let answer = self.carry_out(now, request);
         if let Some(before) = before.as_ref().filter(|before| watched.ends_limit(before, &answer)) {
-            self.mark_limit(now, before, PeriodEnd::Changed);
+            self.mark_limit(now, before);
         }
         for subject in watched.changed_subjects(before.as_ref(), removed.as_ref(), &answer) {
             self.changes.mark_changed(now, subject);
@@ -135,7 +139,7 @@ impl Catalog {
     }
 
     /// Marks the [period](LimitPeriod) of the limit in this record, which ends now.
-    pub(super) fn mark_limit(&mut self, now: WallTime, record: &BucketRecord, end: PeriodEnd) {
+    fn mark_limit(&mut self, now: WallTime, record: &BucketRecord) {
         let bucket = &record.bucket;
         let has_versions = self.keys.iter().any(|(path, versions)| path.bucket == *bucket && !versions.kept.is_empty());
         if bucket.is_hidden() || !has_versions {
@@ -144,7 +148,7 @@ impl Catalog {
         let subjects = Subject::setting_limit(bucket);
         let rows = subjects.iter().filter_map(|subject| self.changes.rows.get(&subject.to_string()));
         let since = rows.map(|row| WallTime::from_millis(row.change.revision)).max();
-        self.changes.mark_changed(now, Subject::Limit(LimitPeriod::new(record, since, end)));
+        self.changes.mark_changed(now, Subject::Limit(LimitPeriod::new(record, since)));
     }
 
     pub(super) fn about_change_log(&mut self, request: &ChangeLogRequest) -> Answer {

@@ -13,7 +13,6 @@ use core::time::Duration;
 
 use super::{At, Catalog, Versions};
 use crate::base::time::WallTime;
-use crate::catalog::changes::PeriodEnd;
 use crate::catalog::clearing::{Budget, Queue, Status, Step, Tables, remove_due_at_once};
 use crate::catalog::history;
 use crate::catalog::interface::Answer;
@@ -85,6 +84,11 @@ impl Clearing {
     /// Queues a bucket that keeps fewer versions than before. The search for surplus versions starts again at its first key.
     pub(super) fn queue_bucket(&mut self, bucket: &Bucket) {
         self.buckets.insert(bucket.clone(), None);
+    }
+
+    /// Whether keys of this bucket may still have more versions than it keeps.
+    pub(super) fn is_queued(&self, bucket: &Bucket) -> bool {
+        self.buckets.contains_key(bucket)
     }
 
     pub(super) fn forget_bucket(&mut self, bucket: &Bucket) {
@@ -177,12 +181,11 @@ impl Catalog {
     /// Removes as many of these versions as `budget` allows, and subtracts their number from it.
     fn remove_within_budget(&mut self, now: WallTime, path: &ObjectPath, versions: Vec<Version>, budget: &mut usize) {
         for version in versions.into_iter().take(*budget) {
-            if self.readers(now, &path.bucket).is_some() {
-                // Only a request of its own lets the bucket's undo window and events see the removal.
-                self.execute(now, &history::removal_by_limit(path, version));
+            let _collected_later = if path.bucket.is_hidden() {
+                self.remove_version(now, path, version)
             } else {
-                let _collected_later = self.remove_version(now, path, version);
-            }
+                self.execute(now, &history::removal_by_limit(path, version))
+            };
             *budget -= 1;
         }
     }
@@ -259,11 +262,6 @@ impl Tables for At<'_> {
         let after = after.clone();
         if self.catalog.clear_old_versions(self.now, &bucket, after, &mut budget.versions) {
             self.catalog.clearing.buckets.remove(&bucket);
-            if let Some(settings) = self.catalog.buckets.settings(&bucket)
-                && PeriodEnd::follows_trimming(&settings.record)
-            {
-                self.catalog.mark_limit(self.now, &settings.record, PeriodEnd::Trimmed);
-            }
         }
         Ok(Step::Done)
     }

@@ -16,6 +16,7 @@ use crate::catalog::removal::Remover;
 use crate::catalog::runs::RunRequest;
 use crate::catalog::stale::CatalogStatus;
 use crate::catalog::uploads::query_of_uploads;
+use crate::catalog::versioning::null_until;
 use crate::catalog::{origins, outbox, records};
 use crate::object::{BlobId, Key, ObjectPath};
 
@@ -105,7 +106,8 @@ impl Catalog {
             BucketRequest::Settings { bucket } => self.settings_with_size(bucket),
             BucketRequest::Configuration { bucket } => self.configuration(bucket),
             BucketRequest::SetVersioning { bucket, versioning } => {
-                self.buckets.change_rules(bucket, |rules| rules.with_mode(*versioning, now))
+                let null_until = null_until(now, self.clearing.is_queued(bucket));
+                self.buckets.change_rules(bucket, |rules| rules.with_mode(*versioning, null_until))
             }
             BucketRequest::List => self.buckets.list(),
             BucketRequest::Sizes => self.sizes(),

@@ -14,7 +14,7 @@ use crate::catalog::history::{
 use crate::catalog::interface;
 use crate::catalog::settings::{BucketSettings, SettingName, SettingValue};
 use crate::object::event::Event;
-use crate::object::{BlobId, Bucket, Key, VersionLabel};
+use crate::object::{BlobId, Bucket, Key, ObjectPath, VersionLabel};
 
 /// A query that the catalog may refuse, for example because the bucket has no undo window.
 type Refusable<T> = Query<Result<T, Refused>>;
@@ -101,6 +101,11 @@ pub fn purge(id: BucketId, prefix: String, until: WallTime) -> Refusable<(Usage,
 pub fn locate(id: BucketId, key: Key, label: VersionLabel) -> Refusable<Option<Whereabouts>> {
     let request = HistoryRequest::Locate { id, key, label };
     refusable!(request, HistoryAnswer::Whereabouts(found) => found.map(|found| *found))
+}
+
+/// The label of a key's oldest live version.
+pub(crate) fn oldest(path: ObjectPath) -> Refusable<Option<VersionLabel>> {
+    refusable!(HistoryRequest::Oldest(path), HistoryAnswer::Label(label) => label)
 }
 
 /// The settings of a deleted bucket.

@@ -132,6 +132,15 @@ impl VersionRules {
     }
 }
 
+/// The time that a catalog passes to [`VersionRules::with_mode`]: if versioning was off, the versions up to it get the ID `null`.
+///
+/// After its limit was lowered to 0, a bucket `may_have_old_versions` until the background maintenance has visited all keys. Only
+/// one version of a key can be `null`, so they all keep their numbers then.
+#[must_use]
+pub const fn null_until(now: WallTime, may_have_old_versions: bool) -> WallTime {
+    if may_have_old_versions { WallTime::EPOCH } else { now }
+}
+
 impl Versioning {
     /// The name as S3 writes it.
     #[must_use]

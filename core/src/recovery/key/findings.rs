@@ -7,6 +7,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::hints::Hints;
 use crate::base::time::WallTime;
 use crate::catalog::changes::Fact;
 use crate::object::{BlobId, ObjectPath, Version};
@@ -31,6 +32,8 @@ pub(in crate::recovery) struct KeyFindings {
     pub(super) removals: Vec<LoggedRemoval>,
     /// Its entries about versions that were gone when the entry was made.
     pub(super) vanished: BTreeSet<Vanished>,
+    /// All its hints about displaced versions, including the doubtful ones.
+    pub(super) hints: Hints,
     /// Ordered by the number of the removed version.
     gaps: Vec<Gap>,
     /// When the removed versions of each number were written. A catalog that was restored from a backup uses numbers again.
@@ -42,6 +45,8 @@ struct Gap {
     /// The next lower version, or `None` if there was none.
     after: Option<Version>,
     removed: Version,
+    /// When the removed version was written, if the entry tells.
+    written: Option<WallTime>,
     /// The time of the removal, in milliseconds.
     revision: u64,
     /// The lowest `after` of this gap and the following ones. It lets a search stop early.
@@ -62,11 +67,18 @@ impl KeyFindings {
         let mut moves = Vec::new();
         let mut removed_by_catalog = BTreeSet::new();
         let mut vanished = BTreeSet::new();
+        let mut hints = Hints::default();
         for line in lines {
             if line.starts_with('{') {
-                removals.push(LoggedRemoval::from_entry(line.parse().ok()?)?);
+                let entry = line.parse().ok()?;
+                hints.add(&entry);
+                removals.push(LoggedRemoval::from_entry(entry)?);
             } else if let Some(entry) = line.strip_prefix("kept ") {
-                moves.push(Move::from_entry(entry.parse().ok()?)?);
+                let entry = entry.parse().ok()?;
+                hints.add(&entry);
+                moves.push(Move::from_entry(entry)?);
+            } else if let Some(entry) = line.strip_prefix("replaced ") {
+                hints.add(&entry.parse().ok()?);
             } else if let Some(version) = line.strip_prefix("seen ") {
                 // The catalog that is being recovered knows of this removal itself, not only the log on the disks.
                 removed_by_catalog.insert(version.parse().ok()?);
@@ -81,6 +93,10 @@ impl KeyFindings {
         }
         drop_outdated_returns(&mut moves, &removals, &blobs, &path.key, bucket);
         let highest_returning = abandoned_writes.withdraw_labels(&mut blobs);
+        if highest_returning.is_some() {
+            // They may be from a catalog that did not have the returning write.
+            hints = Hints::default();
+        }
         if let Some(versioning) = bucket.logged_versioning() {
             for finding in &mut blobs {
                 finding.follow_versioning(versioning);
@@ -102,6 +118,7 @@ impl KeyFindings {
             blobs,
             removals,
             vanished,
+            hints,
         })
     }
 
@@ -113,9 +130,10 @@ impl KeyFindings {
     pub(super) fn has_ascending_numbers(&self) -> bool {
         let found = self.blobs.iter().filter_map(Finding::write_order);
         let removed = self.removals.iter().filter_map(LoggedRemoval::write_order);
+        let replaced = self.hints.replacements.iter().flat_map(|hint| [hint.replaced, hint.by]);
         // An interrupted recovery may have left a version without a time, with which it was reserving a number.
         let writes: BTreeSet<WriteOrder> =
-            found.chain(removed).filter(|write| write.written > WallTime::EPOCH).collect();
+            found.chain(removed).chain(replaced).filter(|write| write.written > WallTime::EPOCH).collect();
         writes.iter().is_sorted_by(|earlier, later| earlier.version < later.version)
     }
 
@@ -151,6 +169,8 @@ impl KeyFindings {
         self.gaps[first_above..]
             .iter()
             .take_while(|gap| gap.lowest_after < Some(label.version))
+            // If a version is later than the removed one, a recovery has renumbered it, and its label has the old number.
+            .filter(|gap| gap.written.is_none_or(|written| label.written <= written))
             // A version that was written after the removal cannot have been gone by then.
             .any(|gap| gap.after < Some(label.version) && label.written.as_millis() <= gap.revision)
     }
@@ -162,7 +182,13 @@ fn gaps_below(removals: &[LoggedRemoval], highest_returning: Option<Version>) ->
     for removal in removals {
         if let Fact::GoneAfter(live) = removal.fact {
             let after = if removal.was_written() { live } else { live.max(highest_returning) };
-            gaps.push(Gap { after, removed: removal.version, revision: removal.change.revision, lowest_after: after });
+            gaps.push(Gap {
+                after,
+                removed: removal.version,
+                written: removal.written,
+                revision: removal.change.revision,
+                lowest_after: after,
+            });
         }
     }
     gaps.sort_by_key(|gap| gap.removed);

@@ -7,7 +7,8 @@ use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use super::surplus::{Limits, beyond_limit};
+use super::hints::Hints;
+use super::surplus::{Limits, beyond_limit, replaced_by_hints};
 use super::{KeyFindings, KeyPlan, RebuildOptions, Removal, Renumbering, ReservedNumber, Restoration, Update};
 use crate::base::address::ServerAddress;
 use crate::base::time::WallTime;
@@ -46,9 +47,11 @@ impl Survey<'_> {
             live: Vec::new(),
         };
         planner.plan.logged.extend(findings.removals.iter().map(|removal| removal.change.clone()));
+        let hints = self.trusted_hints(findings, bucket);
+        planner.plan.logged.extend(hints.replacements.iter().map(|hint| hint.change.clone()));
         planner.plan.deduplicate_logged();
         planner.select_candidates();
-        planner.drop_superseded_candidates();
+        planner.drop_superseded_candidates(&hints);
         if let Some(wanted) = &bucket.wanted {
             let highest_removed = planner.plan.removed.iter().map(|removal| removal.version).max();
             planner.plan_candidates(&wanted.record);
@@ -177,7 +180,7 @@ impl<'f> Planner<'_, 'f> {
     }
 
     /// Judges the candidates against each other. Each rule sees only those that the previous rules have left.
-    fn drop_superseded_candidates(&mut self) {
+    fn drop_superseded_candidates(&mut self, hints: &Hints) {
         let findings = self.findings;
         self.drop_candidates(duplicate_imports(&self.candidates, self.rules));
         self.drop_candidates(repeated_completions(&self.candidates, &findings.removals));
@@ -191,7 +194,8 @@ impl<'f> Planner<'_, 'f> {
         if has_several_writes && findings.has_ascending_numbers() {
             let limits =
                 Limits { bucket: self.bucket, rules: self.rules, is_log_complete: self.survey.is_log_complete() };
-            self.drop_candidates(beyond_limit(findings, &self.candidates, limits));
+            self.drop_candidates(replaced_by_hints(findings, &self.candidates, hints, self.rules));
+            self.drop_candidates(beyond_limit(findings, &self.candidates, hints, limits));
         }
     }
 

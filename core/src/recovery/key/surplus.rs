@@ -1,29 +1,74 @@
 //! Finds the versions that the bucket's *limit* of old versions has removed, although a disk or a backup still has them.
 //!
-//! The log has no entries about them. So this repeats the key's writes and removals in their order, each write under the
-//! [limit of its time](crate::recovery::limits). A version goes only if enough later ones were certainly there. In case of doubt it
-//! stays, since an old version too many does less harm than a lost one.
+//! The log has no entries about most of them. So this repeats the key's writes and removals in their order, each write under the
+//! [limit of its time](crate::recovery::limits). A version goes only if enough later ones were certainly there, or if the log has
+//! a [hint](super::hints) that it was gone. In case of doubt it stays, since an old version too many does less harm than a lost one.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::KeyFindings;
+use super::hints::Hints;
 use crate::base::time::WallTime;
 use crate::catalog::changes::Fact;
 use crate::catalog::{Lock, VersionRules, Versioning};
-use crate::object::{BlobId, Retention};
+use crate::object::{self, BlobId, Retention};
 use crate::recovery::buckets::BucketPlan;
 use crate::recovery::displaced::{Candidates, is_null};
 use crate::recovery::finding::{Finding, WriteOrder};
-use crate::recovery::limits::Trimming;
+
+/// The candidates that the log names as replaced. The latest candidate is never among them.
+///
+/// A version `null` before such a one is gone too, although it may have no entry. The write has either replaced the version `null`,
+/// or has pushed out the oldest versions that were not locked.
+pub(super) fn replaced_by_hints(
+    findings: &KeyFindings,
+    candidates: &Candidates<'_>,
+    hints: &Hints,
+    rules: VersionRules,
+) -> Vec<BlobId> {
+    let replaced_at: BTreeMap<WriteOrder, WallTime> =
+        hints.replacements.iter().map(|hint| (hint.replaced, hint.by.written)).collect();
+    if replaced_at.is_empty() {
+        return Vec::new();
+    }
+    let named_live = findings.last_named_live();
+    let latest = candidates.values().filter_map(|finding| finding.write_order()).max();
+    let mut replaced = Vec::new();
+    for (&blob, finding) in candidates {
+        let Some(order) = finding.write_order().filter(|order| Some(*order) < latest) else { continue };
+        let Some((&next_replaced, &time)) = replaced_at.range(order..).next() else { continue };
+        // The lock of a named version does not count, because the log forgets the release of a hold together with the version.
+        let is_meant = next_replaced == order || (is_null(finding, rules) && locked_until(finding) < Some(time));
+        if is_meant && last_seen(finding, &named_live) < Some(time) {
+            replaced.push(blob);
+        }
+    }
+    replaced
+}
+
+fn locked_until(finding: &Finding) -> Option<WallTime> {
+    Lock::from_properties(&finding.properties()?).until(finding.time())
+}
+
+/// The last time at which the log shows this version as live, because it was changed, or named in the entry about another one.
+fn last_seen(finding: &Finding, named_live: &BTreeMap<object::Version, WallTime>) -> Option<WallTime> {
+    let last_change = finding.revisions.values().max().copied().map(WallTime::from_millis);
+    let last_named = finding.label().and_then(|label| named_live.get(&label.version).copied());
+    last_change.max(last_named)
+}
 
 /// The candidates that the limit has removed.
-pub(super) fn beyond_limit(findings: &KeyFindings, candidates: &Candidates<'_>, limits: Limits<'_>) -> Vec<BlobId> {
+pub(super) fn beyond_limit(
+    findings: &KeyFindings,
+    candidates: &Candidates<'_>,
+    hints: &Hints,
+    limits: Limits<'_>,
+) -> Vec<BlobId> {
     let mut timeline = Timeline::default();
     timeline.add_candidates(findings, candidates);
-    timeline.add_removed(findings, limits.bucket);
-    let last_return = candidates.keys().filter_map(|blob| findings.moves.last_moved(*blob)).max();
-    timeline.add_trimmings(&limits.bucket.former_limits.trimmings, last_return);
+    timeline.add_removed(findings, hints, limits.bucket);
+    timeline.add_oldest(hints);
 
     let mut replay =
         Replay { limits, present: BTreeMap::new(), uncounted: BTreeSet::new(), null: None, gone: Vec::new() };
@@ -99,6 +144,11 @@ impl<'a> Version<'a> {
         if let Source::Candidate { finding, .. } = self.source { Some(finding) } else { None }
     }
 
+    /// Whether this is a candidate that the limit has certainly not removed up to this time.
+    fn has_stayed_until(self, time: WallTime) -> bool {
+        matches!(self.source, Source::Candidate { stayed_until, .. } if stayed_until >= Some(time))
+    }
+
     fn is_in_catalog(self) -> bool {
         self.finding().is_some_and(|finding| finding.held.is_some())
     }
@@ -109,14 +159,15 @@ enum Step<'a> {
     /// An undo brings the version back, which removes no other.
     Return(Version<'a>),
     Removal(WriteOrder),
-    Trim(Trimming),
+    /// The log says that no version before this one was live.
+    Oldest(WriteOrder),
 }
 
 /// Orders the steps. Within one millisecond, the steps of a version come before those of later versions.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Moment {
     time: WallTime,
-    version: Option<WriteOrder>,
+    version: WriteOrder,
     phase: Phase,
 }
 
@@ -124,6 +175,7 @@ struct Moment {
 enum Phase {
     Arrival,
     Removal,
+    Statement,
 }
 
 /// What has happened to one key.
@@ -137,9 +189,7 @@ impl<'a> Timeline<'a> {
         let named_live = findings.last_named_live();
         for (&blob, &finding) in candidates {
             let Some(order) = finding.write_order() else { continue };
-            let locked_until = finding.properties().and_then(|all| Lock::from_properties(&all).until(order.written));
-            let last_change = finding.revisions.values().max().copied().map(WallTime::from_millis);
-            let stayed_until = locked_until.max(last_change).max(named_live.get(&order.version).copied());
+            let stayed_until = locked_until(finding).max(last_seen(finding, &named_live));
             let version = Version { order, blob, source: Source::Candidate { finding, stayed_until } };
             match findings.moves.last_moved(blob) {
                 Some(returned) => self.add_arrival(returned, order, Step::Return(version)),
@@ -148,11 +198,15 @@ impl<'a> Timeline<'a> {
         }
     }
 
+    /// Adds the versions that are gone, unless the hints tell all that they have displaced.
+    ///
     /// A version that an undo window has kept may have left the key at any time since it was written, and more than once. Its
     /// removal is logged only when the window has passed. So it counts at its own write only.
-    fn add_removed(&mut self, findings: &KeyFindings, bucket: &BucketPlan) {
+    fn add_removed(&mut self, findings: &KeyFindings, hints: &Hints, bucket: &BucketPlan) {
         for (blob, order) in findings.moves.kept() {
-            self.add_lifetime(Version { order, blob, source: Source::Removed }, order.written);
+            if !hints.cover(blob, order.written, order.written) {
+                self.add_lifetime(Version { order, blob, source: Source::Removed }, order.written);
+            }
         }
         let with_gap = findings.removals.iter().filter(|removal| removal.fact != Fact::Gone);
         let with_gap: BTreeSet<BlobId> = with_gap.map(|removal| removal.blob).collect();
@@ -160,29 +214,30 @@ impl<'a> Timeline<'a> {
         let source = if lacks_gap { Source::RemovedWithoutGap } else { Source::Removed };
         for removal in &findings.removals {
             let Some(order) = removal.write_order() else { continue };
+            if hints.cover(removal.blob, order.written, removal.removed_at()) {
+                continue;
+            }
             let may_have_been_kept = bucket.may_have_had_window_since(order.written);
             let removed_at = if may_have_been_kept { order.written } else { removal.removed_at().max(order.written) };
             self.add_lifetime(Version { order, blob: removal.blob, source }, removed_at);
         }
     }
 
-    /// A trimming may have passed this key before an undo gave it more versions, which was last at `last_return`.
-    fn add_trimmings(&mut self, trimmings: &[Trimming], last_return: Option<WallTime>) {
-        for &trimming in trimmings.iter().filter(|trimming| last_return < Some(trimming.since)) {
-            self.steps
-                .insert(Moment { time: trimming.time, version: None, phase: Phase::Arrival }, Step::Trim(trimming));
+    fn add_oldest(&mut self, hints: &Hints) {
+        for oldest in &hints.oldest {
+            let moment = Moment { time: oldest.time, version: oldest.order, phase: Phase::Statement };
+            self.steps.insert(moment, Step::Oldest(oldest.order));
         }
     }
 
     fn add_arrival(&mut self, time: WallTime, order: WriteOrder, step: Step<'a>) {
-        self.steps.insert(Moment { time, version: Some(order), phase: Phase::Arrival }, step);
+        self.steps.insert(Moment { time, version: order, phase: Phase::Arrival }, step);
     }
 
     fn add_lifetime(&mut self, version: Version<'a>, removed_at: WallTime) {
         let order = version.order;
         self.add_arrival(order.written, order, Step::Write(version));
-        self.steps
-            .insert(Moment { time: removed_at, version: Some(order), phase: Phase::Removal }, Step::Removal(order));
+        self.steps.insert(Moment { time: removed_at, version: order, phase: Phase::Removal }, Step::Removal(order));
     }
 }
 
@@ -214,9 +269,7 @@ impl<'a> Replay<'a> {
             }
             Step::Return(version) => self.add(version),
             Step::Removal(order) => self.remove(order),
-            Step::Trim(Trimming { is_in_catalog, .. }) => {
-                self.cut(Cut { time, limit: self.limits.at(time), is_in_catalog });
-            }
+            Step::Oldest(order) => self.remove_before(order, time),
         }
     }
 
@@ -239,6 +292,17 @@ impl<'a> Replay<'a> {
         self.uncounted.remove(&order);
     }
 
+    /// A checkpoint names the oldest version anew, but keeps the entry's time. So an earlier version may have gone only later.
+    fn remove_before(&mut self, oldest: WriteOrder, time: WallTime) {
+        while let Some((&order, &version)) = self.present.first_key_value() {
+            if order >= oldest || version.has_stayed_until(time) {
+                return;
+            }
+            self.remove(order);
+            self.gone.extend(version.finding().map(|_| version.blob));
+        }
+    }
+
     /// Removes the oldest versions for which the limit leaves no room.
     fn cut(&mut self, cut: Cut) {
         while let Some((&order, &oldest)) = self.present.first_key_value() {
@@ -248,10 +312,9 @@ impl<'a> Replay<'a> {
                 return;
             }
             self.remove(order);
-            let Source::Candidate { stayed_until, .. } = oldest.source else { continue };
             // A catalog that has seen the cause, and still has the version, knows better than we do.
             let is_kept_by_catalog = cut.is_in_catalog && oldest.is_in_catalog();
-            if !is_kept_by_catalog && stayed_until < Some(cut.time) {
+            if oldest.finding().is_some() && !is_kept_by_catalog && !oldest.has_stayed_until(cut.time) {
                 self.gone.push(oldest.blob);
             }
         }

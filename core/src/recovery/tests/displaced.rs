@@ -229,6 +229,26 @@ fn a_delete_marker_keeps_the_id_from_a_recovery_if_its_entry_arrives_later() {
 }
 
 #[test]
+fn a_client_can_remove_such_a_marker_or_what_it_was_to_replace() {
+    for (removed, expected) in [(3, [(2, false), (1, true)]), (1, [(3, false), (2, false)])] {
+        let store = Store::with_null_below();
+        store.mark_deleted();
+        let late_batch = store.found(changes::path()).record.blob;
+        store.converted.lock().unwrap().insert(late_batch, Vec::new());
+        store.lose_catalog();
+        store.recover();
+        let version = Version::new(removed).unwrap();
+        store.logged(Request::Version(VersionRequest::Remove { path: path(), version }));
+        store.add_checkpoint();
+
+        store.converted.lock().unwrap().clear();
+        store.lose_catalog();
+        store.recover();
+        assert_eq!(store.ids(), expected);
+    }
+}
+
+#[test]
 fn without_a_log_a_key_gets_only_one_version_null() {
     let store = Store::default();
     store.answer(Request::Bucket(BucketRequest::Create { bucket: bucket() }));

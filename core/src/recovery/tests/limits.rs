@@ -1,10 +1,12 @@
 //! A recovery drops the versions that a bucket's limit of old versions has removed, and no others.
 
-use super::old_disks::Step::{PassWindow, Put, Remove, SetLimit, SetVersioning, SwitchWindowOn, Trim, Undo};
+use super::old_disks::Step::{
+    Delete, EnableLock, Hold, PassWindow, Put, Remove, SetLimit, SetVersioning, SwitchWindowOff, SwitchWindowOn, Trim,
+    TrimOne, Undo,
+};
 use super::old_disks::{Run, check_steps};
 use super::*;
 use crate::catalog::interface::GarbageRequest;
-use crate::catalog::lock::{self, BucketLock};
 use crate::object::Retention::{Old, Unlimited};
 
 fn set_limit(limit: u32) -> Request {
@@ -17,10 +19,7 @@ impl Run {
     }
 
     fn enable_object_lock(&mut self) {
-        self.take(SetVersioning(Versioning::Enabled));
-        let name = lock::SETTING.parse().unwrap();
-        let value = Some(BucketLock::default().to_xml().parse().unwrap());
-        self.store.logged(Request::Bucket(BucketRequest::SetSetting { bucket: bucket(), name, value }));
+        self.take_all(&[SetVersioning(Versioning::Enabled), EnableLock]);
     }
 
     fn recover_without_some_disks(&self) {
@@ -63,6 +62,220 @@ fn what_a_lowered_limit_has_removed_stays_gone() {
     let three_versions = [SetLimit(Unlimited), Put, Put, Put];
     check_steps(&three_versions, &[SetLimit(Old(1)), Trim, Remove(0)]);
     check_steps(&three_versions, &[SetLimit(Old(0)), Trim, SetLimit(Unlimited)]);
+}
+
+#[test]
+fn what_a_lowered_limit_has_removed_stays_gone_if_it_is_raised_before_all_is_removed() {
+    check_steps(&[SetLimit(Unlimited), Put, Put, Put], &[SetLimit(Old(0)), TrimOne, SetLimit(Unlimited)]);
+}
+
+#[test]
+fn what_was_pushed_out_before_an_undo_window_was_opened_stays_gone() {
+    check_steps(&[SetLimit(Old(2)), Put], &[Put, Put, Put, SwitchWindowOn, Remove(1)]);
+    check_steps(&[SetLimit(Old(2)), Put], &[Put, Put, Put, Remove(1), SwitchWindowOn]);
+}
+
+#[test]
+fn what_a_replaced_null_version_has_pushed_out_stays_gone() {
+    let enabled = [SetVersioning(Versioning::Enabled), SetLimit(Old(1)), Put, Put];
+    check_steps(&enabled, &[SetVersioning(Versioning::Suspended), Put, SetLimit(Old(2)), Put]);
+}
+
+#[test]
+fn a_null_version_stays_gone_if_the_one_that_has_replaced_it_is_removed() {
+    let with_null = [Put, SetVersioning(Versioning::Enabled), Put];
+    check_steps(&with_null, &[SetVersioning(Versioning::Suspended), Put, Remove(0)]);
+    check_steps(&with_null, &[SetVersioning(Versioning::Suspended), Delete, Remove(0)]);
+    let suspended = SetVersioning(Versioning::Suspended);
+    check_steps(&[suspended, Put], &[Put, SetVersioning(Versioning::Enabled), Put, suspended, Put, Remove(0)]);
+}
+
+#[test]
+fn a_null_version_stays_gone_if_the_import_that_has_replaced_it_is_removed() {
+    let mut run = Run::new();
+    run.take_all(&[Put, SetVersioning(Versioning::Enabled), Put]);
+    let on_old_disk = run.stored_blobs();
+    run.store.import("null", 4, false);
+    run.take(Remove(0));
+    assert_eq!(run.visible_numbers(), [2]);
+    run.check_recoveries(&on_old_disk);
+}
+
+#[test]
+fn a_limit_of_zero_does_not_hide_that_a_delete_marker_was_null() {
+    let suspended = [SetVersioning(Versioning::Suspended), Put];
+    check_steps(&suspended, &[Delete, SetLimit(Old(0))]);
+    check_steps(&[SetVersioning(Versioning::Suspended), Put, SetLimit(Old(0)), Delete], &[SetLimit(Old(1)), Put]);
+}
+
+#[test]
+fn what_a_replaced_version_had_pushed_out_stays_gone() {
+    let full = [SetLimit(Old(1)), SetVersioning(Versioning::Enabled), Put, Put];
+    check_steps(&full, &[Put, SetLimit(Old(0)), Put, SetVersioning(Versioning::Suspended), Put]);
+}
+
+#[test]
+fn overwriting_the_null_version_again_adds_nothing_to_the_log() {
+    let mut run = Run::new();
+    run.take_all(&[SetVersioning(Versioning::Enabled), Put, SetVersioning(Versioning::Suspended), Put]);
+    run.store.put(path(), "again".into());
+    let marked = at_once(Io::new(&run.store).fetch(query::unlogged_changes(None, PAGE))).unwrap();
+    assert_eq!(marked.changes, []);
+}
+
+#[test]
+fn a_version_that_was_pushed_out_after_its_lock_had_ended_stays_gone() {
+    let held = [SetLimit(Old(1)), SetVersioning(Versioning::Enabled), EnableLock, Put, Hold(0, true), Put, Put];
+    check_steps(&held, &[Hold(2, false), Put, SetLimit(Unlimited)]);
+}
+
+#[test]
+fn versions_that_a_limit_of_zero_has_yet_to_remove_keep_their_ids() {
+    let mut run = Run::new();
+    run.take_all(&[SetLimit(Unlimited), Put, Put, SetLimit(Old(0)), SetVersioning(Versioning::Enabled)]);
+    let rules = run.store.settings(bucket()).record.rules();
+    assert!(run.store.versions_of(path()).iter().all(|record| !rules.is_null(None, record.written)));
+    run.check_recoveries(&[]);
+    assert_eq!(run.visible_numbers(), [2, 1]);
+}
+
+/// The disks still have the label with the number that the version had before the first recovery.
+#[test]
+fn a_renumbered_version_that_is_the_oldest_stays() {
+    let mut run = Run::new();
+    run.take(SetLimit(Old(2)));
+    let backup = run.backup();
+    run.take(Put);
+    run.restore(backup);
+    run.store.put(path(), "renumbered".into());
+    run.store.recover();
+    run.take_all(&[Put, Put, Remove(0)]);
+    assert_eq!(run.visible_numbers(), [3, 2]);
+    run.store.lose_catalog();
+    run.store.recover();
+    assert_eq!(run.visible_numbers().len(), 2);
+}
+
+#[test]
+fn a_renumbered_version_stays_when_the_versions_before_it_are_removed() {
+    let mut run = Run::new();
+    run.take(SetLimit(Old(2)));
+    let backup = run.backup();
+    run.take_all(&[Put, Put, Put, Put]);
+    run.restore(backup);
+    run.store.put(path(), "renumbered".into());
+    run.store.recover();
+    run.take_all(&[SetLimit(Old(0)), Trim]);
+    run.store.lose_catalog();
+    run.store.recover();
+    assert_eq!(run.store.object().size_bytes, "renumbered".len() as u64);
+}
+
+#[test]
+fn an_overwritten_version_with_an_id_stays_gone_after_the_undo_window_has_passed_it() {
+    let suspended = [SwitchWindowOn, Put, SetLimit(Old(1)), SetVersioning(Versioning::Suspended)];
+    check_steps(&suspended, &[SetLimit(Old(0)), Put, PassWindow, SetLimit(Old(1)), SwitchWindowOff, Put]);
+}
+
+#[test]
+fn the_oldest_version_of_a_history_that_was_given_up_does_not_count() {
+    let mut run = Run::new();
+    run.take_all(&[SwitchWindowOn, SetVersioning(Versioning::Enabled), Put, Put, Put]);
+    let backup = run.backup();
+    run.take_all(&[Remove(2), Remove(1), Remove(0)]);
+    let on_old_disk = run.stored_blobs();
+    run.restore(backup);
+    run.store.accept();
+    assert_eq!(run.visible_numbers(), [3, 2, 1]);
+    run.check_recoveries(&on_old_disk);
+}
+
+#[test]
+fn what_a_write_without_a_label_has_pushed_out_stays() {
+    let mut run = Run::new();
+    run.take_all(&[SetLimit(Old(1)), SetVersioning(Versioning::Enabled), EnableLock, Put, Put]);
+    let unlabelled = run.store.next_blob_with_proof();
+    run.store.put(path(), "unlabelled".into());
+    run.store.blobs.lock().unwrap().get_mut(&unlabelled).unwrap().0.label = None;
+    run.store.put(path(), "labelled".into());
+    run.store.logged(Request::Bucket(BucketRequest::List));
+    for _ in 0..2 {
+        run.store.lose_catalog();
+        run.store.recover();
+        assert_eq!(run.visible_numbers(), [4, 2]);
+    }
+}
+
+impl Run {
+    /// Stores the marked subjects in a batch that the next recovery does not see, and makes that recovery.
+    fn recover_without_last_batch(&self) {
+        self.store.logged(Request::Bucket(BucketRequest::List));
+        let late_batch = self.store.found(changes::path()).record.blob;
+        self.store.converted.lock().unwrap().insert(late_batch, Vec::new());
+        self.store.lose_catalog();
+        self.store.recover();
+        self.return_disk(&[late_batch]);
+    }
+}
+
+#[test]
+fn a_late_batch_does_not_replace_a_version_that_was_locked_since() {
+    let mut run = Run::new();
+    run.take_all(&[SetLimit(Old(1)), SetVersioning(Versioning::Enabled), EnableLock, Put, Hold(0, true), Put, Put]);
+    run.take(Hold(2, false));
+    run.store.put(path(), "pushes the first one out".into());
+    run.recover_without_last_batch();
+    run.store.logged(lock(LockChange::LegalHold(true)));
+    run.store.lose_catalog();
+    run.store.recover();
+    assert_eq!(run.visible_numbers(), [4, 3, 1]);
+}
+
+#[test]
+fn a_late_batch_does_not_replace_the_null_version_by_one_that_has_got_an_id() {
+    let mut run = Run::new();
+    run.take_all(&[Put, SetVersioning(Versioning::Enabled), Put]);
+    run.store
+        .answer(Request::Bucket(BucketRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Suspended }));
+    run.store.put(path(), "null".into());
+    run.recover_without_last_batch();
+    assert_eq!(run.visible_numbers(), [3, 2, 1]);
+    run.store.logged(Request::Bucket(BucketRequest::List));
+    run.store.lose_catalog();
+    run.store.recover();
+    assert_eq!(run.visible_numbers(), [3, 2, 1]);
+}
+
+#[test]
+fn a_null_version_that_was_replaced_before_an_incomplete_recovery_takes_no_room() {
+    let mut run = Run::new();
+    let [enabled, suspended] = [Versioning::Enabled, Versioning::Suspended].map(SetVersioning);
+    run.take_all(&[SetLimit(Old(2)), enabled, Put, suspended, Put, enabled, Put]);
+    let on_old_disk = run.stored_blobs();
+    run.take_all(&[suspended, Put]);
+    run.recover_without_some_disks();
+    run.store.recover();
+    run.take_all(&[enabled, Remove(0), Put]);
+    run.return_disk(&on_old_disk);
+    run.store.lose_catalog();
+    run.store.recover();
+    assert!(run.visible_numbers().contains(&1), "{:?}", run.visible_numbers());
+}
+
+#[test]
+fn a_catalog_that_lacks_a_version_does_not_name_a_later_one_as_the_oldest() {
+    let mut run = Run::new();
+    run.take(SetVersioning(Versioning::Enabled));
+    let on_missing_disk = run.store.next_blob_with_proof();
+    run.take_all(&[Put, SetVersioning(Versioning::Suspended), Put]);
+    run.store.converted.lock().unwrap().insert(on_missing_disk, Vec::new());
+    run.store.lose_catalog();
+    run.recover_without_some_disks();
+    run.take(Delete);
+    run.return_disk(&[on_missing_disk]);
+    run.store.lose_catalog();
+    run.store.recover();
+    assert_eq!(run.visible_numbers(), [3, 1]);
 }
 
 #[test]

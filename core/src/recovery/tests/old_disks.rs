@@ -7,6 +7,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::catalog::history::{HistoryRequest, MAX_TICK};
 use crate::catalog::interface::GarbageRequest;
+use crate::catalog::lock::{self, BucketLock};
 use crate::object::Retention;
 
 /// Long enough that it passes nothing unless a test lets the servers run.
@@ -23,6 +24,12 @@ pub(super) enum Step {
     SetLimit(Retention),
     /// Lets the background maintenance remove the versions beyond a lowered limit.
     Trim,
+    /// Lets it remove only one of them.
+    TrimOne,
+    /// Enables Object Lock, if the bucket's versioning allows that.
+    EnableLock,
+    /// Sets or releases a legal hold on the version with this index.
+    Hold(usize, bool),
     /// Goes back by so many steps, or as far as the window allows.
     Undo(usize),
     PassWindow,
@@ -57,17 +64,19 @@ impl Run {
                     store.answer(Request::Version(VersionRequest::Remove { path: path(), version: record.version }));
                 }
             }
-            Step::SetVersioning(versioning) => {
-                // The first versioning gives the ID `null` to all that a limit of 0 has yet to remove, and a recovery keeps one.
-                if store.settings(bucket()).record.rules().mode().is_none() {
-                    self.take(Step::Trim);
-                }
-                self.store.set_versioning(versioning);
-            }
+            Step::SetVersioning(versioning) => store.set_versioning(versioning),
             Step::SetLimit(retention) => {
                 store.answer(Request::Bucket(BucketRequest::SetRetention { bucket: bucket(), retention }));
             }
             Step::Trim => _ = store.answer(Request::Garbage(GarbageRequest::Clear { limit: PAGE })),
+            Step::TrimOne => _ = store.answer(Request::Garbage(GarbageRequest::Clear { limit: 1 })),
+            Step::EnableLock => store.logged(set(lock::SETTING, Some(&BucketLock::default().to_xml()))),
+            Step::Hold(index, is_held) => {
+                if let Some(&VersionRecord { version, .. }) = store.versions_of(path()).get(index) {
+                    let change = LockChange::LegalHold(is_held);
+                    store.answer(Request::Lock(LockRequest::Change { path: path(), version, change, bypasses: false }));
+                }
+            }
             Step::Undo(_) if store.histories().1.is_empty() => {}
             Step::Undo(steps) => _ = store.undo(self.moments[self.moments.len().saturating_sub(steps + 1)], None),
             Step::PassWindow => self.pass_window(),
@@ -227,7 +236,20 @@ fn any_steps_with_limits() -> impl Strategy<Value = Vec<Step>> {
         4 => Just(Step::Put),
         4 => prop::sample::select(limits).prop_map(Step::SetLimit),
         1 => Just(Step::Trim),
+        2 => Just(Step::TrimOne),
         1 => Just(Step::SwitchWindowOn),
+    ];
+    prop::collection::vec(step, 0..10)
+}
+
+fn any_steps_with_holds() -> impl Strategy<Value = Vec<Step>> {
+    let step = prop_oneof![
+        6 => Just(Step::Put),
+        1 => Just(Step::Delete),
+        2 => (0..3_usize).prop_map(Step::Remove),
+        5 => (0..3_usize, any::<bool>()).prop_map(|(index, is_held)| Step::Hold(index, is_held)),
+        2 => (1..4_u32).prop_map(|limit| Step::SetLimit(Retention::Old(limit))),
+        1 => Just(Step::TrimOne),
     ];
     prop::collection::vec(step, 0..10)
 }
@@ -241,36 +263,36 @@ proptest! {
         check_steps(&before, &while_away);
     }
 
-    /// The log tells exactly what the limits have removed, as long as no write replaces a version `null` and the window stays.
     #[test]
     fn an_old_disk_changes_no_version_under_changing_limits(
         has_window: bool,
         mut before in any_steps_with_limits(),
-        mut while_away in any_steps_with_limits(),
+        while_away in any_steps_with_limits(),
     ) {
-        let leaves_doubt = |step: &Step| {
-            matches!(step, Step::SwitchWindowOn | Step::SwitchWindowOff | Step::SetVersioning(Versioning::Suspended))
-        };
-        before.retain(|step| !leaves_doubt(step));
-        while_away.retain(|step| !leaves_doubt(step));
         if has_window {
             before.insert(0, Step::SwitchWindowOn);
         }
         check_steps(&before, &while_away);
     }
 
+    /// Here the bucket begins with several versions and a limit, so that most writes push one out.
     #[test]
-    fn an_old_disk_never_costs_a_version_or_changes_the_current_one(
+    fn an_old_disk_changes_no_version_of_a_full_key(
+        limit in 1..4_u32,
         before in any_steps_with_limits(),
         while_away in any_steps_with_limits(),
     ) {
+        let full_key = [Step::SetLimit(Retention::Old(limit)), Step::Put, Step::Put, Step::Put];
+        check_steps(&[&full_key, &before[..]].concat(), &while_away);
+    }
+
+    #[test]
+    fn an_old_disk_changes_no_version_under_object_lock(before in any_steps_with_holds(), while_away in any_steps_with_holds()) {
+        let locked = [Step::SetLimit(Retention::Old(1)), Step::SetVersioning(Versioning::Enabled), Step::EnableLock];
         let mut run = Run::new();
-        let on_old_disk = run.take_with_absent_disk(&before, &while_away);
-        let expected = run.versions_within_limit();
-        for _ in 0..2 {
-            let found = run.recover_with(&on_old_disk);
-            prop_assert_eq!(found.first(), expected.first());
-            prop_assert!(expected.iter().all(|version| found.contains(version)), "{found:?} lacks some of {expected:?}");
-        }
+        let on_old_disk = run.take_with_absent_disk(&[&locked, &before[..]].concat(), &while_away);
+        // A version whose hold was released stays beyond the limit for up to a day, or until a recovery.
+        run.take(Step::SetLimit(Retention::Unlimited));
+        run.check_recoveries(&on_old_disk);
     }
 }

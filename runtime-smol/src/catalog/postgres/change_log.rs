@@ -4,7 +4,7 @@
 //! about to change, or to be cleared by another server. So these locks cause no deadlock.
 
 use lode_core::catalog::BucketRecord;
-use lode_core::catalog::changes::{Change, ChangePage, LimitPeriod, PeriodEnd, Subject, Watched};
+use lode_core::catalog::changes::{Change, ChangePage, LimitPeriod, Subject, Watched};
 use lode_core::catalog::history::{Additions, Watch, is_meant};
 use lode_core::catalog::interface::{Answer, ChangeLogRequest, Request, RunAnswer};
 use lode_core::catalog::runs::BlobRange;
@@ -130,21 +130,21 @@ async fn carry_out_and_mark(
     };
     let answer = unmarked(session, request, locked).await?;
     if let Some(before) = before.as_ref().filter(|before| watched.ends_limit(before, &answer)) {
-        mark_limit(session, before, PeriodEnd::Changed).await?;
+        mark_limit(session, before).await?;
     }
     mark(session, watched.changed_subjects(before.as_ref(), removed.as_ref(), &answer)).await?;
     Ok(answer)
 }
 
-/// Marks the [period](LimitPeriod) of the limit in this record, which ends now. The transaction must hold or share the bucket.
-pub(super) async fn mark_limit(session: &mut Session, record: &BucketRecord, end: PeriodEnd) -> Result<(), DbError> {
+/// Marks the [period](LimitPeriod) of the limit in this record, which ends now. The transaction must hold the bucket.
+async fn mark_limit(session: &mut Session, record: &BucketRecord) -> Result<(), DbError> {
     if record.bucket.is_hidden() {
         return Ok(());
     }
     let subjects = Subject::setting_limit(&record.bucket).map(|subject| subject.to_string());
     let rows = session.rows(sqlx::query(LIMIT_SINCE).bind(record.bucket.as_str()).bind(Vec::from(subjects))).await?;
     let Some(since) = each(&rows, |row| row.optional_time("since"))?.pop() else { return Ok(()) };
-    mark(session, vec![Subject::Limit(LimitPeriod::new(record, since, end))]).await
+    mark(session, vec![Subject::Limit(LimitPeriod::new(record, since))]).await
 }
 
 pub(super) async fn mark(session: &mut Session, marks: Vec<Subject>) -> Result<(), DbError> {

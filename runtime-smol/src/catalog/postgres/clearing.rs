@@ -1,20 +1,17 @@
 //! What is removed later, a little at a time: parts of dead uploads, and old versions that a bucket no longer keeps.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::changes::PeriodEnd;
 use lode_core::catalog::clearing::{self, Budget, Queue, Status, Step, Tables};
-use lode_core::catalog::history::{Readers, removal_by_limit};
+use lode_core::catalog::history::removal_by_limit;
 use lode_core::catalog::interface::{Answer, VersionAnswer};
 use lode_core::catalog::uploads::retention_of;
 use lode_core::object::{Bucket, Key, ObjectPath, Retention, Version};
 use lode_core::s3::call::UploadId;
 
-use super::at::At;
 use super::error::DbError;
-use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::{bind, change_log, history, locks, upload_table, uploads};
@@ -64,27 +61,8 @@ const SURPLUS: &str = "
     ) s ON TRUE
     ORDER BY k.key, s.version DESC";
 
-/// Removes these versions from keys that have not changed, if the bucket still keeps as few.
-const REMOVE: &str = concat!(
-    "
-    WITH given AS MATERIALIZED (
-        SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) AS given (key_id, revision, version)
-    ), key AS (
-        UPDATE lode.keys k SET revision = k.revision + 1
-        FROM (SELECT DISTINCT key_id, revision FROM given) seen, lode.buckets b
-        WHERE k.id = seen.key_id AND k.revision = seen.revision AND b.bucket = $4 AND b.retention IS NOT DISTINCT FROM $5
-        RETURNING k.id
-    ), removed AS (
-        DELETE FROM lode.versions v USING (SELECT * FROM given WHERE key_id = ANY (ARRAY(SELECT id FROM key)) OFFSET 0) due
-        WHERE v.key_id = due.key_id AND v.version = due.version RETURNING v.blob
-    ), garbage AS (",
-    make_garbage!("removed"),
-    "
-    )
-    SELECT count(*) FROM key"
-);
-
-/// Locks a key on the same conditions, in the same order as a commit. `FOR UPDATE` checks the revision again after a wait.
+/// Locks a key that has not changed, if its bucket still keeps as few versions. It takes the locks in the same order as a commit.
+/// `FOR UPDATE` checks the revision again after a wait.
 const LOCK_UNCHANGED: &str = "
     SELECT bucket, key FROM lode.keys k JOIN lode.buckets b USING (bucket)
     WHERE k.id = $1 AND k.revision = $2 AND b.retention IS NOT DISTINCT FROM $3
@@ -179,23 +157,16 @@ impl Tables for Steps<'_> {
         super::bucket::share(session, &bucket).await?;
         // The limit may have changed while we waited. We must not pass over keys that are within the old one only.
         let record = super::bucket::record(session, &bucket).await?;
-        let Some(record) = record.filter(|record| record.retention == retention) else { return Ok(Step::Later) };
-        let has_readers = Readers::load(&mut At::now(session).await?, &bucket).await?.is_some();
-        let most = if has_readers { budget.versions.min(history::KEYS_AT_A_TIME) } else { budget.versions };
+        if record.is_none_or(|record| record.retention != retention) {
+            return Ok(Step::Later);
+        }
+        let most = budget.versions.min(history::KEYS_AT_A_TIME);
         let page = Surplus::read(session, &bucket, &after, kept, most, budget.keys).await?;
-        let is_removed = if has_readers {
-            page.remove_watched(session, retention).await?
-        } else {
-            page.remove(session, &bucket, retention).await?
-        };
-        if !is_removed {
+        if !page.remove(session, retention).await? {
             return Ok(Step::Later);
         }
         budget.versions -= page.versions.len();
         budget.keys -= page.keys.min(budget.keys);
-        if page.after.is_none() && PeriodEnd::follows_trimming(&record) {
-            change_log::mark_limit(session, &record, PeriodEnd::Trimmed).await?;
-        }
         let note = match &page.after {
             Some(after) => sqlx::query(GO_ON_AFTER).bind(bucket.as_str()).bind(after),
             None => sqlx::query(BUCKET_IS_DONE).bind(bucket.as_str()),
@@ -260,8 +231,8 @@ impl Surplus {
         Ok(surplus)
     }
 
-    /// Like [`remove`](Self::remove), with an event for each version.
-    async fn remove_watched(&self, session: &mut Session, retention: Retention) -> Result<bool, DbError> {
+    /// Returns false if one of the keys has changed.
+    async fn remove(&self, session: &mut Session, retention: Retention) -> Result<bool, DbError> {
         let mut removed = BTreeMap::<i64, i64>::new();
         for &(id, revision, version) in &self.versions {
             // Each removal raises the revision.
@@ -279,21 +250,5 @@ impl Surplus {
             }
         }
         Ok(true)
-    }
-
-    /// Returns false if one of the keys has changed.
-    async fn remove(&self, session: &mut Session, bucket: &Bucket, retention: Retention) -> Result<bool, DbError> {
-        if self.versions.is_empty() {
-            return Ok(true);
-        }
-        let column = |number: fn(&(i64, i64, i64)) -> i64| self.versions.iter().map(number).collect::<Vec<i64>>();
-        let keys: BTreeSet<i64> = self.versions.iter().map(|(id, _, _)| *id).collect();
-        let remove = sqlx::query(REMOVE)
-            .bind(column(|(id, _, _)| *id))
-            .bind(column(|(_, revision, _)| *revision))
-            .bind(column(|(_, _, version)| *version))
-            .bind(bucket.as_str())
-            .bind(bind::retention(retention));
-        Ok(Reading(&session.row(remove).await?).count()? == keys.len())
     }
 }

@@ -24,7 +24,7 @@ use std::collections::BTreeSet;
 
 use futures::future::BoxFuture;
 use lode_core::catalog::changes::Subject;
-use lode_core::catalog::history::Additions;
+use lode_core::catalog::history::{Additions, Readers};
 use lode_core::catalog::interface::{Answer, Commit, Request, VersionAnswer, VersionRequest};
 use lode_core::catalog::uploads::NeededUpload;
 use lode_core::catalog::uploads::table::Progress;
@@ -97,8 +97,12 @@ async fn commit_alone(session: &mut Session, proposal: Proposal<'_>, options: Op
     let commit = proposal.commit;
     let needed = NeededUpload::for_write(&commit.path, &commit.state);
     uploads::share_needed(session, commit, &needed).await?;
-    let Found { bucket, keys } = lock_and_read(session, &commit.path.bucket, &[proposal], options).await?;
+    let Found { mut bucket, keys } = lock_and_read(session, &commit.path.bucket, &[proposal], options).await?;
     let key = &keys[0];
+    // The key is locked if the commit replaces the version `null`.
+    if options.has_events && bucket.readers.is_none() && key.rules.replaces_null() && key.current.is_some() {
+        bucket.readers = Box::pin(Readers::of_import(&mut At { session, now: bucket.now }, commit)).await?;
+    }
     let version = match key.decide(&bucket) {
         Ok(version) => version,
         Err(why) => {

@@ -103,7 +103,8 @@ async fn about_buckets(session: &mut Session, request: &BucketRequest) -> Result
         BucketRequest::Settings { bucket } => settings::read(session, bucket, true).await,
         BucketRequest::Configuration { bucket } => settings::read(session, bucket, false).await,
         BucketRequest::SetVersioning { bucket, versioning } => {
-            versioning::change_rules(session, bucket, |rules, now| rules.with_mode(*versioning, now)).await
+            versioning::change_rules(session, bucket, |rules, null_until| rules.with_mode(*versioning, null_until))
+                .await
         }
         BucketRequest::Sizes => sizes::sizes(session).await,
         BucketRequest::Redundancy => Ok(Answer::Bucket(BucketAnswer::Redundancy(settings::redundancy(session).await?))),

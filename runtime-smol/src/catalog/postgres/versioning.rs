@@ -4,6 +4,7 @@ use lode_core::base::time::WallTime;
 use lode_core::catalog::interface::{Answer, VersionAnswer};
 use lode_core::catalog::origins::is_for_marker;
 use lode_core::catalog::version_listing::VersionRow;
+use lode_core::catalog::versioning::null_until;
 use lode_core::catalog::{Garbage, VersionRules, lock, tagging};
 use lode_core::object::{Bucket, ObjectPath, Properties, Version};
 
@@ -16,7 +17,8 @@ use super::versions::VERSIONS_OF_KEY;
 use super::{bind, locks};
 
 const READ: &str = "
-    SELECT b.retention, g.mode, g.since, lode.millis() AS now
+    SELECT b.retention, g.mode, g.since, lode.millis() AS now,
+           EXISTS (SELECT FROM lode.buckets_to_clear WHERE bucket = $1) AS is_queued
     FROM lode.buckets b LEFT JOIN lode.bucket_versioning g USING (bucket) WHERE b.bucket = $1";
 
 const SET: &str = "
@@ -51,7 +53,7 @@ const WRITE_PROPERTIES: &str = "
 
 const NOTE_ID: &str = "UPDATE lode.blobs SET foreign_id = lode.foreign_id($2) WHERE blob = $1";
 
-/// Changes how a bucket treats versions. The change gets the rules and the time.
+/// Changes how a bucket treats versions. The change gets the rules, and the time [up to which](null_until) versions may become `null`.
 pub(super) async fn change_rules(
     session: &mut Session,
     bucket: &Bucket,
@@ -64,7 +66,7 @@ pub(super) async fn change_rules(
         return Ok(Answer::NoSuchBucket);
     };
     let rules = VersionRules { retention: row.retention()?, versioning: row.versioning()? };
-    let rules = change(rules, row.time("now")?);
+    let rules = change(rules, null_until(row.time("now")?, row.get("is_queued")?));
     if !locks::allow(session, bucket, rules).await? {
         session.roll_back().await?;
         return Ok(Answer::Locked);

@@ -2,7 +2,7 @@
 
 use lode_core::base::time::WallTime;
 use lode_core::catalog::BucketRecord;
-use lode_core::catalog::changes::{Change, ChangePage, LimitPeriod, PeriodEnd, Subject, Watched};
+use lode_core::catalog::changes::{Change, ChangePage, LimitPeriod, Subject, Watched};
 use lode_core::catalog::history::{self, Watch, at_once};
 use lode_core::catalog::interface::{Answer, ChangeLogRequest, Request, RunAnswer};
 use lode_core::catalog::runs::BlobRange;
@@ -62,7 +62,7 @@ fn carry_out_and_mark(connection: &Connection, now: WallTime, request: &Request)
     };
     let answer = carry_out_unmarked(connection, now, request)?;
     if let Some(before) = before.as_ref().filter(|before| watched.ends_limit(before, &answer)) {
-        mark_limit(connection, now, before, PeriodEnd::Changed)?;
+        mark_limit(connection, now, before)?;
     }
     for subject in watched.changed_subjects(before.as_ref(), removed.as_ref(), &answer) {
         mark(connection, now, &subject)?;
@@ -71,7 +71,7 @@ fn carry_out_and_mark(connection: &Connection, now: WallTime, request: &Request)
 }
 
 /// Marks the [period](LimitPeriod) of the limit in this record, which ends now.
-pub(super) fn mark_limit(connection: &Connection, now: WallTime, record: &BucketRecord, end: PeriodEnd) -> Result<()> {
+fn mark_limit(connection: &Connection, now: WallTime, record: &BucketRecord) -> Result<()> {
     if record.bucket.is_hidden() {
         return Ok(());
     }
@@ -79,7 +79,7 @@ pub(super) fn mark_limit(connection: &Connection, now: WallTime, record: &Bucket
     let mut select = connection.prepare_cached(LIMIT_SINCE)?;
     let found = select.query_row(params![record.bucket.as_str(), first, second], |found| row::optional(found, 0));
     let Some(since) = found.optional()? else { return Ok(()) };
-    mark(connection, now, &Subject::Limit(LimitPeriod::new(record, since, end)))
+    mark(connection, now, &Subject::Limit(LimitPeriod::new(record, since)))
 }
 
 pub(super) fn mark(connection: &Connection, now: WallTime, subject: &Subject) -> Result<()> {

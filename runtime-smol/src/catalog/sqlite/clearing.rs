@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::changes::PeriodEnd;
 use lode_core::catalog::clearing::{Budget, Queue, Status, Step, Tables, remove_due_at_once};
 use lode_core::catalog::history::removal_by_limit;
 use lode_core::catalog::interface::Answer;
@@ -115,6 +114,12 @@ pub(super) fn is_part_of_the_dead(connection: &Connection, path: &ObjectPath) ->
     Ok(was_there.exists([upload])? && !is_there(connection, upload)? && !is_referred_to(connection, upload)?)
 }
 
+/// Whether keys of this bucket may still have more versions than it keeps.
+pub(super) fn is_queued(connection: &Connection, bucket: &Bucket) -> Result<bool> {
+    let select = "SELECT 1 FROM buckets_to_clear WHERE bucket = (SELECT id FROM buckets WHERE name = ?1)";
+    connection.prepare_cached(select)?.exists([bucket.as_str()])
+}
+
 /// Removes about `limit` versions that are to go. The parts of uploads that are found dead stay for `parts_after`.
 pub(super) fn clear(connection: &Connection, now: WallTime, limit: usize, parts_after: Duration) -> Result<Answer> {
     remove_due_at_once(&mut At { connection, now }, now, limit, parts_after)
@@ -219,12 +224,8 @@ impl Tables for At<'_> {
         let bucket = read::bucket(connection, &name)?.ok_or(rusqlite::Error::QueryReturnedNoRows)?;
         let mut next = connection
             .prepare_cached("SELECT key FROM versions WHERE bucket = ?1 AND key > ?2 ORDER BY key LIMIT 1")?;
-        let has_readers = self.readers(&name)?.is_some();
         while budget.keys > 0 {
             let Some(key) = next.query_row(params![bucket.id, after], |row| value::<Key>(row, 0)).optional()? else {
-                if let Some(record) = super::bucket::record(connection, &name)?.filter(PeriodEnd::follows_trimming) {
-                    change_log::mark_limit(connection, now, &record, PeriodEnd::Trimmed)?;
-                }
                 return self.execute("DELETE FROM buckets_to_clear WHERE bucket = ?1", [bucket.id]).map(|_| Step::Done);
             };
             budget.keys -= 1;
@@ -232,11 +233,7 @@ impl Tables for At<'_> {
             let surplus = commit::surplus(connection, now, bucket, &path, budget.versions)?;
             budget.versions -= surplus.len();
             for version in surplus {
-                if has_readers {
-                    change_log::carry_out(connection, now, &removal_by_limit(&path, version))?;
-                } else {
-                    commit::becomes_garbage(connection, now, bucket, &path, version)?;
-                }
+                change_log::carry_out(connection, now, &removal_by_limit(&path, version))?;
             }
             if budget.versions == 0 {
                 // This key may have more.

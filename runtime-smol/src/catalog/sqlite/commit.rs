@@ -59,12 +59,16 @@ impl<'a> Commits<'a> {
     pub(super) fn add(&mut self, now: WallTime, request: &'a Request) -> Result<Answer> {
         let Some(commit) = as_commit(request) else { unreachable!("the request is a commit") };
         let marks = matches!(request, Request::Version(VersionRequest::CommitMarker(_)));
-        let Some(readers) = self.readers.take() else { return self.write((now, now), commit, marks) };
         let mut at = At { connection: self.connection, now };
-        let watch = at_once(Watch::begin(&mut at, now, &readers, request, None))?;
+        let of_bucket = self.readers.take();
+        let of_import = if of_bucket.is_none() { at_once(Readers::of_import(&mut at, commit))? } else { None };
+        let Some(readers) = of_bucket.as_ref().or(of_import.as_ref()) else {
+            return self.write((now, now), commit, marks);
+        };
+        let watch = at_once(Watch::begin(&mut at, now, readers, request, None))?;
         let answer = self.write((now, watch.time()), commit, marks)?;
         let answer = at_once(watch.end(&mut at, answer));
-        self.readers = Some(readers);
+        self.readers = of_bucket;
         answer
     }
 

@@ -80,10 +80,14 @@ macro_rules! select_present {
 }
 
 impl At<'_> {
-    /// Most buckets have none, and one statement tells that.
+    /// Most buckets have none, and one statement tells that. Its last two parts find the buckets in which the change log reads commits.
     pub(super) fn readers(mut self, bucket: &Bucket) -> Result<Option<Readers>> {
         let any = "SELECT 1 FROM bucket_settings WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND (+name = 'undo' OR +name = 'events' OR +name = 'replicas')
-                   UNION ALL SELECT 1 FROM listeners";
+                   UNION ALL SELECT 1 FROM listeners
+                   UNION ALL SELECT 1 FROM buckets b JOIN bucket_versioning v ON v.bucket = b.id
+                       WHERE b.name = ?1 AND (v.mode = 'Suspended' OR b.old_versions = 0)
+                   UNION ALL SELECT 1 FROM buckets b JOIN bucket_settings s ON s.bucket = b.id AND s.name = 'object-lock'
+                       WHERE b.name = ?1 AND b.old_versions IS NOT NULL";
         if self.connection.prepare_cached(any)?.exists([bucket.as_str()])? {
             at_once(Readers::load(&mut self, bucket))
         } else {

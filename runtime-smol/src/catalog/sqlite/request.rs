@@ -14,6 +14,7 @@ use lode_core::catalog::removal::Remover;
 use lode_core::catalog::runs::RunRequest;
 use lode_core::catalog::tombstones::raised_floor;
 use lode_core::catalog::upkeep::RepairStep;
+use lode_core::catalog::versioning::null_until;
 use lode_core::catalog::{outbox, records};
 use rusqlite::{Connection, Result};
 
@@ -122,7 +123,8 @@ fn about_buckets(connection: &Connection, now: WallTime, request: &BucketRequest
         BucketRequest::Settings { bucket } => settings::read(connection, bucket, true),
         BucketRequest::Configuration { bucket } => settings::read(connection, bucket, false),
         BucketRequest::SetVersioning { bucket, versioning } => {
-            versioning::change_rules(connection, bucket, |rules| rules.with_mode(*versioning, now))
+            let null_until = null_until(now, clearing::is_queued(connection, bucket)?);
+            versioning::change_rules(connection, bucket, |rules| rules.with_mode(*versioning, null_until))
         }
         BucketRequest::Sizes => sizes::sizes(connection),
         BucketRequest::Redundancy => Ok(Answer::Bucket(BucketAnswer::Redundancy(settings::redundancy(connection)?))),

@@ -11,7 +11,7 @@ use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::model::Catalog as Model;
 use lode_core::catalog::origins::OriginRequest;
 use lode_core::catalog::version_listing::VersionQuery;
-use lode_core::catalog::{State, Versioning};
+use lode_core::catalog::{BucketLock, State, Versioning};
 use lode_core::object::event::{Cause, Source};
 use lode_core::object::{Bucket, ObjectPath, Retention, Version};
 use lode_smol::catalog::Catalog;
@@ -136,12 +136,34 @@ fn play(steps: &[Step], ask: Ask<'_>) -> Vec<String> {
         interface::Request::Bucket(BucketRequest::Sizes),
         interface::Request::ChangeLog(ChangeLogRequest::List { only_marked: true, after: None, limit }),
     ];
+    last.extend(KEYS.map(|key| HistoryRequest::Oldest(path(key)).into()));
     last.extend(state.clone());
     last.push(HistoryRequest::SetWindow { bucket: bucket(), length: Duration::ZERO, at_once: true }.into());
     last.push(HistoryRequest::Tick { ran: WINDOW }.into());
-    last.push(HistoryRequest::Expire { id }.into());
+    last.push(HistoryRequest::Expire { id: id.clone() }.into());
+    last.extend(state.clone());
+    last.extend(displacements(&id, &times));
     told.extend(last.into_iter().chain(state).map(|request| tell(ask, request)));
     told
+}
+
+/// Writes and limits that remove versions. Without a window, the change log gets some of these removals.
+fn displacements(id: &BucketId, times: &[WallTime]) -> Vec<interface::Request> {
+    use Step::{Delete, Keep, Put, SetVersioning};
+    let requests_from = |first_number: u64, steps: &[Step]| {
+        let numbered = (first_number..).zip(steps);
+        Vec::from_iter(numbered.flat_map(|(number, step)| requests_of(*step, number, id, times)))
+    };
+    let enabled = [SetVersioning(Versioning::Enabled), Keep(2), Put("a"), Put("a"), Put("a"), Put("a")];
+    let suspended = [SetVersioning(Versioning::Suspended), Put("a"), Put("a"), Delete("a"), Put("a"), Keep(1)];
+    let name = "object-lock".parse().expect("a name");
+    let value = Some(BucketLock::default().to_xml().parse().expect("a value"));
+
+    let mut requests = requests_from(100, &[&enabled[..], &suspended, &enabled].concat());
+    requests.push(interface::Request::Bucket(BucketRequest::SetSetting { bucket: bucket(), name, value }));
+    requests.extend(requests_from(200, &[Put("a")]));
+    requests.push(HistoryRequest::Oldest(path("a")).into());
+    requests
 }
 
 fn requests_of(step: Step, number: u64, id: &BucketId, times: &[WallTime]) -> Vec<interface::Request> {

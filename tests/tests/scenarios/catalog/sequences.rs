@@ -249,6 +249,10 @@ fn forget_creations(answer: &mut Answer) {
                 &mut change.subject
             {
                 *at = WallTime::EPOCH;
+            } else if let Subject::Replaced { version, by, oldest, .. } = &mut change.subject {
+                version.written = WallTime::EPOCH;
+                by.written = WallTime::EPOCH;
+                oldest.written = WallTime::EPOCH;
             } else if let Subject::Limit(period) = &mut change.subject {
                 period.id.created = WallTime::EPOCH;
                 period.since = WallTime::EPOCH;

@@ -412,13 +412,15 @@ fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() 
 
 #[test]
 #[ignore = "needs PostgreSQL"]
-fn a_downgrade_sets_former_limits_aside_until_the_next_upgrade() {
+fn a_downgrade_sets_former_limits_and_replaced_versions_aside_until_the_next_upgrade() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
     let all = "SELECT subject || ' ' || revision FROM lode.changes WHERE subject !~ '^bucket' ORDER BY 1";
-    let period = "INSERT INTO lode.changes VALUES ('limit objects 0 0 2 changed', 8, FALSE)";
-    postgres.sql(&database, &format!("{period}; {UNDO_TO_10}"));
+    let replaced = "replaced objects 1 5 3 9 2 7 a";
+    let insert =
+        format!("INSERT INTO lode.changes VALUES ('limit objects 0 0 2 changed', 8, FALSE), ('{replaced}', 9, FALSE)");
+    postgres.sql(&database, &format!("{insert}; {UNDO_TO_10}"));
     assert_eq!(postgres.sql(&database, all), "all subjects 1");
     drop(connect(&database));
-    assert_eq!(postgres.sql(&database, all), "all subjects 1\nlimit objects 0 0 2 changed 8");
+    assert_eq!(postgres.sql(&database, all), format!("all subjects 1\nlimit objects 0 0 2 changed 8\n{replaced} 9"));
 }

@@ -122,9 +122,9 @@ fn keys_and_settings_come_back_also_after_the_root_password_was_changed() {
     assert_eq!(Curl::run(&[&format!("http://{}/photos/1", store.s3)]).status, 200);
 }
 
-#[test]
-#[ignore = "needs curl"]
-fn what_a_disk_has_not_deleted_stays_overwritten_after_the_limit_of_old_versions_is_raised() {
+/// Makes changes to the key `0`. Then the catalog is lost, and one disk is as it was before them. Returns how many versions the key has
+/// after the recovery.
+fn versions_after_recovery_with_old_disk(change: impl FnOnce(&OneMachine)) -> usize {
     let mut store = filled_with(3, &SINGLE_CATALOG);
     store.stop();
     let with_catalog = store.catalog_folder();
@@ -132,9 +132,7 @@ fn what_a_disk_has_not_deleted_stays_overwritten_after_the_limit_of_old_versions
     let earlier_state = store.scratch.join("earlier");
     printed(&Command::new("cp").arg("-aT").args([&store.folders[other], &earlier_state]).output().expect("cp runs"));
     store.start();
-    fill(&store, 0..1);
-    printed(&store.lode(&["bucket", "set", "photos", "--old-versions", "3"]));
-    fill(&store, 0..1);
+    change(&store);
     store.stop();
 
     fs::remove_dir_all(&store.folders[other]).expect("the disk is there");
@@ -145,7 +143,31 @@ fn what_a_disk_has_not_deleted_stays_overwritten_after_the_limit_of_old_versions
     store.start();
     assert_says(&store.log(), &["the catalog was rebuilt"]);
     assert_holds(&store, 0..10);
-    assert_eq!(store.send("GET", "/photos?prefix=0&versions=", "").expect(200).text().matches("<Version>").count(), 2);
+    store.send("GET", "/photos?prefix=0&versions=", "").expect(200).text().matches("<Version>").count()
+}
+
+#[test]
+#[ignore = "needs curl"]
+fn what_a_disk_has_not_deleted_stays_overwritten_after_the_limit_of_old_versions_is_raised() {
+    let versions = versions_after_recovery_with_old_disk(|store| {
+        fill(store, 0..1);
+        printed(&store.lode(&["bucket", "set", "photos", "--old-versions", "3"]));
+        fill(store, 0..1);
+    });
+    assert_eq!(versions, 2);
+}
+
+#[test]
+#[ignore = "needs curl"]
+fn a_replaced_null_version_stays_gone_after_its_successor_is_removed() {
+    let versions = versions_after_recovery_with_old_disk(|store| {
+        for versioning in ["on", "off"] {
+            printed(&store.lode(&["bucket", "set", "photos", "--versioning", versioning]));
+            fill(store, 0..1);
+        }
+        assert_eq!(store.send("DELETE", "/photos/0?versionId=null", "").status, 204);
+    });
+    assert_eq!(versions, 1);
 }
 
 #[test]

@@ -1,9 +1,10 @@
-//! Reads what the readers of a bucket must know before some commits, with one statement.
+//! Reads what the readers of a bucket must know before some commits.
 
-use lode_core::catalog::history::{KeyHistory, Readers, Watch};
+use lode_core::catalog::history::{BucketId, KeyHistory, Readers, Watch};
 
 use super::read::FoundBucket;
 use super::write::Accepted;
+use crate::catalog::postgres::at::At;
 use crate::catalog::postgres::bind;
 use crate::catalog::postgres::error::DbError;
 use crate::catalog::postgres::row::Reading;
@@ -31,18 +32,39 @@ pub(super) async fn begin<'a>(
     readers: &'a Readers,
     accepted: &[Accepted<'a>],
 ) -> Result<Vec<Watch<'a>>, DbError> {
-    let histories = read_histories(session, readers, accepted).await?;
+    let histories = match readers.history() {
+        Some(id) => read_histories(session, id, readers, accepted).await?,
+        None => read_versions(&mut At { session, now: bucket.now }, readers, accepted).await?,
+    };
     let watches = accepted.iter().zip(histories);
     Ok(watches.map(|(accepted, key)| Watch::begin_commit(bucket.now, readers, accepted.key.commit, key)).collect())
 }
 
+/// For a bucket without an undo window. In most of them, this sends no statement.
+async fn read_versions(
+    at: &mut At<'_>,
+    readers: &Readers,
+    accepted: &[Accepted<'_>],
+) -> Result<Vec<KeyHistory>, DbError> {
+    let mut histories = Vec::new();
+    for Accepted { key, .. } in accepted {
+        let mut history = KeyHistory::default();
+        if key.current.is_some() {
+            history.versions = Box::pin(readers.versions_before(at, key.commit)).await?;
+        }
+        histories.push(history);
+    }
+    Ok(histories)
+}
+
+/// For a bucket with an undo window. This sends one statement.
 async fn read_histories(
     session: &mut Session,
+    id: &BucketId,
     readers: &Readers,
     accepted: &[Accepted<'_>],
 ) -> Result<Vec<KeyHistory>, DbError> {
     let mut histories: Vec<KeyHistory> = accepted.iter().map(|_| KeyHistory::default()).collect();
-    let Some(id) = readers.history() else { return Ok(histories) };
     let keys = || accepted.iter().map(|accepted| accepted.key);
     let statement = sqlx::query(HISTORY_OF_KEYS)
         .bind(id.bucket.as_str())

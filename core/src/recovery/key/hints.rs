@@ -1,0 +1,146 @@
+//! What the change log tells about the versions that writes have displaced, and how far to believe it.
+//!
+//! There are two kinds of *hints*:
+//!
+//! - The entry about a removed or kept version names the key's oldest live version. A removal frees room, so the versions that are
+//!   left no longer show what the bucket's limit had pushed out before.
+//! - In [some buckets](crate::catalog::history::displacement), a write logs what it has replaced, and the oldest version.
+//!
+//! Unlike a client's removal, a hint holds only if the writes before it hold. A recovery may give up such a write, or give a version
+//! `null` an ID, and then keeps what these had displaced. So a hint from around that time is ignored, also by later recoveries.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use super::KeyFindings;
+use crate::base::time::WallTime;
+use crate::catalog::changes::{Change, Entry, Fact, Subject};
+use crate::catalog::rebuild::LATE;
+use crate::object::{BlobId, VersionLabel};
+use crate::recovery::Survey;
+use crate::recovery::buckets::BucketPlan;
+use crate::recovery::displaced::{Vanished, revision_of_marker_id};
+use crate::recovery::finding::{Finding, WriteOrder};
+use crate::recovery::log::LoggedRemoval;
+
+/// The hints about one key.
+#[derive(Default)]
+pub(super) struct Hints {
+    /// Earliest first.
+    pub(super) oldest: BTreeSet<OldestVersion>,
+    pub(super) replacements: Vec<Replacement>,
+    /// The hints up to this time are left out.
+    doubted_until: Option<WallTime>,
+}
+
+/// No version before this one was live at this time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct OldestVersion {
+    pub(super) time: WallTime,
+    pub(super) order: WriteOrder,
+}
+
+/// An entry with the subject [`Subject::Replaced`].
+#[derive(Clone)]
+pub(super) struct Replacement {
+    pub(super) replaced: WriteOrder,
+    pub(super) by: WriteOrder,
+    /// The oldest version that the write has left.
+    oldest: WriteOrder,
+    pub(super) change: Change,
+}
+
+impl Hints {
+    /// Notes the hint in this entry, if it has one. Earlier releases gave none, nor does a catalog that may lack versions name the
+    /// oldest one.
+    pub(super) fn add(&mut self, entry: &Entry) {
+        let (own, below) = match (&entry.change.subject, &entry.fact) {
+            (&Subject::Replaced { version, by, oldest, .. }, _) => {
+                let [replaced, by, oldest] = [version, by, oldest].map(order_of);
+                return self.replacements.push(Replacement { replaced, by, oldest, change: entry.change.clone() });
+            }
+            (&Subject::Removal { version, written: Some(written), .. }, Fact::GoneAfter(below)) => {
+                (VersionLabel { version, written }, *below)
+            }
+            // Without `last`, an entry tells nothing about its neighbours.
+            (&Subject::Kept { version, written, .. }, Fact::Kept(kept)) if kept.neighbours.last.is_some() => {
+                (VersionLabel { version, written }, kept.neighbours.below)
+            }
+            _ => return,
+        };
+        let oldest = if below.is_none() { Some(own) } else { entry.oldest };
+        let time = WallTime::from_millis(entry.change.revision);
+        self.oldest.extend(oldest.map(|label| OldestVersion { time, order: order_of(label) }));
+    }
+
+    /// Whether the hints tell all that a version has displaced while it was live. Earlier releases, whose blobs need no commit proof,
+    /// did not log what a write had replaced.
+    pub(super) fn cover(&self, blob: BlobId, written: WallTime, live_until: WallTime) -> bool {
+        let is_write_covered = blob.commit_proof().is_some() && self.doubted_until < Some(written);
+        is_write_covered && self.oldest.last().is_some_and(|oldest| live_until <= oldest.time)
+    }
+
+    fn is_empty(&self) -> bool {
+        self.oldest.is_empty() && self.replacements.is_empty()
+    }
+}
+
+const fn order_of(label: VersionLabel) -> WriteOrder {
+    WriteOrder { written: label.written, version: label.version }
+}
+
+impl Survey<'_> {
+    /// The hints that the recovery follows.
+    pub(super) fn trusted_hints(&self, findings: &KeyFindings, bucket: &BucketPlan) -> Hints {
+        let all = &findings.hints;
+        // An unread part of the log may have a reason to doubt them.
+        if all.is_empty() || !self.is_log_complete() {
+            return Hints::default();
+        }
+        let found = findings.blobs.iter().filter_map(Finding::write_order);
+        let removed = findings.removals.iter().filter_map(LoggedRemoval::write_order);
+        let kept = findings.moves.kept().map(|(_, order)| order);
+        let mut known_writes: BTreeSet<WriteOrder> = found.chain(removed).chain(kept).collect();
+
+        let doubted_until = last_correction(findings, &known_writes).map(|time| time + LATE);
+        let doubted_until = doubted_until.max(bucket.former_limits.cancelled_until());
+        let first_unproven = self.first_unproven_write(findings);
+        let is_trusted = |time: WallTime| {
+            let was_clock_set_back = self.now.is_some_and(|now| now < time);
+            let may_follow_unproven = first_unproven.is_some_and(|stored| stored <= time + LATE);
+            doubted_until < Some(time) && !may_follow_unproven && !was_clock_set_back
+        };
+        let last_write = known_writes.last().copied();
+        let mut replacements = all.replacements.clone();
+        replacements.retain(|hint| is_trusted(hint.by.written) && Some(hint.by) <= last_write);
+
+        // A checkpoint names the oldest version anew, so such a hint may result from a write that is later than its time.
+        let mut oldest = if first_unproven.is_none() { all.oldest.clone() } else { BTreeSet::new() };
+        for hint in &replacements {
+            oldest.insert(OldestVersion { time: hint.by.written, order: hint.oldest });
+            known_writes.extend([hint.replaced, hint.by]);
+        }
+        // A version that a recovery has renumbered still has its old label, and would seem older than itself.
+        oldest.retain(|hint| is_trusted(hint.time) && known_writes.contains(&hint.order));
+        Hints { oldest, replacements, doubted_until }
+    }
+
+    /// When the first blob was stored that may have been committed, but lacks the proof of that.
+    fn first_unproven_write(&self, findings: &KeyFindings) -> Option<WallTime> {
+        let unproven = findings.by_blob().filter(|(blob, finding)| {
+            self.is_set_aside(finding) && !finding.is_gone && !finding.is_unused_manifest() && !self.log.is_void(*blob)
+        });
+        unproven.map(|(_, finding)| finding.time()).min()
+    }
+}
+
+/// The time of the last write to this key that a recovery has given up, or has given an ID although it may have been `null`.
+fn last_correction(findings: &KeyFindings, known_writes: &BTreeSet<WriteOrder>) -> Option<WallTime> {
+    let skips = findings.removals.iter().filter(|removal| !removal.was_written()).map(LoggedRemoval::removed_at);
+    let objects = findings.blobs.iter().filter(|finding| finding.has_id_despite_its_copies()).map(Finding::time);
+    let markers = known_writes.iter().filter(|write| {
+        let marked = WallTime::from_millis(revision_of_marker_id(write.written));
+        findings.vanished.contains(&Vanished { version: write.version, marked })
+    });
+    skips.chain(objects).chain(markers.map(|marker| marker.written)).max()
+}
