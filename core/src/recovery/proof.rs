@@ -8,7 +8,7 @@
 use alloc::vec::Vec;
 
 use super::finding::Finding;
-use super::key::ReservedNumber;
+use super::key::{KeyFindings, ReservedNumber};
 use super::{Survey, placeholder};
 use crate::catalog::rebuild::{LATE, above_all};
 use crate::object::{BlobId, CommitProof, Version, is_log};
@@ -58,16 +58,20 @@ impl Survey<'_> {
     ///
     /// `highest` is the highest number that the catalog will know of anyway. While data servers are missing, no number is skipped:
     /// one that the catalog has not given shows that they have more.
-    pub(super) fn skips_for(&self, blobs: &[Finding], highest: Option<Version>) -> Vec<ReservedNumber> {
+    ///
+    /// In a key with hints about displaced versions, an earlier such blob counts too. Only the skipped number tells later recoveries
+    /// that these hints may result from a write that was given up.
+    pub(super) fn skips_for(&self, findings: &KeyFindings, highest: Option<Version>) -> Vec<ReservedNumber> {
+        let blobs = &findings.blobs;
         let version = above_all(self.last_write_time());
         if self.options.lacks_servers || Some(version) <= highest {
             return Vec::new();
         }
         let last_commit = blobs.iter().filter_map(|finding| Some(finding.label()?.written)).max();
-        let may_be_last_commit = |finding: &Finding| Some(finding.time() + LATE) >= last_commit;
+        let needs_skip = |finding: &Finding| findings.has_hints() || Some(finding.time() + LATE) >= last_commit;
         let (manifests, writes): (Vec<&Finding>, Vec<&Finding>) = blobs
             .iter()
-            .filter(|finding| self.is_set_aside(finding) && !finding.is_gone && may_be_last_commit(finding))
+            .filter(|finding| self.is_set_aside(finding) && !finding.is_gone && needs_skip(finding))
             .filter(|finding| finding.blob().is_some_and(|blob| !self.log.is_void(blob)))
             .partition(|finding| finding.is_unused_manifest());
         if writes.is_empty() {

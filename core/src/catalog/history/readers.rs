@@ -2,7 +2,6 @@
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::additions::{Additions, Recorded};
@@ -91,18 +90,16 @@ impl Readers {
         displaces && self.window.is_some()
     }
 
-    /// The live versions of the commit's key, if the undo window or the change log must hear of those that it displaces.
+    /// Whether the undo window or the change log must hear of the versions that this commit displaces.
     ///
     /// # Errors
     /// If the tables fail.
-    pub async fn versions_before<T: Tables>(&self, tables: &mut T, commit: &Commit) -> Result<Vec<Row>, T::Error> {
-        let are_needed = if self.window.is_some() {
-            self.needs_versions(commit)
-        } else {
-            // A catalog that may lack objects cannot tell which version is the oldest.
-            displacement::are_logged_for(&self.settings.record, commit.origin().as_ref()) && tables.is_whole().await?
-        };
-        if are_needed { tables.live(&commit.path, None).await } else { Ok(Vec::new()) }
+    pub async fn want_displaced<T: Tables>(&self, tables: &mut T, commit: &Commit) -> Result<bool, T::Error> {
+        if self.window.is_some() {
+            return Ok(self.needs_versions(commit));
+        }
+        // A catalog that may lack objects cannot tell which version is the oldest.
+        Ok(displacement::are_logged_for(&self.settings.record, commit.origin().as_ref()) && tables.is_whole().await?)
     }
 
     pub(super) const fn rules(&self) -> VersionRules {

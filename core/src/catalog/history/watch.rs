@@ -129,7 +129,7 @@ pub fn watched_bucket(request: &Request) -> Option<&Bucket> {
 /// What a commit in a bucket with readers must know about its key.
 #[derive(Debug, Default)]
 pub struct KeyHistory {
-    /// All live versions, the oldest first. They may be left out unless the readers [need them](Readers::versions_before).
+    /// All live versions, the oldest first. They may be left out unless the readers [need them](Readers::want_displaced).
     pub versions: Vec<Row>,
     /// The time of the last event in the bucket's [history](Readers::history).
     pub last_change: Option<WallTime>,
@@ -161,9 +161,11 @@ impl<'a> Watch<'a> {
         let mut rows = Vec::new();
         let time = match change {
             Change::Commit(commit) => {
-                let versions = readers.versions_before(tables, commit).await?;
+                if readers.want_displaced(tables, commit).await? {
+                    rows = tables.live(&commit.path, None).await?;
+                }
                 let last_change = readers.last_change(tables, &commit.path.key).await?;
-                return Ok(Self::begin_commit(now, readers, commit, KeyHistory { versions, last_change }));
+                return Ok(Self::begin_commit(now, readers, commit, KeyHistory { versions: rows, last_change }));
             }
             Change::Version(path, version, _) => {
                 rows = tables.live(path, Some(version)).await?;

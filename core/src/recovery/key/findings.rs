@@ -122,6 +122,10 @@ impl KeyFindings {
         })
     }
 
+    pub(in crate::recovery) fn has_hints(&self) -> bool {
+        !self.hints.is_empty()
+    }
+
     pub(super) fn by_blob(&self) -> impl Iterator<Item = (BlobId, &Finding)> {
         self.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding)))
     }

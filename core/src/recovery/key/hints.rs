@@ -80,7 +80,7 @@ impl Hints {
         is_write_covered && self.oldest.last().is_some_and(|oldest| live_until <= oldest.time)
     }
 
-    fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.oldest.is_empty() && self.replacements.is_empty()
     }
 }

@@ -471,7 +471,7 @@ impl<'f> Planner<'_, 'f> {
         if path.bucket.is_hidden() {
             return;
         }
-        for skipped in self.survey.skips_for(&self.findings.blobs, highest) {
+        for skipped in self.survey.skips_for(self.findings, highest) {
             self.plan.reserved_number = self.plan.reserved_number.max(Some(skipped));
             // The next recovery must know of the number too, and of each write that this one abandons.
             let ReservedNumber { version, blob } = skipped;

@@ -279,6 +279,25 @@ fn a_catalog_that_lacks_a_version_does_not_name_a_later_one_as_the_oldest() {
 }
 
 #[test]
+fn what_a_write_without_a_label_has_replaced_stays_after_its_blob_is_deleted() {
+    let mut run = Run::new();
+    run.take_all(&[Put, SetVersioning(Versioning::Enabled), Put, SetVersioning(Versioning::Suspended)]);
+    let unlabelled = run.store.next_blob_with_proof();
+    run.store.put(path(), "unlabelled".into());
+    run.store.blobs.lock().unwrap().get_mut(&unlabelled).unwrap().0.label = None;
+    run.store.set_versioning(Versioning::Enabled);
+    run.store.catalog.lock().unwrap().1 += 600_000;
+    run.store.put(path(), "much later".into());
+    for _ in 0..2 {
+        run.store.lose_catalog();
+        run.store.recover();
+        assert_eq!(run.visible_numbers(), [4, 2, 1]);
+        run.store.logged(Request::Bucket(BucketRequest::List));
+        run.store.converted.lock().unwrap().insert(unlabelled, Vec::new());
+    }
+}
+
+#[test]
 fn a_backup_does_not_bring_back_what_a_lowered_limit_has_removed() {
     let mut run = Run::new();
     run.take_all(&[SetLimit(Unlimited), Put, Put, Put]);

@@ -49,8 +49,8 @@ async fn read_versions(
     let mut histories = Vec::new();
     for Accepted { key, .. } in accepted {
         let mut history = KeyHistory::default();
-        if key.current.is_some() {
-            history.versions = Box::pin(readers.versions_before(at, key.commit)).await?;
+        if key.current.is_some() && Box::pin(readers.want_displaced(at, key.commit)).await? {
+            history.versions = at.live_without_locks(&key.commit.path).await?;
         }
         histories.push(history);
     }

@@ -34,6 +34,18 @@ impl At<'_> {
     }
 }
 
+impl At<'_> {
+    /// All live versions of a key, lowest first. Their blobs are not locked, so their holders may change. That keeps a commit from
+    /// waiting for a repair of any old version, or from deadlocking with one.
+    pub(in crate::catalog::postgres) async fn live_without_locks(
+        &mut self,
+        path: &ObjectPath,
+    ) -> Result<Vec<Row>, DbError> {
+        let [for_readers, _] = sql::LIVE;
+        self.select(of_path(for_readers, path).bind(0_i64).bind(i64::MAX), |row| row.history_row()).await
+    }
+}
+
 impl Tables for At<'_> {
     async fn ask(&mut self, request: &Request) -> Result<Answer, DbError> {
         if let Request::Recovery(RecoveryRequest::RestoreVersions { versions }) = request {
