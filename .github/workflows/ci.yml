@@ -21,7 +21,7 @@ jobs:
     # The tests install Debian's packages and mount file systems. They need the host's /dev to see new loop devices,
     # and its /var/tmp, because Lode uses no direct I/O on overlayfs.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --shm-size 1g --volume /dev:/dev --volume /var/tmp:/var/tmp
     steps:
       - uses: actions/checkout@v5
@@ -31,7 +31,7 @@ jobs:
       - run: rustup component add clippy rustfmt
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -49,7 +49,7 @@ jobs:
   advisories:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v5
         with:

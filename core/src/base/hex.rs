@@ -1,10 +1,16 @@
 //! Hexadecimal digits in lower case: two per byte for hashes, and 16 for numbers.
 
+use alloc::string::String;
 use core::fmt;
 
 /// Writes the digits of `bytes`.
 pub(crate) fn write<const N: usize>(f: &mut fmt::Formatter<'_>, bytes: &[u8; N]) -> fmt::Result {
     f.write_str(str::from_utf8(digits(bytes).as_flattened()).unwrap_or_default())
+}
+
+/// The digits of `bytes`, as a text.
+pub(crate) fn text(bytes: &[u8]) -> String {
+    bytes.iter().copied().flat_map(digits_of).map(char::from).collect()
 }
 
 /// The digits of `bytes`, in pairs.

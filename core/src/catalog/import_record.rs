@@ -8,13 +8,13 @@
 //! may have been changed.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
 use alloc::string::{String, ToString as _};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
+use crate::base::hex;
 use crate::base::json::{self, FieldError};
 use crate::object::origin::Site;
 
@@ -80,7 +80,7 @@ pub(crate) fn read_digests(value: &Value) -> Option<Digests> {
 
 /// Returns the first 16 hexadecimal digits of the text's SHA-256 hash.
 pub(crate) fn digest(text: &str) -> String {
-    let mut digits = format!("{:x}", Sha256::digest(text));
+    let mut digits = hex::text(&Sha256::digest(text));
     digits.truncate(16);
     digits
 }

@@ -276,6 +276,6 @@ mod tests {
             assert_eq!(Layout::from_upload_id(&id, &path("b")).unwrap_err().code(), ErrorCode::NoSuchUpload);
         }
         // What release 0.1.0 has computed: it must go on knowing its uploads, and no others.
-        assert_eq!(Layout::Shared.hash_of(&path("a")), format!("{:x}", Sha256::digest("objects/a"))[..16]);
+        assert_eq!(Layout::Shared.hash_of(&path("a")), crate::base::hex::text(&Sha256::digest("objects/a"))[..16]);
     }
 }

@@ -30,6 +30,7 @@ mod damage;
 mod error;
 mod export;
 mod failure;
+mod frames;
 mod garbage;
 mod held;
 mod history;

@@ -5,12 +5,12 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use rustls::ServerConfig;
-use rustls::crypto::ring;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
 use super::error::date;
 use super::pair::{self, Pair, TlsError};
+use super::provider::crypto_provider;
 use super::reread::Reread;
 use super::validity;
 
@@ -148,7 +148,7 @@ impl ResolvesServerCert for ByName {
 }
 
 fn config(default: &Pair, others: &[Arc<TlsFiles>]) -> Arc<ServerConfig> {
-    let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let builder = ServerConfig::builder_with_provider(Arc::new(crypto_provider()));
     let Ok(builder) = builder.with_safe_default_protocol_versions() else { unreachable!("ring has ciphers for them") };
     let by_name = ByName { default: default.clone(), others: others.to_vec() };
     let mut config = builder.with_no_client_auth().with_cert_resolver(Arc::new(by_name));

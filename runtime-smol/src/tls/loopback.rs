@@ -53,7 +53,7 @@ mod tests {
 
     #[test]
     fn no_other_host_is_trusted() {
-        let verifier = OnlyLoopback(rustls::crypto::ring::default_provider().signature_verification_algorithms);
+        let verifier = OnlyLoopback(crate::tls::crypto_provider().signature_verification_algorithms);
         let is_trusted = |host: &str| {
             let name = ServerName::try_from(host).unwrap();
             verifier.verify_server_cert(&CertificateDer::from(&[][..]), &[], &name, &[], UnixTime::now()).is_ok()

@@ -4,7 +4,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, Connection, RootCertStore};
@@ -12,6 +11,7 @@ use rustls::{ClientConfig, ClientConnection, Connection, RootCertStore};
 use super::external::ExternalCas;
 use super::loopback::OnlyLoopback;
 use super::pem;
+use super::provider::crypto_provider;
 use super::reread::Reread;
 use super::session::Session;
 use super::verifier::Verifier;
@@ -135,7 +135,7 @@ fn config(file: Option<&Path>) -> Result<Arc<ClientConfig>, TrustError> {
 }
 
 fn trusting(roots: RootCertStore) -> Result<ClientConfig, TrustError> {
-    let mut provider = ring::default_provider();
+    let mut provider = crypto_provider();
     // It has 10 rounds where AES-256 has 14, and is as strong as the key exchange.
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != rustls::CipherSuite::TLS13_AES_128_GCM_SHA256);
     let mut config = ClientConfig::builder_with_provider(Arc::new(provider))

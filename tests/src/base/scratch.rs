@@ -58,10 +58,10 @@ impl Drop for Scratch {
 #[must_use]
 pub fn target_folder() -> PathBuf {
     let program = std::env::current_exe().expect("the path of the running program is known");
-    let deps = program.ancestors().find(|folder| folder.ends_with("deps"));
-    let target = deps.and_then(Path::parent).and_then(Path::parent);
+    let build = program.ancestors().find(|folder| folder.ends_with("build"));
+    let target = build.and_then(Path::parent).and_then(Path::parent);
     target
-        .unwrap_or_else(|| panic!("{} does not lie in target/*/deps: start it through cargo", program.display()))
+        .unwrap_or_else(|| panic!("{} does not lie in target/*/build: start it through cargo", program.display()))
         .to_owned()
 }
 

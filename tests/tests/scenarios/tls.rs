@@ -209,9 +209,9 @@ fn a_running_cluster_changes_over_to_tls_without_losing_anything() {
             cluster.apis.iter().for_each(|api| wait_until_known(api.address, &datas));
         }
         if mode == "offer" {
-            for number in 0..2 {
-                restart(&mut cluster.apis[number], &[("--tls-ca", &certificates.ca())]);
-                let api = cluster.apis[number].address;
+            for server in &mut cluster.apis[..2] {
+                restart(server, &[("--tls-ca", &certificates.ca())]);
+                let api = server.address;
                 wait::until_true(wait::LIMIT, "the API server is ready", || is_ready(api));
                 wait_until_known(api, &datas);
             }

@@ -112,7 +112,7 @@ impl Unlogged {
     pub(super) fn is_worth_waiting(&self, context: &mut UpkeepContext<'_>) -> bool {
         let known = context.state.log_backlog.filter(|backlog| backlog.oldest_revision == self.oldest_revision);
         let backlog = known.unwrap_or(LogBacklog { oldest_revision: self.oldest_revision, since: context.now });
-        context.state.log_backlog = Some(backlog).filter(|_| self.oldest_revision.is_some());
+        context.state.log_backlog = self.oldest_revision.is_some().then_some(backlog);
         context.now < backlog.since + LOG_GIVEN_UP_AFTER
     }
 }

@@ -8,6 +8,7 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use crate::base::hex;
 use crate::replication::import::Report;
 use crate::replication::settings::State;
 use crate::replication::volume::VersionName;
@@ -97,7 +98,7 @@ impl LeftBehind {
     #[must_use]
     pub fn code(&self) -> String {
         let hash = self.items().fold(Sha256::new(), |hash, item| hash.chain_update(format!("{item:?}\n")));
-        let mut digits = format!("{:x}", hash.finalize());
+        let mut digits = hex::text(&hash.finalize());
         digits.truncate(10);
         digits
     }

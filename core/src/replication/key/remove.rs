@@ -61,7 +61,7 @@ impl Visit<'_> {
 
     /// Uses up one of the removals that the pass allows. Returns `false` if none is left.
     fn reserve_removal(&self) -> bool {
-        self.removals_left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
+        self.removals_left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
     }
 
     async fn remove(&self, removal: &Removal<'_>) -> Result<(), Error> {

@@ -1,6 +1,5 @@
 //! Walks through a whole volume to measure it, and to tell later whether MinIO has written to it.
 
-use alloc::format;
 use alloc::string::String;
 
 use sha2::{Digest as _, Sha256};
@@ -8,6 +7,7 @@ use sha2::{Digest as _, Sha256};
 use super::listing::History;
 use super::version::{Object, State};
 use super::{Volume, users};
+use crate::base::hex;
 
 /// What a volume holds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -75,7 +75,7 @@ impl Volume {
             }
         }
         users::walk(&self.reader, &mut |key, history| fingerprint.add_key(key, history));
-        Some(Survey { fingerprint: format!("{:x}", fingerprint.0.finalize()), stored_bytes })
+        Some(Survey { fingerprint: hex::text(&fingerprint.0.finalize()), stored_bytes })
     }
 }
 

@@ -257,7 +257,7 @@ mod tests {
     #[test]
     fn an_object_that_has_lost_more_shards_than_its_parity_is_reported() {
         let version = object(1, 4, 2);
-        let sightings = (0..6).map(|disk| having(Some(&version).filter(|_| disk < 3))).collect();
+        let sightings = (0..6).map(|disk| having((disk < 3).then_some(&version))).collect();
         assert!(matches!(choose(&[set(6, 0..6)], sightings)[0].version.state, State::Unreadable(_)));
     }
 

@@ -14,7 +14,7 @@ use core::fmt;
 use core::str::FromStr;
 use core::time::Duration;
 
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::{Digest as _, Sha256};
 
 use crate::auth::access_key::{AccessKey, AnyKeyId, KeyId};

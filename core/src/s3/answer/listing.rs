@@ -157,7 +157,7 @@ impl ListObjects {
     ) -> String {
         let (mut metadata, mut origins) = (metadata.iter(), origins.iter().copied());
         let encode = Encode { url: self.url_encoded };
-        let by = Some(by).filter(|_| self.fetch_owner);
+        let by = self.fetch_owner.then_some(by);
         Element::document("ListBucketResult", Some(NAMESPACE), |root| {
             root.text("Name", bucket.as_str());
             let prefix = match &self.start {

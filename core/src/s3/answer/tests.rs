@@ -1,5 +1,3 @@
-use alloc::string::ToString as _;
-
 use proptest::prelude::*;
 
 use super::*;
@@ -162,7 +160,7 @@ proptest! {
     /// With `encoding-type=url`, a strict parser can read any key.
     #[test]
     fn any_key_survives(key in "(.|[\u{0}-\u{20}+%/<&\u{ffff}]){1,9}") {
-        let listed = objects("/objects?encoding-type=url", &[object(&key)], &[key.to_string()], None);
+        let listed = objects("/objects?encoding-type=url", &[object(&key)], core::slice::from_ref(&key), None);
         let parsed = roxmltree::Document::parse(&listed).unwrap();
         for name in ["Key", "Prefix"] {
             let node = parsed.descendants().rfind(|node| node.has_tag_name((NAMESPACE, name))).unwrap();

@@ -18,6 +18,7 @@ use super::endpoint::{DEFAULT_REGION, is_bucket};
 use super::error::{Failure, tidy};
 use super::{Body, BoxFuture, Endpoint, Error, Headers, Request, Response, Transport, document};
 use crate::auth::access_key::SecretKey;
+use crate::base::hex;
 use crate::base::name::escape::{escape_except, is_unreserved};
 use crate::s3::signature::Signer;
 use crate::s3::xml::{Element, NAMESPACE};
@@ -225,7 +226,7 @@ impl Store {
             }
             // MinIO demands it for administration. The signed MD5 covers the content of an object.
             if bytes.is_empty() || !call.document.is_empty() {
-                headers.push("x-amz-content-sha256", format_args!("{:x}", Sha256::digest(bytes)));
+                headers.push("x-amz-content-sha256", hex::text(&Sha256::digest(bytes)));
             }
         }
         if let Some((credentials, signer)) = self.key.as_deref() {

@@ -1,5 +1,5 @@
 use alloc::format;
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use proptest::prelude::*;
@@ -132,7 +132,7 @@ fn what_was_changed_is_not_signed() {
             }
         }
         changed.push(other);
-        let mut other = sample.clone();
+        let mut other = sample;
         other.headers.push(("x-amz-copy-source", b"bucket/secret"));
         changed.push(other);
         for changed in changed {
@@ -310,7 +310,7 @@ fn presigned_urls_of_version_2_are_taken() {
             changed.push(Sample { target: format!("{}&{parameter}", sample.target), ..sample.clone() });
         }
         changed.retain(|changed| changed.target != sample.target || changed.method == "DELETE");
-        let mut other = sample.clone();
+        let mut other = sample;
         other.headers.push(("x-amz-copy-source", b"bucket/secret"));
         changed.push(other);
         for changed in changed {

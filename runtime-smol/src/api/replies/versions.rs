@@ -75,7 +75,7 @@ pub(in super::super) fn version_head(head: &VersionHead) -> ResponseHead {
     let content_type = head.content_type.as_ref().map_or(reply::OBJECT_TYPE, ContentType::as_str);
     let properties = head.metadata.properties();
     let is_kept = properties.headers().any(|(name, _)| matches!(name, "cache-control" | "expires"));
-    let cache_control = Some(reply::ASK_EACH_TIME).filter(|_| !is_kept);
+    let cache_control = (!is_kept).then_some(reply::ASK_EACH_TIME);
     let object = ObjectHead { content: head.object.content.clone(), etag: None };
     let mut response = reply::cached_object_head(&object, content_type, cache_control);
     if let Some(tag) = head.tag() {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use async_io::Async;
 use async_rs::{Runtime, Smol};
+use lapin::protocol::{AMQPErrorKind, AMQPHardError};
 use lapin::tcp::AsyncTcpStream;
 use lapin::uri::{AMQPScheme, AMQPUri};
 use lapin::{Connection, ConnectionProperties, ErrorKind};
@@ -38,7 +39,7 @@ pub(super) async fn dial(url: &BusUrl, attempt: usize) -> Result<(Connection, So
     let handshake = Connection::connector(url.uri().clone(), Runtime::smol(), connect, properties());
     match within(DIAL_LIMIT, handshake).await {
         Some(Ok(connection)) => Ok((connection, socket)),
-        Some(Err(error)) if matches!(error.kind(), ErrorKind::ParsingError(_)) => Err(SessionError::NotAmqp),
+        Some(Err(error)) if is_other_protocol(&error) => Err(SessionError::NotAmqp),
         Some(Err(error)) => {
             let mut error = error.into();
             if let SessionError::Refused(said) = &mut error {
@@ -48,6 +49,14 @@ pub(super) async fn dial(url: &BusUrl, attempt: usize) -> Result<(Connection, So
         }
         None => Err(SessionError::NoHandshake { limit: DIAL_LIMIT }),
     }
+}
+
+/// Whether this error during the handshake means that the server has sent something else than a frame. Text looks like the start
+/// of a frame that is far too long.
+fn is_other_protocol(error: &lapin::Error) -> bool {
+    let frame_error = AMQPErrorKind::Hard(AMQPHardError::FRAMEERROR);
+    matches!(error.kind(), ErrorKind::ParsingError(_))
+        || matches!(error.kind(), ErrorKind::ProtocolError(said) if *said.kind() == frame_error)
 }
 
 fn properties() -> ConnectionProperties {

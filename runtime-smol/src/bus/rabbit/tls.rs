@@ -9,6 +9,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
 
+use crate::tls::crypto_provider;
 use crate::tls::external::{self, ExternalCas};
 use crate::tls::verifier::Verifier;
 
@@ -74,7 +75,7 @@ impl TlsOptions {
             (None, Some(cas)) => cas.read(),
             (None, None) => rustls_native_certs::load_native_certs().certs,
         };
-        let provider = rustls::crypto::ring::default_provider();
+        let provider = crypto_provider();
         let algorithms = provider.signature_verification_algorithms;
         let builder = ClientConfig::builder_with_provider(Arc::new(provider));
         let builder = builder.with_safe_default_protocol_versions().map_err(io::Error::other)?;

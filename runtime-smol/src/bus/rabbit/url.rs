@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::Ipv6Addr;
 use std::str::FromStr;
 
-use lapin::uri::{AMQPScheme, AMQPUri};
+use lapin::uri::{AMQPScheme, AMQPUri, AMQPUserInfo};
 
 use super::tls::TlsOptions;
 use crate::base::url_text;
@@ -114,6 +114,8 @@ fn split_at_hosts(text: &str) -> (&str, &str, &str) {
 /// The URI for one host and port.
 fn uri_of(before_host: &str, host_and_port: &str, after_host: &str) -> Result<AMQPUri, BusUrlError> {
     let refuse = |reason: &str| BusUrlError { reason: reason.to_owned() };
+    // The parser refuses a fragment, but earlier releases have ignored it.
+    let after_host = after_host.split('#').next().unwrap_or_default();
     let parsed = format!("{before_host}{host_and_port}{after_host}").parse::<AMQPUri>();
     let mut uri = parsed.map_err(|reason| refuse(reason.split(':').next().unwrap_or_default()))?;
     match host_of(host_and_port) {
@@ -122,12 +124,15 @@ fn uri_of(before_host: &str, host_and_port: &str, after_host: &str) -> Result<AM
         Some(host) if host.starts_with('[') => uri.authority.host = ipv6(host)?.to_string(),
         Some(_) => {}
     }
+    // RabbitMQ accepts no empty password, so it stands for the default one.
+    if uri.authority.userinfo.password.is_empty() {
+        uri.authority.userinfo.password = AMQPUserInfo::default().password;
+    }
     if uri.vhost.is_empty() {
         "/".clone_into(&mut uri.vhost);
     }
     uri.query.heartbeat = Some(AMQP_HEARTBEAT_SECS);
-    // lapin allocates buffers for 64 frames, which would be 8 MiB with the frame size that RabbitMQ offers. Our
-    // messages are short, and a longer body is split into several frames.
+    // Small frames keep lapin's buffers small. Our messages are short, and a longer body is split into several frames.
     uri.query.frame_max = Some(FRAME_BYTES);
     Ok(uri)
 }
@@ -187,6 +192,8 @@ mod tests {
         assert_eq!(parsed("amqp://broker:5672/%2f").vhost, "/");
         assert_eq!(parsed("amqp://broker:5672/store?heartbeat=60").vhost, "store");
         assert_eq!(parsed("amqp://broker?heartbeat=60").query.heartbeat, Some(10));
+        assert_eq!(parsed("amqp://guest:@broker").authority.userinfo.password, "guest");
+        assert_eq!(parsed("amqp://broker/store#note").vhost, "store");
     }
 
     #[test]

@@ -77,7 +77,7 @@ async fn change(
         }
     };
     let until = Lock::from_properties(&properties).until(written).map_or(0, |until| bind::number(until.as_millis()));
-    let until = Some(until).filter(|_| !path.bucket.is_hidden());
+    let until = (!path.bucket.is_hidden()).then_some(until);
     let write =
         sqlx::query(WRITE).bind(bucket).bind(key).bind(blob.to_string()).bind(properties.to_string()).bind(until);
     session.rows(write).await?;

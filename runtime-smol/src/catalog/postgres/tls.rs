@@ -12,7 +12,6 @@ use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use futures_rustls::TlsConnector;
 use futures_rustls::client::TlsStream;
 use rustls::ClientConfig;
-use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use smol::net::TcpStream;
@@ -22,6 +21,7 @@ use sqlx::postgres::{PgConnectOptions, PgConnection, PgSslMode};
 pub(super) use self::relay::Relay;
 use super::error::{DbError, sql_state, while_connecting};
 use super::url::Host;
+use crate::tls::crypto_provider;
 use crate::tls::verifier::Verifier;
 
 /// The message that asks PostgreSQL for TLS: its length, and the code 1234.5679.
@@ -158,7 +158,7 @@ fn handshake_error(error: io::Error) -> DbError {
 impl Verification {
     /// Reads the certificates and the key, and builds the configuration for rustls. Blocks.
     fn config(&self) -> Result<ClientConfig, String> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let roots = match &self.roots {
             Roots::System => rustls_native_certs::load_native_certs().certs,
             Roots::Only(pem) => pem.certificates("sslrootcert")?,

@@ -65,6 +65,10 @@ impl PostgresUrl {
         let rest = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"));
         let rest = rest.ok_or("it does not begin with postgres://")?;
         url_text::check(rest)?;
+        // sqlx would connect to this address instead of each host, and offers no way to turn that off.
+        if environment("PGHOSTADDR").is_some_and(|address| !address.is_empty()) {
+            return Err("PGHOSTADDR is not supported: unset it, and write `hostaddr` into the URL".to_owned());
+        }
         let is_hidden = is_ambiguous(rest);
         // If a password contains an unescaped `&`, the rest of it looks like another parameter.
         let password_may_continue = rest.split_once("password=").is_some_and(|(_, behind)| behind.contains('&'));
@@ -232,6 +236,13 @@ mod tests {
         for shown in [url.to_string(), format!("{url:?}")] {
             assert!(!shown.contains("s3cret") && shown.contains("postgres://lode@db:5433/catalog"), "{shown}");
         }
+    }
+
+    #[test]
+    fn the_environment_cannot_replace_the_hosts() {
+        let environment = |name: &str| (name == "PGHOSTADDR").then(|| "10.0.0.9".to_owned());
+        let refusal = PostgresUrl::parse("postgres://lode@db/catalog", &environment).unwrap_err();
+        assert!(refusal.starts_with("PGHOSTADDR is not supported"), "{refusal}");
     }
 
     #[test]

@@ -229,7 +229,7 @@ pub(super) fn has_lost_pages(connection: &Connection) -> bool {
 }
 
 fn is_failed_sync(error: &rusqlite::Error) -> bool {
-    error.sqlite_error().is_some_and(|error| error.extended_code == SQLITE_IOERR_FSYNC)
+    error.sqlite_extended_error_code() == Some(SQLITE_IOERR_FSYNC)
 }
 
 /// Ends all checkpoints of this connection, also the one at its close, if a sync has failed.

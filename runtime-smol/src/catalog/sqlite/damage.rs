@@ -61,7 +61,7 @@ fn check_with(path: &Path, find: impl FnOnce(&Connection) -> rusqlite::Result<Op
     check().unwrap_or_else(|error| {
         // Most I/O errors are about the files beside it, and a full disk causes them, too.
         let unreadable = [ffi::SQLITE_IOERR_READ, ffi::SQLITE_IOERR_CORRUPTFS];
-        let is_unreadable = error.sqlite_error().is_some_and(|error| unreadable.contains(&error.extended_code));
+        let is_unreadable = error.sqlite_extended_error_code().is_some_and(|code| unreadable.contains(&code));
         noted(&error).or_else(|| is_unreadable.then(|| error.to_string()))
     })
 }
@@ -86,7 +86,7 @@ fn find_in_structure(connection: &Connection) -> rusqlite::Result<Option<String>
 /// Describes the error if it means damage. Later checks are then thorough.
 pub(super) fn noted(error: &rusqlite::Error) -> Option<String> {
     let told = match error.sqlite_error()? {
-        ffi::Error { extended_code: ffi::SQLITE_IOERR_DATA, .. } => WRONG_SEAL.to_owned(),
+        ffi::Error { extended_code, .. } if extended_code.get() == ffi::SQLITE_IOERR_DATA => WRONG_SEAL.to_owned(),
         ffi::Error { code: ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase, .. } => error.to_string(),
         _ => return None,
     };

@@ -1,7 +1,7 @@
 //! A layer between SQLite and its files (<https://sqlite.org/vfs.html>) that [seals](super::seal) the pages that are written,
 //! and checks those that are read. A wrong seal fails the read with `SQLITE_IOERR_DATA`.
 //!
-//! The inner layer opens each file. That is SQLite's own, or the [mirror's](super::mirror). We put a [`Layer`] behind its data, and replace five of its methods.
+//! The inner layer opens each file. That is SQLite's own, or the [mirror's](super::mirror). We put a [`Layer`] behind its data, and replace six of its methods.
 //!
 //! After another connection has written, SQLite reads the first page before any other. So each connection knows in time:
 //!
@@ -12,7 +12,7 @@
 //! | either, during a checkpoint       | pass                | pass, so that damage gets no new seal   |
 #![allow(unsafe_code, reason = "SQLite offers this only as an interface for C")]
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::ffi::{CStr, c_int, c_void};
 use std::path::Path;
 use std::ptr;
@@ -21,7 +21,7 @@ use std::sync::LazyLock;
 use rusqlite::ffi::{self, sqlite3_file, sqlite3_io_methods, sqlite3_vfs};
 use rusqlite::{Connection, OpenFlags};
 
-use super::journal::FRAME_HEAD_BYTES;
+use super::frames::{FramePage, HalfFrame, Head};
 use super::mirror;
 use super::seal::{self, Page, SEAL_BYTES};
 use super::tail::Tail;
@@ -29,6 +29,9 @@ use super::tail::Tail;
 /// Our own operations for `sqlite3_file_control`. SQLite leaves the numbers above 100 to others.
 const ASK_IF_SEALED: c_int = 0x4c4f_4445;
 const SYNC: c_int = ASK_IF_SEALED + 1;
+
+/// The lock in the shared memory that a connection holds while it writes to the journal: <https://sqlite.org/walformat.html>.
+const WRITE_LOCK: c_int = 0;
 
 /// Which pages a connection seals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,13 +111,12 @@ struct Vfs {
 struct Layer {
     methods: sqlite3_io_methods,
     inner: sqlite3_io_methods,
-    /// For a journal, the layer of its database. The next three fields count only there.
+    /// For a journal, the layer of its database. The other fields count only there.
     database: Option<*const Layer>,
     seals: Seals,
     is_sealed: Cell<bool>,
     is_in_checkpoint: Cell<bool>,
-    /// The offset and the number of the page whose frame was just begun.
-    frame: Cell<Option<(i64, u32)>>,
+    half_frame: RefCell<HalfFrame>,
 }
 
 impl Layer {
@@ -203,12 +205,13 @@ unsafe extern "C" fn open(
             xWrite: Some(write),
             xSync: Some(sync),
             xFileControl: Some(file_control),
+            xShmLock: inner.xShmLock.and(Some(lock_shared_memory)),
             xDeviceCharacteristics: Some(characteristics),
             ..inner
         };
-        let (is_sealed, is_in_checkpoint, frame) = Default::default();
+        let (is_sealed, is_in_checkpoint, half_frame) = Default::default();
         let layer = file.byte_add(layer_at).cast::<Layer>();
-        layer.write(Layer { methods, inner, database, seals, is_sealed, is_in_checkpoint, frame });
+        layer.write(Layer { methods, inner, database, seals, is_sealed, is_in_checkpoint, half_frame });
         (*file).pMethods = layer.cast();
         code
     }
@@ -217,6 +220,11 @@ unsafe extern "C" fn open(
 unsafe extern "C" fn read(file: *mut sqlite3_file, buffer: *mut c_void, bytes: c_int, offset: i64) -> c_int {
     // SAFETY: Only files with a layer have this method.
     let ((layer, database), write) = unsafe { (layers(file), inner_write(file)) };
+    // SAFETY: As above.
+    match unsafe { finish_overwrite(file) } {
+        ffi::SQLITE_OK => {}
+        code => return code,
+    }
     if let Some(failed) = layer.with_tail(|tail| tail.flush(write)).filter(|code| *code != ffi::SQLITE_OK) {
         return failed;
     }
@@ -240,35 +248,119 @@ unsafe extern "C" fn read(file: *mut sqlite3_file, buffer: *mut c_void, bytes: c
 
 unsafe extern "C" fn write(file: *mut sqlite3_file, buffer: *const c_void, bytes: c_int, offset: i64) -> c_int {
     // SAFETY: Only files with a layer have this method, and SQLite passes a buffer of that length.
-    let ((layer, database), given) =
-        unsafe { (layers(file), std::slice::from_raw_parts(buffer.cast::<u8>(), bytes.unsigned_abs() as usize)) };
-    // SAFETY: As above.
-    let write = unsafe { inner_write(file) };
-    let pass_on =
-        |data: &[u8]| layer.with_tail(|tail| tail.add(data, offset, write)).unwrap_or_else(|| write(data, offset));
-    let head_bytes = FRAME_HEAD_BYTES.cast_signed();
-    let begun = given.first_chunk().filter(|_| i64::from(bytes) == head_bytes);
-    let frame = layer.frame.replace(begun.map(|number| (offset + head_bytes, u32::from_be_bytes(*number))));
-    let seals = !database.is_in_checkpoint.get() && (database.is_sealed.get() || database.seals == Seals::All);
-    let Some(page) = <&Page>::try_from(given).ok().filter(|_| seals) else { return pass_on(given) };
-    let number = match (layer.database, frame) {
-        (None, _) => seal::number_at(offset.unsigned_abs()),
-        (Some(_), Some((at, number))) if at == offset => number,
-        // A large transaction overwrites the page of one of its earlier frames.
-        (Some(_), _) => {
-            let mut number = [0; 4];
-            // SAFETY: The file is open, and the buffer has four bytes.
-            match unsafe { read(file, number.as_mut_ptr().cast(), 4, offset - head_bytes) } {
-                ffi::SQLITE_OK => u32::from_be_bytes(number),
-                code => return code,
+    unsafe {
+        let given = std::slice::from_raw_parts(buffer.cast::<u8>(), bytes.unsigned_abs() as usize);
+        if layers(file).0.database.is_some() {
+            return write_to_journal(file, given, offset);
+        }
+        match <&Page>::try_from(given) {
+            Ok(page) => write_page(file, page, seal::number_at(offset.unsigned_abs()), offset),
+            Err(_) => write_unchanged(file, given, offset),
+        }
+    }
+}
+
+/// [`frames`](super::frames) explains why pages wait.
+///
+/// # Safety
+/// As for [`layers`].
+unsafe fn write_to_journal(file: *mut sqlite3_file, data: &[u8], offset: i64) -> c_int {
+    // SAFETY: The caller says so, and the functions that we call ask for no more.
+    unsafe {
+        let half_frame = &layers(file).1.half_frame;
+        let head = Head::from_write(data, offset);
+        if let Some(Head { number, page_offset }) = head {
+            let waiting = half_frame.borrow_mut().page.take_if(|waiting| waiting.offset == page_offset);
+            if let Some(waiting) = waiting {
+                // The head goes first, so that the writes of a commit follow each other and can be joined.
+                return match write_unchanged(file, data, offset) {
+                    ffi::SQLITE_OK => write_page(file, &waiting.page, number, page_offset),
+                    code => code,
+                };
             }
         }
+        match finish_overwrite(file) {
+            ffi::SQLITE_OK => {}
+            code => return code,
+        }
+        let earlier_head = std::mem::replace(&mut half_frame.borrow_mut().head, head);
+        let Ok(page) = <&Page>::try_from(data) else { return write_unchanged(file, data, offset) };
+        if let Some(head) = earlier_head.filter(|head| head.page_offset == offset) {
+            return write_page(file, page, head.number, offset);
+        }
+        half_frame.borrow_mut().page = Some(FramePage { page: *page, offset });
+        ffi::SQLITE_OK
+    }
+}
+
+/// If `file` is a journal with a waiting page, writes that into its frame, whose head is already there. After a failure, the page
+/// goes on waiting, so the transaction cannot commit without it.
+///
+/// # Safety
+/// As for [`layers`].
+unsafe fn finish_overwrite(file: *mut sqlite3_file) -> c_int {
+    // SAFETY: The caller says so.
+    let (layer, database) = unsafe { layers(file) };
+    let waiting = database.half_frame.borrow_mut().page.take_if(|_| layer.database.is_some());
+    let Some(waiting) = waiting else { return ffi::SQLITE_OK };
+    let mut number = [0; 4];
+    // SAFETY: The file is open, and the buffer has four bytes.
+    let code = unsafe {
+        match read(file, number.as_mut_ptr().cast(), 4, waiting.head_offset()) {
+            ffi::SQLITE_OK => write_page(file, &waiting.page, u32::from_be_bytes(number), waiting.offset),
+            // SQLite would take a short read for that of its own buffer.
+            ffi::SQLITE_IOERR_SHORT_READ => ffi::SQLITE_IOERR_READ,
+            code => code,
+        }
     };
-    seal::sealed(page, number).map_or(ffi::SQLITE_IOERR_DATA, |sealed| pass_on(&sealed))
+    if code != ffi::SQLITE_OK {
+        database.half_frame.borrow_mut().page = Some(waiting);
+    }
+    code
+}
+
+/// Writes the page with this number, and seals it if the table at the top of this file says so.
+///
+/// # Safety
+/// As for [`layers`].
+unsafe fn write_page(file: *mut sqlite3_file, page: &Page, number: u32, offset: i64) -> c_int {
+    // SAFETY: The caller says so.
+    unsafe {
+        let (_, database) = layers(file);
+        let seals = !database.is_in_checkpoint.get() && (database.is_sealed.get() || database.seals == Seals::All);
+        if !seals {
+            return write_unchanged(file, page, offset);
+        }
+        seal::sealed(page, number).map_or(ffi::SQLITE_IOERR_DATA, |sealed| write_unchanged(file, &sealed, offset))
+    }
+}
+
+/// # Safety
+/// As for [`layers`].
+unsafe fn write_unchanged(file: *mut sqlite3_file, data: &[u8], offset: i64) -> c_int {
+    // SAFETY: The caller says so.
+    let ((layer, _), write) = unsafe { (layers(file), inner_write(file)) };
+    layer.with_tail(|tail| tail.add(data, offset, write)).unwrap_or_else(|| write(data, offset))
+}
+
+unsafe extern "C" fn lock_shared_memory(file: *mut sqlite3_file, first: c_int, count: c_int, flags: c_int) -> c_int {
+    // SAFETY: Only files with a layer have this method.
+    let (layer, database) = unsafe { layers(file) };
+    if first == WRITE_LOCK && flags & ffi::SQLITE_SHM_UNLOCK != 0 {
+        // A page that still waits belongs to a transaction that was rolled back. Another connection may now use its place.
+        database.half_frame.take();
+    }
+    // SAFETY: These are SQLite's own arguments.
+    layer.inner.xShmLock.map_or(ffi::SQLITE_MISUSE, |lock| unsafe { lock(file, first, count, flags) })
 }
 
 unsafe extern "C" fn sync(file: *mut sqlite3_file, flags: c_int) -> c_int {
     // SAFETY: Only files with a layer have this method.
+    match unsafe { finish_overwrite(file) } {
+        ffi::SQLITE_OK => {}
+        code => return code,
+    }
+    // SAFETY: As above.
     let ((layer, _), write) = unsafe { (layers(file), inner_write(file)) };
     // SAFETY: These are SQLite's own arguments.
     let pass_on = || layer.inner.xSync.map_or(ffi::SQLITE_MISUSE, |sync| unsafe { sync(file, flags) });

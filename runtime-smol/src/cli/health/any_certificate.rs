@@ -13,6 +13,7 @@ use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, Error, Signa
 
 /// Starts TLS on this connection. It proves nothing about the server, so send no secret over it.
 pub(super) fn start_tls(socket: TcpStream) -> io::Result<StreamOwned<ClientConnection, TcpStream>> {
+    #[expect(deprecated, reason = "the servers use the same provider")]
     let provider = Arc::new(ring::default_provider());
     let verifier = Arc::new(AnyCertificate(provider.signature_verification_algorithms));
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();

@@ -104,7 +104,7 @@ impl Pool {
         let limit = self.limits.open_connections;
         loop {
             let taken =
-                self.open.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |open| (open < limit).then_some(open + 1));
+                self.open.try_update(Ordering::Relaxed, Ordering::Relaxed, |open| (open < limit).then_some(open + 1));
             if taken.is_ok() {
                 return Ok(Slot { open: Arc::clone(&self.open) });
             }

@@ -118,8 +118,6 @@ impl Interrupt {
 
 #[cfg(test)]
 mod tests {
-    use futures::FutureExt as _;
-
     use super::*;
 
     #[test]

@@ -1,4 +1,3 @@
-use clap::CommandFactory as _;
 use clap::error::ErrorKind;
 use lode_smol::base::machine::Machine;
 

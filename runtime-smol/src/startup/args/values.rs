@@ -119,12 +119,17 @@ impl FromStr for ObjectsUrl {
 /// If the text is not a size. The message says how to write one.
 pub(super) fn bytes(text: &str) -> Result<ByteSize, SizeError> {
     let text = text.trim();
-    let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return text.parse().map(ByteSize).map_err(|_| SizeError::TooLarge);
+    }
+    // Somebody who writes `1.5` has forgotten the unit.
+    if !text.ends_with(|last: char| last.is_ascii_alphabetic()) {
+        return Err(SizeError::NoSize);
+    }
     match text.parse::<ByteSize>() {
-        // For a size with a unit that does not fit into 64 bits, the parser returns the largest one that does.
-        Ok(size) if size.as_u64() == u64::MAX && !is_number => Err(SizeError::TooLarge),
+        // For a size that does not fit into 64 bits, the parser returns the largest one that does.
+        Ok(size) if size.as_u64() == u64::MAX => Err(SizeError::TooLarge),
         Ok(size) => Ok(size),
-        Err(_) if is_number => Err(SizeError::TooLarge),
         Err(_) => Err(SizeError::NoSize),
     }
 }
@@ -308,7 +313,7 @@ mod tests {
         assert_eq!(size("1MB"), Some(1_000_000));
         assert_eq!(size("1.5 GiB"), Some(3 << 29));
         assert_eq!(size("4096"), Some(4096));
-        for text in ["", "MiB", "-1", "1 parsec"] {
+        for text in ["", "MiB", "-1", "1.5", "1 parsec"] {
             assert_eq!(bytes(text), Err(SizeError::NoSize), "{text}");
         }
         for text in ["99999999999TiB", "16EiB", "16.5 EiB", "18446744073709551616"] {

@@ -205,9 +205,8 @@ impl World<'_> {
         if !may_repeat && past.filter(|other| place(other) >= place(copy)).count() > 1 {
             return Some("copies_are_in_order");
         }
-        let has_written = |call: &Call| match Some(&call.asked)
-            .filter(|_| call.written().map(|marks| marks.stamp) == copy.stamp())
-        {
+        let has_stamp = |call: &Call| call.written().map(|marks| marks.stamp) == copy.stamp();
+        let has_written = |call: &Call| match has_stamp(call).then_some(&call.asked) {
             Some(Asked::Put { body, .. }) => *body == copy.body(),
             Some(Asked::Complete { parts, .. }) => parts.iter().flat_map(|(_, part)| part.0.iter()).eq(&*copy.body().0),
             // The last client compares the bytes of these.

@@ -12,6 +12,7 @@ use fastrand::Rng;
 use lode_core::base::time::{Instant, WallTime};
 use md5::{Digest as _, Md5};
 
+use super::http::hex;
 use crate::base::coverage::InnerPoint;
 use crate::base::node::Node;
 use crate::history::s3_log::{Bytes, NULL, name_of};
@@ -142,7 +143,7 @@ impl FarVersion {
     fn with_etag(mut self, is_upload: bool) -> Self {
         let sums: Vec<u8> = self.parts.values().flat_map(|part| Md5::digest(&part.0)).collect();
         self.line.etag = if is_upload {
-            format!("\"{:x}-{}\"", Md5::digest(sums), self.parts.len())
+            format!("\"{}-{}\"", hex(&Md5::digest(sums)), self.parts.len())
         } else {
             etag_of(&self.body().0)
         };
@@ -228,7 +229,7 @@ impl Far {
 }
 
 fn etag_of(body: &[u8]) -> String {
-    format!("\"{:x}\"", Md5::digest(body))
+    format!("\"{}\"", hex(&Md5::digest(body)))
 }
 
 /// From 0 to 3. A remainder would not do, because stamps often advance in equal steps.

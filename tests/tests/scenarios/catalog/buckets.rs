@@ -90,8 +90,7 @@ pub(crate) fn new_objects_get_the_present_time(catalog: &dyn lode_smol::catalog:
     stored.metadata = Metadata::default().with_properties(Properties::default().of_bucket(ahead).unwrap());
     let (path, state) = (ObjectPath { bucket, key: "a".parse().unwrap() }, State::Object(stored));
     for (number, state) in (1..).zip([state.clone(), State::Tombstone, state]) {
-        let Answer::Version(VersionAnswer::Written(done)) =
-            ask(catalog, commit(&path, blob(1, number), state.clone(), &[]))
+        let Answer::Version(VersionAnswer::Written(done)) = ask(catalog, commit(&path, blob(1, number), state, &[]))
         else {
             panic!("{number} is not written")
         };

@@ -26,8 +26,8 @@ fn files_that_are_cut_removed_and_exchanged_are_found_and_mended() {
     // Damage the files of only one server, so that at most one copy of each blob is affected.
     let files = blob_files(&stage.cluster.root(3));
     assert!(files.len() > 10, "data server 3 holds {} blobs", files.len());
-    for (number, pair) in files.chunks_exact(2).enumerate() {
-        DAMAGES[number % DAMAGES.len()](&pair[0], &pair[1]);
+    for (number, [first, second]) in files.as_chunks().0.iter().enumerate() {
+        DAMAGES[number % DAMAGES.len()](first, second);
     }
     stage.assert_readable();
     stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);

@@ -224,6 +224,36 @@ fn a_damaged_catalog_without_seals_is_neither_migrated_nor_sealed() {
     }
 }
 
+/// With a tiny cache, SQLite writes frames before the commit and overwrites them. Later frames reuse their places for other pages.
+#[test]
+fn pages_get_their_own_seals_in_a_journal_that_is_rolled_back_and_reused() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("catalog");
+    make(&file);
+    let connections = [(); 2].map(|()| open::for_writing(&file).unwrap());
+    let mut committed_rounds = 0;
+    for round in 0..12 {
+        let connection = &connections[round / 3 % 2];
+        let end = if round % 3 == 0 { "ROLLBACK" } else { "COMMIT" };
+        let large_transaction = format!(
+            "PRAGMA cache_size = 2; BEGIN;
+             WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 300)
+             INSERT INTO records SELECT 'test', hex(randomblob(8)), hex(randomblob(200)) FROM numbers;
+             SAVEPOINT undone; UPDATE records SET value = 'undone' WHERE kind = 'test'; ROLLBACK TO undone;
+             UPDATE records SET value = hex(randomblob(200)) WHERE kind = 'test'; {end}"
+        );
+        connection.execute_batch(&large_transaction).unwrap();
+        committed_rounds += i64::from(end == "COMMIT");
+        if round % 3 == 2 {
+            connection.execute_batch("PRAGMA wal_checkpoint(RESTART)").unwrap();
+        }
+    }
+    let count = "SELECT count(*) FROM records WHERE kind = 'test' AND length(value) = 400";
+    assert_eq!(rows(&connections[0], count).unwrap(), [[Value::Integer(300 * committed_rounds)]]);
+    drop(connections);
+    assert_sealed_and_whole(&file);
+}
+
 #[test]
 fn a_flip_in_the_journal_is_found_and_gets_no_new_seal() {
     let folder = tempfile::tempdir().unwrap();

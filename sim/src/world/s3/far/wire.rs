@@ -77,7 +77,7 @@ impl Transport for Wire {
             let Outcome::Http(Received::S3(response)) = self.desk.order(order).await else {
                 return Err(Error::broken("no answer"));
             };
-            locked(&self.sent)[index].2 = Some(response.status).filter(|_| !response.is_late);
+            locked(&self.sent)[index].2 = (!response.is_late).then_some(response.status);
             Ok(Response {
                 status: response.status,
                 headers: Headers(response.headers),
