@@ -71,7 +71,7 @@ pub(super) struct KeyPlan {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Removal {
     pub(super) version: Version,
-    /// Whether the change log says that it is gone. Then a client has removed it, whatever lock the catalog has.
+    /// Whether the change log says that it is gone. Then it was removed, whatever lock the catalog has.
     pub(super) is_logged: bool,
 }
 

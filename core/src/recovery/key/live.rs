@@ -194,17 +194,24 @@ impl<'f> Planner<'_, 'f> {
         if has_several_writes && findings.has_ascending_numbers() {
             let limits =
                 Limits { bucket: self.bucket, rules: self.rules, is_log_complete: self.survey.is_log_complete() };
-            self.drop_candidates(replaced_by_hints(findings, &self.candidates, hints, self.rules));
+            for blob in replaced_by_hints(findings, &self.candidates, hints, self.rules) {
+                // A backup may still have a lock that had ended by then.
+                self.drop_candidate(blob, |version| Removal { version, is_logged: true });
+            }
             self.drop_candidates(beyond_limit(findings, &self.candidates, hints, limits));
         }
     }
 
     fn drop_candidates(&mut self, blobs: Vec<BlobId>) {
         for blob in blobs {
-            match self.candidates.remove(&blob).and_then(|finding| finding.held.as_ref()) {
-                Some(held) => self.plan.removed.push(Removal { version: held.record.version, is_logged: false }),
-                None => self.plan.left_out.push(blob),
-            }
+            self.drop_candidate(blob, |version| Removal { version, is_logged: false });
+        }
+    }
+
+    fn drop_candidate(&mut self, blob: BlobId, removal: fn(Version) -> Removal) {
+        match self.candidates.remove(&blob).and_then(|finding| finding.held.as_ref()) {
+            Some(held) => self.plan.removed.push(removal(held.record.version)),
+            None => self.plan.left_out.push(blob),
         }
     }
 

@@ -298,6 +298,33 @@ fn what_a_write_without_a_label_has_replaced_stays_after_its_blob_is_deleted() {
 }
 
 #[test]
+fn a_hold_in_a_backup_does_not_keep_a_version_that_was_released_and_pushed_out() {
+    let mut run = Run::new();
+    run.take_all(&[SetLimit(Old(1)), SetVersioning(Versioning::Enabled), EnableLock, Put, Hold(0, true), Put, Put]);
+    let backup = run.backup();
+    run.take_all(&[Hold(2, false), Put]);
+    run.restore(backup);
+    run.store.recover();
+    assert_eq!(run.visible_numbers(), [4, 3]);
+}
+
+#[test]
+fn a_deletion_under_a_limit_of_zero_keeps_its_id_after_the_limit_is_raised() {
+    let mut run = Run::new();
+    run.take_all(&[SetVersioning(Versioning::Suspended), Put, SetLimit(Old(0)), Delete, SetLimit(Unlimited)]);
+    let ids = run.store.shown_ids();
+    run.store.lose_catalog();
+    run.store.recover();
+    assert_eq!(run.store.shown_ids(), ids);
+}
+
+#[test]
+fn a_deletion_under_a_limit_of_zero_stays_overwritten() {
+    let deleted = [SetVersioning(Versioning::Suspended), Put, SetLimit(Old(0)), Delete];
+    check_steps(&deleted, &[Put, SetLimit(Old(1)), Put]);
+}
+
+#[test]
 fn a_backup_does_not_bring_back_what_a_lowered_limit_has_removed() {
     let mut run = Run::new();
     run.take_all(&[SetLimit(Unlimited), Put, Put, Put]);
