@@ -40,14 +40,15 @@ fn copies_are_made_again_and_the_store_becomes_normal() {
     cluster.datas[3].kill();
     postgres.sql(&database, "DROP SCHEMA lode CASCADE");
     cluster.apis[0].start_again();
-    let [api, data, lost] =
-        [&cluster.apis[0], &cluster.datas[0], &cluster.datas[3]].map(|server| server.address.to_string());
+    let api = cluster.apis[0].address.to_string();
+    let [first, second, third, lost] = [0, 1, 2, 3].map(|number| cluster.datas[number].address.to_string());
     let counted = || cluster.apis[0].get("/cluster").json()["upkeep"]["counted"]["blobs"].as_u64();
     wait::until_true(LIMIT, "it listens", || std::net::TcpStream::connect(&api).is_ok());
     wait::until_true(LIMIT, "the empty catalog is counted", || counted() == Some(0));
     assert!(!has_all_copies(&cluster));
 
-    let recover = ["catalog", "recover", "--catalog", &database, "--data", &data];
+    // The API server may have stopped within a second of its first write, before it has told the data servers of each other.
+    let recover = ["catalog", "recover", "--catalog", &database, "--data", &first, &second, &third];
     assert!(run(&[&recover[..], &["--without", &lost]].concat()).contains("lode forget --force"));
     wait::until_true(LIMIT, "the copies are made again", || counted() >= Some(20) && has_all_copies(&cluster));
     let status = || run(&["status", "--server", &api]);
