@@ -124,9 +124,13 @@ fn uri_of(before_host: &str, host_and_port: &str, after_host: &str) -> Result<AM
         Some(host) if host.starts_with('[') => uri.authority.host = ipv6(host)?.to_string(),
         Some(_) => {}
     }
-    // RabbitMQ accepts no empty password, so it stands for the default one.
-    if uri.authority.userinfo.password.is_empty() {
-        uri.authority.userinfo.password = AMQPUserInfo::default().password;
+    // RabbitMQ accepts no empty user or password, so these stand for the defaults.
+    let login = &mut uri.authority.userinfo;
+    if login.username.is_empty() {
+        login.username = AMQPUserInfo::default().username;
+    }
+    if login.password.is_empty() {
+        login.password = AMQPUserInfo::default().password;
     }
     if uri.vhost.is_empty() {
         "/".clone_into(&mut uri.vhost);
@@ -193,6 +197,7 @@ mod tests {
         assert_eq!(parsed("amqp://broker:5672/store?heartbeat=60").vhost, "store");
         assert_eq!(parsed("amqp://broker?heartbeat=60").query.heartbeat, Some(10));
         assert_eq!(parsed("amqp://guest:@broker").authority.userinfo.password, "guest");
+        assert_eq!(parsed("amqp://:secret@broker").authority.userinfo.username, "guest");
         assert_eq!(parsed("amqp://broker/store#note").vhost, "store");
     }
 

@@ -79,17 +79,19 @@ pub(super) enum Pem {
 pub(super) async fn connect(host: &Host) -> Result<(PgConnection, Option<Relay>), DbError> {
     let plain = || host.options.clone().ssl_mode(PgSslMode::Disable);
     let connection = match &host.encryption {
-        Encryption::Never => plain().connect().await,
-        Encryption::IfDemanded { client } => match plain().connect().await {
+        Encryption::Never => dial(host, plain()).await,
+        Encryption::IfDemanded { client } => match dial(host, plain()).await {
             Err(error) if sql_state(&error) == Some(NOT_ADMITTED) => {
-                unverified_options(host, PgSslMode::Prefer, client.as_ref()).connect().await
+                dial(host, unverified_options(host, PgSslMode::Prefer, client.as_ref())).await
             }
             connection => connection,
         },
         Encryption::IfOffered { client } => {
-            unverified_options(host, PgSslMode::Prefer, client.as_ref()).connect().await
+            dial(host, unverified_options(host, PgSslMode::Prefer, client.as_ref())).await
         }
-        Encryption::Always { client } => unverified_options(host, PgSslMode::Require, client.as_ref()).connect().await,
+        Encryption::Always { client } => {
+            dial(host, unverified_options(host, PgSslMode::Require, client.as_ref())).await
+        }
         Encryption::Verified(verification) => {
             let stream = open_verified_stream(host, verification.clone()).await?;
             let (relay, options) = Relay::start(stream, plain()).map_err(|error| DbError::Lost(error.to_string()))?;
@@ -99,6 +101,21 @@ pub(super) async fn connect(host: &Host) -> Result<(PgConnection, Option<Relay>)
     };
     let connection = connection.map_err(|error| login_error(host, &error))?;
     Ok((connection, None))
+}
+
+/// Lets sqlx open the connection itself. Like sqlx, this tries the addresses of the host in turn.
+async fn dial(host: &Host, options: PgConnectOptions) -> sqlx::Result<PgConnection> {
+    if !host.needs_own_lookup {
+        return options.connect().await;
+    }
+    let mut last_error = io::Error::new(io::ErrorKind::AddrNotAvailable, "the host has no address");
+    for address in smol::net::resolve((options.get_host(), options.get_port())).await? {
+        match options.clone().hostaddr(address.ip()).connect().await {
+            Err(sqlx::Error::Io(error)) => last_error = error,
+            outcome => return outcome,
+        }
+    }
+    Err(last_error.into())
 }
 
 /// Classifies the error. The server's message is left out for an ambiguous URL: it repeats the name of the database, which may

@@ -46,6 +46,8 @@ pub(super) struct Host {
     pub(super) encryption: Encryption,
     /// Whether its URL is [ambiguous](is_ambiguous). The name may then be a part of the password, and is never shown.
     pub(super) is_hidden: bool,
+    /// Whether we must look its address up for sqlx, which would otherwise connect to the one in `PGHOSTADDR`.
+    pub(super) needs_own_lookup: bool,
 }
 
 /// The text is not a valid URL of a database.
@@ -65,10 +67,6 @@ impl PostgresUrl {
         let rest = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"));
         let rest = rest.ok_or("it does not begin with postgres://")?;
         url_text::check(rest)?;
-        // sqlx would connect to this address instead of each host, and offers no way to turn that off.
-        if environment("PGHOSTADDR").is_some_and(|address| !address.is_empty()) {
-            return Err("PGHOSTADDR is not supported: unset it, and write `hostaddr` into the URL".to_owned());
-        }
         let is_hidden = is_ambiguous(rest);
         // If a password contains an unescaped `&`, the rest of it looks like another parameter.
         let password_may_continue = rest.split_once("password=").is_some_and(|(_, behind)| behind.contains('&'));
@@ -77,6 +75,7 @@ impl PostgresUrl {
         let mut hosts = parse_hosts(&parameters)?;
         for host in &mut hosts {
             host.is_hidden = is_hidden;
+            host.needs_own_lookup = environment("PGHOSTADDR").is_some() && host.options.get_socket().is_none();
         }
         // The URL must name a host. Otherwise the environment would decide where the catalog is.
         let user = hosts.first().ok_or("it has no host")?.options.get_username().to_owned();
@@ -172,7 +171,8 @@ fn parse_host(parameters: &Parameters, name: &str, address: &str, port: &str) ->
     let encryption = parameters.encryption()?;
     // PostgreSQL offers no TLS on Unix sockets.
     let encryption = if is_socket { Encryption::Never } else { encryption };
-    Ok(Host { name: name.to_owned(), options: options.disable_statement_logging(), encryption, is_hidden: false })
+    let options = options.disable_statement_logging();
+    Ok(Host { name: name.to_owned(), options, encryption, is_hidden: false, needs_own_lookup: false })
 }
 
 fn configuration_message(error: &sqlx::Error) -> String {
@@ -236,13 +236,6 @@ mod tests {
         for shown in [url.to_string(), format!("{url:?}")] {
             assert!(!shown.contains("s3cret") && shown.contains("postgres://lode@db:5433/catalog"), "{shown}");
         }
-    }
-
-    #[test]
-    fn the_environment_cannot_replace_the_hosts() {
-        let environment = |name: &str| (name == "PGHOSTADDR").then(|| "10.0.0.9".to_owned());
-        let refusal = PostgresUrl::parse("postgres://lode@db/catalog", &environment).unwrap_err();
-        assert!(refusal.starts_with("PGHOSTADDR is not supported"), "{refusal}");
     }
 
     #[test]

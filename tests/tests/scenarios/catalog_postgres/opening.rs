@@ -9,7 +9,7 @@ use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::postgres::{PostgresCatalog, PostgresError};
 use lode_tests::peers::postgres::Postgres;
 
-use super::connect;
+use super::{blob, commit, connect, path};
 
 #[test]
 #[ignore = "needs PostgreSQL"]
@@ -27,6 +27,16 @@ fn eight_open_an_empty_database_at_once() {
         );
     }
     assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.schema_version"), "15");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn an_existing_catalog_opens_without_a_cache_of_statements() {
+    let database = Postgres::shared().database();
+    drop(connect(&database));
+    let catalog = connect(&format!("{database}?statement-cache-capacity=0"));
+    let answer = smol::block_on(catalog.execute(commit(&path("key"), blob(1, 1), &[])));
+    assert!(matches!(answer, Ok(Answer::Version(VersionAnswer::Written(_)))), "{answer:?}");
 }
 
 #[test]
@@ -72,8 +82,7 @@ fn a_user_who_may_create_nothing_but_tables_in_the_schema_will_do() {
         // Hosted servers withhold some functions.
         postgres.sql(&database, &format!("{made}; REVOKE ALL ON FUNCTION pg_control_system FROM PUBLIC"));
         for number in 1..=2 {
-            let written =
-                smol::block_on(connect(&url).execute(super::commit(&super::path("a"), super::blob(1, number), &[])));
+            let written = smol::block_on(connect(&url).execute(commit(&path("a"), blob(1, number), &[])));
             assert!(matches!(written, Ok(Answer::Version(VersionAnswer::Written(_)))), "{made}: {written:?}");
         }
     }
@@ -109,7 +118,7 @@ fn durable_commits_are_asked_for_whatever_the_database_says() {
              RETURN NEW; END $$;
          CREATE TRIGGER note BEFORE INSERT ON lode.versions FOR EACH ROW EXECUTE FUNCTION note()",
     );
-    let written = smol::block_on(catalog.execute(super::commit(&super::path("a"), super::blob(1, 1), &[])));
+    let written = smol::block_on(catalog.execute(commit(&path("a"), blob(1, 1), &[])));
     assert!(matches!(written, Ok(Answer::Version(VersionAnswer::Written(_)))), "{written:?}");
     assert_eq!(Postgres::shared().sql(&database, "SELECT how FROM noted"), "on read committed");
 }

@@ -114,6 +114,21 @@ fn a_file_of_roots_replaces_those_of_the_system() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
+fn an_address_in_the_environment_does_not_replace_the_host() {
+    let stage = Stage::new("server", "trust");
+    for query in ["", "sslmode=allow", "sslmode=require&host=localhost", "sslmode=verify-full&sslrootcert=~/ca.crt"] {
+        let mut command = lode::command();
+        command.args(["catalog", "export-settings", "--replace", "--catalog", &stage.url(query)]);
+        command.arg(stage.files.join("settings"));
+        // PostgreSQL does not listen there.
+        command.env("PGHOSTADDR", "127.0.0.9");
+        let ended = command.output().expect("lode runs");
+        assert!(ended.status.success(), "{query}: {}", String::from_utf8_lossy(&ended.stderr));
+    }
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
 fn a_self_signed_server_and_a_client_prove_themselves_with_their_certificates() {
     let stage = Stage::new("own", "cert");
     let client = "sslcert=~/lode.crt&sslkey=~/lode.key";

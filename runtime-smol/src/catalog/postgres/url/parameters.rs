@@ -51,6 +51,12 @@ impl Parameters {
         if parameters.get("ssl").is_some() || parameters.get("requiressl") == Some("1") {
             parameters.values.entry("sslmode").or_insert_with(|| "require".to_owned());
         }
+        // Without a cache, sqlx loses a statement when it has to look up the type of a parameter.
+        if let Some(capacity) = parameters.values.get_mut("statement-cache-capacity")
+            && capacity.parse() == Ok(0)
+        {
+            "1".clone_into(capacity);
+        }
         parameters.add_environment_variables(environment)?;
         parameters.add_default_files(environment);
         Ok(parameters)
