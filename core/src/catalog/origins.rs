@@ -103,10 +103,10 @@ impl Commit {
     #[doc(hidden)]
     #[must_use]
     pub fn marker_properties(&self, rules: VersionRules) -> Option<Properties> {
-        // `keeps(1)` asks whether the bucket keeps any old versions. If not, clients see no delete marker, and the change log gets no
-        // entry from which a recovery could restore these facts.
-        let is_marker = self.state == State::Tombstone && rules.retention.keeps(1);
-        is_marker.then(|| of_marker(rules.replaces_null(), self.options.marker_origin()))?
+        // `keeps(1)` asks whether the bucket keeps any old versions. If not, clients see no delete marker. It is `null` all the
+        // same, because they see it once the limit is raised.
+        let origin = self.options.marker_origin().filter(|_| rules.retention.keeps(1));
+        (self.state == State::Tombstone).then(|| of_marker(rules.replaces_null(), origin))?
     }
 
     /// Whether this writes a delete marker that is `null` or has an origin. Its blob lacks these facts, so the change log gets them.

@@ -18,10 +18,11 @@ use crate::catalog::history::rows::{BucketId, Neighbours};
 use crate::catalog::interface::{Answer, Request};
 use crate::catalog::lock::configuration::BucketLock;
 use crate::catalog::query::{self, Query};
-use crate::catalog::record::State;
+use crate::catalog::record::{State, VersionRecord};
 use crate::catalog::share;
 use crate::catalog::uploads::table::{Completion, Upload};
 use crate::catalog::version_listing::WhichVersion;
+use crate::object::origin::Origin;
 use crate::object::{Bucket, ObjectPath, Version, VersionLabel};
 
 /// How many subjects are read concurrently.
@@ -221,11 +222,28 @@ async fn read_version(path: ObjectPath, number: Version, source: &impl Source) -
     let which = WhichVersion::Number(number);
     let marker = match fetch(source, query::origins::find(path.clone(), which)).await? {
         // A catalog that another program implements knows no origins, and answers only this second request.
-        None => fetch(source, query::listed_version(path, which)).await?.map(|listed| (listed, None)),
+        None => fetch(source, query::listed_version(path.clone(), which)).await?.map(|listed| (listed, None)),
         found => found,
     };
-    let marker = marker.filter(|(listed, origin)| listed.is_null || origin.is_some());
-    Ok(marker.map(|(listed, origin)| Fact::of_version(record, listed.is_null, origin)))
+    let Some((listed, origin)) = marker else { return read_hidden_marker(path, record, source).await };
+    Ok(marker_fact(record, listed.is_null, origin))
+}
+
+/// While a bucket keeps no old versions, its delete markers are not listed. They appear when its limit is raised.
+async fn read_hidden_marker(
+    path: ObjectPath,
+    record: VersionRecord,
+    source: &impl Source,
+) -> Result<Option<Fact>, CatalogFailure> {
+    let Some(bucket) = fetch(source, query::bucket_configuration(path.bucket)).await? else { return Ok(None) };
+    let label = VersionLabel { version: record.version, written: record.written };
+    let locate = query::history::locate(BucketId::from_record(&bucket.record), path.key, label);
+    let live = fetch(source, locate).await?.unwrap_or_default().filter(|found| found.gone.is_none());
+    Ok(live.and_then(|found| marker_fact(record, found.is_null_marker, found.marker_origin)))
+}
+
+fn marker_fact(record: VersionRecord, is_null: bool, origin: Option<Origin>) -> Option<Fact> {
+    (is_null || origin.is_some()).then(|| Fact::of_version(record, is_null, origin))
 }
 
 /// Asks the catalog of the source.
