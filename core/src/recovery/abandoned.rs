@@ -11,15 +11,17 @@
 //! write's blob. And each entry that may result from a write carries its [label](Entry::labels).
 //!
 //! An abandoned write *returns* if the operator goes back to a catalog that has it, because such a catalog has already dropped what
-//! the write has replaced. That catalog logs the skipped number again, with the write as a live version below it.
+//! the write has replaced. That catalog logs the skipped number again, which shows the write if it is the latest live version
+//! below that number. It also logs [another placeholder](placeholder::of_returned_write), because a later version may hide the write.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
 
 use super::finding::Finding;
 use super::placeholder;
-use crate::catalog::changes::{Entry, Fact, Subject};
+use crate::catalog::changes::{Change, Entry, Fact, Subject};
 use crate::cluster::inventory::CommittedBlob;
-use crate::object::{BlobId, Version, VersionLabel};
+use crate::object::{BlobId, ObjectPath, Version, VersionLabel};
 
 /// What the log says about the numbers that earlier recoveries have skipped.
 #[derive(Default)]
@@ -28,10 +30,11 @@ pub(super) struct AbandonedWrites {
     skips: BTreeMap<Version, BTreeMap<BlobId, Skip>>,
 }
 
-#[derive(Default)]
 struct Skip {
-    /// The highest version below the skipped number that any entry shows to have been live after the skip.
-    highest_live: Option<Version>,
+    /// The versions below the skipped number that entries show to have been live after the skip.
+    live: BTreeSet<Version>,
+    /// The earliest revision of its entries.
+    revision: u64,
 }
 
 impl AbandonedWrites {
@@ -41,8 +44,11 @@ impl AbandonedWrites {
         // An entry without a gap is from a catalog that may lack versions, so it cannot tell whether the write has returned.
         let Fact::GoneAfter(live) = entry.fact else { return };
         if blob.is_placeholder() {
-            let skip = self.skips.entry(version).or_default().entry(blob).or_default();
-            skip.highest_live = skip.highest_live.max(live);
+            let revision = entry.change.revision;
+            let skips = self.skips.entry(version).or_default();
+            let skip = skips.entry(blob).or_insert(Skip { live: BTreeSet::new(), revision });
+            skip.live.extend(live);
+            skip.revision = skip.revision.min(revision);
         }
     }
 
@@ -61,7 +67,7 @@ impl AbandonedWrites {
         for (&skipped, skips) in self.skips.range_mut(..=last_number) {
             for write in entry.labels.iter().chain(&returned).filter(|write| write.version < skipped) {
                 if let Some(skip) = skips.get_mut(&placeholder::of_abandoned_write(write.blob, skipped)) {
-                    skip.highest_live = skip.highest_live.max(Some(write.version));
+                    skip.live.insert(write.version);
                 }
             }
         }
@@ -102,15 +108,35 @@ impl AbandonedWrites {
         in_catalog.any(|held| self.skips_of(held.record.label()).next().is_some())
     }
 
-    fn stays_abandoned(&self, write: CommittedBlob) -> bool {
-        self.skips_of(write).any(|skip| skip.highest_live < Some(write.version))
+    /// What to log because the catalog has abandoned writes among these blobs of a key, as live or kept versions.
+    pub(super) fn returns(&self, path: &ObjectPath, blobs: &[Finding]) -> Vec<Change> {
+        let mut changes = Vec::new();
+        for held in blobs.iter().filter_map(|finding| finding.held.as_ref().or(finding.held_as_kept.as_ref())) {
+            for (version, skip) in self.skips_of(held.record.label()) {
+                let blob = placeholder::of_returned_write(held.record.blob, version);
+                let subject = Subject::Removal { path: path.clone(), version, blob, written: None };
+                changes.push(Change { subject, revision: skip.revision });
+            }
+        }
+        changes
     }
 
-    /// The skips that have abandoned this write.
-    fn skips_of(&self, write: CommittedBlob) -> impl Iterator<Item = &Skip> {
+    fn stays_abandoned(&self, write: CommittedBlob) -> bool {
+        self.skips_of(write).any(|(skipped, skip)| {
+            let is_return_logged =
+                self.skips[&skipped].contains_key(&placeholder::of_returned_write(write.blob, skipped));
+            !is_return_logged && !skip.live.contains(&write.version)
+        })
+    }
+
+    /// The skips that have abandoned this write, each with its number.
+    fn skips_of(&self, write: CommittedBlob) -> impl Iterator<Item = (Version, &Skip)> {
         // A blob that was still being uploaded may have been committed to the recovered catalog, above the skipped number.
         let later = self.skips.iter().filter(move |(skipped, _)| write.version < **skipped);
-        later.filter_map(move |(skipped, skips)| skips.get(&placeholder::of_abandoned_write(write.blob, *skipped)))
+        later.filter_map(move |(&skipped, skips)| {
+            let skip = skips.get(&placeholder::of_abandoned_write(write.blob, skipped))?;
+            Some((skipped, skip))
+        })
     }
 }
 

@@ -305,6 +305,20 @@ impl Finding {
         Some(properties)
     }
 
+    /// When its latest lock ends, or has ended.
+    pub(super) fn locked_until(&self) -> Option<WallTime> {
+        Lock::from_properties(&self.properties()?).until(self.time())
+    }
+
+    /// Whether the catalog has a lock on its version that a client has since lifted, as the log tells.
+    pub(super) fn has_outdated_lock(&self) -> bool {
+        let Some(stored) = self.held.as_ref().and_then(|held| held.record.stored()) else { return false };
+        let locked_until = self.locked_until();
+        let last_change = self.revisions.values().max().copied().map(WallTime::from_millis);
+        let in_catalog = Lock::from_properties(stored.metadata.properties()).until(self.time());
+        locked_until < in_catalog && locked_until <= last_change
+    }
+
     /// The properties that its copies were stored with.
     fn properties_on_disk(&self) -> Option<Properties> {
         let descriptions = self.copies.iter().map(|copy| &copy.description);

@@ -71,8 +71,8 @@ pub(super) struct KeyPlan {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Removal {
     pub(super) version: Version,
-    /// Whether the change log says that it is gone. Then it was removed, whatever lock the catalog has.
-    pub(super) is_logged: bool,
+    /// Whether the change log says that it is gone, or that its lock was lifted. The lock that the catalog has is then out of date.
+    pub(super) overrides_lock: bool,
 }
 
 /// A version in the catalog that needs a higher number, because older versions come back below it.
@@ -182,12 +182,13 @@ impl Survey<'_> {
 
     fn accepted_skips(&self, findings: &KeyFindings, plan: &KeyPlan) -> AcceptedSkips {
         let has_abandoned_write = self.log.abandoned_writes.is_any_in_catalog(&findings.blobs);
+        let returns = self.log.abandoned_writes.returns(&findings.path, &findings.blobs);
         // The entry about a skipped number would deny the versions that the catalog lacks, and a later recovery may want them.
-        if !has_abandoned_write && !plan.restored.is_empty() {
+        if returns.is_empty() && !plan.restored.is_empty() {
             return AcceptedSkips::default();
         }
         let skips = || findings.removals.iter().filter(|removal| !removal.was_written());
-        let mut changes: Vec<_> = skips().map(|skip| skip.change.clone()).collect();
+        let mut changes: Vec<_> = skips().map(|skip| skip.change.clone()).chain(returns).collect();
         changes.sort_by(|one, other| one.subject.cmp(&other.subject).then(other.revision.cmp(&one.revision)));
         changes.dedup_by(|one, other| one.subject == other.subject);
 

@@ -64,8 +64,10 @@ pub(super) struct Deletion {
 pub(super) struct LoggedRemoval {
     pub(super) version: Version,
     pub(super) blob: BlobId,
-    /// When the version was written. Old entries lack this.
+    /// When the version was written. Old entries lack this, and so do skipped numbers.
     pub(super) written: Option<WallTime>,
+    /// If this is a skipped number, when the write was stored that the recovery has given up. Not all entries about it tell.
+    pub(super) abandoned_write_stored: Option<WallTime>,
     pub(super) change: Change,
     pub(super) fact: Fact,
 }
@@ -73,7 +75,10 @@ pub(super) struct LoggedRemoval {
 impl LoggedRemoval {
     pub(super) fn from_entry(Entry { change, fact, .. }: Entry) -> Option<Self> {
         let Subject::Removal { version, blob, written, .. } = change.subject else { return None };
-        Some(Self { version, blob, written, change, fact })
+        // The catalog also logs the removal of the placeholder that reserves the number, and that has no time.
+        let abandoned_write_stored = written.filter(|time| blob.is_placeholder() && *time > WallTime::EPOCH);
+        let written = written.filter(|_| abandoned_write_stored.is_none());
+        Some(Self { version, blob, written, abandoned_write_stored, change, fact })
     }
 
     /// False if an earlier recovery has only skipped this number. Such a version has never replaced another.

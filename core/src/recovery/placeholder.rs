@@ -8,8 +8,9 @@ use crate::object::{BlobId, Version};
 /// Spreads nearby version numbers over all placeholders. It is odd, so that different numbers stay different.
 const SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
 
-/// The bit in which the two placeholders of a blob differ. No run uploads enough blobs to reach it by counting.
+/// The bits in which the three placeholders of a blob differ. No run uploads enough blobs to reach them by counting.
 const ABANDONED: u64 = 1 << 45;
+const RETURNED: u64 = 1 << 44;
 
 /// The placeholder that reserves `version` because `blob` is [set aside](super::proof). If we used the blob's own ID, the blob
 /// would be deleted with the version.
@@ -26,4 +27,10 @@ pub(super) fn blob_id(blob: BlobId, version: Version) -> BlobId {
 pub(super) fn of_abandoned_write(blob: BlobId, version: Version) -> BlobId {
     let plain = blob_id(blob, version);
     BlobId::numbered(plain.uploader(), plain.number() ^ ABANDONED)
+}
+
+/// A placeholder that tells them that this write has returned, with a catalog that has it. This formula must not change either.
+pub(super) fn of_returned_write(blob: BlobId, version: Version) -> BlobId {
+    let plain = blob_id(blob, version);
+    BlobId::numbered(plain.uploader(), plain.number() ^ RETURNED)
 }

@@ -10,8 +10,16 @@ use alloc::vec::Vec;
 use super::finding::Finding;
 use super::key::{KeyFindings, ReservedNumber};
 use super::{Survey, placeholder};
+use crate::base::time::WallTime;
 use crate::catalog::rebuild::{LATE, above_all};
-use crate::object::{BlobId, CommitProof, Version, is_log};
+use crate::object::{BlobId, CommitProof, Retention, Version, is_log};
+
+/// A number that a recovery skips because it gives up a write.
+pub(super) struct SkippedNumber {
+    pub(super) number: ReservedNumber,
+    /// When the blob of that write was stored.
+    pub(super) stored: WallTime,
+}
 
 impl Survey<'_> {
     /// Whether this blob needs a proof, and has none.
@@ -59,16 +67,22 @@ impl Survey<'_> {
     /// `highest` is the highest number that the catalog will know of anyway. While data servers are missing, no number is skipped:
     /// one that the catalog has not given shows that they have more.
     ///
-    /// In a key with hints about displaced versions, an earlier such blob counts too. Only the skipped number tells later recoveries
-    /// that these hints may result from a write that was given up.
-    pub(super) fn skips_for(&self, findings: &KeyFindings, highest: Option<Version>) -> Vec<ReservedNumber> {
+    /// A blob from well before the key's last write counts too, if it could return as an old version, or if the key has hints about
+    /// displaced versions. Only the skipped number tells later recoveries that its write was given up.
+    pub(super) fn skips_for(
+        &self,
+        findings: &KeyFindings,
+        retention: Retention,
+        highest: Option<Version>,
+    ) -> Vec<SkippedNumber> {
         let blobs = &findings.blobs;
         let version = above_all(self.last_write_time());
         if self.options.lacks_servers || Some(version) <= highest {
             return Vec::new();
         }
         let last_commit = blobs.iter().filter_map(|finding| Some(finding.label()?.written)).max();
-        let needs_skip = |finding: &Finding| findings.has_hints() || Some(finding.time() + LATE) >= last_commit;
+        let counts_earlier_blobs = retention.keeps(1) || findings.has_hints();
+        let needs_skip = |finding: &Finding| counts_earlier_blobs || Some(finding.time() + LATE) >= last_commit;
         let (manifests, writes): (Vec<&Finding>, Vec<&Finding>) = blobs
             .iter()
             .filter(|finding| self.is_set_aside(finding) && !finding.is_gone && needs_skip(finding))
@@ -83,7 +97,8 @@ impl Survey<'_> {
             // If the log has the label, this recovery follows the entry that has it, and so must the next one.
             let make_placeholder =
                 if finding.has_logged_label() { placeholder::blob_id } else { placeholder::of_abandoned_write };
-            Some(ReservedNumber { version, blob: make_placeholder(finding.blob()?, version) })
+            let number = ReservedNumber { version, blob: make_placeholder(finding.blob()?, version) };
+            Some(SkippedNumber { number, stored: finding.time() })
         };
         writes.into_iter().chain(manifests_of_writes).filter_map(skip_for).collect()
     }

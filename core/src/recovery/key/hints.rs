@@ -9,14 +9,14 @@
 //! Unlike a client's removal, a hint holds only if the writes before it hold. A recovery may give up such a write, or give a version
 //! `null` an ID, and then keeps what these had displaced. So a hint from around that time is ignored, also by later recoveries.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::KeyFindings;
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Change, Entry, Fact, Subject};
 use crate::catalog::rebuild::LATE;
-use crate::object::{BlobId, VersionLabel};
+use crate::object::{BlobId, Version, VersionLabel};
 use crate::recovery::Survey;
 use crate::recovery::buckets::BucketPlan;
 use crate::recovery::displaced::{Vanished, revision_of_marker_id};
@@ -29,7 +29,7 @@ pub(super) struct Hints {
     /// Earliest first.
     pub(super) oldest: BTreeSet<OldestVersion>,
     pub(super) replacements: Vec<Replacement>,
-    /// The hints up to this time are left out.
+    /// Up to this time, hints may have been left out.
     doubted_until: Option<WallTime>,
 }
 
@@ -55,6 +55,8 @@ impl Hints {
     /// oldest one.
     pub(super) fn add(&mut self, entry: &Entry) {
         let (own, below) = match (&entry.change.subject, &entry.fact) {
+            // A skipped number is no version.
+            (Subject::Removal { blob, .. }, _) if blob.is_placeholder() => return,
             (&Subject::Replaced { version, by, oldest, .. }, _) => {
                 let [replaced, by, oldest] = [version, by, oldest].map(order_of);
                 return self.replacements.push(Replacement { replaced, by, oldest, change: entry.change.clone() });
@@ -102,13 +104,15 @@ impl Survey<'_> {
         let kept = findings.moves.kept().map(|(_, order)| order);
         let mut known_writes: BTreeSet<WriteOrder> = found.chain(removed).chain(kept).collect();
 
-        let doubted_until = last_correction(findings, &known_writes).map(|time| time + LATE);
-        let doubted_until = doubted_until.max(bucket.former_limits.cancelled_until());
+        let corrections = corrections(findings, &known_writes);
+        let cancelled_until = bucket.former_limits.cancelled_until();
+        let doubted_until = corrections.iter().map(|correction| correction.end + LATE).max().max(cancelled_until);
         let first_unproven = self.first_unproven_write(findings);
         let is_trusted = |time: WallTime| {
             let was_clock_set_back = self.now.is_some_and(|now| now < time);
             let may_follow_unproven = first_unproven.is_some_and(|stored| stored <= time + LATE);
-            doubted_until < Some(time) && !may_follow_unproven && !was_clock_set_back
+            let may_be_corrected = corrections.iter().any(|correction| correction.may_affect(time));
+            cancelled_until < Some(time) && !may_be_corrected && !may_follow_unproven && !was_clock_set_back
         };
         let last_write = known_writes.last().copied();
         let mut replacements = all.replacements.clone();
@@ -116,6 +120,7 @@ impl Survey<'_> {
 
         // A checkpoint names the oldest version anew, so such a hint may result from a write that is later than its time.
         let mut oldest = if first_unproven.is_none() { all.oldest.clone() } else { BTreeSet::new() };
+        oldest.retain(|hint| doubted_until < Some(hint.time));
         for hint in &replacements {
             oldest.insert(OldestVersion { time: hint.by.written, order: hint.oldest });
             known_writes.extend([hint.replaced, hint.by]);
@@ -134,13 +139,33 @@ impl Survey<'_> {
     }
 }
 
-/// The time of the last write to this key that a recovery has given up, or has given an ID although it may have been `null`.
-fn last_correction(findings: &KeyFindings, known_writes: &BTreeSet<WriteOrder>) -> Option<WallTime> {
-    let skips = findings.removals.iter().filter(|removal| !removal.was_written()).map(LoggedRemoval::removed_at);
+/// A period in which a recovery has given up writes to a key, or has given one an ID although it may have been `null`.
+struct Correction {
+    /// `None` if it is unknown.
+    start: Option<WallTime>,
+    end: WallTime,
+}
+
+impl Correction {
+    /// Whether a write at this time may have displaced other versions than it would have without the corrected writes.
+    fn may_affect(&self, time: WallTime) -> bool {
+        self.start <= Some(time + LATE) && time <= self.end + LATE
+    }
+}
+
+fn corrections(findings: &KeyFindings, known_writes: &BTreeSet<WriteOrder>) -> Vec<Correction> {
+    // Each recovery skips to a number of its own.
+    let mut skips: BTreeMap<Version, Correction> = BTreeMap::new();
+    for removal in findings.removals.iter().filter(|removal| !removal.was_written()) {
+        let skip = skips.entry(removal.version).or_insert(Correction { start: None, end: WallTime::EPOCH });
+        skip.start = skip.start.into_iter().chain(removal.abandoned_write_stored).min();
+        skip.end = skip.end.max(removal.removed_at());
+    }
     let objects = findings.blobs.iter().filter(|finding| finding.has_id_despite_its_copies()).map(Finding::time);
     let markers = known_writes.iter().filter(|write| {
         let marked = WallTime::from_millis(revision_of_marker_id(write.written));
         findings.vanished.contains(&Vanished { version: write.version, marked })
     });
-    skips.chain(objects).chain(markers.map(|marker| marker.written)).max()
+    let with_new_ids = objects.chain(markers.map(|marker| marker.written));
+    skips.into_values().chain(with_new_ids.map(|time| Correction { start: Some(time), end: time })).collect()
 }

@@ -49,6 +49,7 @@ impl Survey<'_> {
         planner.plan.logged.extend(findings.removals.iter().map(|removal| removal.change.clone()));
         let hints = self.trusted_hints(findings, bucket);
         planner.plan.logged.extend(hints.replacements.iter().map(|hint| hint.change.clone()));
+        planner.plan.logged.extend(self.log.abandoned_writes.returns(&findings.path, &findings.blobs));
         planner.plan.deduplicate_logged();
         planner.select_candidates();
         planner.drop_superseded_candidates(&hints);
@@ -118,7 +119,8 @@ impl<'f> Planner<'_, 'f> {
             if !is_gone && !is_replaced && self.may_be_version(finding) {
                 self.candidates.insert(blob, finding);
             } else if let Some(held) = &finding.held {
-                self.plan.removed.push(Removal { version: held.record.version, is_logged: is_gone });
+                let overrides_lock = is_gone || finding.has_outdated_lock();
+                self.plan.removed.push(Removal { version: held.record.version, overrides_lock });
             } else {
                 self.plan.left_out.push(blob);
             }
@@ -196,7 +198,7 @@ impl<'f> Planner<'_, 'f> {
                 Limits { bucket: self.bucket, rules: self.rules, is_log_complete: self.survey.is_log_complete() };
             for blob in replaced_by_hints(findings, &self.candidates, hints, self.rules) {
                 // A backup may still have a lock that had ended by then.
-                self.drop_candidate(blob, |version| Removal { version, is_logged: true });
+                self.drop_candidate(blob, |_| true);
             }
             self.drop_candidates(beyond_limit(findings, &self.candidates, hints, limits));
         }
@@ -204,14 +206,17 @@ impl<'f> Planner<'_, 'f> {
 
     fn drop_candidates(&mut self, blobs: Vec<BlobId>) {
         for blob in blobs {
-            self.drop_candidate(blob, |version| Removal { version, is_logged: false });
+            self.drop_candidate(blob, Finding::has_outdated_lock);
         }
     }
 
-    fn drop_candidate(&mut self, blob: BlobId, removal: fn(Version) -> Removal) {
-        match self.candidates.remove(&blob).and_then(|finding| finding.held.as_ref()) {
-            Some(held) => self.plan.removed.push(removal(held.record.version)),
-            None => self.plan.left_out.push(blob),
+    fn drop_candidate(&mut self, blob: BlobId, overrides_lock: fn(&Finding) -> bool) {
+        if let Some(finding) = self.candidates.remove(&blob)
+            && let Some(held) = &finding.held
+        {
+            self.plan.removed.push(Removal { version: held.record.version, overrides_lock: overrides_lock(finding) });
+        } else {
+            self.plan.left_out.push(blob);
         }
     }
 
@@ -256,7 +261,8 @@ impl<'f> Planner<'_, 'f> {
             if finding.held.is_none() {
                 self.restore(finding, held, number);
             } else if self.was_displaced(finding, &held, &position, retention) {
-                self.plan.removed.push(Removal { version: held.record.version, is_logged: false });
+                let overrides_lock = finding.has_outdated_lock();
+                self.plan.removed.push(Removal { version: held.record.version, overrides_lock });
             } else {
                 self.keep(finding, held, number);
             }
@@ -320,6 +326,10 @@ impl<'f> Planner<'_, 'f> {
 
     /// Whether writes that the catalog has missed have pushed out a version that it still has.
     fn was_displaced(&self, finding: &Finding, held: &HeldBlob, position: &Position, retention: Retention) -> bool {
+        // The catalog would refuse to remove it. If its data is gone, the operator must hear of that.
+        if self.survey.now.is_some_and(|now| finding.locked_until() > Some(now)) {
+            return false;
+        }
         if !finding.copies.is_empty() {
             return position.precedes_restored && position.is_surplus;
         }
@@ -478,11 +488,11 @@ impl<'f> Planner<'_, 'f> {
         if path.bucket.is_hidden() {
             return;
         }
-        for skipped in self.survey.skips_for(self.findings, highest) {
-            self.plan.reserved_number = self.plan.reserved_number.max(Some(skipped));
+        for skipped in self.survey.skips_for(self.findings, bucket.retention, highest) {
+            self.plan.reserved_number = self.plan.reserved_number.max(Some(skipped.number));
             // The next recovery must know of the number too, and of each write that this one abandons.
-            let ReservedNumber { version, blob } = skipped;
-            let subject = Subject::Removal { path: path.clone(), version, blob, written: None };
+            let ReservedNumber { version, blob } = skipped.number;
+            let subject = Subject::Removal { path: path.clone(), version, blob, written: Some(skipped.stored) };
             self.plan.logged.push(Change { subject, revision: self.survey.last_write_time().as_millis() });
         }
     }

@@ -11,7 +11,7 @@ use super::KeyFindings;
 use super::hints::Hints;
 use crate::base::time::WallTime;
 use crate::catalog::changes::Fact;
-use crate::catalog::{Lock, VersionRules, Versioning};
+use crate::catalog::{VersionRules, Versioning};
 use crate::object::{self, BlobId, Retention};
 use crate::recovery::buckets::BucketPlan;
 use crate::recovery::displaced::{Candidates, is_null};
@@ -39,16 +39,12 @@ pub(super) fn replaced_by_hints(
         let Some(order) = finding.write_order().filter(|order| Some(*order) < latest) else { continue };
         let Some((&next_replaced, &time)) = replaced_at.range(order..).next() else { continue };
         // The lock of a named version does not count, because the log forgets the release of a hold together with the version.
-        let is_meant = next_replaced == order || (is_null(finding, rules) && locked_until(finding) < Some(time));
+        let is_meant = next_replaced == order || (is_null(finding, rules) && finding.locked_until() < Some(time));
         if is_meant && last_seen(finding, &named_live) < Some(time) {
             replaced.push(blob);
         }
     }
     replaced
-}
-
-fn locked_until(finding: &Finding) -> Option<WallTime> {
-    Lock::from_properties(&finding.properties()?).until(finding.time())
 }
 
 /// The last time at which the log shows this version as live, because it was changed, or named in the entry about another one.
@@ -189,7 +185,7 @@ impl<'a> Timeline<'a> {
         let named_live = findings.last_named_live();
         for (&blob, &finding) in candidates {
             let Some(order) = finding.write_order() else { continue };
-            let stayed_until = locked_until(finding).max(last_seen(finding, &named_live));
+            let stayed_until = finding.locked_until().max(last_seen(finding, &named_live));
             let version = Version { order, blob, source: Source::Candidate { finding, stayed_until } };
             match findings.moves.last_moved(blob) {
                 Some(returned) => self.add_arrival(returned, order, Step::Return(version)),

@@ -83,10 +83,9 @@ impl Io<'_> {
     pub(super) async fn remove_and_renumber(self, plan: &KeyPlan) -> Result<(), RecoveryError> {
         let path = || plan.path.clone();
         self.recover_history(plan.history.before_removing.clone()).await?;
-        for &Removal { version, is_logged } in &plan.removed {
+        for &Removal { version, overrides_lock } in &plan.removed {
             let answer = self.write(Request::Version(VersionRequest::Remove { path: path(), version })).await?;
-            // A client has removed this version, so the lock that the catalog remembers had been lifted by then.
-            if answer == Answer::Locked && is_logged {
+            if answer == Answer::Locked && overrides_lock {
                 self.change_lock(&plan.path, version, LockChange::LegalHold(false)).await?;
                 self.write(Request::Lock(LockRequest::Remove { path: path(), version })).await?;
             }

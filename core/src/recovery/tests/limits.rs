@@ -8,12 +8,35 @@ use super::old_disks::{Run, check_steps};
 use super::*;
 use crate::catalog::interface::GarbageRequest;
 use crate::object::Retention::{Old, Unlimited};
+use crate::object::VersionLabel;
 
 fn set_limit(limit: u32) -> Request {
     Request::Bucket(BucketRequest::SetRetention { bucket: bucket(), retention: Old(limit) })
 }
 
+/// The label of a write, which has not reached the disks yet.
+#[derive(Clone, Copy)]
+struct DelayedLabel {
+    blob: BlobId,
+    label: Option<VersionLabel>,
+}
+
 impl Run {
+    fn put_without_label(&self) -> DelayedLabel {
+        let blob = self.store.next_blob_with_proof();
+        self.store.put(path(), "unlabelled".into());
+        let label = self.store.blobs.lock().unwrap().get_mut(&blob).unwrap().0.label.take();
+        DelayedLabel { blob, label }
+    }
+
+    fn deliver(&self, delayed: DelayedLabel) {
+        self.store.blobs.lock().unwrap().get_mut(&delayed.blob).unwrap().0.label = delayed.label;
+    }
+
+    fn wait_ten_minutes(&self) {
+        self.store.catalog.lock().unwrap().1 += 600_000;
+    }
+
     fn visible_numbers(&self) -> Vec<u64> {
         self.visible_versions().into_iter().map(Version::number).collect()
     }
@@ -282,11 +305,9 @@ fn a_catalog_that_lacks_a_version_does_not_name_a_later_one_as_the_oldest() {
 fn what_a_write_without_a_label_has_replaced_stays_after_its_blob_is_deleted() {
     let mut run = Run::new();
     run.take_all(&[Put, SetVersioning(Versioning::Enabled), Put, SetVersioning(Versioning::Suspended)]);
-    let unlabelled = run.store.next_blob_with_proof();
-    run.store.put(path(), "unlabelled".into());
-    run.store.blobs.lock().unwrap().get_mut(&unlabelled).unwrap().0.label = None;
+    let unlabelled = run.put_without_label().blob;
     run.store.set_versioning(Versioning::Enabled);
-    run.store.catalog.lock().unwrap().1 += 600_000;
+    run.wait_ten_minutes();
     run.store.put(path(), "much later".into());
     for _ in 0..2 {
         run.store.lose_catalog();
@@ -308,14 +329,112 @@ fn a_hold_in_a_backup_does_not_keep_a_version_that_was_released_and_pushed_out()
     assert_eq!(run.visible_numbers(), [4, 3]);
 }
 
+/// Because of that write, the recovery does not follow the hint that names the version.
 #[test]
-fn a_deletion_under_a_limit_of_zero_keeps_its_id_after_the_limit_is_raised() {
+fn a_hold_in_a_backup_does_not_keep_a_released_version_beside_a_write_without_a_label() {
+    let mut run = Run::new();
+    run.take_all(&[SetLimit(Old(1)), SetVersioning(Versioning::Enabled), EnableLock, Put, Hold(0, true), Put, Put]);
+    let backup = run.backup();
+    run.take_all(&[Hold(2, false), Put]);
+    run.put_without_label();
+    run.restore(backup);
+    run.store.recover();
+    assert_eq!(run.visible_numbers(), [4, 3]);
+}
+
+#[test]
+fn a_write_without_a_label_does_not_bring_back_what_was_replaced_long_before_it() {
+    let [enabled, suspended] = [Versioning::Enabled, Versioning::Suspended].map(SetVersioning);
+    let mut run = Run::new();
+    run.take_all(&[Put, enabled, Put]);
+    let on_old_disk = run.stored_blobs();
+    run.take_all(&[suspended, Put, Remove(0), enabled]);
+    run.wait_ten_minutes();
+    run.put_without_label();
+    run.wait_ten_minutes();
+    run.take(Put);
+    for recovery in 1..=3 {
+        run.return_disk(&on_old_disk);
+        run.store.lose_catalog();
+        run.store.recover();
+        assert_eq!(run.visible_numbers(), [5, 2], "recovery {recovery}");
+        run.store.make_checkpoint();
+    }
+}
+
+#[test]
+fn a_write_below_a_later_one_stays_abandoned_when_its_label_arrives() {
+    let [enabled, suspended] = [Versioning::Enabled, Versioning::Suspended].map(SetVersioning);
+    // In the first case, the write has replaced the version `null`. In the second, it has pushed out the oldest version.
+    for steps in [[Put, enabled, Put, suspended], [SetLimit(Old(2)), enabled, Put, Put]] {
+        let mut run = Run::new();
+        run.take_all(&steps);
+        let late = run.put_without_label();
+        run.store.set_versioning(Versioning::Enabled);
+        run.wait_ten_minutes();
+        run.store.put(path(), "much later".into());
+        for recovery in 1..=3 {
+            run.store.lose_catalog();
+            run.store.recover();
+            assert_eq!(run.visible_numbers(), [4, 2, 1], "recovery {recovery} after {steps:?}");
+            run.store.make_checkpoint();
+            run.deliver(late);
+        }
+    }
+}
+
+#[test]
+fn a_write_below_a_later_one_returns_with_a_catalog_that_has_it() {
+    for is_accepted in [false, true] {
+        let mut run = Run::new();
+        run.take_all(&[Put, SetVersioning(Versioning::Enabled), Put, SetVersioning(Versioning::Suspended)]);
+        let late = run.put_without_label();
+        run.store.set_versioning(Versioning::Enabled);
+        run.wait_ten_minutes();
+        run.store.put(path(), "much later".into());
+        let backup = run.backup();
+        run.store.lose_catalog();
+        run.store.recover();
+        run.store.logged(Request::Bucket(BucketRequest::List));
+
+        run.restore(backup);
+        if is_accepted {
+            run.store.accept();
+        } else {
+            run.store.recover();
+        }
+        run.store.logged(Request::Bucket(BucketRequest::List));
+        run.deliver(late);
+        for recovery in 1..=2 {
+            run.store.lose_catalog();
+            run.store.recover();
+            assert_eq!(run.visible_numbers(), [4, 3, 2], "recovery {recovery}, accepted: {is_accepted}");
+            run.store.make_checkpoint();
+        }
+    }
+}
+
+#[test]
+fn a_suspended_put_replaces_a_deletion_from_under_a_limit_of_zero() {
     let mut run = Run::new();
     run.take_all(&[SetVersioning(Versioning::Suspended), Put, SetLimit(Old(0)), Delete, SetLimit(Unlimited)]);
-    let ids = run.store.shown_ids();
-    run.store.lose_catalog();
-    run.store.recover();
-    assert_eq!(run.store.shown_ids(), ids);
+    assert_eq!(run.store.shown_ids(), ["null"]);
+    run.take(Put);
+    assert_eq!(run.store.shown_ids(), ["null"]);
+}
+
+#[test]
+fn a_deletion_under_a_limit_of_zero_keeps_its_id_after_the_limit_is_raised() {
+    for steps in [[SetLimit(Old(0)), Delete], [Delete, SetLimit(Old(0))]] {
+        let mut run = Run::new();
+        run.take_all(&[SetVersioning(Versioning::Suspended), Put]);
+        run.take_all(&steps);
+        run.store.make_checkpoint();
+        run.take(SetLimit(Unlimited));
+        run.store.lose_catalog();
+        run.store.recover();
+        assert_eq!(run.store.shown_ids(), ["null"], "{steps:?}");
+    }
 }
 
 #[test]
