@@ -30,10 +30,11 @@ pub(super) struct AbandonedWrites {
     skips: BTreeMap<Version, BTreeMap<BlobId, Skip>>,
 }
 
+#[derive(Default)]
 struct Skip {
     /// The versions below the skipped number that entries show to have been live after the skip.
     live: BTreeSet<Version>,
-    /// The earliest revision of its entries.
+    /// The latest revision of its entries.
     revision: u64,
 }
 
@@ -44,11 +45,9 @@ impl AbandonedWrites {
         // An entry without a gap is from a catalog that may lack versions, so it cannot tell whether the write has returned.
         let Fact::GoneAfter(live) = entry.fact else { return };
         if blob.is_placeholder() {
-            let revision = entry.change.revision;
-            let skips = self.skips.entry(version).or_default();
-            let skip = skips.entry(blob).or_insert(Skip { live: BTreeSet::new(), revision });
+            let skip = self.skips.entry(version).or_default().entry(blob).or_default();
             skip.live.extend(live);
-            skip.revision = skip.revision.min(revision);
+            skip.revision = skip.revision.max(entry.change.revision);
         }
     }
 
@@ -115,6 +114,7 @@ impl AbandonedWrites {
             for (version, skip) in self.skips_of(held.record.label()) {
                 let blob = placeholder::of_returned_write(held.record.blob, version);
                 let subject = Subject::Removal { path: path.clone(), version, blob, written: None };
+                // With this revision, the log keeps the return for as long as the skip that it revokes.
                 changes.push(Change { subject, revision: skip.revision });
             }
         }

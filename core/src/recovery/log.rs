@@ -75,7 +75,7 @@ pub(super) struct LoggedRemoval {
 impl LoggedRemoval {
     pub(super) fn from_entry(Entry { change, fact, .. }: Entry) -> Option<Self> {
         let Subject::Removal { version, blob, written, .. } = change.subject else { return None };
-        // The catalog also logs the removal of the placeholder that reserves the number, and that has no time.
+        // The placeholder that an interrupted recovery has left in the catalog has no time.
         let abandoned_write_stored = written.filter(|time| blob.is_placeholder() && *time > WallTime::EPOCH);
         let written = written.filter(|_| abandoned_write_stored.is_none());
         Some(Self { version, blob, written, abandoned_write_stored, change, fact })

@@ -135,9 +135,20 @@ impl Store {
 
     /// Replaces all batches by one that has every subject.
     pub(super) fn make_checkpoint(&self) {
+        self.make_checkpoint_with(|_| true);
+    }
+
+    /// The same, without the entries that the log no longer needs.
+    pub(super) fn forget_expired_entries(&self) {
+        let (now, _) = self.histories();
+        self.make_checkpoint_with(|entry| !entry.has_expired(now, &BTreeSet::from([bucket()])));
+    }
+
+    fn make_checkpoint_with(&self, is_kept: impl Fn(&changes::Entry) -> bool) {
         let mut page = self.fetch(query::all_changes(None, PAGE));
         page.changes.retain(|change| change.subject != Subject::All);
-        let entries = at_once(changes::entries_of(&page, &Io::new(self))).unwrap();
+        let mut entries = at_once(changes::entries_of(&page, &Io::new(self))).unwrap();
+        entries.retain(is_kept);
         for (blob, _) in self.blobs.lock().unwrap().iter().filter(|(_, (copy, _))| is_log(&copy.description.path)) {
             self.converted.lock().unwrap().insert(*blob, Vec::new());
         }

@@ -37,6 +37,10 @@ impl Run {
         self.store.catalog.lock().unwrap().1 += 600_000;
     }
 
+    fn wait_days(&self, days: u64) {
+        self.store.catalog.lock().unwrap().1 += days * 86_400_000;
+    }
+
     fn visible_numbers(&self) -> Vec<u64> {
         self.visible_versions().into_iter().map(Version::number).collect()
     }
@@ -385,7 +389,8 @@ fn a_write_below_a_later_one_stays_abandoned_when_its_label_arrives() {
 
 #[test]
 fn a_write_below_a_later_one_returns_with_a_catalog_that_has_it() {
-    for is_accepted in [false, true] {
+    // After 29 more days, the log has forgotten the first recovery.
+    for (is_accepted, days) in [(false, 0), (true, 0), (false, 29), (true, 29)] {
         let mut run = Run::new();
         run.take_all(&[Put, SetVersioning(Versioning::Enabled), Put, SetVersioning(Versioning::Suspended)]);
         let late = run.put_without_label();
@@ -398,6 +403,7 @@ fn a_write_below_a_later_one_returns_with_a_catalog_that_has_it() {
         run.store.logged(Request::Bucket(BucketRequest::List));
 
         run.restore(backup);
+        run.wait_days(2);
         if is_accepted {
             run.store.accept();
         } else {
@@ -405,10 +411,14 @@ fn a_write_below_a_later_one_returns_with_a_catalog_that_has_it() {
         }
         run.store.logged(Request::Bucket(BucketRequest::List));
         run.deliver(late);
+        if days > 0 {
+            run.wait_days(days);
+            run.store.forget_expired_entries();
+        }
         for recovery in 1..=2 {
             run.store.lose_catalog();
             run.store.recover();
-            assert_eq!(run.visible_numbers(), [4, 3, 2], "recovery {recovery}, accepted: {is_accepted}");
+            assert_eq!(run.visible_numbers(), [4, 3, 2], "recovery {recovery}, accepted: {is_accepted}, {days} days");
             run.store.make_checkpoint();
         }
     }
