@@ -165,6 +165,14 @@ pub(super) fn replaced_nulls(candidates: &Candidates<'_>, moves: &Moves, rules: 
     replaced.map(|(blob, _)| *blob).collect()
 }
 
+/// The versions `null` that were written before the latest one that is certainly committed and readable.
+pub(super) fn nulls_before_latest_null(candidates: &Candidates<'_>, rules: VersionRules) -> Vec<BlobId> {
+    let nulls = || candidates.iter().filter(|(_, one)| rules.versioning.is_some() && is_null(one, rules));
+    let latest = nulls().filter(|(_, one)| one.is_readable()).filter_map(|(_, one)| one.write_order()).max();
+    let earlier = nulls().filter(|(_, one)| one.write_order().is_some_and(|order| Some(order) < latest));
+    earlier.map(|(blob, _)| *blob).collect()
+}
+
 /// The surplus blobs among those that were copied from the same version in another store. An import or a replication repeats a
 /// write that has failed, or that a catalog has lost. The last readable attempt stays.
 pub(super) fn duplicate_imports(candidates: &Candidates<'_>, rules: VersionRules) -> Vec<BlobId> {

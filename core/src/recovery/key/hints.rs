@@ -94,9 +94,14 @@ const fn order_of(label: VersionLabel) -> WriteOrder {
 impl Survey<'_> {
     /// The hints that the recovery follows.
     pub(super) fn trusted_hints(&self, findings: &KeyFindings, bucket: &BucketPlan) -> Hints {
-        let all = &findings.hints;
         // An unread part of the log may have a reason to doubt them.
-        if all.is_empty() || !self.is_log_complete() {
+        if self.is_log_complete() { self.undoubted_hints(findings, bucket) } else { Hints::default() }
+    }
+
+    /// The hints against which nothing speaks in the part of the log that was read.
+    pub(super) fn undoubted_hints(&self, findings: &KeyFindings, bucket: &BucketPlan) -> Hints {
+        let all = &findings.hints;
+        if all.is_empty() {
             return Hints::default();
         }
         let found = findings.blobs.iter().filter_map(Finding::write_order);

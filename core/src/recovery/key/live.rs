@@ -4,7 +4,7 @@
 //! out. The rest are put in order and numbered. Then each of them is restored, updated, or removed after all.
 
 use alloc::borrow::Cow;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::hints::Hints;
@@ -22,7 +22,9 @@ use crate::catalog::{
 };
 use crate::object::{BlobId, Described, Retention, Version, is_log};
 use crate::recovery::buckets::{BucketPlan, Certainty};
-use crate::recovery::displaced::{duplicate_imports, repeated_completions, replaced_nulls, revision_of_marker_id};
+use crate::recovery::displaced::{
+    duplicate_imports, nulls_before_latest_null, repeated_completions, replaced_nulls, revision_of_marker_id,
+};
 use crate::recovery::finding::{Finding, WriteOrder};
 use crate::recovery::history::FoundVersion;
 use crate::recovery::{Choices, Survey};
@@ -201,7 +203,39 @@ impl<'f> Planner<'_, 'f> {
                 self.drop_candidate(blob, |_| true);
             }
             self.drop_candidates(beyond_limit(findings, &self.candidates, hints, limits));
+            if !limits.is_log_complete {
+                self.drop_deleted_candidates();
+            }
         }
+    }
+
+    /// An incomplete log alone drops no version. But a backup may have one that this log shows as displaced, and that the disks
+    /// have deleted. If it stayed, it would count towards the bucket's limit, and push out a version that has data.
+    fn drop_deleted_candidates(&mut self) {
+        let is_deleted = |finding: &Finding| {
+            let mut holders = finding.held.iter().flat_map(|held| &held.holders);
+            finding.copies.is_empty() && holders.any(|holder| self.was_read(holder))
+        };
+        let deleted: BTreeSet<BlobId> =
+            self.candidates.iter().filter(|(_, finding)| is_deleted(finding)).map(|(blob, _)| *blob).collect();
+        if deleted.is_empty() {
+            return;
+        }
+        let hints = self.survey.undoubted_hints(self.findings, self.bucket);
+        let mut remaining = self.candidates.clone();
+        for blob in replaced_by_hints(self.findings, &self.candidates, &hints, self.rules) {
+            remaining.remove(&blob);
+            if deleted.contains(&blob) {
+                self.drop_candidate(blob, |_| true);
+            }
+        }
+        let as_if_complete = Limits { bucket: self.bucket, rules: self.rules, is_log_complete: true };
+        let mut surplus = beyond_limit(self.findings, &remaining, &hints, as_if_complete);
+        surplus.extend(nulls_before_latest_null(&remaining, self.rules));
+        surplus.sort_unstable();
+        surplus.dedup();
+        surplus.retain(|blob| deleted.contains(blob));
+        self.drop_candidates(surplus);
     }
 
     fn drop_candidates(&mut self, blobs: Vec<BlobId>) {

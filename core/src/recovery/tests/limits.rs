@@ -49,17 +49,17 @@ impl Run {
         self.take_all(&[SetVersioning(Versioning::Enabled), EnableLock]);
     }
 
-    fn recover_without_some_disks(&self) {
+    pub(super) fn recover_without_some_disks(&self) {
         let mut survey = self.store.survey(false).unwrap();
         survey.options.lacks_servers = true;
         mend(survey);
     }
 
-    fn backup(&self) -> Catalog {
+    pub(super) fn backup(&self) -> Catalog {
         self.store.catalog.lock().unwrap().0.clone()
     }
 
-    fn restore(&self, backup: Catalog) {
+    pub(super) fn restore(&self, backup: Catalog) {
         self.store.catalog.lock().unwrap().0 = backup;
     }
 }

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::catalog::history::{HistoryRequest, MAX_TICK};
-use crate::catalog::interface::GarbageRequest;
+use crate::catalog::interface::{BlobRequest, GarbageRequest};
 use crate::catalog::lock::{self, BucketLock};
 use crate::object::Retention;
 
@@ -149,6 +149,29 @@ impl Run {
         }
     }
 
+    /// A backup from between the two lists of steps is recovered while a disk is missing that holds a copy of each of its versions.
+    fn check_backup_with_missing_disk(&mut self, before: &[Step], after: &[Step]) {
+        self.take_all(before);
+        for VersionRecord { blob, .. } in self.store.versions_of(path()) {
+            let held = vec!["10.0.0.7:22345".parse().unwrap()];
+            self.store.answer(Request::Blob(BlobRequest::NoteHolders { blob, held, gone: Vec::new() }));
+        }
+        let backup = self.backup();
+        self.take_all(after);
+        self.take(Step::Trim);
+        let all = self.visible_versions();
+        let within_limit = self.versions_within_limit();
+
+        self.restore(backup);
+        self.recover_without_some_disks();
+        self.take(Step::Trim);
+        let found = self.visible_versions();
+        assert!(
+            all.starts_with(&found) && found.starts_with(&within_limit),
+            "the recovery has made {found:?} of {all:?}"
+        );
+    }
+
     /// Returns the visible versions afterwards.
     fn recover_with(&self, on_old_disk: &[BlobId]) -> Vec<Version> {
         self.store.make_checkpoint();
@@ -211,6 +234,23 @@ fn removals_that_were_given_up_do_not_drop_the_versions_of_an_accepted_catalog()
     run.take_all(&[Step::SwitchWindowOff, Step::Put]);
     assert_eq!(run.visible_versions().len(), 3);
     run.check_recoveries(&on_old_disk);
+}
+
+#[test]
+fn a_replaced_version_in_a_backup_does_not_push_out_another_while_a_disk_is_missing() {
+    let [enabled, suspended] = [Versioning::Enabled, Versioning::Suspended].map(Step::SetVersioning);
+    let before = [enabled, Step::Put, suspended, Step::Put, enabled, Step::Put, suspended];
+    let after = [Step::Put, Step::Remove(0), enabled, Step::SetLimit(Retention::Old(1))];
+    Run::new().check_backup_with_missing_disk(&before, &after);
+}
+
+#[test]
+fn what_a_limit_has_pushed_out_of_a_backup_stays_gone_while_a_disk_is_missing() {
+    let before = [Step::SetVersioning(Versioning::Enabled), Step::Put, Step::Put];
+    for limit in [0, 1].map(Retention::Old) {
+        let after = [Step::SetLimit(limit), Step::Put, Step::Put, Step::SetLimit(Retention::Old(5))];
+        Run::new().check_backup_with_missing_disk(&before, &after);
+    }
 }
 
 fn any_step() -> impl Strategy<Value = Step> {
@@ -284,6 +324,11 @@ proptest! {
     ) {
         let full_key = [Step::SetLimit(Retention::Old(limit)), Step::Put, Step::Put, Step::Put];
         check_steps(&[&full_key, &before[..]].concat(), &while_away);
+    }
+
+    #[test]
+    fn a_missing_disk_changes_no_version_of_a_backup(before in any_steps_with_limits(), after in any_steps_with_limits()) {
+        Run::new().check_backup_with_missing_disk(&before, &after);
     }
 
     #[test]
