@@ -13,7 +13,7 @@
 //! | has a retired fragment                                         | remove it                                    |
 //! | has a damaged or a superfluous fragment                        | retire it                                    |
 //! | could be spread better                                         | copy a fragment, which makes one superfluous |
-//! | has an old form                                                | check the goal                               |
+//! | has an old form that the goal can replace                      | check the goal                               |
 //! | is to move                                                     | copy a fragment, which makes one superfluous |
 //!
 //! Nothing is retired until the goal is complete without it. So a shard stays on a drained server while each other server has one.
@@ -118,10 +118,7 @@ impl Situation<'_> {
         }
         self.tidy(goal, &keep)
             .or_else(|| self.spread(goal, &keep))
-            .or_else(|| {
-                self.prove(&keep, &keep)
-                    .filter(|_| !old.is_empty() && self.is_spread(goal, self.positions(&keep), &old))
-            })
+            .or_else(|| self.prove_replacement(goal, &keep, &old))
             .or_else(|| self.rebalance(goal, &keep))
             .unwrap_or_else(|| Plan::Rest(self.rest(goal)))
     }
@@ -198,6 +195,13 @@ impl Situation<'_> {
             && guards::is_on_different_servers(&keep)
             && guards::is_spread_over_machines(self, goal, &self.positions(&keep), old);
         may_go.then_some(Plan::Retire { holder, keep })
+    }
+
+    /// Checks the goal, but only if an old fragment can go afterwards. Otherwise each pass of the copy check would have the blob read
+    /// again, and other blobs would wait for that.
+    fn prove_replacement(&self, goal: Form, keep: &[Holder], old: &[Holder]) -> Option<Plan> {
+        let replaces_any = old.iter().any(|holder| self.makes_up_for(goal, keep, holder));
+        if replaces_any && self.is_spread(goal, self.positions(keep), old) { self.prove(keep, keep) } else { None }
     }
 
     /// Fragments on sick servers are not counted, but may be sound. So a goal that is weaker than the setting replaces only a code

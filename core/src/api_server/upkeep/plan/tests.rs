@@ -212,6 +212,17 @@ proptest! {
         prop_assert!(world.worth() >= had.min(world.wanted.copies.most()));
     }
 
+    /// The copy check queues a repair for each blob whose plan has a step, and it has no evidence of earlier checks.
+    #[test]
+    fn a_blob_whose_plan_has_ended_needs_no_further_step(mut world in any_world(), most_copies in 1_usize..6) {
+        world.wrong.clear();
+        world.wanted.copies = Copies::Exactly(most_copies.max(world.wanted.copies.most()));
+        world.run();
+        world.evidence = Evidence::default();
+        let plan = world.situation().plan();
+        prop_assert!(matches!(plan, Plan::Rest(_)), "{plan:?}");
+    }
+
     #[test]
     fn with_enough_servers_only_the_wanted_form_is_left(world in any_world()) {
         let mut world = World { full: Vec::new(), silent: Vec::new(), wrong: BTreeSet::new(), ..world };
@@ -246,6 +257,14 @@ fn copies_go_after_one_decoding_with_all_parity() {
         panic!("{steps:?}")
     };
     assert!(made.len() == 6 && to.is_empty() && from.ends_with(&made[4..]), "{steps:?}");
+}
+
+#[test]
+fn shards_are_not_checked_for_the_sake_of_a_copy_that_must_stay() {
+    let mut world = on("abcde", "4+2");
+    world.listed.extend(world.fragments("2+1", 0..3));
+    world.listed.extend(world.fragments("1", [3]));
+    assert_eq!(world.run(), (Rest::Room, Vec::new()));
 }
 
 #[test]
