@@ -95,11 +95,14 @@ impl Survey<'_> {
     /// The hints that the recovery follows.
     pub(super) fn trusted_hints(&self, findings: &KeyFindings, bucket: &BucketPlan) -> Hints {
         // An unread part of the log may have a reason to doubt them.
-        if self.is_log_complete() { self.undoubted_hints(findings, bucket) } else { Hints::default() }
+        if !self.is_log_complete() {
+            return Hints::default();
+        }
+        self.undoubted_hints(findings, bucket.former_limits.cancelled_until())
     }
 
-    /// The hints against which nothing speaks in the part of the log that was read.
-    pub(super) fn undoubted_hints(&self, findings: &KeyFindings, bucket: &BucketPlan) -> Hints {
+    /// The hints after `cancelled_until` against which nothing speaks in the part of the log that was read.
+    pub(super) fn undoubted_hints(&self, findings: &KeyFindings, cancelled_until: Option<WallTime>) -> Hints {
         let all = &findings.hints;
         if all.is_empty() {
             return Hints::default();
@@ -110,7 +113,6 @@ impl Survey<'_> {
         let mut known_writes: BTreeSet<WriteOrder> = found.chain(removed).chain(kept).collect();
 
         let corrections = corrections(findings, &known_writes);
-        let cancelled_until = bucket.former_limits.cancelled_until();
         let doubted_until = corrections.iter().map(|correction| correction.end + LATE).max().max(cancelled_until);
         let first_unproven = self.first_unproven_write(findings);
         let is_trusted = |time: WallTime| {

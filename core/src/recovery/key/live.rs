@@ -8,7 +8,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::hints::Hints;
-use super::surplus::{Limits, beyond_limit, replaced_by_hints};
+use super::surplus::{Displaced, Limits, replaced_by_hints};
 use super::{KeyFindings, KeyPlan, RebuildOptions, Removal, Renumbering, ReservedNumber, Restoration, Update};
 use crate::base::address::ServerAddress;
 use crate::base::time::WallTime;
@@ -23,7 +23,7 @@ use crate::catalog::{
 use crate::object::{BlobId, Described, Retention, Version, is_log};
 use crate::recovery::buckets::{BucketPlan, Certainty};
 use crate::recovery::displaced::{
-    duplicate_imports, nulls_before_latest_null, repeated_completions, replaced_nulls, revision_of_marker_id,
+    duplicate_imports, is_null, nulls_before_latest_null, repeated_completions, replaced_nulls, revision_of_marker_id,
 };
 use crate::recovery::finding::{Finding, WriteOrder};
 use crate::recovery::history::FoundVersion;
@@ -84,6 +84,13 @@ struct Planner<'s, 'f> {
 struct Numbered {
     held: HeldBlob,
     number: Version,
+}
+
+/// What the reason for dropping a candidate says about the lock that the catalog has for it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CatalogLock {
+    Outdated,
+    MayStillApply,
 }
 
 /// How a version in the catalog relates to the other candidates.
@@ -198,13 +205,10 @@ impl<'f> Planner<'_, 'f> {
         if has_several_writes && findings.has_ascending_numbers() {
             let limits =
                 Limits { bucket: self.bucket, rules: self.rules, is_log_complete: self.survey.is_log_complete() };
-            for blob in replaced_by_hints(findings, &self.candidates, hints, self.rules) {
-                // A backup may still have a lock that had ended by then.
-                self.drop_candidate(blob, |_| true);
-            }
-            self.drop_candidates(beyond_limit(findings, &self.candidates, hints, limits));
+            self.drop_displaced(Displaced::find(findings, &self.candidates, hints, limits));
             if !limits.is_log_complete {
                 self.drop_deleted_candidates();
+                self.make_room_for_versions_with_data();
             }
         }
     }
@@ -212,43 +216,79 @@ impl<'f> Planner<'_, 'f> {
     /// An incomplete log alone drops no version. But a backup may have one that this log shows as displaced, and that the disks
     /// have deleted. If it stayed, it would count towards the bucket's limit, and push out a version that has data.
     fn drop_deleted_candidates(&mut self) {
-        let is_deleted = |finding: &Finding| {
-            let mut holders = finding.held.iter().flat_map(|held| &held.holders);
-            finding.copies.is_empty() && holders.any(|holder| self.was_read(holder))
-        };
-        let deleted: BTreeSet<BlobId> =
-            self.candidates.iter().filter(|(_, finding)| is_deleted(finding)).map(|(blob, _)| *blob).collect();
+        let deleted = self.candidates.iter().filter(|(_, finding)| self.is_deleted_on_disks(finding));
+        let deleted: BTreeSet<BlobId> = deleted.map(|(blob, _)| *blob).collect();
         if deleted.is_empty() {
             return;
         }
-        let hints = self.survey.undoubted_hints(self.findings, self.bucket);
-        let mut remaining = self.candidates.clone();
-        for blob in replaced_by_hints(self.findings, &self.candidates, &hints, self.rules) {
-            remaining.remove(&blob);
-            if deleted.contains(&blob) {
-                self.drop_candidate(blob, |_| true);
+        let hints = self.survey.undoubted_hints(self.findings, self.bucket.former_limits.cancelled_until());
+        let as_if_complete = Limits { bucket: self.bucket, rules: self.rules, is_log_complete: true };
+        let mut displaced = Displaced::find(self.findings, &self.candidates, &hints, as_if_complete);
+        displaced.replaced.retain(|blob| deleted.contains(blob));
+        displaced.beyond_limit.retain(|blob| deleted.contains(blob));
+        self.drop_displaced(displaced);
+
+        let mut earlier_nulls = nulls_before_latest_null(&self.candidates, self.rules);
+        earlier_nulls.retain(|blob| deleted.contains(blob));
+        self.drop_candidates(earlier_nulls);
+    }
+
+    /// Whether no copy of this version was found, although one of its holders was read.
+    fn is_deleted_on_disks(&self, finding: &Finding) -> bool {
+        let mut holders = finding.held.iter().flat_map(|held| &held.holders);
+        finding.copies.is_empty() && holders.any(|holder| self.was_read(holder))
+    }
+
+    /// If the key still has too many versions, the limit will remove the oldest. It is better to drop those whose data was not found
+    /// and that seem to be replaced, even if no holder was read or the hint was cancelled.
+    ///
+    /// That evidence can be wrong, and a removal is final. So it is used only if some version has to go.
+    fn make_room_for_versions_with_data(&mut self) {
+        if !self.exceeds_limit() {
+            return;
+        }
+        let hints = self.survey.undoubted_hints(self.findings, None);
+        let mut replaced = BTreeSet::from_iter(replaced_by_hints(self.findings, &self.candidates, &hints, self.rules));
+        replaced.extend(nulls_before_latest_null(&self.candidates, self.rules));
+        for blob in replaced {
+            let finding = self.candidates[&blob];
+            if finding.copies.is_empty() && !self.may_be_locked(finding) && self.exceeds_limit() {
+                self.drop_candidate(blob, CatalogLock::MayStillApply);
             }
         }
-        let as_if_complete = Limits { bucket: self.bucket, rules: self.rules, is_log_complete: true };
-        let mut surplus = beyond_limit(self.findings, &remaining, &hints, as_if_complete);
-        surplus.extend(nulls_before_latest_null(&remaining, self.rules));
-        surplus.sort_unstable();
-        surplus.dedup();
-        surplus.retain(|blob| deleted.contains(blob));
-        self.drop_candidates(surplus);
+    }
+
+    fn exceeds_limit(&self) -> bool {
+        let old_versions = self.candidates.len().saturating_sub(1);
+        !self.rules.retention.keeps(old_versions)
+    }
+
+    /// A version `null` can seem replaced although no entry names it. That is wrong if an unread part of the log has a lock for it.
+    fn may_be_locked(&self, finding: &Finding) -> bool {
+        let has_object_lock = self.bucket.wanted.as_ref().is_some_and(|wanted| wanted.record.lock.is_some());
+        finding.locked_until() > self.survey.now || (has_object_lock && is_null(finding, self.rules))
+    }
+
+    fn drop_displaced(&mut self, displaced: Displaced) {
+        for blob in displaced.replaced {
+            // A backup may still have a lock that had ended by then.
+            self.drop_candidate(blob, CatalogLock::Outdated);
+        }
+        self.drop_candidates(displaced.beyond_limit);
     }
 
     fn drop_candidates(&mut self, blobs: Vec<BlobId>) {
         for blob in blobs {
-            self.drop_candidate(blob, Finding::has_outdated_lock);
+            self.drop_candidate(blob, CatalogLock::MayStillApply);
         }
     }
 
-    fn drop_candidate(&mut self, blob: BlobId, overrides_lock: fn(&Finding) -> bool) {
+    fn drop_candidate(&mut self, blob: BlobId, lock: CatalogLock) {
         if let Some(finding) = self.candidates.remove(&blob)
             && let Some(held) = &finding.held
         {
-            self.plan.removed.push(Removal { version: held.record.version, overrides_lock: overrides_lock(finding) });
+            let overrides_lock = lock == CatalogLock::Outdated || finding.has_outdated_lock();
+            self.plan.removed.push(Removal { version: held.record.version, overrides_lock });
         } else {
             self.plan.left_out.push(blob);
         }

@@ -4,6 +4,7 @@
 //! [limit of its time](crate::recovery::limits). A version goes only if enough later ones were certainly there, or if the log has
 //! a [hint](super::hints) that it was gone. In case of doubt it stays, since an old version too many does less harm than a lost one.
 
+use alloc::borrow::Cow;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
@@ -16,6 +17,24 @@ use crate::object::{self, BlobId, Retention};
 use crate::recovery::buckets::BucketPlan;
 use crate::recovery::displaced::{Candidates, is_null};
 use crate::recovery::finding::{Finding, WriteOrder};
+
+/// The candidates that later writes have displaced. No blob is in both lists.
+pub(super) struct Displaced {
+    /// By the log's hints.
+    pub(super) replaced: Vec<BlobId>,
+    pub(super) beyond_limit: Vec<BlobId>,
+}
+
+impl Displaced {
+    pub(super) fn find(findings: &KeyFindings, candidates: &Candidates<'_>, hints: &Hints, limits: Limits<'_>) -> Self {
+        let replaced = replaced_by_hints(findings, candidates, hints, limits.rules);
+        let mut remaining = Cow::Borrowed(candidates);
+        for blob in &replaced {
+            remaining.to_mut().remove(blob);
+        }
+        Self { replaced, beyond_limit: beyond_limit(findings, &remaining, hints, limits) }
+    }
+}
 
 /// The candidates that the log names as replaced. The latest candidate is never among them.
 ///
@@ -55,12 +74,7 @@ fn last_seen(finding: &Finding, named_live: &BTreeMap<object::Version, WallTime>
 }
 
 /// The candidates that the limit has removed.
-pub(super) fn beyond_limit(
-    findings: &KeyFindings,
-    candidates: &Candidates<'_>,
-    hints: &Hints,
-    limits: Limits<'_>,
-) -> Vec<BlobId> {
+fn beyond_limit(findings: &KeyFindings, candidates: &Candidates<'_>, hints: &Hints, limits: Limits<'_>) -> Vec<BlobId> {
     let mut timeline = Timeline::default();
     timeline.add_candidates(findings, candidates);
     timeline.add_removed(findings, hints, limits.bucket);

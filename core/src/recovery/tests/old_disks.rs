@@ -35,6 +35,8 @@ pub(super) enum Step {
     PassWindow,
     SwitchWindowOn,
     SwitchWindowOff,
+    /// Loses the catalog, and recovers it while some disks are not read.
+    RecoverWithoutSomeDisks,
 }
 
 /// A store, and the moments to which an undo can go back.
@@ -91,6 +93,10 @@ impl Run {
                     HistoryRequest::SetWindow { bucket: bucket(), length: Duration::ZERO, at_once: false }.into(),
                 );
                 self.pass_window();
+            }
+            Step::RecoverWithoutSomeDisks => {
+                store.lose_catalog();
+                self.recover_without_some_disks();
             }
         }
         self.store.logged(Request::Bucket(BucketRequest::List));
@@ -152,24 +158,46 @@ impl Run {
     /// A backup from between the two lists of steps is recovered while a disk is missing that holds a copy of each of its versions.
     fn check_backup_with_missing_disk(&mut self, before: &[Step], after: &[Step]) {
         self.take_all(before);
-        for VersionRecord { blob, .. } in self.store.versions_of(path()) {
-            let held = vec!["10.0.0.7:22345".parse().unwrap()];
-            self.store.answer(Request::Blob(BlobRequest::NoteHolders { blob, held, gone: Vec::new() }));
-        }
-        let backup = self.backup();
+        let backup = self.backup_after_noting_missing_disk(Vec::new());
         self.take_all(after);
         self.take(Step::Trim);
         let all = self.visible_versions();
         let within_limit = self.versions_within_limit();
-
-        self.restore(backup);
-        self.recover_without_some_disks();
-        self.take(Step::Trim);
-        let found = self.visible_versions();
+        let found = self.recover_backup_without_some_disks(backup);
         assert!(
             all.starts_with(&found) && found.starts_with(&within_limit),
             "the recovery has made {found:?} of {all:?}"
         );
+    }
+
+    /// The same, but the backup names only the missing disk as the holder of its versions. Nothing then shows that the data of a
+    /// version is deleted. So it may return, but must not take the place of another.
+    fn check_backup_with_missing_holders(&mut self, before: &[Step], after: &[Step]) {
+        self.take_all(before);
+        let backup = self.backup_after_noting_missing_disk(vec![server()]);
+        self.take_all(after);
+        self.take(Step::Trim);
+        let within_limit = self.versions_within_limit();
+        let found = self.recover_backup_without_some_disks(backup);
+        let lacks_none = within_limit.iter().all(|version| found.contains(version));
+        assert!(lacks_none, "the recovery has made {found:?} of {within_limit:?}");
+    }
+
+    /// Returns a backup in which a disk that no recovery reads holds each version, and the servers in `gone` do not.
+    fn backup_after_noting_missing_disk(&self, gone: Vec<ServerAddress>) -> Catalog {
+        for VersionRecord { blob, .. } in self.store.versions_of(path()) {
+            let held = vec!["10.0.0.7:22345".parse().unwrap()];
+            self.store.answer(Request::Blob(BlobRequest::NoteHolders { blob, held, gone: gone.clone() }));
+        }
+        self.backup()
+    }
+
+    /// Returns the visible versions once the limit has been applied.
+    fn recover_backup_without_some_disks(&mut self, backup: Catalog) -> Vec<Version> {
+        self.restore(backup);
+        self.recover_without_some_disks();
+        self.take(Step::Trim);
+        self.visible_versions()
     }
 
     /// Returns the visible versions afterwards.
@@ -179,6 +207,11 @@ impl Run {
         self.store.lose_catalog();
         self.store.recover();
         self.visible_versions()
+    }
+
+    /// Only missing disks have these blobs.
+    fn hide(&self, blobs: impl IntoIterator<Item = BlobId>) {
+        self.store.converted.lock().unwrap().extend(blobs.into_iter().map(|blob| (blob, Vec::new())));
     }
 
     pub(super) fn return_disk(&self, on_old_disk: &[BlobId]) {
@@ -236,12 +269,46 @@ fn removals_that_were_given_up_do_not_drop_the_versions_of_an_accepted_catalog()
     run.check_recoveries(&on_old_disk);
 }
 
+const ENABLE: Step = Step::SetVersioning(Versioning::Enabled);
+const SUSPEND: Step = Step::SetVersioning(Versioning::Suspended);
+/// Leaves a version `null` between two others.
+const WRITE_NULL_IN_THE_MIDDLE: [Step; 7] = [ENABLE, Step::Put, SUSPEND, Step::Put, ENABLE, Step::Put, SUSPEND];
+/// Replaces that version with one that is then removed, and leaves room for only the other two.
+const REPLACE_NULL: [Step; 4] = [Step::Put, Step::Remove(0), ENABLE, Step::SetLimit(Retention::Old(1))];
+
 #[test]
 fn a_replaced_version_in_a_backup_does_not_push_out_another_while_a_disk_is_missing() {
-    let [enabled, suspended] = [Versioning::Enabled, Versioning::Suspended].map(Step::SetVersioning);
-    let before = [enabled, Step::Put, suspended, Step::Put, enabled, Step::Put, suspended];
-    let after = [Step::Put, Step::Remove(0), enabled, Step::SetLimit(Retention::Old(1))];
-    Run::new().check_backup_with_missing_disk(&before, &after);
+    Run::new().check_backup_with_missing_disk(&WRITE_NULL_IN_THE_MIDDLE, &REPLACE_NULL);
+}
+
+#[test]
+fn a_replaced_version_in_a_backup_does_not_push_out_another_while_all_its_disks_are_missing() {
+    Run::new().check_backup_with_missing_holders(&WRITE_NULL_IN_THE_MIDDLE, &REPLACE_NULL);
+}
+
+#[test]
+fn a_replaced_version_in_a_backup_does_not_push_out_another_in_a_second_incomplete_recovery() {
+    let after = [&REPLACE_NULL[..], &[Step::RecoverWithoutSomeDisks]].concat();
+    Run::new().check_backup_with_missing_disk(&WRITE_NULL_IN_THE_MIDDLE, &after);
+    Run::new().check_backup_with_missing_holders(&WRITE_NULL_IN_THE_MIDDLE, &after);
+}
+
+#[test]
+fn a_version_stays_if_the_missing_disks_have_both_its_data_and_the_raised_limit_that_kept_it() {
+    for removals in [[0, 0], [1, 1], [0, 1], [2, 0]] {
+        let mut run = Run::new();
+        run.take_all(&[ENABLE, Step::SetLimit(Retention::Old(1)), Step::Put, Step::Put]);
+        let oldest = run.store.versions_of(path())[1].blob;
+        let backup = run.backup_after_noting_missing_disk(Vec::new());
+        let batch_with_limit = run.store.next_blob_with_proof();
+        run.take_all(&[Step::SetLimit(Retention::Old(5)), Step::Put, Step::Put]);
+        run.take_all(&removals.map(Step::Remove));
+        let expected = run.visible_versions();
+        run.hide([oldest, batch_with_limit]);
+
+        assert_eq!(run.recover_backup_without_some_disks(backup), expected, "{removals:?}");
+        assert_eq!(run.store.settings(bucket()).record.retention, Retention::Old(1));
+    }
 }
 
 #[test]
@@ -250,6 +317,69 @@ fn what_a_limit_has_pushed_out_of_a_backup_stays_gone_while_a_disk_is_missing() 
     for limit in [0, 1].map(Retention::Old) {
         let after = [Step::SetLimit(limit), Step::Put, Step::Put, Step::SetLimit(Retention::Old(5))];
         Run::new().check_backup_with_missing_disk(&before, &after);
+    }
+}
+
+/// Leaves a version `null` and a later one, in a bucket with Object Lock that has room for just these two.
+const LOCK_BUCKET_WITH_NULL: [Step; 7] =
+    [ENABLE, SUSPEND, Step::Put, ENABLE, Step::EnableLock, Step::SetLimit(Retention::Old(1)), Step::Put];
+
+#[test]
+fn a_version_null_stays_if_the_missing_disks_have_both_its_data_and_its_legal_hold() {
+    for writes in 1..=2 {
+        let mut run = Run::new();
+        run.take_all(&LOCK_BUCKET_WITH_NULL);
+        let null = run.store.versions_of(path())[1].blob;
+        let backup = run.backup_after_noting_missing_disk(vec![server()]);
+        let batch_with_hold = run.store.next_blob_with_proof();
+        run.take(Step::Hold(1, true));
+        run.take_all(&vec![Step::Put; writes]);
+        run.take(Step::SetLimit(Retention::Old(5)));
+        run.hide([null, batch_with_hold]);
+
+        assert!(run.recover_backup_without_some_disks(backup).contains(&Version::FIRST), "{writes} writes");
+    }
+}
+
+#[test]
+fn a_version_that_was_pushed_out_above_a_held_one_stays_gone_while_all_its_disks_are_missing() {
+    let before = [&LOCK_BUCKET_WITH_NULL[..], &[Step::Hold(1, true), Step::Put]].concat();
+    let after = [Step::Put, Step::SetLimit(Retention::Old(2)), Step::Hold(2, false)];
+    Run::new().check_backup_with_missing_holders(&before, &after);
+}
+
+#[test]
+fn a_version_null_stays_if_the_missing_disks_also_have_the_only_entry_about_object_lock() {
+    let mut run = Run::new();
+    run.take_all(&[ENABLE, SUSPEND, Step::Put, ENABLE, Step::SetLimit(Retention::Old(1)), Step::Put]);
+    let mut hidden = vec![run.store.versions_of(path())[1].blob];
+    let backup = run.backup_after_noting_missing_disk(vec![server()]);
+    let stored_before = run.stored_blobs();
+    run.take_all(&[Step::EnableLock, Step::Hold(1, true)]);
+    hidden.extend(run.stored_blobs().into_iter().filter(|blob| !stored_before.contains(blob)));
+    run.take_all(&[Step::Put, Step::SetLimit(Retention::Old(5))]);
+    let expected = run.visible_versions();
+    run.hide(hidden);
+
+    assert_eq!(run.recover_backup_without_some_disks(backup), expected);
+}
+
+#[test]
+fn a_version_stays_on_a_missing_disk_if_the_write_that_replaced_it_was_given_up() {
+    for is_backup_from_before in [false, true] {
+        let mut run = Run::new();
+        run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
+        let null = run.store.versions_of(path()).swap_remove(1);
+        let accepted = run.backup_after_noting_missing_disk(vec![server()]);
+        run.take_all(&[Step::Put, Step::Remove(0)]);
+        run.restore(accepted.clone());
+        run.return_disk(&[null.blob]);
+        run.store.accept();
+        run.take(Step::Trim);
+        let backup = if is_backup_from_before { accepted } else { run.backup() };
+        run.hide([null.blob]);
+
+        assert!(run.recover_backup_without_some_disks(backup).contains(&null.version));
     }
 }
 
@@ -329,6 +459,11 @@ proptest! {
     #[test]
     fn a_missing_disk_changes_no_version_of_a_backup(before in any_steps_with_limits(), after in any_steps_with_limits()) {
         Run::new().check_backup_with_missing_disk(&before, &after);
+    }
+
+    #[test]
+    fn missing_holders_cost_no_version_of_a_backup(before in any_steps_with_limits(), after in any_steps_with_limits()) {
+        Run::new().check_backup_with_missing_holders(&before, &after);
     }
 
     #[test]
