@@ -3,7 +3,7 @@
 import subprocess
 
 from harness import code_of, free_port, until
-from postgres import Cluster, database, sql
+from postgres import Cluster, database, drop_catalog, sql
 from test_undo_postgres import ClusterCase
 
 
@@ -34,7 +34,7 @@ class UndoTest(ClusterCase):
         before, then = cluster.fill("photos"), cluster.moment()
         cluster.destroy("photos")
         last = int(sql(url, "SELECT max(sequence) FROM lode.history"))
-        sql(url, "DROP SCHEMA lode CASCADE")
+        drop_catalog(url)
         subprocess.run(["pg_restore", "--dbname", url], input=backup, check=True)
         self.assertGreater(int(sql(url, "SELECT lode.next_sequence()")), last)
         servers = [f"127.0.0.1:{cluster.base + offset}" for offset in (101, 102, 103)]

@@ -29,6 +29,17 @@ def sql(url: str, text: str) -> str:
     return ran.stdout.strip()
 
 
+def drop_catalog(url: str) -> None:
+    """A running server locks the tables in another order. PostgreSQL may then cancel this statement to end the deadlock."""
+
+    def is_dropped() -> bool:
+        ran = psql(url, "DROP SCHEMA lode CASCADE")
+        assert ran.returncode == 0 or "deadlock detected" in ran.stderr, ran.stderr
+        return ran.returncode == 0
+
+    until("the catalog is dropped", is_dropped)
+
+
 @functools.cache
 def server_url() -> str:
     """Starts PostgreSQL on the first call. All tests in this process share it."""
@@ -139,7 +150,7 @@ class Cluster(Store):
         if self.catalog.startswith("sqlite"):
             self.catalog += "-new"
         else:
-            sql(self.catalog, "DROP SCHEMA lode CASCADE")
+            drop_catalog(self.catalog)
         if backup:
             subprocess.run(["pg_restore", "--dbname", self.catalog], input=backup, check=True)
         servers = [f"127.0.0.1:{self.base + offset}" for offset in (101, 102, 103)]
