@@ -128,6 +128,20 @@ impl Postgres {
         self.psql(database, sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
     }
 
+    /// Drops the catalog in this database. It tries again if the statement loses a deadlock with a running server.
+    ///
+    /// # Panics
+    /// If the server returns another error.
+    pub fn drop_catalog(&self, database: &str) {
+        wait::until_true(wait::LIMIT, "the catalog is dropped", || {
+            let outcome = self.psql(database, "DROP SCHEMA lode CASCADE");
+            if let Err(error) = &outcome {
+                assert!(error.contains("deadlock detected"), "{error}");
+            }
+            outcome.is_ok()
+        });
+    }
+
     /// A command that runs one of PostgreSQL's clients, such as `pg_dump`, on the database with this URL.
     #[must_use]
     pub fn client(&self, program: &str, database: &str) -> Command {

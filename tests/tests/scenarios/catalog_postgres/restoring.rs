@@ -16,8 +16,6 @@ use super::migration::UNDO_TO_9;
 use super::starting::cluster_on;
 use super::{blob, commit, connect, path};
 
-const DROP: &str = "DROP SCHEMA lode CASCADE";
-
 /// A dump of a database, which is restored into the same one.
 struct Backup<'a> {
     database: &'a str,
@@ -37,8 +35,9 @@ impl<'a> Backup<'a> {
     }
 
     fn restore_with_psql(&self) {
+        Postgres::shared().drop_catalog(self.database);
         let mut psql = Postgres::shared().client("psql", self.database);
-        succeeds(psql.args(["--set=ON_ERROR_STOP=1", "--command", DROP, "--file"]).arg(self.folder.join("dump")));
+        succeeds(psql.args(["--set=ON_ERROR_STOP=1", "--file"]).arg(self.folder.join("dump")));
     }
 }
 
@@ -64,7 +63,7 @@ fn servers_answer_503_and_write_nothing_until_the_restore_is_done() {
     let _ = cluster.apis[0].put("/objects/a", b"kept").expect(200);
     let backup = Backup::of(&database, "custom");
 
-    postgres.sql(&database, DROP);
+    postgres.drop_catalog(&database);
     assert_waits(&cluster.apis[0], "lode catalog recover");
     cluster.add_api_with(&["--catalog".to_owned(), database.clone()]);
     wait::until_true(wait::LIMIT, "it has looked", || cluster.apis[1].log().contains("has no tables"));
@@ -110,7 +109,7 @@ fn open_connections_notice_each_kind_of_restore() {
     script.restore_with_psql();
     assert_is_noticed("psql");
 
-    postgres.sql(&database, DROP);
+    postgres.drop_catalog(&database);
     backup.restore(&["--section=pre-data"]);
     for request in [
         read(),

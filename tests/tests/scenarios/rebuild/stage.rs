@@ -112,7 +112,7 @@ impl Stage {
                     let _ = fs::remove_file(format!("{}{suffix}", path.display()));
                 }
             }
-            None => _ = Postgres::shared().sql(&self.catalog, "DROP SCHEMA lode CASCADE"),
+            None => Postgres::shared().drop_catalog(&self.catalog),
         }
     }
 
