@@ -136,8 +136,7 @@ fn vanished_before_null<'a>(
     blobs: &'a mut [Finding],
     vanished: &'a BTreeSet<Vanished>,
 ) -> impl Iterator<Item = &'a mut Finding> {
-    let is_null =
-        |one: &&Finding| !vanished.is_empty() && (one.is_null_marker || mark(one) == Some(Versioning::Suspended));
+    let is_null = |one: &&Finding| !vanished.is_empty() && was_written_while_suspended(one);
     let last_null = blobs.iter().filter(is_null).filter_map(Finding::write_order).max();
     blobs.iter_mut().filter(move |finding| {
         let Some(order) = finding.write_order().filter(|order| Some(*order) < last_null) else { return false };
@@ -232,6 +231,10 @@ pub(super) fn repeated_completions(candidates: &Candidates<'_>, removals: &[Logg
 
 fn mark(finding: &Finding) -> Option<Versioning> {
     finding.properties()?.versioning()
+}
+
+pub(super) fn was_written_while_suspended(finding: &Finding) -> bool {
+    finding.is_null_marker || mark(finding) == Some(Versioning::Suspended)
 }
 
 pub(super) fn is_null(finding: &Finding, rules: VersionRules) -> bool {

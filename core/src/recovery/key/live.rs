@@ -1,14 +1,15 @@
 //! Chooses the live versions of one key, and plans the changes that give the catalog exactly these.
 //!
-//! Each blob of the key starts as a *candidate*. Candidates that are known to be gone, or that later writes have replaced, drop
-//! out. The rest are put in order and numbered. Then each of them is restored, updated, or removed after all.
+//! Each blob of the key starts as a *candidate*. Candidates that are known to be gone, or that later writes have
+//! [replaced](superseded), drop out. The rest are put in order and numbered. Then each of them is restored, updated, or removed
+//! after all.
+
+mod superseded;
 
 use alloc::borrow::Cow;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use super::hints::Hints;
-use super::surplus::{Displaced, Limits, replaced_by_hints};
 use super::{KeyFindings, KeyPlan, RebuildOptions, Removal, Renumbering, ReservedNumber, Restoration, Update};
 use crate::base::address::ServerAddress;
 use crate::base::time::WallTime;
@@ -22,9 +23,7 @@ use crate::catalog::{
 };
 use crate::object::{BlobId, Described, Retention, Version, is_log};
 use crate::recovery::buckets::{BucketPlan, Certainty};
-use crate::recovery::displaced::{
-    duplicate_imports, is_null, nulls_before_latest_null, repeated_completions, replaced_nulls, revision_of_marker_id,
-};
+use crate::recovery::displaced::revision_of_marker_id;
 use crate::recovery::finding::{Finding, WriteOrder};
 use crate::recovery::history::FoundVersion;
 use crate::recovery::{Choices, Survey};
@@ -84,13 +83,6 @@ struct Planner<'s, 'f> {
 struct Numbered {
     held: HeldBlob,
     number: Version,
-}
-
-/// What the reason for dropping a candidate says about the lock that the catalog has for it.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum CatalogLock {
-    Outdated,
-    MayStillApply,
 }
 
 /// How a version in the catalog relates to the other candidates.
@@ -188,110 +180,6 @@ impl<'f> Planner<'_, 'f> {
             Described::Tombstone => None,
         });
         path.bucket.is_hidden() && *path == settings_copy::path() && series.is_some() && series != self.survey.series
-    }
-
-    /// Judges the candidates against each other. Each rule sees only those that the previous rules have left.
-    fn drop_superseded_candidates(&mut self, hints: &Hints) {
-        let findings = self.findings;
-        self.drop_candidates(duplicate_imports(&self.candidates, self.rules));
-        self.drop_candidates(repeated_completions(&self.candidates, &findings.removals));
-        if self.bucket.certainty != Certainty::Logged {
-            return;
-        }
-        // Their copies may not be removed yet, or an undo window keeps them and the log has not told of that.
-        self.drop_candidates(replaced_nulls(&self.candidates, &findings.moves, self.rules));
-        let has_several_writes = findings.blobs.len() + findings.removals.len() > 1 || !findings.moves.is_empty();
-        // A restored catalog that has taken writes did not know all versions, so counting them proves nothing.
-        if has_several_writes && findings.has_ascending_numbers() {
-            let limits =
-                Limits { bucket: self.bucket, rules: self.rules, is_log_complete: self.survey.is_log_complete() };
-            self.drop_displaced(Displaced::find(findings, &self.candidates, hints, limits));
-            if !limits.is_log_complete {
-                self.drop_deleted_candidates();
-                self.make_room_for_versions_with_data();
-            }
-        }
-    }
-
-    /// An incomplete log alone drops no version. But a backup may have one that this log shows as displaced, and that the disks
-    /// have deleted. If it stayed, it would count towards the bucket's limit, and push out a version that has data.
-    fn drop_deleted_candidates(&mut self) {
-        let deleted = self.candidates.iter().filter(|(_, finding)| self.is_deleted_on_disks(finding));
-        let deleted: BTreeSet<BlobId> = deleted.map(|(blob, _)| *blob).collect();
-        if deleted.is_empty() {
-            return;
-        }
-        let hints = self.survey.undoubted_hints(self.findings, self.bucket.former_limits.cancelled_until());
-        let as_if_complete = Limits { bucket: self.bucket, rules: self.rules, is_log_complete: true };
-        let mut displaced = Displaced::find(self.findings, &self.candidates, &hints, as_if_complete);
-        displaced.replaced.retain(|blob| deleted.contains(blob));
-        displaced.beyond_limit.retain(|blob| deleted.contains(blob));
-        self.drop_displaced(displaced);
-
-        let mut earlier_nulls = nulls_before_latest_null(&self.candidates, self.rules);
-        earlier_nulls.retain(|blob| deleted.contains(blob));
-        self.drop_candidates(earlier_nulls);
-    }
-
-    /// Whether no copy of this version was found, although one of its holders was read.
-    fn is_deleted_on_disks(&self, finding: &Finding) -> bool {
-        let mut holders = finding.held.iter().flat_map(|held| &held.holders);
-        finding.copies.is_empty() && holders.any(|holder| self.was_read(holder))
-    }
-
-    /// If the key still has too many versions, the limit will remove the oldest. It is better to drop those whose data was not found
-    /// and that seem to be replaced, even if no holder was read or the hint was cancelled.
-    ///
-    /// That evidence can be wrong, and a removal is final. So it is used only if some version has to go.
-    fn make_room_for_versions_with_data(&mut self) {
-        if !self.exceeds_limit() {
-            return;
-        }
-        let hints = self.survey.undoubted_hints(self.findings, None);
-        let mut replaced = BTreeSet::from_iter(replaced_by_hints(self.findings, &self.candidates, &hints, self.rules));
-        replaced.extend(nulls_before_latest_null(&self.candidates, self.rules));
-        for blob in replaced {
-            let finding = self.candidates[&blob];
-            if finding.copies.is_empty() && !self.may_be_locked(finding) && self.exceeds_limit() {
-                self.drop_candidate(blob, CatalogLock::MayStillApply);
-            }
-        }
-    }
-
-    fn exceeds_limit(&self) -> bool {
-        let old_versions = self.candidates.len().saturating_sub(1);
-        !self.rules.retention.keeps(old_versions)
-    }
-
-    /// A version `null` can seem replaced although no entry names it. That is wrong if an unread part of the log has a lock for it.
-    fn may_be_locked(&self, finding: &Finding) -> bool {
-        let has_object_lock = self.bucket.wanted.as_ref().is_some_and(|wanted| wanted.record.lock.is_some());
-        finding.locked_until() > self.survey.now || (has_object_lock && is_null(finding, self.rules))
-    }
-
-    fn drop_displaced(&mut self, displaced: Displaced) {
-        for blob in displaced.replaced {
-            // A backup may still have a lock that had ended by then.
-            self.drop_candidate(blob, CatalogLock::Outdated);
-        }
-        self.drop_candidates(displaced.beyond_limit);
-    }
-
-    fn drop_candidates(&mut self, blobs: Vec<BlobId>) {
-        for blob in blobs {
-            self.drop_candidate(blob, CatalogLock::MayStillApply);
-        }
-    }
-
-    fn drop_candidate(&mut self, blob: BlobId, lock: CatalogLock) {
-        if let Some(finding) = self.candidates.remove(&blob)
-            && let Some(held) = &finding.held
-        {
-            let overrides_lock = lock == CatalogLock::Outdated || finding.has_outdated_lock();
-            self.plan.removed.push(Removal { version: held.record.version, overrides_lock });
-        } else {
-            self.plan.left_out.push(blob);
-        }
     }
 
     /// Orders and numbers the candidates, and plans what happens to each.

@@ -8,6 +8,7 @@ use super::*;
 use crate::catalog::history::{HistoryRequest, MAX_TICK};
 use crate::catalog::interface::{BlobRequest, GarbageRequest};
 use crate::catalog::lock::{self, BucketLock};
+use crate::catalog::version_listing::WhichVersion;
 use crate::object::Retention;
 
 /// Long enough that it passes nothing unless a test lets the servers run.
@@ -171,16 +172,22 @@ impl Run {
     }
 
     /// The same, but the backup names only the missing disk as the holder of its versions. Nothing then shows that the data of a
-    /// version is deleted. So it may return, but must not take the place of another.
+    /// version is deleted. So an old version of the backup may return, but must not take the place of another.
     fn check_backup_with_missing_holders(&mut self, before: &[Step], after: &[Step]) {
         self.take_all(before);
+        let in_backup = self.store.versions_of(path());
         let backup = self.backup_after_noting_missing_disk(vec![server()]);
         self.take_all(after);
         self.take(Step::Trim);
+        let all = self.visible_versions();
         let within_limit = self.versions_within_limit();
         let found = self.recover_backup_without_some_disks(backup);
         let lacks_none = within_limit.iter().all(|version| found.contains(version));
         assert!(lacks_none, "the recovery has made {found:?} of {within_limit:?}");
+        assert_eq!(found.first(), all.first(), "the current version has changed");
+        let is_in_backup = |version: &Version| in_backup.iter().any(|record| record.version == *version);
+        let adds_none = found.iter().all(|version| all.contains(version) || is_in_backup(version));
+        assert!(adds_none, "the recovery has made {found:?} of {all:?}");
     }
 
     /// Returns a backup in which a disk that no recovery reads holds each version, and the servers in `gone` do not.
@@ -197,7 +204,18 @@ impl Run {
         self.restore(backup);
         self.recover_without_some_disks();
         self.take(Step::Trim);
+        // Otherwise, whoever removes the unreadable one by its ID would hit the other.
+        assert!(self.null_versions().len() <= 1, "the versions {:?} are all `null`", self.null_versions());
         self.visible_versions()
+    }
+
+    /// The versions that clients see with the ID `null`.
+    fn null_versions(&self) -> Vec<Version> {
+        let is_null = |version: &Version| {
+            let listed = query::listed_version(path(), WhichVersion::Number(*version));
+            at_once(Io::new(&self.store).fetch(listed)).unwrap().is_some_and(|listed| listed.is_null)
+        };
+        self.visible_versions().into_iter().filter(is_null).collect()
     }
 
     /// Returns the visible versions afterwards.
@@ -294,6 +312,11 @@ fn a_replaced_version_in_a_backup_does_not_push_out_another_in_a_second_incomple
 }
 
 #[test]
+fn a_version_null_of_a_backup_does_not_return_beside_a_later_one_while_all_its_disks_are_missing() {
+    Run::new().check_backup_with_missing_holders(&WRITE_NULL_IN_THE_MIDDLE, &[Step::Put]);
+}
+
+#[test]
 fn a_version_stays_if_the_missing_disks_have_both_its_data_and_the_raised_limit_that_kept_it() {
     for removals in [[0, 0], [1, 1], [0, 1], [2, 0]] {
         let mut run = Run::new();
@@ -381,6 +404,38 @@ fn a_version_stays_on_a_missing_disk_if_the_write_that_replaced_it_was_given_up(
 
         assert!(run.recover_backup_without_some_disks(backup).contains(&null.version));
     }
+}
+
+#[test]
+fn a_held_version_beyond_the_limit_is_no_reason_to_drop_one_whose_replacement_was_given_up() {
+    let mut run = Run::new();
+    run.take_all(&[ENABLE, Step::EnableLock, Step::SetLimit(Retention::Old(1))]);
+    run.take_all(&[Step::Put, Step::Hold(0, true), Step::Put, Step::Put]);
+    let expected = run.visible_versions();
+    let middle = run.store.versions_of(path())[1].blob;
+    let accepted = run.backup_after_noting_missing_disk(vec![server()]);
+    run.take_all(&[Step::Put, Step::Remove(0)]);
+    run.restore(accepted.clone());
+    run.store.accept();
+    run.hide([middle]);
+
+    assert_eq!(run.recover_backup_without_some_disks(accepted), expected);
+}
+
+#[test]
+fn a_version_that_the_log_names_as_replaced_goes_before_a_version_null_that_only_seems_so() {
+    let mut run = Run::new();
+    run.take_all(&[ENABLE, Step::Put, SUSPEND, Step::Put, ENABLE, Step::Put, Step::SetLimit(Retention::Old(2))]);
+    let mut hidden = vec![run.store.versions_of(path())[1].blob];
+    let backup = run.backup_after_noting_missing_disk(vec![server()]);
+    let stored_before = run.stored_blobs();
+    run.take_all(&[Step::EnableLock, Step::Hold(2, true), Step::Hold(1, true)]);
+    hidden.extend(run.stored_blobs().into_iter().filter(|blob| !stored_before.contains(blob)));
+    run.take_all(&[Step::Put, Step::Put, Step::Put, Step::SetLimit(Retention::Old(4))]);
+    let expected = run.visible_versions();
+    run.hide(hidden);
+
+    assert_eq!(run.recover_backup_without_some_disks(backup), expected);
 }
 
 fn any_step() -> impl Strategy<Value = Step> {

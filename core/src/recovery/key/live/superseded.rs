@@ -1,0 +1,160 @@
+//! Drops the candidates that later writes have replaced or pushed out.
+//!
+//! A recovery's removal is final, and an unread part of the change log may contradict the part that was read: it may have a lock, a
+//! higher limit, or the news that the replacing write was given up. So with an incomplete log, a version that only seems replaced
+//! goes in just three cases: a later version has its ID, a disk that was read has deleted its data, or some version of the key has
+//! to go anyway.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+
+use super::Planner;
+use crate::object::BlobId;
+use crate::recovery::buckets::Certainty;
+use crate::recovery::displaced::{
+    duplicate_imports, is_null, nulls_before_latest_null, repeated_completions, replaced_nulls,
+    was_written_while_suspended,
+};
+use crate::recovery::finding::{Finding, WriteOrder};
+use crate::recovery::key::Removal;
+use crate::recovery::key::hints::Hints;
+use crate::recovery::key::surplus::{Displaced, Limits, replaced_by_hints};
+
+/// What the reason for dropping a candidate says about the lock that the catalog has for it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CatalogLock {
+    Outdated,
+    MayStillApply,
+}
+
+impl Planner<'_, '_> {
+    /// Judges the candidates against each other. Each rule sees only those that the previous rules have left.
+    pub(super) fn drop_superseded_candidates(&mut self, hints: &Hints) {
+        let findings = self.findings;
+        self.drop_candidates(duplicate_imports(&self.candidates, self.rules));
+        self.drop_candidates(repeated_completions(&self.candidates, &findings.removals));
+        if !self.survey.is_log_complete() {
+            self.drop_earlier_nulls_without_data();
+        }
+        if self.bucket.certainty != Certainty::Logged {
+            return;
+        }
+        // Their copies may not be removed yet, or an undo window keeps them and the log has not told of that.
+        self.drop_candidates(replaced_nulls(&self.candidates, &findings.moves, self.rules));
+        let has_several_writes = findings.blobs.len() + findings.removals.len() > 1 || !findings.moves.is_empty();
+        // A restored catalog that has taken writes did not know all versions, so counting them proves nothing.
+        if has_several_writes && findings.has_ascending_numbers() {
+            let limits =
+                Limits { bucket: self.bucket, rules: self.rules, is_log_complete: self.survey.is_log_complete() };
+            self.drop_displaced(Displaced::find(findings, &self.candidates, hints, limits));
+            if !limits.is_log_complete {
+                self.drop_deleted_candidates();
+                self.make_room_for_versions_with_data();
+            }
+        }
+    }
+
+    /// A key has only one version `null`, so an earlier one would go even if a disk that was not read had its data. If it stayed, a
+    /// client that removes it by its ID would hit the later one.
+    ///
+    /// Objects from before the versioning have [their own rule](replaced_nulls), because they may have been old versions.
+    fn drop_earlier_nulls_without_data(&mut self) {
+        let mut earlier_nulls = nulls_before_latest_null(&self.candidates, self.rules);
+        earlier_nulls.retain(|blob| {
+            let finding = self.candidates[blob];
+            !finding.is_readable() && was_written_while_suspended(finding) && !self.is_locked(finding)
+        });
+        self.drop_candidates(earlier_nulls);
+    }
+
+    /// An incomplete log alone drops no version. But a backup may have one that this log shows as displaced, and that the disks
+    /// have deleted. If it stayed, it would count towards the bucket's limit, and push out a version that has data.
+    fn drop_deleted_candidates(&mut self) {
+        let deleted = self.candidates.iter().filter(|(_, finding)| self.is_deleted_on_disks(finding));
+        let deleted: BTreeSet<BlobId> = deleted.map(|(blob, _)| *blob).collect();
+        if deleted.is_empty() {
+            return;
+        }
+        let hints = self.survey.undoubted_hints(self.findings, self.bucket.former_limits.cancelled_until());
+        let as_if_complete = Limits { bucket: self.bucket, rules: self.rules, is_log_complete: true };
+        let mut displaced = Displaced::find(self.findings, &self.candidates, &hints, as_if_complete);
+        displaced.replaced.retain(|blob| deleted.contains(blob));
+        displaced.beyond_limit.retain(|blob| deleted.contains(blob));
+        self.drop_displaced(displaced);
+    }
+
+    /// Whether no copy of this version was found, although one of its holders was read.
+    fn is_deleted_on_disks(&self, finding: &Finding) -> bool {
+        let mut holders = finding.held.iter().flat_map(|held| &held.holders);
+        finding.copies.is_empty() && holders.any(|holder| self.was_read(holder))
+    }
+
+    /// If the key still has too many versions, the limit will remove the oldest. It is better to drop those whose data was not found
+    /// and that seem to be replaced, even if no holder was read or the hint was cancelled.
+    ///
+    /// That evidence can be wrong, so it is used only if some version has to go.
+    fn make_room_for_versions_with_data(&mut self) {
+        let hints = self.survey.undoubted_hints(self.findings, None);
+        let named: BTreeSet<WriteOrder> = hints.replacements.iter().map(|hint| hint.replaced).collect();
+        let mut replaced = replaced_by_hints(self.findings, &self.candidates, &hints, self.rules);
+        replaced.retain(|blob| {
+            let finding = self.candidates[blob];
+            finding.copies.is_empty() && !self.may_be_locked(finding)
+        });
+        // The versions that a hint names come first. The others were only inferred from them.
+        replaced.sort_by_key(|blob| self.candidates[blob].write_order().is_none_or(|order| !named.contains(&order)));
+        for blob in replaced {
+            if !self.limit_would_remove_a_version() {
+                return;
+            }
+            self.drop_candidate(blob, CatalogLock::MayStillApply);
+        }
+    }
+
+    /// A locked version takes room, but stays beyond the limit.
+    fn limit_would_remove_a_version(&self) -> bool {
+        // A blob with no label and too few shards is from an upload that has failed.
+        let versions = self.candidates.values().filter(|finding| finding.label().is_some() || finding.is_readable());
+        let mut latest_first: Vec<&Finding> = versions.copied().collect();
+        latest_first.sort_by_cached_key(|finding| Reverse((finding.time(), finding.write_order())));
+        let mut numbered = latest_first.into_iter().enumerate();
+        numbered
+            .any(|(later_versions, finding)| !self.rules.retention.keeps(later_versions) && !self.is_locked(finding))
+    }
+
+    fn is_locked(&self, finding: &Finding) -> bool {
+        finding.locked_until() > self.survey.now
+    }
+
+    /// A version `null` can seem replaced although no entry names it. That is wrong if an unread part of the log has a lock for it.
+    fn may_be_locked(&self, finding: &Finding) -> bool {
+        let has_object_lock = self.bucket.wanted.as_ref().is_some_and(|wanted| wanted.record.lock.is_some());
+        self.is_locked(finding) || (has_object_lock && is_null(finding, self.rules))
+    }
+
+    fn drop_displaced(&mut self, displaced: Displaced) {
+        for blob in displaced.replaced {
+            // A backup may still have a lock that had ended by then.
+            self.drop_candidate(blob, CatalogLock::Outdated);
+        }
+        self.drop_candidates(displaced.beyond_limit);
+    }
+
+    fn drop_candidates(&mut self, blobs: Vec<BlobId>) {
+        for blob in blobs {
+            self.drop_candidate(blob, CatalogLock::MayStillApply);
+        }
+    }
+
+    fn drop_candidate(&mut self, blob: BlobId, lock: CatalogLock) {
+        if let Some(finding) = self.candidates.remove(&blob)
+            && let Some(held) = &finding.held
+        {
+            let overrides_lock = lock == CatalogLock::Outdated || finding.has_outdated_lock();
+            self.plan.removed.push(Removal { version: held.record.version, overrides_lock });
+        } else {
+            self.plan.left_out.push(blob);
+        }
+    }
+}
