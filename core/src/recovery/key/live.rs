@@ -417,8 +417,11 @@ impl<'f> Planner<'_, 'f> {
 
     /// Unless the log has a bucket's settings, it is unknown whether the objects from before its versioning have replaced each
     /// other, or were old versions. So they all stay. But only one version can be `null`, and clients could not reach the others.
+    ///
+    /// The same holds for any version `null` that stays below a later one because the log is incomplete.
     fn give_ids_to_earlier_nulls(&mut self) {
-        if self.bucket.certainty == Certainty::Logged || self.rules.versioning.is_none() {
+        let is_log_complete = self.survey.is_log_complete();
+        if (self.bucket.certainty == Certainty::Logged && is_log_complete) || self.rules.versioning.is_none() {
             return;
         }
         let mut has_later_null = false;
@@ -431,7 +434,7 @@ impl<'f> Planner<'_, 'f> {
             if !self.rules.is_null(mark, record.written) {
                 continue;
             }
-            if has_later_null && mark.is_none() {
+            if has_later_null && (mark.is_none() || !is_log_complete) {
                 self.plan.corrected_marks.insert(record.version, Versioning::Enabled);
             }
             has_later_null = true;

@@ -227,6 +227,13 @@ impl Run {
         self.visible_versions()
     }
 
+    /// Gives up the changes since this backup. The log then tells of that, and still has their entries.
+    fn accept(&mut self, backup: Catalog) {
+        self.restore(backup);
+        self.store.accept();
+        self.store.logged(Request::Bucket(BucketRequest::List));
+    }
+
     /// Only missing disks have these blobs.
     fn hide(&self, blobs: impl IntoIterator<Item = BlobId>) {
         self.store.converted.lock().unwrap().extend(blobs.into_iter().map(|blob| (blob, Vec::new())));
@@ -415,8 +422,7 @@ fn a_held_version_beyond_the_limit_is_no_reason_to_drop_one_whose_replacement_wa
     let middle = run.store.versions_of(path())[1].blob;
     let accepted = run.backup_after_noting_missing_disk(vec![server()]);
     run.take_all(&[Step::Put, Step::Remove(0)]);
-    run.restore(accepted.clone());
-    run.store.accept();
+    run.accept(accepted.clone());
     run.hide([middle]);
 
     assert_eq!(run.recover_backup_without_some_disks(accepted), expected);
@@ -436,6 +442,67 @@ fn a_version_that_the_log_names_as_replaced_goes_before_a_version_null_that_only
     run.hide(hidden);
 
     assert_eq!(run.recover_backup_without_some_disks(backup), expected);
+}
+
+#[test]
+fn a_version_that_a_given_up_write_has_replaced_goes_last() {
+    let mut run = Run::new();
+    run.take_all(&[ENABLE, SUSPEND, Step::Put, ENABLE, Step::Put, Step::Put, Step::SetLimit(Retention::Old(2))]);
+    let second = run.store.versions_of(path())[1].blob;
+    let backup = run.backup_after_noting_missing_disk(vec![server()]);
+    run.take_all(&[Step::Put, SUSPEND]);
+    let expected = run.visible_versions();
+    let accepted = run.backup();
+    run.take_all(&[Step::Put, Step::Remove(0)]);
+    run.accept(accepted);
+    run.hide([second]);
+
+    assert_eq!(run.recover_backup_without_some_disks(backup), expected);
+}
+
+#[test]
+fn a_replaced_version_does_not_keep_a_held_one_beyond_the_limit() {
+    let mut run = Run::new();
+    run.take_all(&[&LOCK_BUCKET_WITH_NULL[..], &[Step::Hold(1, true), Step::Put]].concat());
+    let backup = run.backup_after_noting_missing_disk(vec![server()]);
+    run.take_all(&[Step::Put, Step::SetLimit(Retention::Old(2))]);
+    let expected = run.visible_versions();
+
+    assert_eq!(run.recover_backup_without_some_disks(backup), expected);
+}
+
+#[test]
+fn a_replaced_version_null_gets_an_id_if_an_undo_may_have_brought_it_back() {
+    let mut run = Run::with_window();
+    run.take_all(&[ENABLE, SUSPEND, Step::Put]);
+    let mut hidden = vec![run.store.versions_of(path())[0].blob];
+    let backup = run.backup_after_noting_missing_disk(vec![server()]);
+    let stored_before = run.stored_blobs();
+    run.take(Step::Put);
+    let successor = run.store.versions_of(path()).swap_remove(0);
+    run.take(Step::Undo(1));
+    assert_eq!(run.visible_versions(), [Version::FIRST]);
+    let log = run.stored_blobs().into_iter().filter(|blob| !stored_before.contains(blob) && *blob != successor.blob);
+    hidden.extend(log);
+    run.hide(hidden);
+
+    assert_eq!(run.recover_backup_without_some_disks(backup), [successor.version, Version::FIRST]);
+    assert_eq!(run.null_versions(), [successor.version]);
+}
+
+#[test]
+fn a_replaced_version_null_gets_an_id_if_the_whole_log_is_missing() {
+    let mut run = Run::new();
+    run.take_all(&[ENABLE, SUSPEND, Step::Put]);
+    let first = run.store.versions_of(path())[0].blob;
+    let backup = run.backup();
+    run.take(Step::Put);
+    let successor = run.store.versions_of(path()).swap_remove(0);
+    run.hide(run.stored_blobs().into_iter().filter(|blob| *blob != successor.blob));
+    run.return_disk(&[first]);
+
+    assert_eq!(run.recover_backup_without_some_disks(backup), [successor.version, Version::FIRST]);
+    assert_eq!(run.null_versions(), [successor.version]);
 }
 
 fn any_step() -> impl Strategy<Value = Step> {

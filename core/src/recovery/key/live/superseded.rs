@@ -5,11 +5,12 @@
 //! goes in just three cases: a later version has its ID, a disk that was read has deleted its data, or some version of the key has
 //! to go anyway.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use super::Planner;
+use crate::base::time::WallTime;
 use crate::object::BlobId;
 use crate::recovery::buckets::Certainty;
 use crate::recovery::displaced::{
@@ -28,7 +29,18 @@ enum CatalogLock {
     MayStillApply,
 }
 
-impl Planner<'_, '_> {
+/// Why a version seems to be replaced. The strongest evidence comes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Evidence {
+    /// A hint names it.
+    Named,
+    /// It is a version `null` before another one, or before one that a hint names.
+    Inferred,
+    /// A hint names it, but the write may have been given up since.
+    Cancelled,
+}
+
+impl<'f> Planner<'_, 'f> {
     /// Judges the candidates against each other. Each rule sees only those that the previous rules have left.
     pub(super) fn drop_superseded_candidates(&mut self, hints: &Hints) {
         let findings = self.findings;
@@ -55,15 +67,17 @@ impl Planner<'_, '_> {
         }
     }
 
-    /// A key has only one version `null`, so an earlier one would go even if a disk that was not read had its data. If it stayed, a
-    /// client that removes it by its ID would hit the later one.
+    /// A key has only one version `null`, so an earlier one would go even if a disk that was not read had its data. That does not
+    /// hold if an undo window may still keep it. It then stays, and [gets an ID](Self::give_ids_to_earlier_nulls).
     ///
     /// Objects from before the versioning have [their own rule](replaced_nulls), because they may have been old versions.
     fn drop_earlier_nulls_without_data(&mut self) {
         let mut earlier_nulls = nulls_before_latest_null(&self.candidates, self.rules);
         earlier_nulls.retain(|blob| {
             let finding = self.candidates[blob];
-            !finding.is_readable() && was_written_while_suspended(finding) && !self.is_locked(finding)
+            let may_be_kept = self.bucket.may_have_had_window_since(finding.time());
+            let is_gone = self.is_deleted_on_disks(finding) || (!finding.is_readable() && !may_be_kept);
+            is_gone && was_written_while_suspended(finding) && !self.is_locked(finding)
         });
         self.drop_candidates(earlier_nulls);
     }
@@ -95,32 +109,48 @@ impl Planner<'_, '_> {
     ///
     /// That evidence can be wrong, so it is used only if some version has to go.
     fn make_room_for_versions_with_data(&mut self) {
-        let hints = self.survey.undoubted_hints(self.findings, None);
-        let named: BTreeSet<WriteOrder> = hints.replacements.iter().map(|hint| hint.replaced).collect();
-        let mut replaced = replaced_by_hints(self.findings, &self.candidates, &hints, self.rules);
-        replaced.retain(|blob| {
-            let finding = self.candidates[blob];
-            finding.copies.is_empty() && !self.may_be_locked(finding)
-        });
-        // The versions that a hint names come first. The others were only inferred from them.
-        replaced.sort_by_key(|blob| self.candidates[blob].write_order().is_none_or(|order| !named.contains(&order)));
-        for blob in replaced {
-            if !self.limit_would_remove_a_version() {
-                return;
+        if self.beyond_limit().is_empty() {
+            return;
+        }
+        for (evidence, blob) in self.seemingly_replaced() {
+            let finding = self.candidates[&blob];
+            if !finding.copies.is_empty() || self.may_be_locked(finding) {
+                continue;
             }
-            self.drop_candidate(blob, CatalogLock::MayStillApply);
+            // A locked version stays beyond the limit, but only until its lock ends. That is a reason if the evidence is strong.
+            let is_at_risk = |surplus: &&Finding| evidence == Evidence::Named || !self.is_locked(surplus);
+            if self.beyond_limit().iter().any(is_at_risk) {
+                self.drop_candidate(blob, CatalogLock::MayStillApply);
+            }
         }
     }
 
-    /// A locked version takes room, but stays beyond the limit.
-    fn limit_would_remove_a_version(&self) -> bool {
+    /// The candidates that seem replaced by any hint or by a later version `null`, those with the strongest evidence first.
+    fn seemingly_replaced(&self) -> BTreeSet<(Evidence, BlobId)> {
+        let hints = self.survey.undoubted_hints(self.findings, None);
+        let named_at: BTreeMap<WriteOrder, WallTime> =
+            hints.replacements.iter().map(|hint| (hint.replaced, hint.by.written)).collect();
+        let cancelled_until = self.bucket.former_limits.cancelled_until();
+        let evidence_for =
+            |blob: BlobId| match self.candidates[&blob].write_order().and_then(|order| named_at.get(&order)) {
+                Some(&time) if cancelled_until < Some(time) => Evidence::Named,
+                Some(_) => Evidence::Cancelled,
+                None => Evidence::Inferred,
+            };
+        let by_hints = replaced_by_hints(self.findings, &self.candidates, &hints, self.rules);
+        let by_nulls = nulls_before_latest_null(&self.candidates, self.rules);
+        by_hints.into_iter().chain(by_nulls).map(|blob| (evidence_for(blob), blob)).collect()
+    }
+
+    /// The candidates for which the bucket's limit leaves no room.
+    fn beyond_limit(&self) -> Vec<&'f Finding> {
         // A blob with no label and too few shards is from an upload that has failed.
         let versions = self.candidates.values().filter(|finding| finding.label().is_some() || finding.is_readable());
         let mut latest_first: Vec<&Finding> = versions.copied().collect();
         latest_first.sort_by_cached_key(|finding| Reverse((finding.time(), finding.write_order())));
-        let mut numbered = latest_first.into_iter().enumerate();
-        numbered
-            .any(|(later_versions, finding)| !self.rules.retention.keeps(later_versions) && !self.is_locked(finding))
+        let numbered = latest_first.into_iter().enumerate();
+        let surplus = numbered.filter(|(later_versions, _)| !self.rules.retention.keeps(*later_versions));
+        surplus.map(|(_, finding)| finding).collect()
     }
 
     fn is_locked(&self, finding: &Finding) -> bool {
