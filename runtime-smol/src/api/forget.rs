@@ -36,6 +36,9 @@ use crate::recovery::{known_peers, tell_former};
 /// Time limit for a data server's answer about a page.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// How often the disks are asked about a blob whose holders keep changing. After that, it counts as lost.
+const MAX_CHECKS: usize = 3;
+
 #[derive(Serialize)]
 struct ReplacedBody {
     /// The ID of the new disk.
@@ -178,9 +181,7 @@ async fn losses(engine: &Engine<Node>, server: &ServerAddress, search: Search) -
         return Ok(Reply::error(StatusCode::NotFound, "no_such_server", &message));
     }
     let on_server = if search.reads_all { &[] } else { &page[..] };
-    let readable = readable_elsewhere(engine, on_server).await;
-    let lost: BTreeSet<_> =
-        on_server.iter().map(|held| held.record.blob).filter(|blob| !readable.contains(blob)).collect();
+    let lost = lost_among(engine, server, on_server).await?;
     let found = search.turn(&page, &lost);
     let mut examples: Vec<_> =
         found.versions.iter().map(|held| LostVersion::new(&held.path, held.record.version.number())).collect();
@@ -207,11 +208,19 @@ async fn listed(engine: &Engine<Node>, server: &ServerAddress, search: &Search) 
     if engine.own.catalog.is_none() {
         return Ok(Vec::new());
     }
+    read_page(engine, (!search.reads_all).then_some(server), search.after).await
+}
+
+/// A stale catalog is refused, because it may lack what is lost.
+async fn read_page(
+    engine: &Engine<Node>,
+    on: Option<&ServerAddress>,
+    after: Option<BlobId>,
+) -> Result<Vec<HeldBlob>, Refusal> {
     if engine.driver.look(|machine, _| machine.catalog_status().is_some_and(|status| status.is_stale)) {
         return Err(Refusal::StaleCatalog);
     }
-    let on = (!search.reads_all).then(|| server.clone());
-    engine.own.query(query::blobs(on, search.after, MAX_BLOBS_AT_A_TIME)).await.map_err(unavailable)
+    engine.own.query(query::blobs(on.cloned(), after, MAX_BLOBS_AT_A_TIME)).await.map_err(unavailable)
 }
 
 /// Whether any server has heard of this address. If none has, it is mistyped.
@@ -236,6 +245,51 @@ async fn may_hold_unlisted(engine: &Engine<Node>, server: &ServerAddress) -> Res
     }
     let reading = engine.own.query(query::reading()).await.map_err(unavailable)?;
     Ok(reading.is_some_and(|reading| !reading.servers.contains(server)))
+}
+
+/// The blobs of this page that cannot be read without the server.
+///
+/// While the disks are asked, a client may overwrite a version, or a repair may move its blob. The old copies go only after the
+/// catalog has changed. So a blob is lost only if the catalog still lists the same holders afterwards.
+async fn lost_among(
+    engine: &Engine<Node>,
+    server: &ServerAddress,
+    page: &[HeldBlob],
+) -> Result<BTreeSet<BlobId>, Refusal> {
+    let mut lost = BTreeSet::new();
+    let mut unsettled = page.to_vec();
+    for _ in 0..MAX_CHECKS {
+        let readable = readable_elsewhere(engine, &unsettled).await;
+        unsettled.retain(|held| !readable.contains(&held.record.blob));
+        let mut listed_now = list_again(engine, server, &unsettled).await?;
+        for asked in std::mem::take(&mut unsettled) {
+            match listed_now.remove(&asked.record.blob) {
+                Some(current) if current.holders == asked.holders => _ = lost.insert(current.record.blob),
+                Some(moved) => unsettled.push(moved),
+                None => {}
+            }
+        }
+    }
+    lost.extend(unsettled.iter().map(|held| held.record.blob));
+    Ok(lost)
+}
+
+/// What the catalog now lists on this server, from the first to the last of these blobs, which are ordered by ID.
+async fn list_again(
+    engine: &Engine<Node>,
+    server: &ServerAddress,
+    blobs: &[HeldBlob],
+) -> Result<BTreeMap<BlobId, HeldBlob>, Refusal> {
+    let mut listed = BTreeMap::new();
+    let Some((first, last)) = blobs.first().zip(blobs.last()) else { return Ok(listed) };
+    let mut after = first.record.blob.before();
+    while after < Some(last.record.blob) {
+        let page = read_page(engine, Some(server), after).await?;
+        let Some(end) = page.last() else { break };
+        after = Some(end.record.blob);
+        listed.extend(page.into_iter().map(|held| (held.record.blob, held)));
+    }
+    Ok(listed)
 }
 
 /// The blobs that have a confirmed copy, or enough shards, on live servers.

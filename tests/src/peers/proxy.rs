@@ -1,9 +1,10 @@
-//! A proxy that damages a server's responses: it truncates them, flips a bit or slows them down. It can slow down requests, too.
+//! A proxy that damages a server's responses: it truncates them, flips a bit or slows them down. It can also slow down requests,
+//! or hold one back.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 
@@ -57,6 +58,32 @@ struct Shared {
     spoil: Mutex<Spoil>,
     connections: AtomicUsize,
     carried_bytes: AtomicUsize,
+    gate: Mutex<Gate>,
+    gate_opened: Condvar,
+}
+
+/// Holds back one message.
+#[derive(Debug, PartialEq, Eq)]
+enum Gate {
+    Open,
+    /// The next message with this text will be held.
+    Awaiting(String),
+    Holding,
+}
+
+impl Shared {
+    fn gate(&self) -> MutexGuard<'_, Gate> {
+        self.gate.lock().expect("nobody panics with it")
+    }
+
+    /// If these are the awaited bytes, waits until they are released.
+    fn pass_gate(&self, bytes: &[u8]) {
+        let mut gate = self.gate();
+        if matches!(&*gate, Gate::Awaiting(text) if String::from_utf8_lossy(bytes).contains(text)) {
+            *gate = Gate::Holding;
+            drop(self.gate_opened.wait_while(gate, |gate| *gate == Gate::Holding));
+        }
+    }
 }
 
 impl Proxy {
@@ -68,7 +95,13 @@ impl Proxy {
     pub fn start(server: SocketAddr, spoil: Spoil) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port is left");
         let address = listener.local_addr().expect("it is bound");
-        let shared = Arc::new(Shared { spoil: Mutex::new(spoil), connections: 0.into(), carried_bytes: 0.into() });
+        let shared = Arc::new(Shared {
+            spoil: Mutex::new(spoil),
+            connections: 0.into(),
+            carried_bytes: 0.into(),
+            gate: Mutex::new(Gate::Open),
+            gate_opened: Condvar::new(),
+        });
         let proxy = Self { address, shared: Arc::clone(&shared) };
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
@@ -84,6 +117,23 @@ impl Proxy {
     /// Applies to open connections, too.
     pub fn change(&self, spoil: Spoil) {
         *self.shared.spoil.lock().expect("nobody panics with it") = spoil;
+    }
+
+    /// Holds back the next message that contains this text, until [`release`](Self::release). Other connections carry on.
+    pub fn hold_next(&self, text: &str) {
+        *self.shared.gate() = Gate::Awaiting(text.to_owned());
+    }
+
+    /// Whether the message that [`hold_next`](Self::hold_next) waits for has arrived.
+    #[must_use]
+    pub fn is_holding(&self) -> bool {
+        *self.shared.gate() == Gate::Holding
+    }
+
+    /// Passes the held message on.
+    pub fn release(&self) {
+        *self.shared.gate() = Gate::Open;
+        self.shared.gate_opened.notify_all();
     }
 
     /// The bytes that have passed, in both directions.
@@ -130,6 +180,7 @@ fn carry_one_way(
         if bytes.is_empty() {
             return Ok(());
         }
+        shared.pass_gate(bytes);
         let spoil = *shared.spoil.lock().expect("nobody panics with it");
         match this_way(spoil) {
             Spoil::Cut { connections, after_bytes } if number < connections && carried + count > after_bytes => {

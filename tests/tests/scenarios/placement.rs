@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use lode_tests::base::{content, wait};
-use lode_tests::cluster::Cluster;
+use lode_tests::cluster::{self, Cluster};
 use lode_tests::disks::disk::Disk;
 use lode_tests::peers::broker::Broker;
+use lode_tests::peers::proxy::{Proxy, Spoil};
 use lode_tests::upkeep::{LIMIT, held};
 use lode_tests::{http, lode};
 use serde_json::{Value, json};
@@ -196,6 +197,43 @@ fn a_dead_server_is_forgotten_by_all_but_not_with_the_last_copy() {
     });
     assert_recovers(&cluster, &["rebuild-catalog", "--old-versions", "0", "--catalog", "sqlite:/nowhere/new.db"]);
     assert_recovers(&cluster, &["catalog", "reconcile", "--catalog", &cluster.catalog()]);
+}
+
+/// The check reads a page of the catalog, and then asks the data servers. A version that goes in between has no copies, but is no
+/// loss.
+#[test]
+#[ignore = "needs RabbitMQ"]
+fn a_version_that_is_overwritten_while_forget_checks_it_is_not_lost() {
+    let mut cluster = Cluster::empty(&Broker::shared().vhost());
+    let proxies = [0, 1, 2].map(|index| Proxy::start(cluster.claim.data_address(index), Spoil::Nothing));
+    let addresses = proxies.each_ref().map(|proxy| proxy.address);
+    for (index, address) in addresses.iter().enumerate() {
+        let arguments = owned(&["--heartbeat-period", "1s", "--advertise", &address.to_string()]);
+        cluster.add_data_in(&cluster.root(index), &arguments);
+    }
+    cluster.add_api_with(&owned(&["--catalog", &cluster.catalog(), "--heartbeat-period", "1s", "--expiry", "5s"]));
+    let api = cluster.apis[0].address;
+    wait::until_true(LIMIT, "the API server is ready", || cluster::is_ready(api));
+    cluster::wait_until_known(api, &addresses);
+    let (server, key) = (api.to_string(), cluster.root(9).display().to_string());
+    fs::write(&key, succeeded(&lode::run(&["key", "create", "--server", &server]))).expect("a file can be written");
+    put(&cluster, 1);
+    let (old_blob, _) = held(&cluster).pop_first().expect("the object has a blob");
+    cluster.datas[2].kill();
+    let dead = addresses[2].to_string();
+    let check = move || lode::run(&["forget", &dead, "--dry-run", "--server", &server, "--key-file", &key]);
+    wait::until_true(LIMIT, "the data server counts as gone", || check().status.success());
+
+    let live_proxies = &proxies[..2];
+    live_proxies.iter().for_each(|proxy| proxy.hold_next(&old_blob));
+    let checking = thread::spawn(check);
+    wait::until_true(LIMIT, "the data servers are being asked", || live_proxies.iter().all(Proxy::is_holding));
+    let _ = cluster.apis[0].put("/objects/o0", b"new content").expect(200);
+    wait::until_true(LIMIT, "the old copies are removed", || !held(&cluster).contains_key(&old_blob));
+    live_proxies.iter().for_each(Proxy::release);
+
+    let told = succeeded(&checking.join().expect("the command runs"));
+    assert!(told.starts_with("nothing would be lost"), "{told}");
 }
 
 #[test]
