@@ -6,7 +6,8 @@
 //! stored, but if a data server fails during the transfer, the client has to send the body again.
 //!
 //! Growing costs copies and fresh pages. So while memory is plentiful, a body that has filled its first buffer gets a recycled
-//! one for its whole length.
+//! one for its whole length. Otherwise a long body gets a mapping of its length, whose pages count as they are filled. The allocator
+//! would keep the buffers that it has outgrown, in addition to the limit.
 //!
 //! [`MemoryShares`] keeps one client from taking all of the memory.
 
@@ -34,6 +35,9 @@ pub(super) fn decoding_bytes(buffered_bytes: u64) -> u64 {
 /// Initial size of a body's buffer, unless the body is shorter.
 const FIRST_BYTES: usize = 16 << 10;
 
+/// A buffer that grows to this size moves into a mapping, if the body's length is known.
+const MAPPED_FROM_BYTES: usize = 128 << 10;
+
 /// The most by which a buffer grows at a time.
 const MOST_GROWTH_BYTES: usize = 1 << 20;
 
@@ -53,11 +57,11 @@ pub(super) struct BufferMemory {
 /// The buffer of one body. Dropping it returns its memory to the budget.
 #[derive(Debug)]
 pub(super) struct BufferedBody {
-    /// As much as the buffer is long.
+    /// As much of the buffer as may be filled.
     reserved: Reserved,
     /// Only the first [`received`](Self::received) bytes contain data.
     bytes: Vec<u8>,
-    /// Takes the place of `bytes`.
+    /// Takes the place of `bytes`. If it is a mapping, only its reserved part is used.
     whole: Option<Buffer>,
     received: usize,
 }
@@ -174,11 +178,27 @@ impl BufferedBody {
             return Some(());
         }
         let growth = self.received.clamp(FIRST_BYTES, MOST_GROWTH_BYTES).min(left_bytes.max(1));
-        self.reserved.grow(growth).then(|| {
-            self.bytes.reserve_exact(self.reserved.bytes - self.bytes.len());
-            self.bytes.extend_from_slice(self.whole.take().as_deref().unwrap_or_default());
-            self.bytes.resize(self.reserved.bytes, 0);
-        })
+        self.reserved.grow(growth).then(|| self.extend_to_reserved(left_bytes))
+    }
+
+    /// Makes the buffer at least as long as its share of the budget.
+    fn extend_to_reserved(&mut self, left_bytes: usize) {
+        let needed_bytes = self.reserved.bytes;
+        if self.whole.as_ref().is_some_and(|whole| whole.len() >= needed_bytes) {
+            return;
+        }
+        if needed_bytes >= MAPPED_FROM_BYTES
+            && left_bytes <= MOST_GROWTH_BYTES
+            && let Some(mut mapped) = Buffer::mapped(needed_bytes.max(self.received + left_bytes))
+        {
+            mapped[..self.received].copy_from_slice(self.bytes());
+            self.bytes = Vec::new();
+            self.whole = Some(mapped);
+            return;
+        }
+        self.bytes.reserve_exact(needed_bytes - self.bytes.len());
+        self.bytes.extend_from_slice(self.whole.take().as_deref().unwrap_or_default());
+        self.bytes.resize(needed_bytes, 0);
     }
 
     /// Records that `count` bytes were written to the space.
@@ -250,6 +270,35 @@ mod tests {
         assert_eq!(memory.taken_bytes(), 1 << 20, "no more than the whole body");
         drop(body);
         assert_eq!(memory.taken_bytes(), 0);
+    }
+
+    proptest::proptest! {
+        /// The announced length may be missing or too short, as if the body grew by its encryption.
+        #[test]
+        fn a_body_keeps_its_bytes_however_its_buffer_grows(
+            length in 1_usize..1_200_000,
+            shortfall in proptest::option::of(proptest::prop_oneof![0_usize..=0, 0_usize..20]),
+            step in 10_000_usize..300_000,
+            budget in proptest::sample::select(vec![1_600_000, u64::MAX]),
+        ) {
+            let memory = BufferMemory::new(budget);
+            let mut body = BufferedBody::new(Arc::clone(&memory), None);
+            let content: Vec<u8> = (0..=250).collect::<Vec<u8>>().repeat(length / 251 + 1)[..length].to_vec();
+            let mut rest = &content[..];
+            while !rest.is_empty() {
+                let left_bytes = shortfall.map(|shortfall| rest.len().saturating_sub(shortfall) as u64);
+                let Some(room) = body.room(left_bytes) else { break };
+                let (chunk, later) = rest.split_at(room.len().min(step).min(rest.len()));
+                room[..chunk.len()].copy_from_slice(chunk);
+                body.received(chunk.len());
+                rest = later;
+            }
+            // A body of unknown length doubles its buffer, and the small budget ends that.
+            proptest::prop_assert!(rest.is_empty() || (shortfall.is_none() && length > 1 << 20));
+            let (bytes, reserved) = body.into_parts();
+            proptest::prop_assert!(bytes == content[..length - rest.len()]);
+            proptest::prop_assert!(reserved.bytes() >= bytes.len());
+        }
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use memmap2::MmapMut;
 
 use super::batch_memory_bytes;
 use super::huge::Block;
@@ -36,6 +37,7 @@ struct Recycled(Vec<u8>);
 enum Memory {
     Heap(Recycled),
     Huge(Block),
+    Mapped(MmapMut),
 }
 
 impl Default for Memory {
@@ -113,6 +115,16 @@ impl Buffer {
         Self { start: memory.0.as_ptr().addr().wrapping_neg() % PAGE_BYTES, memory: Memory::Heap(memory), length }
     }
 
+    /// A buffer that is not recycled. Its pages take memory only once they are written, and return to the system when it is dropped.
+    /// `None` if the system refuses the mapping.
+    pub(crate) fn mapped(length: usize) -> Option<Self> {
+        let map = MmapMut::map_anon(length).ok()?;
+        // The kernel joins neighbouring mappings, and one huge page would fill several of them.
+        #[cfg(target_os = "linux")]
+        let _may_lack_huge_pages = map.advise(memmap2::Advice::NoHugePage);
+        Some(Self { memory: Memory::Mapped(map), start: 0, length })
+    }
+
     /// Shares the first bytes without copying them.
     pub(crate) fn freeze(self, filled_bytes: usize) -> Bytes {
         assert!(filled_bytes <= self.length, "no more is filled than there is");
@@ -133,6 +145,7 @@ impl Deref for Buffer {
         match &self.memory {
             Memory::Heap(memory) => &memory.0[self.start..][..self.length],
             Memory::Huge(block) => &block.bytes[..self.length],
+            Memory::Mapped(map) => &map[..self.length],
         }
     }
 }
@@ -142,6 +155,7 @@ impl DerefMut for Buffer {
         match &mut self.memory {
             Memory::Heap(memory) => &mut memory.0[self.start..][..self.length],
             Memory::Huge(block) => &mut block.bytes[..self.length],
+            Memory::Mapped(map) => &mut map[..self.length],
         }
     }
 }
