@@ -1,11 +1,14 @@
 //! Real file systems freeze and die under load.
 
+use std::io::Write as _;
 use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
+use std::sync::RwLock;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 use std::{fs, thread};
 
-use lode_tests::base::{content, extent};
+use lode_tests::base::{content, extent, wait};
 use lode_tests::disks::ext4::Ext4;
 use lode_tests::disks::folder;
 use lode_tests::server::{LIMIT, OneMachine};
@@ -47,16 +50,33 @@ pub(super) fn mount_new_disk(store: &OneMachine, disks: &mut Vec<Ext4>, at: usiz
     disks.insert(at, Ext4::mount_thick(&store.folders[at]));
 }
 
+/// A longer body is not held in memory, so Lode cannot send it to other disks once it has begun.
+const MAX_HELD_BYTES: usize = 1 << 20;
+
+/// Lets a fault wait for a moment in which no client is uploading more than [`MAX_HELD_BYTES`].
+#[derive(Default)]
+struct StreamedUploads(RwLock<()>);
+
+impl StreamedUploads {
+    fn between(&self, fault: impl FnOnce()) {
+        let _paused = self.0.write().unwrap();
+        fault();
+    }
+}
+
 /// Clients write, read and delete small and large objects during `faults`. No request may fail.
-fn under_load(store: &OneMachine, faults: impl FnOnce()) {
+fn under_load(store: &OneMachine, faults: impl FnOnce(&StreamedUploads)) {
     let (is_over, rounds) = (AtomicBool::new(false), AtomicU32::new(0));
+    let streamed = StreamedUploads::default();
     let client = |size: usize| {
         let (file, body) = (store.scratch.join(&format!("body-{size}")), content::bytes("body", size));
         fs::write(&file, &body).unwrap();
         while !is_over.load(Ordering::Relaxed) {
             let round = rounds.fetch_add(1, Ordering::Relaxed);
             let path = format!("/photos/load-{size}-{}", round % 10);
+            let uploading = (size > MAX_HELD_BYTES).then(|| streamed.0.read().unwrap());
             let _ = store.send_with(&path, &["-T", &file.to_string_lossy()]).expect(200);
+            drop(uploading);
             assert!(store.send("GET", &path, "").expect(200).body == body);
             if round.is_multiple_of(3) {
                 let _ = store.send("DELETE", &path, "").expect(204);
@@ -66,7 +86,7 @@ fn under_load(store: &OneMachine, faults: impl FnOnce()) {
     };
     thread::scope(|scope| {
         let _joined = [100, 600_000, 3 << 20].map(|size| scope.spawn(move || client(size)));
-        let ended = std::panic::catch_unwind(std::panic::AssertUnwindSafe(faults));
+        let ended = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| faults(&streamed)));
         is_over.store(true, Ordering::Relaxed);
         ended.unwrap();
     });
@@ -78,7 +98,7 @@ fn under_load(store: &OneMachine, faults: impl FnOnce()) {
 fn a_frozen_disk_is_named_and_fails_no_request() {
     let (store, disks) = mounted(6, &[]);
     let frozen_for = Duration::from_secs(extent::rounds("LODE_FROZEN_SECONDS", 10, 70));
-    under_load(&store, || {
+    under_load(&store, |_| {
         // The tests of the mirror also freeze the first disk.
         for (at, disk) in disks.iter().enumerate().skip(1).take(extent::some_or_all(1, 5)) {
             disk.freeze();
@@ -102,7 +122,7 @@ fn a_frozen_disk_with_the_catalog_is_named_and_stops_the_server() {
     let named = "d1, which does not respond";
     store.await_verdict(named, |all| all.first()?["summary"].as_str()?.contains(named).then_some(()));
     let _ = store.page("/readyz").expect(503);
-    lode_tests::base::wait::until_true(LIMIT, "the server gives up", || store.log().contains("d1 is lost"));
+    wait::until_true(LIMIT, "the server gives up", || store.log().contains("d1 is lost"));
     assert!(!store.log().contains("too_few_disks"), "a frozen disk calls for neither deletions nor a narrower code");
     disks[0].thaw();
     store.process().wait(LIMIT);
@@ -115,28 +135,67 @@ fn a_frozen_disk_with_the_catalog_is_named_and_stops_the_server() {
 #[ignore = "needs root and a loop device"]
 fn disks_die_and_are_replaced_under_load() {
     let (mut store, mut disks) = mounted_with_single_catalog();
-    let mut swap = |store: &OneMachine, dead: &[usize], replaces: bool| {
-        dead.iter().for_each(|at| disks[*at].shut_down());
-        for &at in dead {
-            let advice = replaces.then(|| await_failure(store, at));
-            mount_new_disk(store, &mut disks, at);
-            advice.inspect(|advice| follow(store, advice, "replace"));
-        }
-    };
     let failures = extent::some_or_all::<&[&[usize]]>(&[&[1, 4]], &[&[1], &[2], &[3], &[4], &[5], &[1, 4]]);
-    under_load(&store, || {
+    under_load(&store, |streamed_uploads| {
         for dead in failures {
-            swap(&store, dead, true);
+            let die = || dead.iter().for_each(|at| disks[*at].shut_down());
+            // The next test has the upload that loses two disks midway.
+            if dead.len() > 1 {
+                streamed_uploads.between(die)
+            } else {
+                die()
+            }
+            for &at in *dead {
+                let advice = await_failure(&store, at);
+                mount_new_disk(&store, &mut disks, at);
+                follow(&store, &advice, "replace");
+            }
             store.await_filled();
             store.await_health();
         }
     });
-    swap(&store, &[0], false);
+    disks[0].shut_down();
+    mount_new_disk(&store, &mut disks, 0);
     assert_eq!(store.process().wait(LIMIT).code(), Some(1));
     assert_says(&store.log(), &["d1 is lost", "start it again"]);
     store.start();
     assert_holds(&store, 0..10);
     store.await_health();
+}
+
+#[test]
+#[ignore = "needs root and a loop device"]
+fn a_streamed_upload_survives_the_death_of_one_disk_and_can_be_repeated_after_that_of_two() {
+    for dead in [&[1][..], &[1, 4]] {
+        let (store, disks) = mounted_with_single_catalog();
+        store.await_health();
+        let body = content::bytes("large", 8 << 20);
+        let (first_half, second_half) = body.split_at(4 << 20);
+        let pipe = store.scratch.join("pipe");
+        rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RWXU).unwrap();
+        let has_begun = |folder: &PathBuf| !folder::files(&folder.join("lode.sys/data/incoming")).is_empty();
+
+        let reply = thread::scope(|scope| {
+            let upload = scope.spawn(|| store.send_with("/photos/0", &["-T", &pipe.to_string_lossy()]));
+            let mut input = fs::File::options().write(true).open(&pipe).unwrap();
+            input.write_all(first_half).unwrap();
+            wait::until_true(LIMIT, "each disk is receiving its shard", || store.folders.iter().all(has_begun));
+            dead.iter().for_each(|at| disks[*at].shut_down());
+            // After a refusal, curl stops reading.
+            let _may_be_refused = input.write_all(second_half);
+            drop(input);
+            upload.join().unwrap()
+        });
+
+        if dead.len() == 1 {
+            let _ = reply.expect(200);
+        } else {
+            assert_says(&reply.expect(503).text(), &["ServiceUnavailable", "send it again"]);
+            assert_holds(&store, 0..1);
+            let _ = store.s3_client().put("/photos/0", &body).expect(200);
+        }
+        assert!(store.send("GET", "/photos/0", "").expect(200).body == body);
+    }
 }
 
 #[test]
