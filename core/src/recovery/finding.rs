@@ -151,7 +151,8 @@ impl Finding {
         // any field, and its catalog may have lacked such changes.
         let is_of_sharing = self.sharing_revisions.iter().any(|at| at.abs_diff(revision) < ONE_TRANSACTION_MILLIS);
         if field.is_none() && !is_of_sharing {
-            self.fields.clear();
+            // Nor does an entry replace them if it changes the versioning mark, as when a recovery gives the version an ID.
+            self.fields.retain(|_, earlier| earlier.versioning() != new.versioning());
         }
         self.fields.insert(field, new.clone());
         self.fields.entry(None).or_insert_with(|| new.clone());

@@ -11,8 +11,8 @@ use crate::catalog::interface::{
     Answer, BucketAnswer, BucketRequest, GarbageAnswer, GarbageRequest, RecoveryRequest, Request, VersionRequest,
 };
 use crate::catalog::{
-    BlobOutcome, BucketSettings, Found, HeldBlob, Lock, LockChange, LockRequest, State, VersionRecord, origins, query,
-    tagging,
+    BlobOutcome, BucketSettings, Found, HeldBlob, Lock, LockChange, LockRequest, State, VersionRecord, Versioning,
+    origins, query, tagging,
 };
 use crate::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use crate::object::{BlobId, Bucket, ObjectPath, Properties, Version};
@@ -166,7 +166,7 @@ impl Io<'_> {
         Ok(())
     }
 
-    /// Changes the ACL, the tags and the lock of a version from `old` to `new`.
+    /// Changes the ACL, the tags, the ID and the lock of a version from `old` to `new`.
     async fn set_properties(
         self,
         path: &ObjectPath,
@@ -190,6 +190,13 @@ impl Io<'_> {
                 }))
                 .await?;
             }
+        }
+        // An undo or an earlier recovery has given an ID to what is still the version `null` in this catalog.
+        if new.versioning() == Some(Versioning::Enabled) && old.versioning() != new.versioning() {
+            let value = Some(Versioning::Enabled.as_str().into());
+            let give_id =
+                VersionRequest::ChangeProperty { path: path.clone(), version, name: Properties::VERSIONING, value };
+            self.write(Request::Version(give_id)).await?;
         }
         let new_lock = Lock::from_properties(new);
         if old.get(Properties::RETENTION) != new.get(Properties::RETENTION) {

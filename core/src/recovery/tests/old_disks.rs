@@ -490,19 +490,63 @@ fn a_replaced_version_null_gets_an_id_if_an_undo_may_have_brought_it_back() {
     assert_eq!(run.null_versions(), [successor.version]);
 }
 
+/// The version `null` of a backup has had its tags changed, and was then replaced. A recovery has read its data, but none of the log.
+struct NullWithoutLog {
+    run: Run,
+    backup: Catalog,
+    unread: Vec<BlobId>,
+}
+
+impl NullWithoutLog {
+    const TAGS: &str = "state=later";
+
+    fn recovered() -> Self {
+        let mut run = Run::new();
+        run.take_all(&[ENABLE, SUSPEND, Step::Put]);
+        let first = run.store.versions_of(path())[0].blob;
+        let backup = run.backup();
+        let value = Some(Self::TAGS.into());
+        let retag = VersionRequest::ChangeProperty { path: path(), version: Version::FIRST, name: TAGGING, value };
+        run.store.logged(Request::Version(retag));
+        run.take(Step::Put);
+        let successor = run.store.versions_of(path())[0].blob;
+        let mut unread = run.stored_blobs();
+        unread.retain(|blob| *blob != successor);
+        run.hide(unread.iter().copied());
+        run.return_disk(&[first]);
+        run.recover_backup_without_some_disks(backup.clone());
+        Self { run, backup, unread }
+    }
+
+    #[track_caller]
+    fn assert_only_the_successor_is_null(&self) {
+        let versions = self.run.visible_versions();
+        assert_eq!(versions[1..], [Version::FIRST]);
+        assert_eq!(self.run.null_versions(), versions[..1]);
+    }
+}
+
 #[test]
 fn a_replaced_version_null_gets_an_id_if_the_whole_log_is_missing() {
-    let mut run = Run::new();
-    run.take_all(&[ENABLE, SUSPEND, Step::Put]);
-    let first = run.store.versions_of(path())[0].blob;
-    let backup = run.backup();
-    run.take(Step::Put);
-    let successor = run.store.versions_of(path()).swap_remove(0);
-    run.hide(run.stored_blobs().into_iter().filter(|blob| *blob != successor.blob));
-    run.return_disk(&[first]);
+    NullWithoutLog::recovered().assert_only_the_successor_is_null();
+}
 
-    assert_eq!(run.recover_backup_without_some_disks(backup), [successor.version, Version::FIRST]);
-    assert_eq!(run.null_versions(), [successor.version]);
+#[test]
+fn a_version_keeps_its_new_id_when_the_same_backup_is_recovered_again() {
+    let case = NullWithoutLog::recovered();
+    case.run.return_disk(&case.unread);
+    case.run.restore(case.backup.clone());
+    case.run.store.recover();
+    case.assert_only_the_successor_is_null();
+}
+
+#[test]
+fn a_new_id_does_not_undo_the_changes_on_the_missing_disks() {
+    let NullWithoutLog { run, unread, .. } = NullWithoutLog::recovered();
+    run.return_disk(&unread);
+    run.store.recover();
+    let first = run.store.versions_of(path()).pop().unwrap();
+    assert_eq!(first.stored().unwrap().metadata.properties().get(TAGGING), Some(NullWithoutLog::TAGS));
 }
 
 fn any_step() -> impl Strategy<Value = Step> {
