@@ -160,13 +160,14 @@ impl BufferedBody {
     /// to come, if known.
     pub(super) fn room(&mut self, left_bytes: Option<u64>) -> Option<&mut [u8]> {
         if self.received == self.reserved.bytes {
-            self.grow(left_bytes.map_or(usize::MAX, |left| usize::try_from(left).unwrap_or(usize::MAX)))?;
+            self.grow(left_bytes.and_then(|left| usize::try_from(left).ok()))?;
         }
         let end = self.reserved.bytes.min(self.received + CHUNK_BYTES);
         self.whole.as_deref_mut().unwrap_or(&mut self.bytes).get_mut(self.received..end)
     }
 
-    fn grow(&mut self, left_bytes: usize) -> Option<()> {
+    fn grow(&mut self, known_left_bytes: Option<usize>) -> Option<()> {
+        let left_bytes = known_left_bytes.unwrap_or(usize::MAX);
         let memory = &self.reserved.memory;
         if self.received == FIRST_BYTES
             && (FIRST_BYTES..=MOST_GROWTH_BYTES).contains(&left_bytes)
@@ -178,18 +179,18 @@ impl BufferedBody {
             return Some(());
         }
         let growth = self.received.clamp(FIRST_BYTES, MOST_GROWTH_BYTES).min(left_bytes.max(1));
-        self.reserved.grow(growth).then(|| self.extend_to_reserved(left_bytes))
+        self.reserved.grow(growth).then(|| self.extend_to_reserved(known_left_bytes))
     }
 
     /// Makes the buffer at least as long as its share of the budget.
-    fn extend_to_reserved(&mut self, left_bytes: usize) {
+    fn extend_to_reserved(&mut self, left_bytes: Option<usize>) {
         let needed_bytes = self.reserved.bytes;
         if self.whole.as_ref().is_some_and(|whole| whole.len() >= needed_bytes) {
             return;
         }
         if needed_bytes >= MAPPED_FROM_BYTES
-            && left_bytes <= MOST_GROWTH_BYTES
-            && let Some(mut mapped) = Buffer::mapped(needed_bytes.max(self.received + left_bytes))
+            && let Some(length) = left_bytes.and_then(|left| left.checked_add(self.received))
+            && let Some(mut mapped) = Buffer::mapped(length.max(needed_bytes))
         {
             mapped[..self.received].copy_from_slice(self.bytes());
             self.bytes = Vec::new();
