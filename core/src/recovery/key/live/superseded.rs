@@ -7,7 +7,6 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use core::cmp::Reverse;
 
 use super::Planner;
 use crate::base::time::WallTime;
@@ -40,7 +39,36 @@ enum Evidence {
     Cancelled,
 }
 
-impl<'f> Planner<'_, 'f> {
+/// Orders the candidates of a key, oldest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    time: WallTime,
+    order: Option<WriteOrder>,
+    blob: BlobId,
+}
+
+impl Place {
+    fn of(blob: BlobId, finding: &Finding) -> Self {
+        Self { time: finding.time(), order: finding.write_order(), blob }
+    }
+}
+
+/// The candidates for which the bucket's limit leaves no room.
+struct Surplus {
+    all: BTreeSet<Place>,
+    unlocked: BTreeSet<Place>,
+}
+
+impl Surplus {
+    /// If the dropped candidate was within the limit, the latest surplus one takes its room.
+    fn note_dropped(&mut self, dropped: Place) {
+        if let Some(gone) = self.all.take(&dropped).or_else(|| self.all.pop_last()) {
+            self.unlocked.remove(&gone);
+        }
+    }
+}
+
+impl Planner<'_, '_> {
     /// Judges the candidates against each other. Each rule sees only those that the previous rules have left.
     pub(super) fn drop_superseded_candidates(&mut self, hints: &Hints) {
         let findings = self.findings;
@@ -109,18 +137,17 @@ impl<'f> Planner<'_, 'f> {
     ///
     /// That evidence can be wrong, so it is used only if some version has to go.
     fn make_room_for_versions_with_data(&mut self) {
-        if self.beyond_limit().is_empty() {
+        let mut surplus = self.surplus();
+        if surplus.all.is_empty() {
             return;
         }
         for (evidence, blob) in self.seemingly_replaced() {
             let finding = self.candidates[&blob];
-            if !finding.copies.is_empty() || self.may_be_locked(finding) {
-                continue;
-            }
             // A locked version stays beyond the limit, but only until its lock ends. That is a reason if the evidence is strong.
-            let is_at_risk = |surplus: &&Finding| evidence == Evidence::Named || !self.is_locked(surplus);
-            if self.beyond_limit().iter().any(is_at_risk) {
+            let at_risk = if evidence == Evidence::Named { &surplus.all } else { &surplus.unlocked };
+            if !at_risk.is_empty() && finding.copies.is_empty() && !self.may_be_locked(finding) {
                 self.drop_candidate(blob, CatalogLock::MayStillApply);
+                surplus.note_dropped(Place::of(blob, finding));
             }
         }
     }
@@ -142,15 +169,15 @@ impl<'f> Planner<'_, 'f> {
         by_hints.into_iter().chain(by_nulls).map(|blob| (evidence_for(blob), blob)).collect()
     }
 
-    /// The candidates for which the bucket's limit leaves no room.
-    fn beyond_limit(&self) -> Vec<&'f Finding> {
+    fn surplus(&self) -> Surplus {
         // A blob with no label and too few shards is from an upload that has failed.
-        let versions = self.candidates.values().filter(|finding| finding.label().is_some() || finding.is_readable());
-        let mut latest_first: Vec<&Finding> = versions.copied().collect();
-        latest_first.sort_by_cached_key(|finding| Reverse((finding.time(), finding.write_order())));
-        let numbered = latest_first.into_iter().enumerate();
-        let surplus = numbered.filter(|(later_versions, _)| !self.rules.retention.keeps(*later_versions));
-        surplus.map(|(_, finding)| finding).collect()
+        let versions = self.candidates.iter().filter(|(_, finding)| finding.label().is_some() || finding.is_readable());
+        let places: BTreeSet<Place> = versions.map(|(&blob, finding)| Place::of(blob, finding)).collect();
+        let latest_first = places.into_iter().rev().enumerate();
+        let beyond_limit = latest_first.filter(|(later_versions, _)| !self.rules.retention.keeps(*later_versions));
+        let all: BTreeSet<Place> = beyond_limit.map(|(_, place)| place).collect();
+        let unlocked = all.iter().filter(|place| !self.is_locked(self.candidates[&place.blob])).copied().collect();
+        Surplus { all, unlocked }
     }
 
     fn is_locked(&self, finding: &Finding) -> bool {
