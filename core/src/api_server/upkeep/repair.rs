@@ -48,7 +48,8 @@
 //!
 //! If a listed holder says that it has no copy, it may have a damaged one. Once there are enough undamaged copies, its
 //! copy is retired and removed like a superfluous one. Otherwise the server could forget about the damage at a restart,
-//! and the copy would count again.
+//! and the copy would count again. But if the blob cannot be read, such a holder stays listed unless it is being drained. Its disk
+//! may only be unplugged, and the list tells `lode forget` what is lost with it.
 
 mod judge;
 mod known;
@@ -73,6 +74,7 @@ use crate::catalog::CatalogFailure;
 use crate::catalog::interface::{Answer, BlobAnswer};
 use crate::catalog::upkeep::RepairStep;
 use crate::cluster::inventory::CommittedBlob;
+use crate::cluster::membership::Member;
 use crate::http::transfer::{CopyOutcome, RemoveOutcome, TransferFailure};
 use crate::object::BlobId;
 use crate::redundancy::copies::Copies;
@@ -663,9 +665,14 @@ impl Repair {
     }
 
     fn ends(&self, progress: Progress, context: &mut UpkeepContext<'_>) -> Progress {
+        let is_readable = self.known.is_readable();
+        let is_draining = |entry: &ServerAddress| {
+            context.membership.member(&Holder::from_entry(entry).server).is_some_and(Member::is_draining)
+        };
+        let gone = self.known.spoilt().iter().filter(|entry| is_readable || is_draining(entry));
+        let gone: Vec<_> = gone.cloned().collect();
         let told = &mut context.state.outbox.told;
-        if !self.known.spoilt().is_empty() {
-            let gone = self.known.spoilt().iter().cloned().collect();
+        if !gone.is_empty() {
             told.push((self.blob(), RepairStep::Note { held: Vec::new(), gone }));
         }
         told.push((self.blob(), RepairStep::Release));

@@ -86,6 +86,20 @@ fn a_damaged_copy_is_replaced_or_removed() {
     assert!(blobs.iter().filter(elsewhere).count() > 0, "all were replaced where they were");
 }
 
+/// A disk that was unplugged can seem to have damaged copies. `lode forget` must still find what is lost with it.
+#[test]
+fn the_holders_of_an_unreadable_blob_stay_listed_unless_they_are_drained() {
+    let mut cluster = calm(4);
+    let blob = cluster.put("a", &[1, 2, 3]);
+    cluster.damaged = [1, 2, 3].map(|number| (address(number), blob)).into();
+    cluster.pass(3 * MINUTE);
+    assert_eq!(cluster.kept()[0].holders, [1, 2, 3].map(address));
+
+    cluster.drained.insert(address(2));
+    cluster.pass(3 * MINUTE);
+    assert_eq!(cluster.kept()[0].holders, [1, 3].map(address));
+}
+
 /// One copy is wanted, but servers 1 and 2 both have one.
 #[test]
 fn the_only_copy_that_stays_is_not_one_with_rot_that_nobody_has_found() {

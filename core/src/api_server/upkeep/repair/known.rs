@@ -7,6 +7,8 @@
 //! | is listed, and denies it          | until the repair ends | no                    | no: it may be damaged |
 //! | holds a retired copy              | no                    | no                    | yes                   |
 //! | has a copy that could not be read | unchanged             | no                    | not for this repair   |
+//!
+//! A holder that denies its copy stays listed for longer if the blob cannot be read.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
