@@ -27,6 +27,7 @@ use lode_core::s3_service::{
     BoxFuture, Event, Fetch, Fetched, Host, Sealing, Service, Settings, Source, State, StoreFacts, Stored,
 };
 
+use super::departures::has_left;
 use super::node::Node;
 use super::versions::{CopiesBody, StoredBody, ask, store};
 use super::{cluster, providers, slots};
@@ -205,7 +206,7 @@ impl Host for Server {
             if may_answer {
                 return ask_held(&self.0.own.client, server, blobs, HELD_TIMEOUT).await.ok();
             }
-            self.0.driver.look(|machine, _| machine.membership().is_forgotten(server)).then(Vec::new)
+            has_left(&self.0, server).await.then(Vec::new)
         })
     }
 

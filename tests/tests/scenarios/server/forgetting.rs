@@ -1,11 +1,15 @@
-//! `lode forget` counts shards.
+//! `lode forget` tells what would be lost without a disk.
 
-use lode_tests::server::OneMachine;
+use std::fs;
+
+use lode_tests::base::wait;
+use lode_tests::server::{LIMIT, OneMachine};
+use lode_tests::verdict::Judged as _;
 use serde_json::Value;
 
 use super::disks::id_of;
-use super::printed;
 use super::redundancy::upload;
+use super::{assert_says, fill, filled_with, printed};
 
 #[test]
 #[ignore = "needs curl"]
@@ -13,7 +17,7 @@ fn a_coded_object_would_be_lost_only_with_more_disks_than_it_has_parity_shards()
     let mut store = OneMachine::with_folders(4).and(&["--buckets", "photos", "--redundancy", "2+2"]);
     store.start();
     let file = store.scratch.join("large");
-    std::fs::write(&file, vec![7; 1 << 20]).expect("it can be written");
+    fs::write(&file, vec![7; 1 << 20]).expect("it can be written");
     let _ = store.send_with("/photos/large", &["-T", &file.to_string_lossy()]).expect(200);
     upload(&store, "/photos/parts");
     let catalog = store.catalog_folder();
@@ -30,4 +34,50 @@ fn a_coded_object_would_be_lost_only_with_more_disks_than_it_has_parity_shards()
         named.sort_unstable();
         assert_eq!(named.join(" "), if disks == 1 { "large parts" } else { "" }, "{told}");
     }
+}
+
+/// A store with one copy of each object, and the position of a disk that has some of them, but not the catalog.
+fn store_without_redundancy() -> (OneMachine, usize) {
+    let mut store = filled_with(3, &["--redundancy", "1"]);
+    fill(&store, 10..60);
+    let catalog = store.catalog_folder();
+    store.folders.swap(0, catalog);
+    (store, 2)
+}
+
+#[test]
+#[ignore = "needs curl"]
+fn a_loss_is_still_reported_after_a_scrub_has_found_the_copies_of_a_dead_disk_damaged() {
+    let (store, at) = store_without_redundancy();
+    let dead = id_of(&store, at);
+    fs::remove_dir_all(&store.folders[at]).expect("it can be removed");
+    store.await_cause("disk_failed");
+    assert!(!store.lode(&["scrub", &dead]).status.success());
+    wait::until_true(LIMIT, "the repairs have ended", || {
+        let upkeep = &store.page("/cluster").json()["upkeep"];
+        let repair = &upkeep["repair"];
+        upkeep["counted"]["without_copy"].as_u64() > Some(0) && repair["under_way"] == 0 && repair["waiting"] == 0
+    });
+
+    assert_says(&printed(&store.lode(&["forget", &dead, "--dry-run"])), &["cannot be read"]);
+    fs::create_dir(&store.folders[at]).expect("it can be created");
+    assert_says(&String::from_utf8_lossy(&store.lode(&["replace", &dead]).stderr), &["--force"]);
+}
+
+#[test]
+#[ignore = "needs curl"]
+fn a_disk_that_was_given_up_is_not_asked_for_after_a_restart() {
+    let (mut store, at) = store_without_redundancy();
+    let dead = id_of(&store, at);
+    store.stop();
+    store.folders.remove(at);
+    store.start();
+    assert_eq!(store.lode(&["unreadable"]).status.code(), Some(4));
+    printed(&store.lode(&["forget", &dead, "--force"]));
+    store.stop();
+    store.start();
+
+    let told = store.lode(&["unreadable"]);
+    assert_says(&String::from_utf8_lossy(&told.stderr), &["damaged or lost", "lode rm --version"]);
+    assert_eq!(told.status.code(), Some(5));
 }
