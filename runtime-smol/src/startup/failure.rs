@@ -84,7 +84,10 @@ pub(crate) enum Failure {
          within minutes if good ones exist: see `lode status`"
     )]
     DamageFound { damaged: u64, unreadable: u64 },
-    #[error("some objects are damaged or lost: upload them again from a backup, or delete them")]
+    #[error(
+        "some objects are damaged or lost: upload them again from a backup, or delete them. If an object is listed with a \
+         version, use `lode rm --version`, because its current version may be another one"
+    )]
     ObjectsLost,
     #[error("some objects cannot be read, and these disks do not answer: {}. Bring them back, and check again", .disks.join(", "))]
     ObjectsUnavailable { disks: Vec<String> },

@@ -60,8 +60,8 @@ impl Judge<'_> {
                      checks now."
                 }
                 (false, true) => {
-                    "`lode unreadable` lists the affected objects. Upload them again from a backup, or delete them. \
-                     If the catalog was just restored, recover it first: see backup.md."
+                    "`lode unreadable` lists the affected objects. Upload them again from a backup, or delete the listed \
+                     versions. If the catalog was just restored, recover it first: see backup.md."
                 }
             };
             self.find(Cause::ObjectsUnreadable, Critical, &summary, remedy);
