@@ -122,26 +122,6 @@ impl Told {
     }
 }
 
-/// Whether this server no longer belongs to the cluster.
-///
-/// The rounds find that out only for servers that this process misses. About one that had left before it started, the data servers
-/// are asked now.
-pub(super) async fn has_left(engine: &Engine<Node>, server: &ServerAddress) -> bool {
-    let is_unknown = engine.driver.look(|machine, _| {
-        let membership = machine.membership();
-        membership.member(server).is_none()
-            && !membership.is_forgotten(server)
-            && !machine.missing_servers().contains(server)
-    });
-    if is_unknown {
-        let (peers, _) = known_peers(&engine.own.client, &engine.driver.look(working)).await;
-        if peers.former().contains(server) {
-            engine.feed(ApiInput::Forget { server: server.clone() });
-        }
-    }
-    engine.driver.look(|machine, _| machine.membership().is_forgotten(server))
-}
-
 /// Whether the catalog answers, and lists no copy on this server.
 async fn has_no_copies(engine: &Engine<Node>, server: &ServerAddress) -> bool {
     engine.own.query(query::blobs(Some(server.clone()), None, 1)).await.is_ok_and(|blobs| blobs.is_empty())

@@ -27,7 +27,6 @@ use lode_core::s3_service::{
     BoxFuture, Event, Fetch, Fetched, Host, Sealing, Service, Settings, Source, State, StoreFacts, Stored,
 };
 
-use super::departures::has_left;
 use super::node::Node;
 use super::versions::{CopiesBody, StoredBody, ask, store};
 use super::{cluster, providers, slots};
@@ -206,7 +205,7 @@ impl Host for Server {
             if may_answer {
                 return ask_held(&self.0.own.client, server, blobs, HELD_TIMEOUT).await.ok();
             }
-            has_left(&self.0, server).await.then(Vec::new)
+            self.0.driver.look(|machine, _| machine.membership().is_forgotten(server)).then(Vec::new)
         })
     }
 

@@ -77,7 +77,9 @@ fn a_disk_that_was_given_up_is_not_asked_for_after_a_restart() {
     store.stop();
     store.start();
 
-    let told = store.lode(&["unreadable"]);
+    // The server must first learn from the other disks that this one has left.
+    let told = wait::until(LIMIT, "the objects count as lost", || {
+        Some(store.lode(&["unreadable"])).filter(|told| told.status.code() == Some(5))
+    });
     assert_says(&String::from_utf8_lossy(&told.stderr), &["damaged or lost", "lode rm --version"]);
-    assert_eq!(told.status.code(), Some(5));
 }
