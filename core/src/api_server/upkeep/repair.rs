@@ -48,8 +48,8 @@
 //!
 //! If a listed holder says that it has no copy, it may have a damaged one. Once there are enough undamaged copies, its
 //! copy is retired and removed like a superfluous one. Otherwise the server could forget about the damage at a restart,
-//! and the copy would count again. But if the blob cannot be read, such a holder stays listed unless it is being drained. Its disk
-//! may only be unplugged, and the list tells `lode forget` what is lost with it.
+//! and the copy would count again. But if the blob cannot be read, such a holder stays listed if its whole disk has failed. That
+//! disk may only be unplugged, and the list tells `lode forget` what is lost with it.
 
 mod judge;
 mod known;
@@ -74,7 +74,6 @@ use crate::catalog::CatalogFailure;
 use crate::catalog::interface::{Answer, BlobAnswer};
 use crate::catalog::upkeep::RepairStep;
 use crate::cluster::inventory::CommittedBlob;
-use crate::cluster::membership::Member;
 use crate::http::transfer::{CopyOutcome, RemoveOutcome, TransferFailure};
 use crate::object::BlobId;
 use crate::redundancy::copies::Copies;
@@ -666,11 +665,9 @@ impl Repair {
 
     fn ends(&self, progress: Progress, context: &mut UpkeepContext<'_>) -> Progress {
         let is_readable = self.known.is_readable();
-        let is_draining = |entry: &ServerAddress| {
-            context.membership.member(&Holder::from_entry(entry).server).is_some_and(Member::is_draining)
-        };
-        let gone = self.known.spoilt().iter().filter(|entry| is_readable || is_draining(entry));
-        let gone: Vec<_> = gone.cloned().collect();
+        let stays_listed =
+            |entry: &&ServerAddress| !is_readable && context.has_failed_disk(&Holder::from_entry(entry).server);
+        let gone: Vec<_> = self.known.spoilt().iter().filter(|entry| !stays_listed(entry)).cloned().collect();
         let told = &mut context.state.outbox.told;
         if !gone.is_empty() {
             told.push((self.blob(), RepairStep::Note { held: Vec::new(), gone }));

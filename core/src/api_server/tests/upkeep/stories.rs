@@ -88,16 +88,13 @@ fn a_damaged_copy_is_replaced_or_removed() {
 
 /// A disk that was unplugged can seem to have damaged copies. `lode forget` must still find what is lost with it.
 #[test]
-fn the_holders_of_an_unreadable_blob_stay_listed_unless_they_are_drained() {
+fn a_failed_disk_stays_listed_as_the_holder_of_an_unreadable_blob() {
     let mut cluster = calm(4);
     let blob = cluster.put("a", &[1, 2, 3]);
+    cluster.broken.insert(address(2));
     cluster.damaged = [1, 2, 3].map(|number| (address(number), blob)).into();
     cluster.pass(3 * MINUTE);
-    assert_eq!(cluster.kept()[0].holders, [1, 2, 3].map(address));
-
-    cluster.drained.insert(address(2));
-    cluster.pass(3 * MINUTE);
-    assert_eq!(cluster.kept()[0].holders, [1, 3].map(address));
+    assert_eq!(cluster.kept()[0].holders, [address(2)]);
 }
 
 /// One copy is wanted, but servers 1 and 2 both have one.

@@ -8,7 +8,7 @@
 //! | holds a retired copy              | no                    | no                    | yes                   |
 //! | has a copy that could not be read | unchanged             | no                    | not for this repair   |
 //!
-//! A holder that denies its copy stays listed for longer if the blob cannot be read.
+//! A holder that denies its copy stays listed for longer if its disk has failed and the blob cannot be read.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
