@@ -89,7 +89,7 @@ pub(crate) enum Failure {
          version, use `lode rm --version`, because its current version may be another one"
     )]
     ObjectsLost,
-    #[error("some objects cannot be read, and these disks do not answer: {}. Bring them back, and check again", .disks.join(", "))]
+    #[error("some objects cannot be read, and these disks do not answer or have failed: {}. Bring them back, and check again", .disks.join(", "))]
     ObjectsUnavailable { disks: Vec<String> },
     #[error(
         "some objects are encrypted with a key that the server does not have: add it to the file of --encryption-key, restart \

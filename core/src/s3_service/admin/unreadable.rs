@@ -47,7 +47,8 @@ struct UnreadablePage {
     /// How many versions that an undo window keeps lack their blob or their encryption key. They are not in `objects`, because
     /// nobody can upload them again or delete them. Their parts are not checked.
     unreadable_kept: usize,
-    /// The addresses of the data servers that have not answered. What they hold counts as missing.
+    /// The addresses of the data servers that have not answered, or whose disk has failed and lacks something. What they may hold
+    /// counts as missing.
     unavailable_disks: Vec<String>,
     /// The parameter `after` for the next page.
     /// It is null only after an empty page.
@@ -73,7 +74,7 @@ impl Admin<'_> {
         let after = self.optional("after")?;
         service.rely_on_catalog().await?;
         let page = service.query(query::blobs(None, after, PAGE)).await?;
-        let mut check = Check { service, silent: BTreeSet::new() };
+        let mut check = Check { service, silent: BTreeSet::new(), lacking: BTreeSet::new() };
         let blobs: Vec<_> = page.iter().map(with_all_holders).collect();
         let missing = check.missing_among(&blobs).await;
 
@@ -108,7 +109,7 @@ impl Admin<'_> {
             }
         }
         let unreadable_kept = check.count_kept(maybe_kept).await?;
-        let unavailable_disks = check.silent.iter().map(ToString::to_string).collect();
+        let unavailable_disks = check.unavailable_disks();
         let next = next.map(|blob| blob.to_string());
         Ok(to_value(&UnreadablePage { objects, checked, missing_blobs, unreadable_kept, unavailable_disks, next }))
     }
@@ -119,9 +120,20 @@ struct Check<'a> {
     service: &'a Service,
     /// The data servers that have not answered. They are not waited for a second time.
     silent: BTreeSet<ServerAddress>,
+    /// The data servers that have not confirmed all that the catalog lists on them.
+    lacking: BTreeSet<ServerAddress>,
 }
 
 impl Check<'_> {
+    /// A failed disk may answer that it lacks a copy, although it is only unplugged.
+    fn unavailable_disks(&self) -> Vec<String> {
+        let disks = self.service.host.store_facts().disks;
+        let has_failed =
+            |server: &&ServerAddress| disks.iter().any(|disk| !disk.is_online && disk.id == server.as_str());
+        let unavailable: BTreeSet<_> = self.silent.iter().chain(self.lacking.iter().filter(has_failed)).collect();
+        unavailable.into_iter().map(ToString::to_string).collect()
+    }
+
     /// The blobs that have neither a copy nor enough shards on the data servers that answer.
     async fn missing_among(&mut self, blobs: &[Found]) -> BTreeSet<BlobId> {
         let mut by_server: BTreeMap<ServerAddress, Vec<CommittedBlob>> = BTreeMap::new();
@@ -145,9 +157,11 @@ impl Check<'_> {
             let asked: Vec<_> =
                 group.iter().map(|(server, stored)| self.service.host.ask_held(server, stored)).collect();
             let answers = join_all(asked).await;
-            for (&(server, _), held) in group.iter().zip(answers) {
-                if held.is_none() {
-                    self.silent.insert(server.clone());
+            for (&(server, stored), held) in group.iter().zip(answers) {
+                match &held {
+                    None => _ = self.silent.insert(server.clone()),
+                    Some(held) if held.len() < stored.len() => _ = self.lacking.insert(server.clone()),
+                    Some(_) => {}
                 }
                 for (blob, shard) in held.into_iter().flatten().map(BlobId::split_shard) {
                     fragments.entry(blob).or_default().push(shard);

@@ -60,6 +60,7 @@ fn a_loss_is_still_reported_after_a_scrub_has_found_the_copies_of_a_dead_disk_da
     });
 
     assert_says(&printed(&store.lode(&["forget", &dead, "--dry-run"])), &["cannot be read"]);
+    assert_says(&String::from_utf8_lossy(&store.lode(&["unreadable"]).stderr), &[&dead, "Bring them back"]);
     fs::create_dir(&store.folders[at]).expect("it can be created");
     assert_says(&String::from_utf8_lossy(&store.lode(&["replace", &dead]).stderr), &["--force"]);
 }
