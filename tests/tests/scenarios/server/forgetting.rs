@@ -50,8 +50,11 @@ fn store_without_redundancy() -> (OneMachine, usize) {
 fn a_loss_is_still_reported_after_a_scrub_has_found_the_copies_of_a_dead_disk_damaged() {
     let (store, at) = store_without_redundancy();
     let dead = id_of(&store, at);
-    fs::remove_dir_all(&store.folders[at]).expect("it can be removed");
+    let unplugged = store.scratch.join("unplugged");
+    fs::rename(&store.folders[at], &unplugged).expect("it can be moved");
     store.await_cause("disk_failed");
+    // The server still has its segments open, and calls their copies damaged once the files are gone.
+    fs::remove_dir_all(&unplugged).expect("it can be removed");
     assert!(!store.lode(&["scrub", &dead]).status.success());
     wait::until_true(LIMIT, "the repairs have ended", || {
         let upkeep = &store.page("/cluster").json()["upkeep"];
