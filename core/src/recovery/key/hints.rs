@@ -87,6 +87,14 @@ impl Hints {
     }
 }
 
+/// The writes whose blobs were found, or whose versions the log has as removed or kept.
+pub(super) fn known_writes(findings: &KeyFindings) -> BTreeSet<WriteOrder> {
+    let found = findings.blobs.iter().filter_map(Finding::write_order);
+    let removed = findings.removals.iter().filter_map(LoggedRemoval::write_order);
+    let kept = findings.moves.kept().map(|(_, order)| order);
+    found.chain(removed).chain(kept).collect()
+}
+
 const fn order_of(label: VersionLabel) -> WriteOrder {
     WriteOrder { written: label.written, version: label.version }
 }
@@ -107,11 +115,7 @@ impl Survey<'_> {
         if all.is_empty() {
             return Hints::default();
         }
-        let found = findings.blobs.iter().filter_map(Finding::write_order);
-        let removed = findings.removals.iter().filter_map(LoggedRemoval::write_order);
-        let kept = findings.moves.kept().map(|(_, order)| order);
-        let mut known_writes: BTreeSet<WriteOrder> = found.chain(removed).chain(kept).collect();
-
+        let mut known_writes = known_writes(findings);
         let corrections = corrections(findings, &known_writes);
         let doubted_until = corrections.iter().map(|correction| correction.end + LATE).max().max(cancelled_until);
         let first_unproven = self.first_unproven_write(findings);

@@ -16,13 +16,13 @@ fn set_limit(limit: u32) -> Request {
 
 /// The label of a write, which has not reached the disks yet.
 #[derive(Clone, Copy)]
-struct DelayedLabel {
-    blob: BlobId,
+pub(super) struct DelayedLabel {
+    pub(super) blob: BlobId,
     label: Option<VersionLabel>,
 }
 
 impl Run {
-    fn put_without_label(&self) -> DelayedLabel {
+    pub(super) fn put_without_label(&self) -> DelayedLabel {
         let blob = self.store.next_blob_with_proof();
         self.store.put(path(), "unlabelled".into());
         let label = self.store.blobs.lock().unwrap().get_mut(&blob).unwrap().0.label.take();

@@ -156,6 +156,20 @@ impl Run {
         }
     }
 
+    /// The catalog is lost, and one disk is missing. Another has missed the deletions of the second list of steps.
+    ///
+    /// The missing disk may know of a higher limit, so versions beyond the limit may stay. But none may take up room within it.
+    fn check_old_disk_beside_missing_one(&mut self, before: &[Step], while_away: &[Step]) {
+        let on_old_disk = self.take_with_absent_disk(before, while_away);
+        let expected = self.visible_versions();
+        self.return_disk(&on_old_disk);
+        self.store.lose_catalog();
+        self.recover_without_some_disks();
+        assert_eq!(self.versions_within_limit(), expected, "while the disk is missing");
+        self.store.recover();
+        assert_eq!(self.versions_within_limit(), expected, "when it is back");
+    }
+
     /// A backup from between the two lists of steps is recovered while a disk is missing that holds a copy of each of its versions.
     fn check_backup_with_missing_disk(&mut self, before: &[Step], after: &[Step]) {
         self.take_all(before);
@@ -549,6 +563,63 @@ fn a_new_id_does_not_undo_the_changes_on_the_missing_disks() {
     assert_eq!(first.stored().unwrap().metadata.properties().get(TAGGING), Some(NullWithoutLog::TAGS));
 }
 
+#[test]
+fn a_pushed_out_version_does_not_take_the_room_that_a_removal_has_freed_while_a_disk_is_missing() {
+    let before = [ENABLE, Step::SetLimit(Retention::Old(2)), Step::Put];
+    Run::new().check_old_disk_beside_missing_one(&before, &[Step::Put, Step::Put, Step::Put, Step::Remove(1)]);
+}
+
+#[test]
+fn a_replaced_version_of_a_backup_stays_gone_although_there_is_room_while_all_its_disks_are_missing() {
+    let mut run = Run::new();
+    run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
+    let backup = run.backup_after_noting_missing_disk(vec![server()]);
+    run.take_all(&[Step::Put, Step::Remove(0)]);
+    let expected = run.visible_versions();
+
+    assert_eq!(run.recover_backup_without_some_disks(backup), expected);
+}
+
+#[test]
+fn a_replaced_version_on_an_old_disk_does_not_push_out_another_while_a_disk_is_missing() {
+    Run::new().check_old_disk_beside_missing_one(&WRITE_NULL_IN_THE_MIDDLE, &REPLACE_NULL);
+}
+
+#[test]
+fn a_version_stays_if_the_write_that_replaced_it_has_no_label_and_is_only_on_missing_disks() {
+    let mut run = Run::new();
+    run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
+    let null = run.store.versions_of(path()).swap_remove(1);
+    let backup = run.backup();
+    let unacknowledged = run.put_without_label().blob;
+    run.take_all(&[ENABLE, Step::Put]);
+    run.return_disk(&[null.blob]);
+    run.hide([unacknowledged]);
+
+    assert!(run.recover_backup_without_some_disks(backup).contains(&null.version));
+}
+
+#[test]
+fn a_version_stays_if_the_write_that_pushed_it_out_has_no_label_and_is_only_on_missing_disks() {
+    let mut run = Run::new();
+    run.take_all(&[ENABLE, Step::SetLimit(Retention::Old(2)), Step::Put, Step::Put, Step::Put]);
+    run.take_all(&[Step::Remove(0), Step::Put]);
+    let expected = run.visible_versions();
+    let on_disks = run.stored_blobs();
+    let unacknowledged = run.put_without_label().blob;
+    run.store.make_checkpoint();
+    run.return_disk(&on_disks);
+    run.hide([unacknowledged]);
+    run.take(Step::RecoverWithoutSomeDisks);
+
+    assert_eq!(run.visible_versions(), expected);
+}
+
+fn any_writes_and_removals() -> impl Strategy<Value = Vec<Step>> {
+    let step = prop_oneof![3 => Just(Step::Put), 1 => Just(Step::Delete), 2 => (0..4_usize).prop_map(Step::Remove)];
+    prop::collection::vec(step, 0..10)
+}
+
 fn any_step() -> impl Strategy<Value = Step> {
     prop_oneof![
         6 => Just(Step::Put),
@@ -620,6 +691,16 @@ proptest! {
     ) {
         let full_key = [Step::SetLimit(Retention::Old(limit)), Step::Put, Step::Put, Step::Put];
         check_steps(&[&full_key, &before[..]].concat(), &while_away);
+    }
+
+    #[test]
+    fn an_old_disk_changes_no_version_beside_a_missing_one(
+        limit in 1..4_u32,
+        before in any_writes_and_removals(),
+        while_away in any_writes_and_removals(),
+    ) {
+        let rules = [ENABLE, Step::SetLimit(Retention::Old(limit))];
+        Run::new().check_old_disk_beside_missing_one(&[&rules, &before[..]].concat(), &while_away);
     }
 
     #[test]

@@ -2,15 +2,20 @@
 //!
 //! A recovery's removal is final, and an unread part of the change log may contradict the part that was read: it may have a lock, a
 //! higher limit, or the news that the replacing write was given up. So with an incomplete log, a version that only seems replaced
-//! goes in just three cases: a later version has its ID, a disk that was read has deleted its data, or some version of the key has
-//! to go anyway.
+//! goes only if one of these holds:
+//!
+//! - A later version has its ID.
+//! - A hint says that it is gone, and the writes that were found explain that.
+//! - A disk that was read has deleted its data.
+//! - Some version of the key has to go anyway.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::Planner;
 use crate::base::time::WallTime;
-use crate::object::BlobId;
+use crate::catalog::changes::{Change, Subject};
+use crate::object::{BlobId, VersionLabel};
 use crate::recovery::buckets::Certainty;
 use crate::recovery::displaced::{
     duplicate_imports, is_null, nulls_before_latest_null, repeated_completions, replaced_nulls,
@@ -18,7 +23,7 @@ use crate::recovery::displaced::{
 };
 use crate::recovery::finding::{Finding, WriteOrder};
 use crate::recovery::key::Removal;
-use crate::recovery::key::hints::Hints;
+use crate::recovery::key::hints::{Hints, known_writes};
 use crate::recovery::key::surplus::{Displaced, Limits, replaced_by_hints};
 
 /// What the reason for dropping a candidate says about the lock that the catalog has for it.
@@ -89,6 +94,7 @@ impl Planner<'_, '_> {
                 Limits { bucket: self.bucket, rules: self.rules, is_log_complete: self.survey.is_log_complete() };
             self.drop_displaced(Displaced::find(findings, &self.candidates, hints, limits));
             if !limits.is_log_complete {
+                self.drop_by_confirmed_hints(limits);
                 self.drop_deleted_candidates();
                 self.make_room_for_versions_with_data();
             }
@@ -110,8 +116,47 @@ impl Planner<'_, '_> {
         self.drop_candidates(earlier_nulls);
     }
 
-    /// An incomplete log alone drops no version. But a backup may have one that this log shows as displaced, and that the disks
-    /// have deleted. If it stayed, it would count towards the bucket's limit, and push out a version that has data.
+    /// Follows the hints of an incomplete log. A hint may result from a write that was never acknowledged, and that only the unread
+    /// disks have. What such a write has replaced must stay. So a hint counts only if known writes have had the same effect.
+    fn drop_by_confirmed_hints(&mut self, limits: Limits<'_>) {
+        let findings = self.findings;
+        let hints = self.survey.undoubted_hints(findings, self.bucket.former_limits.cancelled_until());
+        if hints.is_empty() {
+            return;
+        }
+        let known = known_writes(findings);
+        let by_known_writes = hints.replacements.iter().filter(|hint| known.contains(&hint.by));
+        let replaced: BTreeSet<WriteOrder> = by_known_writes.map(|hint| hint.replaced).collect();
+        let as_if_complete = Limits { is_log_complete: true, ..limits };
+        let without_hints = Displaced::find(findings, &self.candidates, &Hints::default(), as_if_complete);
+        let pushed_out = BTreeSet::from_iter(without_hints.beyond_limit);
+
+        let hinted = Displaced::find(findings, &self.candidates, &hints, limits);
+        for blob in hinted.replaced {
+            if self.candidates[&blob].write_order().is_some_and(|order| replaced.contains(&order)) {
+                self.drop_for_good(blob, CatalogLock::Outdated);
+            }
+        }
+        for blob in hinted.beyond_limit.into_iter().filter(|blob| pushed_out.contains(blob)) {
+            self.drop_for_good(blob, CatalogLock::MayStillApply);
+        }
+    }
+
+    /// Drops a candidate, and logs its removal. This recovery cancels all hints, so the next one would bring it back otherwise.
+    ///
+    /// It does nothing if an undo window may keep the version, because the removal would erase it from the history.
+    fn drop_for_good(&mut self, blob: BlobId, lock: CatalogLock) {
+        let Some(VersionLabel { version, written }) = self.candidates[&blob].label() else { return };
+        if self.bucket.may_have_had_window_since(written) {
+            return;
+        }
+        self.drop_candidate(blob, lock);
+        let subject = Subject::Removal { path: self.findings.path.clone(), version, blob, written: Some(written) };
+        self.plan.logged.push(Change { subject, revision: self.survey.last_write_time().as_millis() });
+    }
+
+    /// An incomplete log alone drops no other version. But a backup may have one that this log shows as displaced, and that the
+    /// disks have deleted. If it stayed, it would count towards the bucket's limit, and push out a version that has data.
     fn drop_deleted_candidates(&mut self) {
         let deleted = self.candidates.iter().filter(|(_, finding)| self.is_deleted_on_disks(finding));
         let deleted: BTreeSet<BlobId> = deleted.map(|(blob, _)| *blob).collect();
