@@ -103,6 +103,17 @@ impl BucketPlan {
             || last_change.is_some_and(|(_, revision)| *revision >= time.as_millis())
     }
 
+    /// Whether the log shows that the versioning was suspended, or was changed after this time. Object Lock keeps it enabled for
+    /// good, so the bucket had none then, whatever an unread part of the log says.
+    pub(super) fn had_no_object_lock_at(&self, time: WallTime) -> bool {
+        let Some(logged) = self.logged.as_ref().filter(|logged| logged.settings.record.lock.is_none()) else {
+            return false;
+        };
+        let is_suspended = logged.settings.record.rules().mode() == Some(Versioning::Suspended);
+        let last_change = logged.field_revisions.get(&BucketField::Versioning);
+        is_suspended || last_change.is_some_and(|revision| *revision > time.as_millis())
+    }
+
     /// The versioning by the log, with a time after which it has certainly not changed.
     pub(super) fn logged_versioning(&self) -> Option<BucketVersioning> {
         if self.certainty != Certainty::Logged {

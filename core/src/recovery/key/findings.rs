@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use super::hints::Hints;
 use crate::base::time::WallTime;
 use crate::catalog::changes::Fact;
-use crate::object::{BlobId, ObjectPath, Version};
+use crate::object::{BlobId, ObjectPath, Version, VersionLabel};
 use crate::recovery::abandoned::AbandonedWrites;
 use crate::recovery::buckets::BucketPlan;
 use crate::recovery::clue::SEPARATOR;
@@ -164,7 +164,11 @@ impl KeyFindings {
 
     /// Whether this version lies in a [`Gap`], so that it was already gone when a later one was removed.
     pub(super) fn is_in_gap(&self, finding: &Finding) -> bool {
-        let Some(label) = finding.label() else { return false };
+        finding.label().is_some_and(|label| self.has_gap_at(label))
+    }
+
+    /// The same for the version with this label, whose blob may be unknown.
+    pub(super) fn has_gap_at(&self, label: VersionLabel) -> bool {
         // A restored catalog has used this number again, so its gaps say nothing about this version.
         if self.removed_times.get(&label.version).is_some_and(|times| !times.contains(&label.written)) {
             return false;

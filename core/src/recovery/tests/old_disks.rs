@@ -160,14 +160,18 @@ impl Run {
     ///
     /// The missing disk may know of a higher limit, so versions beyond the limit may stay. But none may take up room within it.
     fn check_old_disk_beside_missing_one(&mut self, before: &[Step], while_away: &[Step]) {
+        let expected = self.recover_old_disk_beside_missing_one(before, while_away);
+        assert_eq!(self.versions_within_limit(), expected);
+    }
+
+    /// Returns the visible versions from before the recovery.
+    fn recover_old_disk_beside_missing_one(&mut self, before: &[Step], while_away: &[Step]) -> Vec<Version> {
         let on_old_disk = self.take_with_absent_disk(before, while_away);
-        let expected = self.visible_versions();
+        let versions = self.visible_versions();
         self.return_disk(&on_old_disk);
         self.store.lose_catalog();
         self.recover_without_some_disks();
-        assert_eq!(self.versions_within_limit(), expected, "while the disk is missing");
-        self.store.recover();
-        assert_eq!(self.versions_within_limit(), expected, "when it is back");
+        versions
     }
 
     /// A backup from between the two lists of steps is recovered while a disk is missing that holds a copy of each of its versions.
@@ -586,6 +590,21 @@ fn a_replaced_version_on_an_old_disk_does_not_push_out_another_while_a_disk_is_m
 }
 
 #[test]
+fn a_version_null_that_no_entry_names_does_not_push_out_another_while_a_disk_is_missing() {
+    let replace_twice = [&[Step::Put, ENABLE, Step::Put, SUSPEND], &REPLACE_NULL[..]].concat();
+    Run::new().check_old_disk_beside_missing_one(&[ENABLE, Step::Put, SUSPEND, Step::Put], &replace_twice);
+}
+
+#[test]
+fn the_recovery_after_an_incomplete_one_keeps_the_version_below_a_replaced_one() {
+    let mut run = Run::new();
+    let before = [&[ENABLE, Step::SetLimit(Retention::Old(2))], &WRITE_NULL_IN_THE_MIDDLE[1..]].concat();
+    run.check_old_disk_beside_missing_one(&before, &[Step::Put, Step::Remove(0)]);
+    run.store.recover();
+    assert!(run.visible_versions().contains(&Version::FIRST));
+}
+
+#[test]
 fn a_version_stays_if_the_write_that_replaced_it_has_no_label_and_is_only_on_missing_disks() {
     let mut run = Run::new();
     run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
@@ -615,9 +634,17 @@ fn a_version_stays_if_the_write_that_pushed_it_out_has_no_label_and_is_only_on_m
     assert_eq!(run.visible_versions(), expected);
 }
 
+fn any_write_or_removal() -> impl Strategy<Value = Step> {
+    prop_oneof![3 => Just(Step::Put), 1 => Just(Step::Delete), 2 => (0..4_usize).prop_map(Step::Remove)]
+}
+
 fn any_writes_and_removals() -> impl Strategy<Value = Vec<Step>> {
-    let step = prop_oneof![3 => Just(Step::Put), 1 => Just(Step::Delete), 2 => (0..4_usize).prop_map(Step::Remove)];
-    prop::collection::vec(step, 0..10)
+    prop::collection::vec(any_write_or_removal(), 0..10)
+}
+
+fn any_steps_with_suspensions() -> impl Strategy<Value = Vec<Step>> {
+    let switch = prop::sample::select(vec![ENABLE, SUSPEND]);
+    prop::collection::vec(prop_oneof![4 => any_write_or_removal(), 1 => switch], 0..10)
 }
 
 fn any_step() -> impl Strategy<Value = Step> {
@@ -701,6 +728,20 @@ proptest! {
     ) {
         let rules = [ENABLE, Step::SetLimit(Retention::Old(limit))];
         Run::new().check_old_disk_beside_missing_one(&[&rules, &before[..]].concat(), &while_away);
+    }
+
+    /// A removed version may have been `null`, and then confirms no hint. So versions below all real ones may return.
+    #[test]
+    fn an_old_disk_displaces_no_version_beside_a_missing_one_despite_suspensions(
+        limit in 1..4_u32,
+        before in any_steps_with_suspensions(),
+        while_away in any_steps_with_suspensions(),
+    ) {
+        let mut run = Run::new();
+        let rules = [ENABLE, Step::SetLimit(Retention::Old(limit))];
+        let expected = run.recover_old_disk_beside_missing_one(&[&rules, &before[..]].concat(), &while_away);
+        let found = run.visible_versions();
+        prop_assert!(found.starts_with(&expected) && found.first() == expected.first(), "{found:?} of {expected:?}");
     }
 
     #[test]

@@ -14,7 +14,6 @@ use alloc::vec::Vec;
 
 use super::Planner;
 use crate::base::time::WallTime;
-use crate::catalog::changes::{Change, Subject};
 use crate::object::{BlobId, VersionLabel};
 use crate::recovery::buckets::Certainty;
 use crate::recovery::displaced::{
@@ -124,35 +123,51 @@ impl Planner<'_, '_> {
         if hints.is_empty() {
             return;
         }
-        let known = known_writes(findings);
-        let by_known_writes = hints.replacements.iter().filter(|hint| known.contains(&hint.by));
-        let replaced: BTreeSet<WriteOrder> = by_known_writes.map(|hint| hint.replaced).collect();
+        let replaced_at = self.confirmed_replacements(&hints);
         let as_if_complete = Limits { is_log_complete: true, ..limits };
         let without_hints = Displaced::find(findings, &self.candidates, &Hints::default(), as_if_complete);
         let pushed_out = BTreeSet::from_iter(without_hints.beyond_limit);
 
         let hinted = Displaced::find(findings, &self.candidates, &hints, limits);
         for blob in hinted.replaced {
-            if self.candidates[&blob].write_order().is_some_and(|order| replaced.contains(&order)) {
-                self.drop_for_good(blob, CatalogLock::Outdated);
+            let Some(order) = self.candidates[&blob].write_order() else { continue };
+            let Some((&next_replaced, &time)) = replaced_at.range(order..).next() else { continue };
+            // A version `null` before the named one has no entry of its own, and has stayed if it was locked.
+            if next_replaced == order || self.bucket.had_no_object_lock_at(time) {
+                self.drop_unless_kept(blob, CatalogLock::Outdated);
             }
         }
         for blob in hinted.beyond_limit.into_iter().filter(|blob| pushed_out.contains(blob)) {
-            self.drop_for_good(blob, CatalogLock::MayStillApply);
+            self.drop_unless_kept(blob, CatalogLock::MayStillApply);
         }
     }
 
-    /// Drops a candidate, and logs its removal. This recovery cancels all hints, so the next one would bring it back otherwise.
-    ///
-    /// It does nothing if an undo window may keep the version, because the removal would erase it from the history.
-    fn drop_for_good(&mut self, blob: BlobId, lock: CatalogLock) {
-        let Some(VersionLabel { version, written }) = self.candidates[&blob].label() else { return };
-        if self.bucket.may_have_had_window_since(written) {
-            return;
+    /// The versions that hints name as replaced, each with the time of that, if the replacing write was found or is gone itself.
+    fn confirmed_replacements(&self, hints: &Hints) -> BTreeMap<WriteOrder, WallTime> {
+        let mut known = known_writes(self.findings);
+        known.extend(hints.replacements.iter().map(|hint| hint.replaced));
+        // A write with too few shards may be left out.
+        let unreadable = self.candidates.values().filter(|finding| finding.held.is_none() && !finding.is_readable());
+        for order in unreadable.filter_map(|finding| finding.write_order()) {
+            known.remove(&order);
         }
-        self.drop_candidate(blob, lock);
-        let subject = Subject::Removal { path: self.findings.path.clone(), version, blob, written: Some(written) };
-        self.plan.logged.push(Change { subject, revision: self.survey.last_write_time().as_millis() });
+        let nulls = self.candidates.values().filter(|finding| finding.is_readable() && is_null(finding, self.rules));
+        let latest_null = nulls.filter_map(|finding| finding.write_order()).max();
+        let is_confirmed = |by: WriteOrder| {
+            // Without Object Lock, only a version `null` logs what it replaces. The next one then replaces it without an entry.
+            let is_replaced_null = Some(by) < latest_null && self.bucket.had_no_object_lock_at(by.written);
+            let is_in_gap = self.findings.has_gap_at(VersionLabel { version: by.version, written: by.written });
+            known.contains(&by) || is_replaced_null || is_in_gap
+        };
+        let confirmed = hints.replacements.iter().filter(|hint| is_confirmed(hint.by));
+        confirmed.map(|hint| (hint.replaced, hint.by.written)).collect()
+    }
+
+    /// An undo that only the unread disks know of may have brought the version back.
+    fn drop_unless_kept(&mut self, blob: BlobId, lock: CatalogLock) {
+        if !self.bucket.may_have_had_window_since(self.candidates[&blob].time()) {
+            self.drop_candidate(blob, lock);
+        }
     }
 
     /// An incomplete log alone drops no other version. But a backup may have one that this log shows as displaced, and that the
