@@ -103,15 +103,17 @@ impl BucketPlan {
             || last_change.is_some_and(|(_, revision)| *revision >= time.as_millis())
     }
 
-    /// Whether the log shows that the versioning was suspended, or was changed after this time. Object Lock keeps it enabled for
-    /// good, so the bucket had none then, whatever an unread part of the log says.
-    pub(super) fn had_no_object_lock_at(&self, time: WallTime) -> bool {
+    /// Whether the log has no Object Lock, and shows that the versioning was set after this time or is still suspended. Object Lock
+    /// keeps it enabled for good, so this also speaks against an entry about it in an unread part of the log.
+    ///
+    /// `last_write_with_id` tells whether a suspension has ended without the log showing that.
+    pub(super) fn had_no_object_lock_at(&self, time: WallTime, last_write_with_id: Option<WallTime>) -> bool {
         let Some(logged) = self.logged.as_ref().filter(|logged| logged.settings.record.lock.is_none()) else {
             return false;
         };
+        let last_change = logged.field_revisions.get(&BucketField::Versioning).copied().map(WallTime::from_millis);
         let is_suspended = logged.settings.record.rules().mode() == Some(Versioning::Suspended);
-        let last_change = logged.field_revisions.get(&BucketField::Versioning);
-        is_suspended || last_change.is_some_and(|revision| *revision > time.as_millis())
+        last_change > Some(time) || (is_suspended && last_write_with_id <= last_change)
     }
 
     /// The versioning by the log, with a time after which it has certainly not changed.

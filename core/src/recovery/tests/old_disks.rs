@@ -634,6 +634,52 @@ fn a_version_stays_if_the_write_that_pushed_it_out_has_no_label_and_is_only_on_m
     assert_eq!(run.visible_versions(), expected);
 }
 
+#[test]
+fn a_hint_of_an_unacknowledged_write_is_not_confirmed_by_that_of_another_write() {
+    let mut run = Run::new();
+    run.take_all(&[&[ENABLE, Step::SetLimit(Retention::Old(2))], &WRITE_NULL_IN_THE_MIDDLE[1..]].concat());
+    run.take_all(&[Step::Put, Step::Remove(0), ENABLE, Step::Put, SUSPEND]);
+    let first = run.store.versions_of(path()).pop().unwrap();
+    let unacknowledged = run.put_without_label().blob;
+    run.take_all(&[Step::Remove(1), ENABLE, Step::Put]);
+    run.return_disk(&[first.blob]);
+    run.hide([unacknowledged]);
+    run.take(Step::RecoverWithoutSomeDisks);
+
+    assert!(run.visible_versions().contains(&first.version));
+}
+
+#[test]
+fn two_unacknowledged_writes_do_not_confirm_each_other() {
+    let mut run = Run::new();
+    run.take_all(&WRITE_NULL_IN_THE_MIDDLE);
+    let null = run.store.versions_of(path()).swap_remove(1);
+    let backup = run.backup();
+    let first = run.put_without_label().blob;
+    run.take_all(&[ENABLE, Step::Put, SUSPEND]);
+    let second = run.put_without_label().blob;
+    run.take_all(&[ENABLE, Step::Put]);
+    run.return_disk(&[null.blob]);
+    run.hide([first, second]);
+
+    assert!(run.recover_backup_without_some_disks(backup).contains(&null.version));
+}
+
+#[test]
+fn a_held_version_null_stays_if_the_missing_disks_have_the_end_of_the_suspension() {
+    let mut run = Run::new();
+    run.take_all(&[ENABLE, Step::SetLimit(Retention::Old(2)), SUSPEND, Step::Put]);
+    let stored_before = run.stored_blobs();
+    run.take_all(&[ENABLE, Step::EnableLock, Step::Hold(0, true)]);
+    let mut unread = run.stored_blobs();
+    unread.retain(|blob| !stored_before.contains(blob));
+    run.take_all(&[Step::Put, Step::Put, Step::Put, Step::Put, Step::Remove(0)]);
+    run.hide(unread);
+    run.take(Step::RecoverWithoutSomeDisks);
+
+    assert!(run.visible_versions().contains(&Version::FIRST));
+}
+
 fn any_write_or_removal() -> impl Strategy<Value = Step> {
     prop_oneof![3 => Just(Step::Put), 1 => Just(Step::Delete), 2 => (0..4_usize).prop_map(Step::Remove)]
 }

@@ -11,6 +11,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 
 use super::Planner;
 use crate::base::time::WallTime;
@@ -22,7 +23,7 @@ use crate::recovery::displaced::{
 };
 use crate::recovery::finding::{Finding, WriteOrder};
 use crate::recovery::key::Removal;
-use crate::recovery::key::hints::{Hints, known_writes};
+use crate::recovery::key::hints::{Hints, Replacement, known_writes};
 use crate::recovery::key::surplus::{Displaced, Limits, replaced_by_hints};
 
 /// What the reason for dropping a candidate says about the lock that the catalog has for it.
@@ -119,21 +120,24 @@ impl Planner<'_, '_> {
     /// disks have. What such a write has replaced must stay. So a hint counts only if known writes have had the same effect.
     fn drop_by_confirmed_hints(&mut self, limits: Limits<'_>) {
         let findings = self.findings;
-        let hints = self.survey.undoubted_hints(findings, self.bucket.former_limits.cancelled_until());
+        let mut hints = self.survey.undoubted_hints(findings, self.bucket.former_limits.cancelled_until());
         if hints.is_empty() {
             return;
         }
-        let replaced_at = self.confirmed_replacements(&hints);
+        self.retain_confirmed(&mut hints.replacements);
+        let replaced_at: BTreeMap<WriteOrder, WallTime> =
+            hints.replacements.iter().map(|hint| (hint.replaced, hint.by.written)).collect();
         let as_if_complete = Limits { is_log_complete: true, ..limits };
         let without_hints = Displaced::find(findings, &self.candidates, &Hints::default(), as_if_complete);
         let pushed_out = BTreeSet::from_iter(without_hints.beyond_limit);
+        let last_with_id = self.last_write_with_id();
 
         let hinted = Displaced::find(findings, &self.candidates, &hints, limits);
         for blob in hinted.replaced {
             let Some(order) = self.candidates[&blob].write_order() else { continue };
             let Some((&next_replaced, &time)) = replaced_at.range(order..).next() else { continue };
             // A version `null` before the named one has no entry of its own, and has stayed if it was locked.
-            if next_replaced == order || self.bucket.had_no_object_lock_at(time) {
+            if next_replaced == order || self.bucket.had_no_object_lock_at(time, last_with_id) {
                 self.drop_unless_kept(blob, CatalogLock::Outdated);
             }
         }
@@ -142,10 +146,9 @@ impl Planner<'_, '_> {
         }
     }
 
-    /// The versions that hints name as replaced, each with the time of that, if the replacing write was found or is gone itself.
-    fn confirmed_replacements(&self, hints: &Hints) -> BTreeMap<WriteOrder, WallTime> {
+    /// Keeps the replacements whose write was found, or is certainly gone itself.
+    fn retain_confirmed(&self, replacements: &mut Vec<Replacement>) {
         let mut known = known_writes(self.findings);
-        known.extend(hints.replacements.iter().map(|hint| hint.replaced));
         // A write with too few shards may be left out.
         let unreadable = self.candidates.values().filter(|finding| finding.held.is_none() && !finding.is_readable());
         for order in unreadable.filter_map(|finding| finding.write_order()) {
@@ -153,14 +156,27 @@ impl Planner<'_, '_> {
         }
         let nulls = self.candidates.values().filter(|finding| finding.is_readable() && is_null(finding, self.rules));
         let latest_null = nulls.filter_map(|finding| finding.write_order()).max();
-        let is_confirmed = |by: WriteOrder| {
+        let last_with_id = self.last_write_with_id();
+
+        // A confirmed replacement confirms the earlier write that it names, so the latest comes first.
+        replacements.sort_by_key(|hint| Reverse(hint.by));
+        replacements.retain(|&Replacement { replaced, by, .. }| {
             // Without Object Lock, only a version `null` logs what it replaces. The next one then replaces it without an entry.
-            let is_replaced_null = Some(by) < latest_null && self.bucket.had_no_object_lock_at(by.written);
+            let is_replaced_null =
+                Some(by) < latest_null && self.bucket.had_no_object_lock_at(by.written, last_with_id);
             let is_in_gap = self.findings.has_gap_at(VersionLabel { version: by.version, written: by.written });
-            known.contains(&by) || is_replaced_null || is_in_gap
-        };
-        let confirmed = hints.replacements.iter().filter(|hint| is_confirmed(hint.by));
-        confirmed.map(|hint| (hint.replaced, hint.by.written)).collect()
+            let is_confirmed = known.contains(&by) || is_replaced_null || is_in_gap;
+            if is_confirmed {
+                known.insert(replaced);
+            }
+            is_confirmed
+        });
+    }
+
+    /// When an object of this key was last written while the versioning was enabled.
+    fn last_write_with_id(&self) -> Option<WallTime> {
+        let has_id = |finding: &&Finding| finding.properties().is_some_and(|all| all.was_written_with_id());
+        self.findings.blobs.iter().filter(has_id).map(Finding::time).max()
     }
 
     /// An undo that only the unread disks know of may have brought the version back.
