@@ -96,7 +96,7 @@ impl Survey<'_> {
         self.adopt_void_blobs().await?;
         self.forget_run_leases().await?;
         self.skip_forgotten_numbers(&buckets).await?;
-        self.finish(runs, id).await
+        self.finish(&buckets, runs, id).await
     }
 
     /// Keeps the catalog as it is, and gives it this id, which no catalog has had. What it lacks is given up: the blobs are
@@ -290,11 +290,7 @@ impl Survey<'_> {
                 revisions.insert(subject, deletion.deleted.as_millis());
             }
         }
-        let mut periods: Vec<_> = buckets.values().flat_map(|plan| plan.former_limits.changes()).collect();
-        // What was not read may tell of higher limits.
-        if !self.is_log_complete() {
-            periods.extend(buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.wanted.as_ref())));
-        }
+        let periods = buckets.values().flat_map(|plan| plan.former_limits.changes());
         for Change { subject, revision } in buckets.values().flat_map(BucketPlan::corrections).chain(periods) {
             let latest = revisions.entry(subject).or_default();
             *latest = revision.max(*latest);
@@ -365,7 +361,7 @@ impl Survey<'_> {
     }
 
     /// Records what was read, and ends the staleness of the catalog with the last request.
-    async fn finish(&self, runs: BTreeSet<Incarnation>, id: CatalogId) -> Result<(), RecoveryError> {
+    async fn finish(&self, buckets: &Buckets, runs: BTreeSet<Incarnation>, id: CatalogId) -> Result<(), RecoveryError> {
         let io = self.io;
         io.ask_for_checkpoint().await?;
         // Objects on the data servers that were not read may need parts that nothing in this catalog refers to.
@@ -380,6 +376,12 @@ impl Survey<'_> {
             for uploader in runs {
                 io.write(Request::Server(ServerRequest::Register { uploader })).await?;
             }
+        }
+        // What was not read may tell of higher limits. Cancelling them also cancels the hints, which the next attempt needs if this
+        // one is interrupted. So it comes as late as possible.
+        if !self.is_log_complete() {
+            let cancellations = buckets.values().flat_map(|plan| self.cancel_limits(plan, plan.wanted.as_ref()));
+            io.adopt(cancellations.collect(), Revision::AsLogged).await?;
         }
         io.write(Request::Recovery(RecoveryRequest::Renew { id })).await?;
         Ok(())
